@@ -28,6 +28,7 @@ type chain struct {
 	// sources has the origin, and the name to which each group so far would forward.
 	sources []wire.SourceID
 
+	withoutData     bool // the stages change no named data, because it may be refused
 	damaged         bool // a fault may have destroyed frames and counts
 	mayRestart      bool // there was another cause for a restart
 	joinedAfterMove bool // a group has begun while frames may have waited on a former cluster
@@ -47,6 +48,7 @@ type link struct {
 type hop struct {
 	number  int
 	meta    map[string]any     // what the stages so far have added
+	data    map[string][]byte  // the same for named data
 	id      string             // set while the consumer holds the frame
 	got     wire.ConsumedFrame // of its last delivery
 	crashes int
@@ -232,7 +234,7 @@ func (l *link) accept(origin *source, got received) error {
 		return fmt.Errorf("it has the data %q, want %q", got.data, want)
 	}
 	h.id, h.got = got.ID, got.ConsumedFrame
-	return nil
+	return l.checkData(h)
 }
 
 // ending is what a stage does with its frames.
@@ -256,8 +258,9 @@ func (s *scenario) finishInChain(l *link, how ending) {
 		if l.hello.Forward && how != onlyAcknowledged {
 			h.meta[string(l.group.name)], h.meta["origin"] = h.id, string(s.chain.origin.id)
 			r = wire.ConsumeRequest{Forward: &wire.Forward{ID: h.id, Meta: fmt.Appendf(nil, `{%q: %q}`, l.group.name, h.id)}}
+			r.Forward.Data, h.data = s.changeData(h)
 			for _, reader := range s.chain.readersOf(l) {
-				s.chain.owe(reader, &hop{number: h.number, meta: maps.Clone(h.meta), doubtful: h.doubtful})
+				s.chain.owe(reader, &hop{number: h.number, meta: maps.Clone(h.meta), data: h.data, doubtful: h.doubtful})
 			}
 		}
 		s.chain.passGaps(l, h, r.Forward != nil)

@@ -83,7 +83,11 @@ func (c *consumer) greet() error {
 
 func (c *consumer) send(message any) error {
 	c.conn.SetDeadline(time.Now().Add(polltest.Timeout))
-	return json.NewEncoder(c.conn).Encode(message)
+	line, err := json.Marshal(message)
+	if err == nil {
+		_, err = c.conn.Write(slices.Concat(line, []byte("\n"), dataOf(message)))
+	}
+	return err
 }
 
 func (c *consumer) exchange(message, answer any) error {
@@ -103,8 +107,7 @@ type received struct {
 	data []byte
 }
 
-func (c *consumer) request(r wire.ConsumeRequest) (got []received, err error) {
-	var answer wire.ConsumeAnswer
+func (c *consumer) ask(r wire.ConsumeRequest) (answer wire.ConsumeAnswer, err error) {
 	err = retryTransient(func() error {
 		answer = wire.ConsumeAnswer{}
 		if err := c.exchange(r, &answer); err != nil || answer.Error == nil {
@@ -112,6 +115,11 @@ func (c *consumer) request(r wire.ConsumeRequest) (got []received, err error) {
 		}
 		return answer.Error
 	})
+	return answer, err
+}
+
+func (c *consumer) request(r wire.ConsumeRequest) (got []received, err error) {
+	answer, err := c.ask(r)
 	for _, end := range answer.Ended {
 		if !slices.Contains(c.ends, end) { // ends are repeated after a reconnect
 			c.ends = append(c.ends, end)

@@ -206,10 +206,12 @@ func (s *scenario) fillMemory() {
 	s.anyConsumer()
 	s.run(10, plainConsumerSteps)
 	if s.chain != nil {
+		s.chain.withoutData = true // it would wait for the next group, whose turn comes later
 		for _, l := range s.chain.links {
 			s.takeInChain(l)
 			s.finishInChain(l, forwarded)
 		}
+		s.chain.withoutData = false
 	}
 	s.onMaster(name, "restore maxmemory", func(ctx context.Context, rdb *redis.Client) error {
 		return rdb.ConfigSet(ctx, "maxmemory", fmt.Sprint(limit)).Err()

@@ -49,7 +49,9 @@ func checkUpgrade(t *testing.T, tree, release string) {
 		s.startConsumer(g, []string{"up-*"})
 	}
 	if release == s.release {
+		t.Run("DataAtOldAgents", func(t *testing.T) { checkDataAtOldAgents(t, d) })
 		s.startChain()
+		s.chain.withoutData = true
 	}
 	for _, i := range s.rand.Perm(len(s.nodes)) {
 		if at, old := s.nodes[(i+1)%len(s.nodes)], s.nodes[i]; release == s.format1 {
@@ -69,10 +71,14 @@ func checkUpgrade(t *testing.T, tree, release string) {
 	}
 	if s.chain != nil {
 		s.waitChainUpgraded()
+		s.chain.withoutData = false
 	}
 	s.run(40, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges)
 	s.finish()
 	t.Run("ClientsAtNewAgents", func(t *testing.T) { checkClients(t, d, "new", tree, release) })
+	if s.chain != nil {
+		t.Run("DataThroughOldProgram", func(t *testing.T) { checkDataThroughOldProgram(t, d, tree) })
+	}
 }
 
 // checkGroupIsRefused checks that no group is created while an agent is of data format 1.
