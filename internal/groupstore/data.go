@@ -117,11 +117,11 @@ func (st Store) callForward(ctx context.Context, args []string, values [][]byte)
 func callWithKeys(cn *redismaster.Conn, call []string, values [][]byte) (any, error) {
 	unlink := []string{"UNLINK"}
 	cn.Command("MULTI")
-	cn.Begin(1 + 2*len(values))
-	cn.Arg("MSET")
 	for i, value := range values {
 		key := "framedb:incoming:" + strconv.Itoa(i+1)
 		unlink = append(unlink, key)
+		cn.Begin(3)
+		cn.Arg("SET")
 		cn.Arg(key)
 		cn.Value(value)
 	}
@@ -129,22 +129,22 @@ func callWithKeys(cn *redismaster.Conn, call []string, values [][]byte) (any, er
 	cn.Command(unlink...)
 	cn.Command("EXEC")
 
-	replies, err := cn.Replies(5)
-	if resp.CodeOf(err) == "EXECABORT" { // the server has become full, or a replica, since MSET was queued
+	replies, err := cn.Replies(len(values) + 4)
+	if resp.CodeOf(err) == "EXECABORT" { // the server has become full, or a replica, since the values were queued
 		return callWithArgs(cn, call, values)
 	}
 	if err != nil {
 		return nil, err
 	}
 
-	results, _ := replies[4].([]any)
-	if len(results) != 3 {
+	results, _ := replies[len(replies)-1].([]any)
+	if len(results) != len(values)+2 {
 		return nil, resp.ErrProtocol
 	}
-	if refusal, failed := results[1].(resp.Error); failed {
+	if refusal, failed := results[len(values)].(resp.Error); failed {
 		return nil, refusal
 	}
-	return results[1], nil
+	return results[len(values)], nil
 }
 
 // callWithArgs passes values as further arguments, which a full Redis accepts too.
