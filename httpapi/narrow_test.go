@@ -197,3 +197,13 @@ func TestNarrowTokenLimitsConsumers(t *testing.T) {
 		t.Errorf("after a change of the groups alone: %v", err)
 	}
 }
+
+func TestNarrowTokenDropsNoBacklogOfOtherSources(t *testing.T) {
+	t.Parallel()
+	tokens := newNarrowTokens(t)
+	a := newAPI(t, tokens.configure)
+	a.store.must(t, state.JoinGroup{Name: "shared", Sources: []string{"cam-1", "vault"}, KeepLast: 100})
+	tokens.grant("consumer", "sources=cam-*")
+
+	a.doNarrow("GET", "/v1/consume?source=cam-1&group=shared&keep_last=1", "").refused(t, wire.CodeForbidden, "keep_last")
+}

@@ -2056,7 +2056,7 @@ paths:
       - {name: group, in: query, description: the consumer group; without one the consumer gets all frames; refused for web pages of another origin, schema: {type: string}}
       - {name: size, in: query, description: "the size to send; default: the largest", schema: {type: string}}
       - *jpegFormat
-      - {name: keep_last, in: query, description: how many frames of a source may wait for the group, schema: {type: integer, minimum: 1, maximum: 1000000, default: 1}}
+      - {name: keep_last, in: query, description: how many frames of a source may wait for the group; by default its own value or else 1, schema: {type: integer, minimum: 1, maximum: 1000000}}
       - {name: last, in: query, description: number of earlier frames that a new group starts with, schema: {type: integer, minimum: 0, maximum: 10000, default: 0}}
       - {name: count, in: query, description: number of frames to send; 0 means unlimited, schema: {type: integer, minimum: 0, default: 0}}
       - {name: node_tag, in: query, description: selects the mapping if a source has several, schema: {type: string}}

@@ -103,13 +103,22 @@ func (h *Hub) settle(ctx context.Context, in *wire.Consume, askRedis bool) (note
 
 	// A consumer that resumes is older than the revision, and must not undo it.
 	current := settings{g.KeepLast, g.Spread, g.Forward}
-	follows := in.Resumed && g.Revised > 0 && g.Forward == in.Forward
-	if follows || (current.with(in) == current && !askRedis) {
+	resumes := in.Resumed && g.Forward == in.Forward
+	if resumes && g.Revised > 0 {
 		return current.giveTo(in), nil
+	}
+	if !askRedis && (resumes || current.with(in) == current) {
+		return current.with(in).giveTo(in), nil
 	}
 
 	// A consumer that only a silent cluster knows is not harmed: it follows the record.
 	found, _ := h.groupStates(ctx, v, g, in.Sources)
+	for _, s := range found {
+		// Older agents let a group have other settings on each cluster.
+		if resumes && s.Consumers[in.Consumer] != nil {
+			return settings{s.KeepLast, s.Spread, g.Forward}.giveTo(in), nil
+		}
+	}
 	if g.Revised == 0 {
 		current = settingsInUse(current, found)
 	}

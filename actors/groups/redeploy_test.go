@@ -123,6 +123,31 @@ func TestRedeployIsNotUndoneByAConsumerThatResumes(t *testing.T) {
 	fx.want(fx.joinWithNote(old, "keeps its keep_last 10"), 1, 2, 3)
 }
 
+func TestRedeployLetsConsumersResumeThatDifferByCluster(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, "cam-1")
+	fx.addCluster("c2", "t1", 1).mapSource("far", withGroups)
+
+	fx.state.leaderless.Store(true)
+	consumers := []*Consumer{fx.join(keeping(10, "cam-1")), fx.join(keeping(1, "far"))}
+	for _, c := range consumers {
+		c.Close(true)
+	}
+	fx.state.leaderless.Store(false)
+
+	for _, former := range consumers {
+		in := former.spec
+		in.Resumed = true
+		c, answer, err := fx.Open(t.Context(), in)
+		fx.must(err)
+		defer c.Close(false)
+
+		if answer.KeepLast != in.KeepLast {
+			t.Errorf("got keep_last %d, want %d", answer.KeepLast, in.KeepLast)
+		}
+	}
+}
+
 func TestRedeployDoesNotEndAStage(t *testing.T) {
 	fx := newRedeployFixture(t)
 	fx.join(stageOn("g", "cam-1")).Close(false)

@@ -21,7 +21,7 @@ func (p *position) String() string {
 func (p *position) Type() string { return "position" }
 
 func (p *position) Set(s string) error {
-	if d, err := units.ParseDuration(s); err == nil && d > 0 {
+	if d, err := units.ParseDuration(s); err == nil && d > 0 && d < 1e9*time.Second { // as many seconds as positionForm allows
 		*p = position(d)
 		return nil
 	}

@@ -19,7 +19,10 @@ func TestPositionMeansTheSameInEachForm(t *testing.T) {
 			}
 		}
 	}
-	for _, text := range []string{"", "-1", "1:60", "1:60:00", "1:2:3:4", "1.5:00", "NaN", "1e3", "5s", "9999999999", " 1"} {
+	if p := new(position); p.Set("1m30s") != nil || p.String() != "90" {
+		t.Errorf("got %v for 1m30s, want 90", p)
+	}
+	for _, text := range []string{"", "-1", "1:60", "1:60:00", "1:2:3:4", "1.5:00", "NaN", "1e3", "-5s", "9999999999", " 1"} {
 		if new(position).Set(text) == nil {
 			t.Errorf("%q is accepted", text)
 		}

@@ -43,8 +43,12 @@ function commandFlags(v, before = {}) {
 const create = (g = { group: '', sources: [], keep_last: '' }) => runAction({
 	title: 'Create a permanent group', text: 'It collects frames from now on, with or without consumers, until it is removed.',
 	fields: [{ name: 'name', label: 'Name', value: g.group, pattern: '[A-Za-z0-9][A-Za-z0-9\\-_.@]*', maxlength: 100, required: true }, ...fields(g)],
-	line: (v) => `framedb group create ${shell(v.name || 'NAME')} ${commandFlags(v)}${g.forward ? ' --forward' : ''}`, confirm: 'Create the group',
-	done: (v) => change('POST', 'v1/groups', { group: v.name, ...settings(v), forward: g.forward }),
+	line: (v) => `framedb group create ${shell(v.name || 'NAME')} ${commandFlags(v, g)}${g.forward ? ' --forward' : ''}`, confirm: 'Create the group',
+	done: async (v) => {
+		await change('POST', 'v1/groups', { group: v.name, ...settings(v), forward: g.forward });
+		// Creating a group turns none of its settings off.
+		if (g.spread && !settings(v).spread) await change('PATCH', `v1/groups/${path(v.name)}`, { spread: false });
+	},
 	success: (v) => `${v.name} collects frames.`,
 });
 const update = (g) => runAction({
