@@ -48,10 +48,10 @@ func TestGroupCommandsManagePermanentGroups(t *testing.T) {
 	p.framedb("group update recorder", 2, "give sources")
 	p.framedb("group update other --spread", 3, "framedb group create other")
 	p.framedb("group update recorder cam-* door", 0, "cam-*", "door")
-	p.framedb("group update recorder cam-*", 0, "recorder true 100 false - cam-*")
+	p.framedb("group update recorder cam-*", 0, "recorder true 100 false false - cam-*")
 	p.write(3)
 	p.framedb("group update recorder --keep-last 2 --node-tag node-1", 0)
-	p.framedb("group show recorder", 0, "recorder true 2 false node-1 cam-*")
+	p.framedb("group show recorder", 0, "recorder true 2 false false node-1 cam-*")
 	p.framedb("group list", 0, "recorder node-1 c1 cam-1 none", "permanent")
 	polltest.Until(t, "the summed metrics", func() error {
 		return containsAll(p.metrics(), `framedb_group_lag_frames{cluster="c1",group="recorder"} 2`)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
 import shutil
 import subprocess
@@ -28,7 +29,8 @@ def nginx(agent: Agent, location: str) -> Iterator[str]:
         f"daemon off; master_process off; pid {place}/pid; events {{}} http {{ access_log off; {paths} {server} }}"
     )
 
-    with subprocess.Popen(["nginx", "-e", "stderr", "-c", place / "conf"]) as process:
+    user = "user root;" if os.getuid() == 0 else ""  # its default may not exist
+    with subprocess.Popen(["nginx", "-g", user, "-e", "stderr", "-c", place / "conf"]) as process:
         try:
             eventually(lambda: (place / "pid").exists() or process.poll() is not None, "nginx listens")
             yield f"unix://{listen}"
