@@ -57,7 +57,7 @@ func (c *Config) Validate() error {
 		{certs.RedisCertField, checkReadable(c.RedisTLSCertFile)},
 		{certs.RedisKeyField, checkReadable(c.RedisTLSKeyFile)},
 		{"api_tokens_file", checkTokens(c.APITokensFile, "")},
-		{"narrow_tokens_file", checkTokens(c.APITokensFile, c.NarrowTokensFile)},
+		{"narrow_tokens_file", checkNarrowTokens(c.APITokensFile, c.NarrowTokensFile)},
 		{"ffmpeg_hwaccel", video.CheckAccelerator(c.FFmpegHWAccel)},
 		{"page_host", checkEach(c.PageHosts, checkPageHost)},
 		{"join", checkEach(c.Join, checkJoin)},
@@ -300,4 +300,12 @@ func checkMaxCameras(n int) error {
 		return wire.Errorf(wire.CodeInvalidArgument, "%d is negative: give a number of cameras, or 0 for no limit", n)
 	}
 	return nil
+}
+
+// checkNarrowTokens does not repeat an error of the other file under this one's key.
+func checkNarrowTokens(file, narrowFile string) error {
+	if checkTokens(file, "") != nil {
+		return nil
+	}
+	return checkTokens(file, narrowFile)
 }
