@@ -107,7 +107,7 @@ class ConsumerConnection:
             body = self._in.read(min(int(response_headers.get("Content-Length") or 0), 64 << 10))
             code = int(status[1]) if len(status) > 1 and status[1].isdigit() else 500
             error = self.agent.decode_error(max(code, 400), response_headers, body)
-            if error.field == "source":  # the agent took the request for one of plain HTTP
+            if getattr(error, "field", "") == "source":  # the agent took the request for one of plain HTTP
                 raise InvalidArgumentError(
                     f"a proxy at {self.agent.address} has dropped the header Upgrade",
                     remedy="let it pass Upgrade and Connection, as docs/consumer-protocol.md shows for nginx",
