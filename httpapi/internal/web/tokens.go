@@ -97,6 +97,7 @@ func OpenTokens(file, narrowFile string, log *slog.Logger) (*Tokens, error) {
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
+	t.warnOfQuotes(lines)
 	t.now.Store(&callers{known: grantsOf(lines, nil), offered: offersOf(lines)})
 	return t, nil
 }
@@ -122,6 +123,7 @@ func (t *Tokens) Reload() {
 	}
 	if !maps.EqualFunc(now.known, before.known, func(a, b *grant) bool { return a.Name == b.Name && a.Role == b.Role && a.Scope.equal(b.Scope) }) {
 		t.log.Info("API tokens changed", "tokens", len(now.known))
+		t.warnOfQuotes(lines)
 	}
 	t.now.Store(now)
 	for hash, g := range before.known {

@@ -69,8 +69,6 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 		return fmt.Sprintf("the token is shorter than %d bytes: %s", minToken, another)
 	case strings.ContainsFunc(words[2], func(r rune) bool { return r <= ' ' || r > '~' }):
 		return "the token is not visible ASCII: " + another
-	case isQuoted(words[2]):
-		return "the token is in quotes, which would be a part of it: remove them"
 	case narrow && isScopeWord(words[2]):
 		return "the token is missing: give it before the patterns"
 	case seen[words[0]] != "":
@@ -79,6 +77,15 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 		return fmt.Sprintf("the token is already used in %s: %s", seen[words[2]], another)
 	}
 	return ""
+}
+
+// warnOfQuotes does not refuse such tokens, because programs may send them with their quotes.
+func (t *Tokens) warnOfQuotes(lines []tokenLine) {
+	for _, l := range lines {
+		if isQuoted(l.token) {
+			t.log.Warn("a token is in quotes, which are a part of it; remove them unless its programs send them too", "token", l.Name)
+		}
+	}
 }
 
 func isQuoted(word string) bool {
