@@ -155,6 +155,8 @@ var harmless = map[string]string{
 	"mappings":   "source_id node_tag",
 	"ingestions": "source_id target sizes ref_count ack batch_frames batch_bytes linger_ms ttl_ms queue directory camera camera_file fps pixels keyframes rotate fit",
 	"groups":     "group spread forward",
+
+	"recorded_stages": "stage instance keep_ms",
 }
 
 func TestEachFieldIsMeasuredOrHarmless(t *testing.T) {

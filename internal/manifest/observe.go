@@ -104,7 +104,8 @@ func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err e
 // Export returns the manifest of the deployment, and notes for the user. An instance names
 // a password file unless it is known to have the deployment's password.
 func (d *Deployment) Export() (m *Manifest, notes []string) {
-	m = &Manifest{Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups), RecordedStages: slices.Clone(d.recordedStages)}
+	m = &Manifest{Ingestions: slices.Clone(d.ingestions), Groups: slices.Clone(d.groups)}
+	m.RecordedStages = append(m.RecordedStages, d.recordedStages...) // an older apply would refuse even an empty list
 	for _, live := range d.mappings {
 		m.Mappings = append(m.Mappings, live.inFile())
 	}
