@@ -1,7 +1,7 @@
 
 -- Order: a stage with spread hands a frame on when it has finished the source's older frames. This file
 -- continues forward.lua.
--- luacheck: read globals count_until field is_awaited mark_at millis note parse source_of stage
+-- luacheck: read globals count_until field give is_awaited mark_at millis note parse source_of stage
 -- luacheck: globals order
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 --
@@ -24,6 +24,12 @@ function order.parked(g, source)
   local marks = redis.call('ZRANGE', 'framedb:parked:' .. order.holder(g, source), 0, -1)
   table.sort(marks, function(a, b) return tonumber(a) < tonumber(b) end)
   return marks
+end
+
+-- has_only_parked reports whether no consumer holds a frame of the source.
+function order.has_only_parked(g, source)
+  local pending = redis.call('HGET', 'framedb:group:' .. g, field.pending .. source)
+  return tonumber(pending or 0) == redis.call('ZCARD', 'framedb:parked:' .. order.holder(g, source))
 end
 
 -- oldest_unfinished returns the least mark that waits or is pending, other than the parked ones, or infinity.
@@ -104,6 +110,10 @@ function order.advance(g, source, ahead)
 
   if not is_awaited(g, source) then order.unpark(g, source, parked, order.last_overdue(g, source, parked, millis() + ahead)) end
   order.unpark(g, source, parked, order.oldest_unfinished(g, source, parked))
+
+  -- If the stage has given up spread, only the source's next owner can finish the older frames.
+  local next_owner = redis.call('HGET', 'framedb:group:' .. g, field.next_owner .. source)
+  if next_owner and order.has_only_parked(g, source) then give(g, source, next_owner) end
 end
 
 -- advance_all calls advance for a set of sources.

@@ -217,3 +217,50 @@ func TestPoolHandsOnParkedFramesWhenItEnds(t *testing.T) {
 	p.want(2, 3)
 	p.wantNothingParked()
 }
+
+// abandonRun leaves frame 1 of a run waiting and two frames parked, without any worker.
+func (p *pool) abandonRun() {
+	p.t.Helper()
+	beginRun(p.t, p.cluster, awaiting("R", "stage"))
+	p.overtake(3)
+	leave(p.t, p.cluster, p.fast)
+	leave(p.t, p.cluster, p.slow)
+}
+
+func TestPoolFinishesARunAfterItGivesUpSpread(t *testing.T) {
+	p := newPool(t)
+	p.abandonRun()
+	must(t, p.Revise(t.Context(), "stage", groupstore.GroupPlan{KeepLast: 100, Revised: 100}))
+	successor := consume(t, p.cluster, "stage", "successor", 100)
+	assign(t, p.cluster, "stage", successor.ID)
+	must(t, p.TendOrder(t.Context(), 0))
+
+	wantTaken(t, p.cluster, successor, 1)
+	p.forward(successor, 1)
+	p.want(1, 2, 3)
+	p.wantNothingParked()
+}
+
+func TestPoolHandsOnParkedFramesOfASourceThatItGivesUp(t *testing.T) {
+	p := newPool(t)
+	p.abandonRun()
+	must(t, p.GiveUpSource(t.Context(), "stage", source, 100))
+
+	ended, err := p.NeglectSources(t.Context(), "stage", stateOf(t, p.cluster, "stage").Generation, []wire.SourceID{source})
+	if err != nil || len(ended) != 1 {
+		t.Fatalf("got %q and %v, want the source ended", ended, err)
+	}
+	p.want(2, 3)
+	p.wantNothingParked()
+}
+
+func TestPoolDoesNotWaitForAnOvertakenFrameThatReturns(t *testing.T) {
+	p := newPool(t)
+	p.overtake(2)
+	must(t, p.TendOrder(t.Context(), orderWait))
+	p.hold(p.fast, 3)
+	leave(t, p.cluster, p.slow)
+
+	p.forward(p.fast, 3)
+	p.want(2, 3)
+}

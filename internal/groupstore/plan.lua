@@ -2,7 +2,7 @@
 -- Subscriptions: the agents create them from plans, and end those that nobody asks for. This
 -- file continues group.lua. An index is a position in the agents' Raft log.
 -- luacheck: read globals field begin begin_stay digits drop end_source give hold linger_ms millis restart restart_group schedule
--- luacheck: read globals planned_at set_history subscriptions take_over unsubscribe
+-- luacheck: read globals order planned_at set_history subscriptions take_over unsubscribe
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 --
 --    framedb:applied            the index up to which the owner has applied its plans
@@ -195,7 +195,8 @@ local function group_neglect(keys, args)
     deadlines['ends ' .. source] = nil
     if not due then
       redis.call('HSET', own, 'ends ' .. source, digits(now + linger_ms))
-    elseif due <= now and redis.call('HEXISTS', group, field.pending .. source) == 0 then
+    elseif due <= now and order.has_only_parked(g, source) then
+      order.flush(g, source)
       give(g, source, '')
       redis.call('SREM', 'framedb:awaited', g .. ' ' .. source)
       local waiting = redis.call('LLEN', 'framedb:waiting:' .. g .. ':' .. source)

@@ -11,12 +11,16 @@ import (
 // planResults gives the group "stage" a setting of results, as of an index.
 func planResults(t *testing.T, c *cluster, index uint64, setting string) {
 	t.Helper()
+	must(t, c.Subscribe(t.Context(), resultsPlan(index, setting)))
+}
+
+func resultsPlan(index uint64, setting string) groupstore.Plan {
 	subscription := groupstore.Subscription{Group: "stage", Results: setting}
-	must(t, c.Subscribe(t.Context(), groupstore.Plan{
+	return groupstore.Plan{
 		Index:   index,
 		Groups:  map[wire.GroupName]groupstore.GroupPlan{"stage": {KeepLast: 10}},
 		Sources: []groupstore.SourcePlan{{Source: source, Stay: stageIndex, Subscriptions: []groupstore.Subscription{subscription}}},
-	}))
+	}
 }
 
 func resultsIn(maxMemory int64) string {
@@ -45,6 +49,10 @@ func TestResultsAreLoggedOnceWithoutPixels(t *testing.T) {
 	stage, next := withStage(t, c)
 	planResults(t, c, 10, resultsIn(0))
 	planResults(t, c, 9, "") // an older plan changes nothing
+
+	asked := resultsPlan(10, "") // nor does that of a consumer
+	asked.Asked = true
+	must(t, c.Subscribe(t.Context(), asked))
 
 	finishFrame(t, c, stage, 1)
 	for _, n := range []int{2, 3} {
@@ -109,5 +117,36 @@ func TestResultsSurviveTwoRecorders(t *testing.T) {
 
 	if got := drainResults(t, c); len(got) != 1 {
 		t.Errorf("got %+v, want the frame that neither recorder has seen", got)
+	}
+}
+
+func TestResultsThatAreDrainedMakeRoom(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	stage, _ := withStage(t, c)
+	planResults(t, c, 10, resultsIn(0))
+	finishFrame(t, c, stage, 1)
+	finishFrame(t, c, stage, 2)
+
+	more, err := c.DrainResults(t.Context(), 1, func([]groupstore.Finished) error { return nil })
+	must(t, err)
+
+	got, _ := rdb.Get(t.Context(), "framedb:results:bytes").Int()
+	if want := len(rdb.LIndex(t.Context(), "framedb:results", 0).Val()); got != want || !more {
+		t.Errorf("got %d bytes and more = %v, want the %d bytes of the second entry", got, more, want)
+	}
+}
+
+func TestResultsReportARestart(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	stage, _ := withStage(t, c)
+	planResults(t, c, 10, resultsIn(0))
+	must(t, rdb.HSet(t.Context(), "framedb:group:stage", "x"+string(source), 1).Err()) // field.restart
+	finishFrame(t, c, stage, 1)
+	finishFrame(t, c, stage, 2)
+
+	if got := drainResults(t, c); len(got) != 2 || !got[0].Restarted || got[1].Restarted {
+		t.Errorf("got %+v, want a restart before the first frame only", got)
 	}
 }
