@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"iter"
 	"time"
@@ -132,7 +133,8 @@ func (r *Reader) stored(ctx context.Context, segments []Segment, p wire.Period) 
 }
 
 // identityOf returns what two recordings of one frame have in common. The frames of a file get new IDs
-// each time that it is sent, but keep their times and their places in it.
+// each time that it is sent, but keep their times and their places in it. So may the crops that a program
+// makes of one such frame, which differ in their meta or their bytes.
 func identityOf(f *ingest.Frame) string {
 	var place struct {
 		File  string `json:"file"`
@@ -142,7 +144,7 @@ func identityOf(f *ingest.Frame) string {
 		return string(f.ID)
 	}
 
-	return fmt.Sprintf("%d %d %s", f.Time.UnixMilli(), *place.Index, place.File)
+	return fmt.Sprintf("%d %x %s", f.Time.UnixMilli(), crc32.ChecksumIEEE(f.Sizes[0].Data), f.Meta)
 }
 
 // longestStill is how long a video shows one frame at most. A longer pause is skipped.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -156,6 +157,7 @@ func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
 	server := mysqltest.Start(t)
 	for name, test := range map[string]func(*archive){
 		"deletion beside an overlap": testDeletionBesideOverlap, "making room": testFreeKeepsNewest,
+		"crops of a file's frame": testCrops, "results that begin alike": testResultsWithEqualStarts,
 		"video across a gap and a wrap": testVideo, "overlapping video": testOverlap, "frames": testFrames,
 		"what cannot be one video": testRefusals, "an empty period": testEmpty, "equal starts": testEqualStarts, "trimming": testTrim,
 		"stray timestamps": testStrays, "a clock that is set back": testClockSetBack, "the start and the tag": testStartAndTag, "a short loss": testShortLoss,
@@ -361,5 +363,26 @@ func testChangedSettings(a *archive) {
 
 		numbers, _ := a.mp4(period(begins, begins+10))
 		wantNumbers(a.T, fmt.Sprint("the MP4 with ", args[1]), numbers, series(0, 20, 1))
+	}
+}
+
+// The last frame repeats the first, as if its file was sent again.
+func testCrops(a *archive) {
+	const place, withBox = `{"file":"a.mp4","index":0}`, `{"file":"a.mp4","index":0,"box":2}`
+	var file bytes.Buffer
+	for i, crop := range []struct{ data, meta string }{{"a", place}, {"b", place}, {"b", withBox}, {"a", place}} {
+		f := wire.ConsumedFrame{ID: "gate-" + strconv.Itoa(i), Key: "gate?0?0__1__1x1", Time: at(0), Meta: []byte(crop.meta)}
+		if err := AppendFrame(&file, &f, []byte(crop.data)); err != nil {
+			a.Fatal(err)
+		}
+	}
+	a.put(must(ScanFrames(bytes.NewReader(file.Bytes())))(a), file.Bytes())
+
+	got := ""
+	for f, err := range a.stored(a.Context(), must(a.find(period(0, 1)))(a).Segments, period(0, 1)) {
+		got += string(must(f, err)(a).Sizes[0].Data)
+	}
+	if got != "abb" {
+		a.Errorf("got the frames %q, want abb", got)
 	}
 }

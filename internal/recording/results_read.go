@@ -53,8 +53,8 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 	case cause != nil:
 		return nil, unanswered(source, cause)
 	case !hasResults(ctx, instances, source):
-		return nil, wire.Errorf(wire.CodeNotFound, "source %s has no recorded results: name a stage's source, such as detector.gate, "+
-			"and start with framedb recording start --stage STAGE --to INSTANCE; the first results appear after 10 s", source)
+		return nil, wire.Errorf(wire.CodeNotFound, "source %s has no recorded results: name a stage's source, such as detector.gate (see framedb source list), "+
+			"or start with framedb recording start --stage STAGE --to INSTANCE; the first results appear after 10 s", source)
 	}
 
 	for _, in := range instances {

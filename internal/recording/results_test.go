@@ -91,6 +91,33 @@ func TestResultsTellNobodyFromNoStage(t *testing.T) {
 	}
 }
 
+// After a crash, the recorder gets its last frames again, and more. None of them has a result.
+func testResultsWithEqualStarts(a *archive) {
+	store := a.Instance.Store
+	if err := errors.Join(putResults(a, store, 0, false, ""), putResults(a, store, 0, false, "", "", "", "", "")); err != nil {
+		a.Fatal(err)
+	}
+
+	if gaps := must(FindResults(a.Context(), []Instance{a.Instance}, stageSource, period(0, 10), at(1e6)))(a).Gaps; len(gaps) > 0 {
+		a.Errorf("got the gaps %v, want none", gaps)
+	}
+}
+
+func TestResultsAreStoredOnceAndInOrder(t *testing.T) {
+	linesAt := func(seconds ...float64) *bytes.Buffer {
+		var file bytes.Buffer
+		for _, second := range seconds {
+			AppendResult(&file, stageSource, at(second), []byte("{}"))
+		}
+		return &file
+	}
+
+	_, got, err := ScanResults(linesAt(2, 1, 2))
+	if want := linesAt(1, 2).Bytes(); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+}
+
 func TestResultsAreSparedUpToAQuarter(t *testing.T) {
 	segments := []storedSegment{
 		{key: "r1", bytes: 20, results: true}, {key: "v1", bytes: 40}, {key: "r2", bytes: 20, results: true}, {key: "v2", bytes: 40},

@@ -130,22 +130,28 @@ func Put(ctx context.Context, store *objects.Store, source wire.SourceID, s *Seg
 		if !errors.Is(err, wire.ErrPrecondition) {
 			return err
 		}
-		if same, err := hasContent(ctx, store, key, io.NewSectionReader(data, 0, s.Bytes)); same || err != nil {
+		if same, err := isStored(ctx, store, key, s, data); same || err != nil {
 			return err
 		}
 	}
 }
 
-// hasContent reports whether an object has the given content.
-func hasContent(ctx context.Context, store *objects.Store, key objects.Key, content io.Reader) (bool, error) {
+// isStored reports whether an object is the given segment.
+func isStored(ctx context.Context, store *objects.Store, key objects.Key, s *Segment, data io.ReaderAt) (bool, error) {
 	info, err := store.Stat(ctx, key)
 	if errors.Is(err, wire.ErrCorrupt) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
+
+	// Frames without a result add no bytes, so equal bytes may cover different periods.
+	if isResults(*s) && info.User[metaEnd] != metadataOf(s)[metaEnd] {
+		return false, nil
+	}
+
 	sum := objects.NewSummer()
-	_, err = io.Copy(sum, content)
+	_, err = io.Copy(sum, io.NewSectionReader(data, 0, s.Bytes))
 	return err == nil && sum.Sum() == info.Sum, err
 }
 
