@@ -26,7 +26,12 @@ def test_boxes_stay_right_through_stages(db: framedb.FrameDB, source: str, group
         db.consume(f"{group}.*", size="20x20") as behind,
     ):
         for written in ({"boxes": [[4, 8, 12, 16]]}, {"boxes": [[10, 20, 30, 40]], "boxes_size": "100x100"}):
-            for meta_of in (lambda f: None, lambda f: f.meta, lambda f: {**f.meta, "boxes": f.boxes}):
+            for meta_of in (
+                lambda f: None,
+                lambda f: f.meta,
+                lambda f: {**f.meta, "boxes": f.boxes},
+                lambda f: {**f.meta, "boxes": [{**box, "color": "red"} for box in f.boxes]},
+            ):
                 db.put(source, {"10x10": b"x", "20x20": b"x", "40x40": b"x"}, meta=written)
                 (frame,) = stage.take()
                 assert frame.boxes[0]["box"] == [1, 2, 3, 4]

@@ -53,6 +53,11 @@ def _is_box(corners: Any) -> bool:
     return all(type(value) in (int, float) and abs(value) <= _MAX_CORNER for value in corners)
 
 
+def corners_of(entry: Any) -> Any:
+    """Return the coordinates of an entry of `boxes`, which may also stand alone."""
+    return entry.get("box") if isinstance(entry, dict) else entry
+
+
 def scale_boxes(meta: Any, largest: str, size: str, sides: tuple[int, int]) -> list[dict[str, Any]]:
     """Return a meta's boxes in the pixels of a size, whose picture has these sides."""
     if not isinstance(meta, dict) or not isinstance(meta.get("boxes"), list):

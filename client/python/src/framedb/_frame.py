@@ -11,7 +11,7 @@ from datetime import datetime
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
-from ._boxes import from_detections, is_detections, scale_boxes
+from ._boxes import corners_of, from_detections, is_detections, scale_boxes
 from ._errors import NotFoundError, UnavailableError, invalid
 from ._formats import dimensions, identify
 from ._values import meta_text
@@ -187,13 +187,22 @@ class Frame(FrameData):
 
         if is_detections(boxes):
             boxes = from_detections(boxes)
-        elif boxes is not vars(self).get("boxes"):
+        elif not self._has_scaled(boxes):
             return meta
 
         meta = {**meta, "boxes": boxes}
         if isinstance(self.meta, dict) and meta.get("boxes_size") == self.meta.get("boxes_size"):
             meta.pop("boxes_size", None)
         return meta
+
+    def _has_scaled(self, boxes: Any) -> bool:
+        """Report whether boxes were made from `self.boxes`, as by filtering them or adding keys."""
+        scaled = vars(self).get("boxes")
+        if scaled is None or not isinstance(boxes, (list, tuple)):
+            return False
+
+        own = {id(corners_of(entry)) for entry in scaled}
+        return any(id(corners_of(entry)) in own for entry in boxes)
 
     def nack(self, delay: float | None = None) -> None:
         """Return the frame to the group, which delivers it again after `delay` seconds; its source waits meanwhile.
