@@ -100,7 +100,8 @@ func (s *Store) reserveLocal(offer *sharedmem.Offer) (l *localFrame, reserved []
 		return nil, nil, false
 	}
 	var late <-chan time.Time
-	for waiting := true; waiting; {
+	timedOut := false
+	for !timedOut {
 		var grown <-chan struct{}
 		if reserved, grown, full = s.placeLocal(l, offer.Values); reserved != nil {
 			return l, reserved, false
@@ -113,11 +114,13 @@ func (s *Store) reserveLocal(offer *sharedmem.Offer) (l *localFrame, reserved []
 		select {
 		case <-grown:
 		case <-late:
-			waiting = false
+			timedOut = true
 		}
 	}
 	s.metrics.declined.Inc()
-	if observer, ok := s.cfg.Local.(spillObserver); ok {
+
+	// A segment that is late on a busy machine is no lack of room.
+	if observer, ok := s.cfg.Local.(spillObserver); ok && !timedOut {
 		observer.Spilled(l.frame.Source(), l.bytes)
 	}
 	return nil, nil, full
