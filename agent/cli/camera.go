@@ -119,7 +119,7 @@ func cameraCell(spec *wire.IngestionSpec) string {
 }
 
 func recordCell(r *wire.IngestRecord) string {
-	return ifSet(r.Only, "only ") + fmt.Sprintf("recorded in %s for %v", r.Instance, millis(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
+	return ifSet(r.Only, "only ") + fmt.Sprintf("recorded in %s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
 }
 
 // cameraTable shows the inputs that are cameras, and returns the others.

@@ -130,7 +130,7 @@ func (s *session) cameraList(all []wire.Camera) {
 
 		var recording string
 		if r := c.Record; r != nil {
-			recording = fmt.Sprintf("%s for %v", r.Instance, millis(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
+			recording = fmt.Sprintf("%s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
 			pixels = ifSet(!r.Only, pixels)
 		}
 		t.row(c.Source, c.Status.URL, c.Status.Node, c.Status.State, c.Status.Size, rateCell(c), pixels, recording, c.Trouble)

@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"fmt"
+	"time"
+
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -36,4 +39,17 @@ func extendDurations(cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		extendDurations(sub)
 	}
+}
+
+// keepText spells how long a recording is kept as people type it, without rounding.
+func keepText(ms int64) string {
+	const day = 24 * time.Hour
+	d := time.Duration(ms) * time.Millisecond
+	switch {
+	case d > day && d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	}
+	return d.String()
 }

@@ -23,3 +23,13 @@ func TestDurationFlagsAllTakeDays(t *testing.T) {
 		})
 	}
 }
+
+func TestKeepIsShownAsTyped(t *testing.T) {
+	t.Parallel()
+	const hour = 3_600_000
+	for ms, want := range map[int64]string{168 * hour: "7d", 24 * hour: "24h", 36 * hour: "36h", 90_000: "1m30s"} {
+		if got := keepText(ms); got != want {
+			t.Errorf("%d ms: got %s, want %s", ms, got, want)
+		}
+	}
+}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -120,7 +119,7 @@ func (s *session) startStageRecording(ctx context.Context, in wire.RecordedStage
 		s.note("warning: no stage is named %s yet. The recording begins when a group of that name forwards", in.Stage)
 	}
 	return s.print(row, func() {
-		fmt.Fprintf(s.out, "the results of %s are recorded in %s for %s\n", row.Stage, row.Instance, age(time.Duration(row.Keep)*time.Millisecond))
+		fmt.Fprintf(s.out, "the results of %s are recorded in %s for %s\n", row.Stage, row.Instance, keepText(row.Keep))
 	})
 }
 
