@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -339,6 +340,21 @@ func TestPutFrameReadsEachSpellingOfRefCount(t *testing.T) {
 		a.store.must(t, state.UpdateMetadata{Source: "cam", NodeTag: "node-1", Metadata: []byte(`{"ref_count":` + spelling + `}`)})
 		if put := decoded[wire.PutFrame](t, a.do("PUT", "/v1/frames/cam/cam%3F0%3F0__1/8x8", "x").want(t, 201)); put.Count != want {
 			t.Errorf("ref_count %s gives the count %d, want %d", spelling, put.Count, want)
+		}
+	}
+}
+
+func TestFrameInTheWantedFormatComesAsStored(t *testing.T) {
+	t.Parallel()
+	a, _ := withRedis(t, 1)
+
+	for n, format := range []string{"jpeg", "gray", "bgr24"} {
+		frame := fmt.Sprint("/v1/frames/cam/cam%3F0%3F0__", n+1)
+		a.do("PUT", frame+"/8x8?format="+format, "x").want(t, 201)
+
+		got := a.get(frame + "__8x8?format=" + format)
+		if named := cmp.Or(got.header.Get("X-Framedb-Format"), "bgr24"); got.body != "x" || named != format {
+			t.Errorf("got %q as %q, want x as %s", got.body, named, format)
 		}
 	}
 }

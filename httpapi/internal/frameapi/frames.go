@@ -93,6 +93,9 @@ func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	if jpeg != nil {
+		if value.Format != "" {
+			c.Header(headerFormat, string(wire.PixelsJPEG))
+		}
 		web.WriteBody(c, 0, "image/jpeg", jpeg)
 		return web.Reply{Written: true}, nil
 	}
