@@ -6,11 +6,13 @@ import (
 	"encoding/json"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // helloTimeout bounds the wait for a consumer's first line, and for sending a refusal.
@@ -34,7 +36,7 @@ func (s *Service) narrowHello(conn net.Conn, in *bufio.Reader, scope *web.Scope,
 	if err = json.Unmarshal(line, &hello); err != nil {
 		err = wire.Errorf(wire.CodeMalformed, "cannot read the request: %v", err)
 	}
-	if err = web.FirstError(err, hello.Validate(), scope.Consume(&hello.Consume), checkStage(&hello.Consume, scope, mayWrite), s.checkBacklog(&hello.Consume, scope)); err != nil {
+	if err = web.FirstError(err, hello.Validate(), scope.Consume(&hello.Consume), checkStage(&hello.Consume, scope, mayWrite), s.checkRedeploy(&hello.Consume, scope)); err != nil {
 		json.NewEncoder(conn).Encode(wire.Consuming{Error: wire.AsError(err)})
 		return nil
 	}
@@ -67,20 +69,26 @@ func checkStage(in *wire.Consume, scope *web.Scope, mayWrite bool) error {
 	return nil
 }
 
-// checkBacklog keeps a narrow token from lowering keep_last if that would drop frames of other sources.
-func (s *Service) checkBacklog(in *wire.Consume, scope *web.Scope) error {
-	if scope == nil || in.Group == "" || in.Transient || !in.NamesKeepLast() {
+// checkRedeploy keeps a narrow token from changes that harm a group's other sources. A lower keep_last
+// would drop their frames, and a stage would refuse their consumers.
+func (s *Service) checkRedeploy(in *wire.Consume, scope *web.Scope) error {
+	if scope == nil || in.Group == "" || in.Transient {
 		return nil
 	}
 	g, found := s.cfg.Store.View().Group(in.Group)
-	if !found || g.Permanent || in.KeepLast >= g.KeepLast || (in.Resumed && g.Revised > 0 && in.Forward == g.Forward) {
+	if !found || g.Permanent || (in.Resumed && g.Revised > 0 && in.Forward == g.Forward) {
+		return nil
+	}
+	if !slices.ContainsFunc(g.Patterns, func(p state.Pattern) bool { return scope.Source(p.Sources) != nil }) {
 		return nil
 	}
 
-	for _, p := range g.Patterns {
-		if scope.Source(p.Sources) != nil {
-			return wire.InField("keep_last", wire.Errorf(wire.CodeForbidden, "group %s also reads sources that the token does not allow: give at least its %d, or none", g.Name, g.KeepLast))
-		}
+	const shared = "group %s also reads sources that the token does not allow: "
+	switch {
+	case in.NamesKeepLast() && in.KeepLast < g.KeepLast:
+		return wire.InField("keep_last", wire.Errorf(wire.CodeForbidden, shared+"give at least its %d, or none", g.Name, g.KeepLast))
+	case in.Forward && !g.Forward:
+		return wire.InField("forward", wire.Errorf(wire.CodeForbidden, shared+"give the stage another name", g.Name))
 	}
 	return nil
 }

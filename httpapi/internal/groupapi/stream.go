@@ -27,7 +27,7 @@ const maxCount = 1 << 30
 // consumeStream streams frames over plain HTTP, for curl, browsers and simple programs.
 func (s *Service) consumeStream(c *gin.Context) (web.Reply, error) {
 	in, count, err := consumeQuery(c)
-	if err := web.FirstError(err, web.ScopeOf(c).Consume(&in), s.checkBacklog(&in, web.ScopeOf(c))); err != nil {
+	if err := web.FirstError(err, web.ScopeOf(c).Consume(&in), s.checkRedeploy(&in, web.ScopeOf(c))); err != nil {
 		return web.Reply{}, err
 	}
 	if in.Group != "" && s.cfg.Web.FromOtherSite(c.Request) {
