@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 const gateCamera = `{"url":"rtsp://127.0.0.1:9/secret","login":"u:secret@/","fps":5,"record":"disk-1","record_keep_ms":5000}`
@@ -85,9 +86,10 @@ func TestCameraChangesNeedUpgradedAgents(t *testing.T) {
 	for _, method := range []string{"POST", "PATCH", "DELETE"} {
 		changeGate(a, method, gateCamera).refused(t, wire.CodeConflict, "camera")
 	}
-	for _, path := range []string{"gate/record", "gate?modify_index=0"} {
-		a.do("PUT", "/v1/ingestions/"+path, "{}").refused(t, wire.CodeConflict, "modify_index")
+	for _, method := range []string{"PUT", "DELETE"} {
+		a.do(method, "/v1/ingestions/gate/record", "{}").refused(t, wire.CodeConflict, "record")
 	}
+	a.do("PUT", "/v1/ingestions/gate?modify_index=0", "{}").refused(t, wire.CodeConflict, "modify_index")
 }
 
 func TestCameraIsAddedOnceAndRemovedWhole(t *testing.T) {
@@ -182,4 +184,37 @@ func TestIngestionExpectsItsModifyIndex(t *testing.T) {
 	row, _ := a.store.View().Ingestion("gate")
 	a.do("PUT", fmt.Sprint(path, row.ModifyIndex), `{"ttl_ms":3}`).want(t, 200)
 	a.do("PUT", fmt.Sprint(path, row.ModifyIndex), `{"ttl_ms":4}`).refused(t, wire.CodePrecondition, "modify_index")
+}
+
+func TestCameraCannotTakeTheSourceOfAStage(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	a.store.must(t, state.JoinGroup{Name: "detector", Sources: []string{"gate"}, KeepLast: 1, Forward: true})
+
+	requestFrom(a, "127.0.0.1:4000", "POST", "/v1/cameras/detector.gate?wait=0", gateCamera).refused(t, wire.CodeConflict, "source")
+}
+
+func TestRecordingKeepsWhatIsNotNamed(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record":"disk-1","record_keep_ms":5000,"record_only":true}`).want(t, 201)
+	want := settingsOfGate(a)
+
+	a.do("PUT", "/v1/ingestions/gate/record", `{"instance":"disk-1"}`).want(t, 200)
+	a.do("DELETE", "/v1/ingestions/gate/record", "").refused(t, wire.CodeConflict, "") // it would start a decoder
+	if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
+		t.Errorf("got the recording %+v, want %+v", got.Record, want.Record)
+	}
+}
+
+func TestCameraWithoutRoomLeavesNoMapping(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	const inAlpha = `{"url":"rtsp://127.0.0.1:9","cluster":"alpha"}`
+	node := decoded[wire.Camera](t, changeGate(a, "POST", inAlpha).want(t, 201)).Status.Node
+	a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"node-1"}, Driver: "process", MaxCameras: 1}})
+
+	requestFrom(a, "127.0.0.1:4000", "POST", "/v1/cameras/yard?wait=0", inAlpha).refused(t, wire.CodeConflict, "camera")
+	a.get("/v1/sources/yard").want(t, 404)
 }

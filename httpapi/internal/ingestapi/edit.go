@@ -18,12 +18,9 @@ import (
 const maxEdits = 32
 
 // edit changes some ingestion settings of a source. If another change comes between, it calls
-// change again with the new settings. Settings that end up empty are deleted.
+// change again with the new settings. Settings that end up empty are deleted. The caller must have
+// checked RequireFormat5.
 func (s *Service) edit(c *gin.Context, source wire.SourceID, change func(*state.View, *wire.IngestionSpec) error) (wire.Ingestion, error) {
-	if err := s.cfg.Control.RequireFormat5("modify_index"); err != nil {
-		return wire.Ingestion{}, err
-	}
-
 	for range maxEdits {
 		v := s.currentView(c)
 		row := copyOfSettings(v, source)

@@ -13,7 +13,7 @@ import (
 // StartRecording starts or changes a source's recording, and keeps its other settings.
 func (s *Service) StartRecording(c *gin.Context, in *wire.StartRecording) (web.Reply, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
-	if err != nil {
+	if err := web.FirstError(err, s.cfg.Control.RequireFormat5("record")); err != nil {
 		return web.Reply{}, err
 	}
 
@@ -51,7 +51,7 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 // StopRecording ends a source's recording, and keeps its other settings.
 func (s *Service) StopRecording(c *gin.Context) (web.Reply, error) {
 	source, err := web.PathName[wire.SourceID](c, "source")
-	if err != nil {
+	if err := web.FirstError(err, s.cfg.Control.RequireFormat5("record")); err != nil {
 		return web.Reply{}, err
 	}
 
