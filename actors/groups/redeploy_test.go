@@ -254,3 +254,45 @@ func TestRerouteOfAPermanentStageSparesItsProgram(t *testing.T) {
 		return err
 	})
 }
+
+func TestRerouteSparesAPermanentRoute(t *testing.T) {
+	fx := newRedeployFixture(t)
+	fx.joinUntilEnd(stageOn("t", "cam-1"))
+	fx.request(state.CreateGroup{CreateGroup: wire.CreateGroup{Name: "e", Sources: []string{"cam-1"}, KeepLast: 10, Forward: true}})
+	fx.wantRouteKept()
+}
+
+// Older agents would apply JoinGroup without its GiveUp.
+func TestRerouteNeedsFormat5(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, "cam-1")
+	fx.joinUntilEnd(stageOn("t", "cam-1"))
+	fx.wantRouteKept()
+}
+
+// wantRouteKept checks that the stage e keeps its frames of cam-1 when a consumer names t instead.
+func (fx *fixture) wantRouteKept() {
+	fx.t.Helper()
+	fx.join(stageOn("e", "cam-1")).Close(false)
+	fx.put("cam-1", 1)
+
+	next := stageOn("e", "t.*")
+	fx.join(next).Close(false)
+	v := fx.state.View()
+	if routes := formerRoutes(v, &next); len(routes) > 0 || !recordOf(v, &next).Has("cam-1", "") {
+		fx.t.Errorf("got the patterns %+v and %d routes to give up, want cam-1 and none", recordOf(v, &next).Patterns, len(routes))
+	}
+	fx.wantPassed(fx.join(stageOn("e", "cam-1")), "1")
+}
+
+// Older agents would apply JoinGroup without its Replace.
+func TestRedeployBeforeFormat5RevisesNoRecord(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, "cam-1")
+	fx.join(keeping(10, "cam-1")).Close(false)
+	fx.join(keeping(2, "cam-1"))
+
+	if g, _ := fx.state.View().Group("g"); g.Revised != 0 {
+		t.Errorf("got a revision at %d, want none", g.Revised)
+	}
+}
