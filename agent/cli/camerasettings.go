@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,8 +38,6 @@ func (fl *settingsFlags) waitTime() time.Duration {
 func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire.CameraSettings, err error) {
 	given := cmd.Flags().Changed
 	switch {
-	case strings.Contains(source, "://"): // the usual error would quote its secrets
-		return settings, usagef(cmd, "SOURCE is the camera's name, such as gate, and not its URL")
 	case given("record") && fl.record.Instance == "":
 		return settings, usagef(cmd, "--record needs a persistent instance. To end a recording, run: framedb recording stop %s", source)
 	case given("record-keep") && fl.keep < time.Millisecond:

@@ -35,15 +35,25 @@ func deriveArgs(parent *cobra.Command) {
 func checkArgs(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if check(cmd, args) == nil {
-				return nil
+			if check(cmd, args) != nil {
+				return wrongArgs(cmd, args)
 			}
-			return wrongArgs(cmd, args)
+			return refuseURLAsSource(cmd, args)
 		}
 	}
 	for _, sub := range cmd.Commands() {
 		checkArgs(sub)
 	}
+}
+
+// refuseURLAsSource precedes the usual check of a name, whose error would quote the URL's secrets.
+func refuseURLAsSource(cmd *cobra.Command, args []string) error {
+	_, synopsis, _ := strings.Cut(cmd.Use, " ")
+	takesSource := strings.HasPrefix(strings.TrimPrefix(synopsis, "["), "SOURCE")
+	if takesSource && len(args) > 0 && strings.Contains(args[0], "://") {
+		return usagef(cmd, "SOURCE is a name, such as gate, and not a URL")
+	}
+	return nil
 }
 
 func wrongArgs(cmd *cobra.Command, args []string) error {
