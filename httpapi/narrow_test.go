@@ -208,7 +208,7 @@ func TestNarrowTokenDropsNoBacklogOfOtherSources(t *testing.T) {
 	a.doNarrow("GET", "/v1/consume?source=cam-1&group=shared&keep_last=1", "").refused(t, wire.CodeForbidden, "keep_last")
 }
 
-func TestNarrowTokenMakesNoStageOfOtherSources(t *testing.T) {
+func TestNarrowTokenChangesNoGroupOfOtherSources(t *testing.T) {
 	t.Parallel()
 	tokens := newNarrowTokens(t)
 	a := newAPI(t, tokens.configure)
@@ -217,14 +217,18 @@ func TestNarrowTokenMakesNoStageOfOtherSources(t *testing.T) {
 	a.store.must(t, state.JoinGroup{Name: "own", Sources: []string{"cam-1"}, KeepLast: 1})
 	tokens.grant("writer", "sources=cam-1,shared.cam-1,own.cam-1")
 
-	for group, refused := range map[string]bool{"shared": true, "own": false} {
+	for change, refused := range map[string]bool{
+		`"group":"shared","forward":true`: true,
+		`"group":"shared","spread":true`:  true,
+		`"group":"own","forward":true`:    false,
+	} {
 		conn, in := begin(t, addr, "GET /v1/consume", narrowToken, upgrade...)
 		response(t, in, 101)
-		fmt.Fprintf(conn, `{"consumer":"0123456789abcdef","sources":["cam-1"],"forward":true,"group":%q}`+"\n", group)
+		fmt.Fprintf(conn, `{"consumer":"0123456789abcdef","sources":["cam-1"],%s}`+"\n", change)
 
 		var answer struct{ Error *wire.Error }
 		if err := json.NewDecoder(in).Decode(&answer); err != nil || (answer.Error != nil) != refused {
-			t.Errorf("group %s: got %v, %v, want a refusal: %t", group, answer.Error, err, refused)
+			t.Errorf("%s: got %v, %v, want a refusal: %t", change, answer.Error, err, refused)
 		}
 	}
 }

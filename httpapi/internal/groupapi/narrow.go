@@ -70,7 +70,7 @@ func checkStage(in *wire.Consume, scope *web.Scope, mayWrite bool) error {
 }
 
 // checkRedeploy keeps a narrow token from changes that harm a group's other sources. A lower keep_last
-// would drop their frames, and a stage would refuse their consumers.
+// would drop their frames, spread decides their order, and a stage would refuse their consumers.
 func (s *Service) checkRedeploy(in *wire.Consume, scope *web.Scope) error {
 	if scope == nil || in.Group == "" || in.Transient {
 		return nil
@@ -87,6 +87,8 @@ func (s *Service) checkRedeploy(in *wire.Consume, scope *web.Scope) error {
 	switch {
 	case in.NamesKeepLast() && in.KeepLast < g.KeepLast:
 		return wire.InField("keep_last", wire.Errorf(wire.CodeForbidden, shared+"give at least its %d, or none", g.Name, g.KeepLast))
+	case in.NamesSpread() && in.Spread != g.Spread:
+		return wire.InField("spread", wire.Errorf(wire.CodeForbidden, shared+"leave this setting out", g.Name))
 	case in.Forward && !g.Forward:
 		return wire.InField("forward", wire.Errorf(wire.CodeForbidden, shared+"give the stage another name", g.Name))
 	}
