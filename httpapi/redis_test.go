@@ -356,5 +356,8 @@ func TestFrameInTheWantedFormatComesAsStored(t *testing.T) {
 		if named := cmp.Or(got.header.Get("X-Framedb-Format"), "bgr24"); got.body != "x" || named != format {
 			t.Errorf("got %q as %q, want x as %s", got.body, named, format)
 		}
+		if got := a.get(frame + "__8x8?format=raw"); got.body != "x" {
+			t.Errorf("got %q with another format, want the stored bytes", got.body)
+		}
 	}
 }

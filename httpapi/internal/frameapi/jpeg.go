@@ -15,8 +15,7 @@ import (
 // jpegOf returns a value as a JPEG, or nil if the request gets the stored bytes.
 func (s *Service) jpegOf(c *gin.Context, value *thumbnail.Frame) ([]byte, error) {
 	// A program may read with the query that it writes with.
-	stored := cmp.Or(value.Format, string(wire.PixelsBGR24))
-	if c.Query("format") == stored && stored != string(wire.PixelsJPEG) {
+	if format := c.Query("format"); format != "" && format != string(wire.PixelsJPEG) {
 		return nil, nil
 	}
 
@@ -30,7 +29,7 @@ func (s *Service) jpegOf(c *gin.Context, value *thumbnail.Frame) ([]byte, error)
 	}
 
 	// A value without a format is a picture with a header, or bgr24. Raw pixels may begin like a header.
-	f := wire.ConsumedFrame{Source: wire.SourceID(c.Param("source")), Format: stored}
+	f := wire.ConsumedFrame{Source: wire.SourceID(c.Param("source")), Format: cmp.Or(value.Format, string(wire.PixelsBGR24))}
 	fmt.Sscanf(value.Size, "%7dx%7d", &f.Width, &f.Height) // other names leave 0, which Convert refuses
 	header, isPicture := images.Probe(value.Data)
 	if isPicture && value.Format == "" && (header.Size() == value.Size || len(value.Data) != 3*f.Width*f.Height) {
