@@ -33,7 +33,7 @@ func badNames(field string) []string {
 // when no node tag is given.
 var tagIsOptional = map[string]bool{
 	"/v1/frames/:source/decr": true, "/v1/frames/:source/retain": true, "/v1/leases/:lease": true,
-	"/v1/groups": true, "/v1/groups/:name": true,
+	"/v1/groups": true, "/v1/groups/:name": true, "/v1/cameras/:source": true,
 }
 
 // Every name field rejects invalid names, and the error uses the client's spelling of the

@@ -269,7 +269,7 @@ func (a *archive) blank(from, to float64, content string) {
 }
 
 func testEmpty(a *archive) {
-	if _, err := a.find(wire.Period{}); !errors.Is(err, wire.ErrNotFound) || !strings.Contains(err.Error(), "--record") {
+	if _, err := a.find(wire.Period{}); !errors.Is(err, wire.ErrNotFound) || !strings.Contains(err.Error(), "framedb recording start gate --to") {
 		a.Errorf("without a recording: %v", err)
 	}
 	a.blank(0, 10, "a")

@@ -151,7 +151,7 @@ func missedFrames(cluster wire.ClusterName, name wire.GroupName, g groupstore.Gr
 // moreConsumers advises a slow group. Without spread, each source goes to one consumer.
 func moreConsumers(g groupstore.GroupState) string {
 	if !g.Spread && len(g.Consumers) >= len(g.Sources) {
-		return "Each of its sources has a consumer, so more consumers help only with spread, which gives up the order of frames. Use that"
+		return "Each of its sources has a consumer, so more consumers help only with spread, which gives each only some frames of a source. Use that"
 	}
 	return "Start more consumers for it"
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,9 +22,6 @@ const (
 
 // mapSource gives the source of a new camera a placed mapping, unless it has a mapping.
 func (r *cameraChange) mapSource(v *state.View, in *wire.AddCamera, spec *wire.IngestionSpec) error {
-	if err := web.FirstError(web.CheckOptional("node_tag", in.NodeTag), web.CheckOptional("cluster", in.Cluster)); err != nil {
-		return err
-	}
 	if mappings := v.MappingsOf(r.source); len(mappings) > 0 {
 		return r.checkMapped(mappings[0], in)
 	}

@@ -52,6 +52,10 @@ func (s *Service) changeCamera(c *gin.Context, status int, change func(*cameraCh
 
 // AddCamera maps a source, gives it a camera, and waits for its first picture.
 func (s *Service) AddCamera(c *gin.Context, in *wire.AddCamera) (web.Reply, error) {
+	if err := web.FirstError(web.CheckOptional("node_tag", in.NodeTag), web.CheckOptional("cluster", in.Cluster)); err != nil {
+		return web.Reply{}, err
+	}
+
 	return s.changeCamera(c, http.StatusCreated, func(r *cameraChange) (wire.Camera, error) { return r.add(in) })
 }
 
