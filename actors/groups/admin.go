@@ -203,8 +203,8 @@ func (h *Hub) forEachCluster(ctx context.Context, v *state.View, clusters []wire
 func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error) {
 	h.leader.Wait(ctx) // without a leader, unrecord fails
 	v := h.cfg.View()
-	found := h.locate(ctx, v, name)
-	removed, clusters := wire.RemovedGroup{Name: name}, []wire.ClusterName(nil)
+	found, clusters := h.search(ctx, v, name)
+	removed := wire.RemovedGroup{Name: name}
 	for cluster, g := range found {
 		if len(g.Consumers) > 0 {
 			return wire.RemovedGroup{}, wire.Errorf(wire.CodeConflict, "group %q has consumers on cluster %s: stop them first; framedb group list names them", name, cluster)
@@ -212,7 +212,6 @@ func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord fun
 		for _, source := range g.Sources {
 			removed.Frames += source.Waiting
 		}
-		clusters = append(clusters, cluster)
 	}
 	if _, recorded := v.Group(name); recorded {
 		if err := unrecord(); err != nil {
@@ -221,6 +220,8 @@ func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord fun
 	} else if len(found) == 0 {
 		return wire.RemovedGroup{}, wire.Errorf(wire.CodeNotFound, "group %q is unknown", name)
 	}
+
+	// The clusters that lacked the group are told too, because a plan with it may be on its way there.
 	v = h.cfg.View()
 	for _, err := range h.forEachCluster(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
 		return clusterpool.Groups(to).RemoveGroup(ctx, name, v.Index())
@@ -234,11 +235,17 @@ func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord fun
 
 // locate returns the state of a group on each reachable cluster that has it.
 func (h *Hub) locate(ctx context.Context, v *state.View, name wire.GroupName) map[wire.ClusterName]groupstore.GroupState {
+	found, _ := h.search(ctx, v, name)
+	return found
+}
+
+// search is like locate. It also returns all clusters with groups that have answered.
+func (h *Hub) search(ctx context.Context, v *state.View, name wire.GroupName) (found map[wire.ClusterName]groupstore.GroupState, answered []wire.ClusterName) {
 	var clusters []wire.ClusterName
 	for _, c := range v.Clusters() {
 		clusters = append(clusters, c.Name)
 	}
-	found := map[wire.ClusterName]groupstore.GroupState{}
+	found = map[wire.ClusterName]groupstore.GroupState{}
 	var mu sync.Mutex
 	h.forEachCluster(ctx, v, clusters, func(ctx context.Context, to *frames.Cluster) error {
 		if uses, err := clusterpool.Groups(to).UsesGroups(ctx); !uses || err != nil {
@@ -250,9 +257,12 @@ func (h *Hub) locate(ctx context.Context, v *state.View, name wire.GroupName) ma
 		if g.KeepLast > 0 {
 			found[to.Name()] = g
 		}
+		if err == nil {
+			answered = append(answered, to.Name())
+		}
 		return err
 	})
-	return found
+	return found, answered
 }
 
 // ForLane returns the subscriptions that must exist before ingestion writes a source's frames

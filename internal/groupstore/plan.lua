@@ -7,6 +7,7 @@
 --
 --    framedb:applied            the index up to which the owner has applied its plans
 --    framedb:applied:<S>        the index of the last plan for all recorded groups of S
+--    framedb:removals           sorted set: the last removed groups, by the index of that; it lasts a minute
 --    framedb:subscriptions:<G>  hash: permanent (the index of its settings), lost (the index
 --                               at which G was found missing, or 0), removed, and fields
 --                               "<word> <S>": report (the index of the last one taken
@@ -125,8 +126,11 @@ local function group_subscribe(keys, args)
   local plan, groups, ending = cjson.decode(args[1]), {}, 0
   if plan.owner and plan.after > tonumber(redis.call('GET', 'framedb:applied') or 0) then return -1 end
   for g, it in pairs(plan.groups or {}) do
-    groups[g] = prepare(plan.index, g, it)
-    if not groups[g] then ending = ending + 1 end
+    -- An agent may have planned before it learned of the group's removal. A consumer starts the group anew.
+    if plan.asked or plan.index >= tonumber(redis.call('ZSCORE', 'framedb:removals', g) or 0) then
+      groups[g] = prepare(plan.index, g, it)
+      if not groups[g] then ending = ending + 1 end
+    end
   end
   for _, s in ipairs(plan.sources or {}) do
     begin_stay(s.source, s.stay)
@@ -231,6 +235,11 @@ local function group_remove(keys, args)
   local g = args[1]
   local consumers = redis.call('HLEN', 'framedb:members:' .. g)
   if consumers > 0 or tonumber(redis.call('HGET', subscriptions(g), 'permanent') or 0) > tonumber(args[2]) then return consumers end
+
+  redis.call('ZADD', 'framedb:removals', 'GT', args[2], g)
+  redis.call('ZREMRANGEBYRANK', 'framedb:removals', 0, -1001)
+  redis.call('EXPIRE', 'framedb:removals', 60)
+
   redis.call('DEL', 'framedb:positions:' .. g)
   redis.call('ZREM', 'framedb:ended', g)
   if redis.call('EXISTS', 'framedb:group:' .. g) == 0 then return 0 end

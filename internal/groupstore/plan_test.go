@@ -36,6 +36,19 @@ func TestPlanStartsSubscriptionWithHistoryOnce(t *testing.T) {
 	wantStored(t, rdb, source)
 }
 
+func TestPlanFromBeforeARemovalBringsNoGroupBack(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	must(t, c.RemoveGroup(t.Context(), "g", 6))
+
+	must(t, c.Subscribe(t.Context(), planOf(5, groupstore.GroupPlan{KeepLast: 10}, groupstore.Subscription{})))
+	write(t, c, source, 1) // nobody collects it
+
+	must(t, c.Subscribe(t.Context(), planOf(7, groupstore.GroupPlan{KeepLast: 10}, groupstore.Subscription{})))
+	write(t, c, source, 2)
+	wantCounters(t, c, "g", counters{Waiting: 1})
+}
+
 func TestPlanHandsEachReportOverOnce(t *testing.T) {
 	t.Parallel()
 	_, c := single(t)
