@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"unicode/utf8"
 )
 
 // labelled is the part of a meta that has labels. A meta is a program's data, so any part may have
@@ -50,8 +51,13 @@ func hasLabel(line []byte, label string) bool {
 
 // textOf returns the text of a JSON string or number, and "" for any other value.
 func textOf(value json.RawMessage) string {
-	if len(value) > 0 && bytes.ContainsAny(value[:1], "-0123456789") {
+	switch {
+	case len(value) == 0:
+		return ""
+	case bytes.ContainsAny(value[:1], "-0123456789"):
 		return string(value)
+	case value[0] == '"' && !bytes.Contains(value, []byte(`\`)) && utf8.Valid(value): // the usual case needs no parser
+		return string(bytes.Trim(value, `"`))
 	}
 
 	var text string

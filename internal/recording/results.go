@@ -96,10 +96,10 @@ func timeOfLine(line []byte) (time.Time, bool) {
 	return at, err == nil
 }
 
-// eachLine calls f for each line of a segment of results. The line lies in buffer.
-func eachLine(r io.Reader, buffer []byte, f func(at time.Time, line []byte) error) error {
+// eachLine calls f for each line of a segment of results. The line is valid during the call.
+func eachLine(r io.Reader, f func(at time.Time, line []byte) error) error {
 	lines := bufio.NewScanner(r)
-	lines.Buffer(buffer, maxLine)
+	lines.Buffer(nil, maxLine)
 	for lines.Scan() && lines.Err() == nil { // after an error, the last line may be cut off
 		at, ok := timeOfLine(lines.Bytes())
 		if !ok {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"hash/maphash"
-	"io"
 	"maps"
 	"slices"
 	"time"
@@ -107,23 +106,22 @@ func hasResults(ctx context.Context, instances []Instance, source wire.SourceID)
 // Errors: ErrNotFound (a segment is gone), ErrCorrupt, those of the instances and of f.
 func (r *Results) Each(ctx context.Context, label string, f func(at time.Time, line []byte) error) error {
 	seen, seed := map[uint64]time.Time{}, maphash.MakeSeed()
-	filter := func(at time.Time, line []byte) error {
-		if !inPeriod(at, r.period) || (label != "" && !hasLabel(line, label)) {
-			return nil
-		}
 
-		sum := maphash.Bytes(seed, line)
-		if _, repeated := seen[sum]; repeated {
-			return nil
-		}
-		seen[sum] = at
-		return f(at, line)
-	}
+	return r.eachMatches(ctx, label, func(m *matches) error {
+		maps.DeleteFunc(seen, func(_ uint64, at time.Time) bool { return at.Before(m.segment.From) })
 
-	reader, buffer := Reader{Store: r.store}, make([]byte, maxLine)
-	return r.eachSegment(ctx, func(s *Segment) error {
-		maps.DeleteFunc(seen, func(_ uint64, at time.Time) bool { return at.Before(s.From) })
-		return reader.read(ctx, s, func(data io.Reader) error { return eachLine(data, buffer, filter) })
+		for _, line := range m.lines {
+			sum := maphash.Bytes(seed, line.text)
+			if _, repeated := seen[sum]; repeated {
+				continue
+			}
+
+			seen[sum] = line.at
+			if err := f(line.at, line.text); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
