@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
@@ -16,21 +17,36 @@ type consumerMemory struct {
 	users  atomic.Int64
 }
 
+// A consumer without shared memory gets copies for as long as its connection lasts. So it tries again
+// after an attempt that failed slowly, which means a busy machine. A refusal comes at once.
+const (
+	memoryAttempts    = 5
+	slowMemoryAttempt = 500 * time.Millisecond
+)
+
 // openConsumerMemory returns the handle and the ID for wire.Consume.Memory. It returns nil
 // and 0 if shared memory is unavailable; the agent then sends the data.
 func openConsumerMemory(ctx context.Context, c *Client, a *agent) (*consumerMemory, uint64) {
 	if a.socket == "" || !sharedmem.Supported {
 		return nil, 0
 	}
-	m := &consumerMemory{client: sharedmem.New(a.socket, c.agents.token.Now)}
-	m.users.Store(1)
-	number, err := m.client.Hold(ctx)
-	if err != nil {
-		c.log.Debug("shared memory is unavailable; frames will be copied", "agent", a.addr, "err", err)
+
+	for attempt := 1; ; attempt++ {
+		m := &consumerMemory{client: sharedmem.New(a.socket, c.agents.token.Now)}
+		m.users.Store(1)
+
+		began := time.Now()
+		number, err := m.client.Hold(ctx)
+		if err == nil {
+			return m, number
+		}
 		m.client.Close()
-		return nil, 0
+
+		if time.Since(began) < slowMemoryAttempt || attempt == memoryAttempts {
+			c.log.Debug("shared memory is unavailable; frames will be copied", "agent", a.addr, "err", err)
+			return nil, 0
+		}
 	}
-	return m, number
 }
 
 func (m *consumerMemory) frame(f wire.ConsumedFrame) (*Frame, error) {
