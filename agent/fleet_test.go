@@ -175,8 +175,8 @@ func (c countedConn) Write(b []byte) (int, error) {
 }
 
 // The last agent to join becomes ready, and an acknowledged change reaches all agents.
+// It runs alone: under the race detector, the agents' heartbeats need most of a core.
 func TestManyAgentsConverge(t *testing.T) {
-	t.Parallel()
 	f := startFleet(t, 20)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()

@@ -16,8 +16,8 @@ if [ "${1:-}" = -race ]; then
   flags+=(-race -gcflags=image/jpeg=-race=false)
 fi
 
-# The longest packages start first.
+# The longest packages start first. Those with many agents start apart, because together they starve each other on two cores.
 if (($# == 0)); then
-  set -- ./agent ./internal/soak/groups ./internal/soak/fleet ./httpapi ./internal/soak ./internal/backup ./deploy/process ./raftstore ./internal/video ./...
+  set -- ./agent ./httpapi ./internal/backup ./internal/soak ./deploy/process ./internal/soak/groups ./raftstore ./internal/video ./internal/soak/fleet ./...
 fi
 exec go test "${flags[@]}" "$@"
