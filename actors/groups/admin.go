@@ -203,7 +203,7 @@ func (h *Hub) forEachCluster(ctx context.Context, v *state.View, clusters []wire
 func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord func() error) (wire.RemovedGroup, error) {
 	h.leader.Wait(ctx) // without a leader, unrecord fails
 	v := h.cfg.View()
-	found, clusters := h.search(ctx, v, name)
+	found, clusters := h.locate(ctx, v, name)
 	removed := wire.RemovedGroup{Name: name}
 	for cluster, g := range found {
 		if len(g.Consumers) > 0 {
@@ -233,14 +233,9 @@ func (h *Hub) RemoveGroup(ctx context.Context, name wire.GroupName, unrecord fun
 	return removed, nil
 }
 
-// locate returns the state of a group on each reachable cluster that has it.
-func (h *Hub) locate(ctx context.Context, v *state.View, name wire.GroupName) map[wire.ClusterName]groupstore.GroupState {
-	found, _ := h.search(ctx, v, name)
-	return found
-}
-
-// search is like locate. It also returns all clusters with groups that have answered.
-func (h *Hub) search(ctx context.Context, v *state.View, name wire.GroupName) (found map[wire.ClusterName]groupstore.GroupState, answered []wire.ClusterName) {
+// locate returns the state of a group on each reachable cluster that has it, and all clusters with
+// groups that have answered.
+func (h *Hub) locate(ctx context.Context, v *state.View, name wire.GroupName) (found map[wire.ClusterName]groupstore.GroupState, answered []wire.ClusterName) {
 	var clusters []wire.ClusterName
 	for _, c := range v.Clusters() {
 		clusters = append(clusters, c.Name)
