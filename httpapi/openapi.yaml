@@ -2397,6 +2397,12 @@ components:
       properties:
         run: {type: string, pattern: '^[A-Za-z0-9]{16,64}$', description: an ID that the writer chooses}
         wait_for: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/GroupName'}, description: 'the awaited groups, of the source or of the stages behind it; default: permanent groups and named groups with consumers, or else the first named group'}
+        await_readers: {type: boolean, description: 'without `wait_for`: also wait until each awaited stage has a reader or a recording'}
+        job: {type: string, pattern: '^[A-Za-z0-9]{16,64}$', description: 'the same for runs that resume one another. A run replaces an earlier one of its job at once, and its end reaches only consumers that were connected at one of its requests'}
+        unordered: {type: boolean, description: stages with `spread` hand each frame on at once}
+        window: {type: integer, minimum: 0, maximum: 4096, description: 'sets the `window` of the response'}
+        name_failures: {type: boolean, description: 'ask for `progress.failed`, from the first request on'}
+        noted: {type: array, maxItems: 4096, items: {type: string}, description: frames of `progress.failed` that need not be repeated}
         clusters: {type: array, items: {type: string}, description: 'those of the response, once the run has started'}
         frames: {type: integer, minimum: 0, description: how many frames are stored}
         until_done: {type: integer, description: wait until `done` is at least this value}
@@ -2411,6 +2417,8 @@ components:
         state: {type: string, enum: [waiting, running, ended]}
         awaited: {type: array, items: {type: string}, description: the groups that get every frame}
         missing: {type: array, items: {type: string}, description: the awaited groups without a consumer}
+        unread: {type: array, items: {type: string}, description: the stages for whose readers the run waits}
+        window: {type: integer, description: 'how far the writer may be ahead of `done`; by default 64, or what the consumers'' batches need'}
         clusters: {type: array, items: {type: string}}
         done: {type: integer, description: how many frames all awaited groups have finished; negative while they work on earlier frames}
         max_bytes: {type: integer, description: 'the run''s share of the memory, which changes as other runs come and go; absent for no limit'}
@@ -2419,7 +2427,17 @@ components:
           type: object
           properties:
             unfinished: {type: array, items: {type: string}, description: 'the frames that an awaited group has not acknowledged, behind stages too, by the names that they were stored under'}
-            missed: {type: boolean, description: 'a frame has failed or was lost, so others may be unfinished too'}
+            failed:
+              type: array
+              description: the frames that an awaited group has given up, until `noted` names them
+              items:
+                type: object
+                required: [frame, group, reason]
+                properties:
+                  frame: {type: string}
+                  group: {type: string}
+                  reason: {type: string, enum: [failed, lost, without_size]}
+            missed: {type: boolean, description: 'a frame that `failed` does not name has failed or was lost, so others may be unfinished too'}
     CreateGroup:
       type: object
       required: [group, sources]
