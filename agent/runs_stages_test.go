@@ -24,7 +24,7 @@ func TestRunsCoverStages(t *testing.T) {
 	for name, test := range map[string]func(*runFixture){
 		"Paced": runIsPacedByLastStage, "Nothing": runEndsWithoutForwardedFrames, "Default": runAwaitsChainByDefault, "Before": runAwaitsEarlierStages,
 		"Repeated": runsEndApartBehindStage, "Poison": runFailsBehindStage, "Late": runEndPassesLateStage, "Shell": runThroughShellStage,
-		"Pattern": loopWaitsForUnmatchedPattern,
+		"Pattern": loopWaitsForUnmatchedPattern, "Branches": runFailsIfStageSkipsBranch,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -200,4 +200,14 @@ func loopWaitsForUnmatchedPattern(fx *runFixture) {
 	_, wait := putAll(fx.sibling("2", "c1").start(), 2)
 	fx.wantAll(c, 0, 2)
 	fx.must(wait())
+}
+
+func runFailsIfStageSkipsBranch(fx *runFixture) {
+	fx.stage("a", "", true)
+	fx.stage("b", "", true)
+	both := []string{string(fx.group("a")) + ".*", string(fx.group("b")) + ".*"}
+	fx.consume(client.Consume{Sources: both, Group: fx.group("c"), Forward: true})
+
+	_, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("c")}})
+	fx.expectError(err, client.ErrRunFailed, "the stage branches-c skips branches-", "narrow its patterns")
 }

@@ -8,6 +8,7 @@ local max_deliveries, keep_failed = 3, 10000
 local recheck_ms = 50
 
 local order = {} -- see order.lua
+local awaited = {} -- see awaited.lua
 
 -- give assigns a source to c, or unassigns it if c is ''.
 local function give(g, source, c)
@@ -50,14 +51,15 @@ end
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
   local fields = {reported(source), field.ends .. source, field.has_gaps .. source, field.results .. source}
-  for letter in ('honwadflrzmquxPHL'):gmatch('.') do fields[#fields + 1] = letter .. source end
+  for letter in ('honwadflrzmquxPHLW'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
   redis.call('DEL', gaps.key(g, source))
 end
 
 -- skip counts a frame that the group gives up, as failed, lost or without its size.
-local function skip(g, letter, source)
+local function skip(g, letter, source, frame)
   note(g, letter, source)
+  awaited.give_up(g, letter, source, frame)
   if letter ~= field.lost then report_again(g, source, '1') end
   redis.call('HSET', 'framedb:group:' .. g, field.skipped_at .. source, stamp())
 end
@@ -82,7 +84,7 @@ end
 -- fail releases a frame that was delivered too often and records the failure.
 local function fail(g, mark, frame, sizes)
   finish(mark, frame, sizes)
-  skip(g, field.failed, source_of(frame))
+  skip(g, field.failed, source_of(frame), frame)
   redis.call('RPUSH', 'framedb:failed', cjson.encode({group = g, frame = frame, mark = mark, at = millis()}))
   redis.call('LTRIM', 'framedb:failed', -keep_failed, -1)
   record({kind = 'frame_failed', group = g, frame = frame})
@@ -158,7 +160,7 @@ local function ack(g, c, letter, args, first, forwarded)
         if before > 0 then redis.call('HDEL', group, field.dropped_before .. mark) end
         gaps.pass_on(g, source, dropped + before, restarted)
       else
-        skip(g, letter, source)
+        skip(g, letter, source, frame)
         withdraw(g, source, mark, dropped)
       end
       n = n + 1
@@ -189,7 +191,7 @@ local function first_mark(g, source, last)
     local mark, _, dropped, _, frame = parse(entry)
     if tonumber(mark) > last or is_marked(frame, mark) then return tonumber(mark) end
     redis.call('LPOP', list)
-    skip(g, field.lost, source)
+    skip(g, field.lost, source, frame)
     report_again(g, source, dropped)
   end
 end
@@ -205,15 +207,21 @@ end
 local stands_at_end -- see run_end.lua
 
 -- is_paused reports whether a source delivers nothing for now: it is moving between
--- consumers or clusters, the end of a run comes first, or its first frame was returned with a delay.
+-- consumers or clusters, the end of a run comes first, a run has no room for the stage's data, or its first
+-- frame was returned with a delay.
 local function is_paused(t, source)
   local group = 'framedb:group:' .. t.g
-  local handover, pause, origin = unpack(redis.call('HMGET', group, field.handover .. source, field.postponed .. source, field.ends .. source))
+  local handover, pause, origin, data_bytes = unpack(redis.call('HMGET', group,
+    field.handover .. source, field.postponed .. source, field.ends .. source, field.data_bytes .. source))
   if handover and t.now < tonumber(handover) then
     t.retry = math.min(t.retry or math.huge, handover - t.now)
     return true
   end
   if t.moved and is_held(t.g, source) or origin and stands_at_end(t, source, origin) then return true end
+  if data_bytes and awaited.lacks_room(t.g, source, data_bytes) then
+    t.retry = math.min(t.retry or recheck_ms, recheck_ms)
+    return true
+  end
   if not pause then return false end
   local last, due = pause:match('^(%d+) (%d+)$')
   local left = due - t.now
@@ -240,7 +248,7 @@ local function next_entry(g, source)
     if not entry then return end
     local mark, deliveries, dropped, _, frame = parse(entry)
     if is_marked(frame, mark) then return entry, counted(deliveries) > 0 end
-    skip(g, field.lost, source)
+    skip(g, field.lost, source, frame)
     report_again(g, source, dropped)
   end
 end
@@ -313,8 +321,13 @@ local function group_take(keys, args)
   local info = redis.call('HGET', 'framedb:members:' .. g, c)
   if not info then return redis.error_reply('GONE it expired') end
   if has_moved(info, args[3]) then return redis.error_reply('SUPERSEDED by another session') end
-  if redis.call('HLEN', 'framedb:held:' .. c) + n > tonumber(args[5]) then return redis.error_reply('HOLDS too many') end
-  local spread, keep = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'spread', 'keep'))
+  local held = redis.call('HLEN', 'framedb:held:' .. c)
+  if held + n > tonumber(args[5]) then return redis.error_reply('HOLDS too many') end
+
+  local spread, keep, batch = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'spread', 'keep', field.batch .. c))
+  local wanted = held + (keep == '1' and math.min(n, 1) or n)
+  if wanted > tonumber(batch or 1) then redis.call('HSET', 'framedb:group:' .. g, field.batch .. c, wanted) end
+
   local turn = micros()
   local t = {
     g = g, c = c, now = math.floor(turn / 1000), ready = 'framedb:ready:' .. g .. ':' .. (spread == '1' and '' or c),

@@ -1,7 +1,7 @@
 
 -- Stages: a consumer acknowledges a frame and hands it on, in one step. This file continues
 -- deliver.lua and move.lua.
--- luacheck: read globals ack announce count_prefix digits field is_marked note order parse receivers source_of stays
+-- luacheck: read globals ack announce awaited count_prefix digits field is_marked note order parse receivers source_of stays
 -- luacheck: ignore 211/group_.* 212/keys (called by Redis)
 --
 --    framedb:names:<ID>    set: the forwarded frames that share the local pixels whose descriptor
@@ -112,6 +112,7 @@ function stage.hand_on(g, c, entry, step)
     return false, select(2, ack(g, c, field.lost, {mark}, 1))
   end
   local named = stage.carry(command, frame, name, all:sub(#sizes + 1), step)
+  if named ~= '' then awaited.weigh_data(g, source, name, named) end
 
   -- The acknowledgement comes first, so that the gaps which it passes on lie before the new frame.
   local _, busy = ack(g, c, field.acknowledged, {mark}, 1, step.rest)
@@ -149,7 +150,8 @@ local function group_forward(keys, args)
   for suffix in added:gmatch('[^,]+') do table.insert(step.added, suffix) end
   if #args > 10 and not stage.overfill(step, {unpack(args, 11)}) then return redis.error_reply('OOM no memory is left for the data') end
 
-  if wait ~= '0' and redis.call('HGET', 'framedb:group:' .. g, 'spread') == '1' then
+  local is_pool = wait ~= '0' and redis.call('HGET', 'framedb:group:' .. g, 'spread') == '1'
+  if is_pool and not awaited.get(g, source_of((select(5, parse(entry)))), 'unordered') then
     order.forward(g, c, entry, step, tonumber(wait))
   else
     local _, busy = stage.hand_on(g, c, entry, step)

@@ -58,9 +58,11 @@ local field = {
   restart = 'x', -- 1 if a restart has to be reported, or the mark of the frame that reports it
   ends = 'y', -- the origin of runs whose ends may stand in the queue; see run_end.lua
   results = 'R', -- see results.lua
+  data_bytes = 'W', -- see awaited.lua
   has_gaps = 'i', -- see gaps.lua
   dropped_before = 'j', -- followed by the mark of a pending frame instead: the gaps that it reports
   credit = 'c', -- followed by a consumer instead; see push.lua
+  batch = 'B', -- followed by a consumer instead: the most frames that it has wanted to hold, if more than one
 }
 
 local keep_ended, keep_events = 1000, 100
@@ -192,12 +194,17 @@ local function drop(g, source, keep, length, forced)
   end
 end
 
--- frame_bytes estimates the memory of an entry's frame.
-local function frame_bytes(entry)
-  local _, _, _, _, frame, sizes = parse(entry)
-  local bytes = 100
+-- stored_bytes returns the bytes of a frame in a list of sizes or named data.
+local function stored_bytes(frame, sizes)
+  local bytes = 0
   for size in sizes:gmatch('[^,]+') do bytes = bytes + redis.call('STRLEN', frame .. '__' .. size) end
   return bytes
+end
+
+-- frame_bytes estimates the memory of an entry and its frame.
+local function frame_bytes(entry)
+  local _, _, _, _, frame, sizes = parse(entry)
+  return 100 + #entry + stored_bytes(frame, sizes)
 end
 
 -- signal publishes a message for the subscribers of this server only.

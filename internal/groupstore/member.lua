@@ -122,7 +122,7 @@ local function leave(g, c)
   local info = redis.call('HGET', 'framedb:members:' .. g, c)
   if redis.call('HDEL', 'framedb:members:' .. g, c) == 0 then return 0 end
   local group = 'framedb:group:' .. g
-  redis.call('HDEL', group, field.credit .. c)
+  redis.call('HDEL', group, field.credit .. c, field.batch .. c)
   local fields = redis.call('HGETALL', group)
   for i = 1, #fields, 2 do
     local letter, source = fields[i]:sub(1, 1), fields[i]:sub(2)

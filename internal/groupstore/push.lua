@@ -17,8 +17,9 @@
 function spend_credit(g, source, mark, entry)
   if redis.call('EXISTS', 'framedb:waiting:' .. g .. ':' .. source, 'framedb:moved:' .. g) > 0 then return false end
   local group = 'framedb:group:' .. g
-  local c, handover, ends, spread = unpack(redis.call('HMGET', group, field.owner .. source, field.handover .. source, field.ends .. source, 'spread'))
-  if not c or handover or ends or spread == '1' then return false, c or '' end
+  local c, handover, ends, data_bytes, spread = unpack(redis.call('HMGET', group,
+    field.owner .. source, field.handover .. source, field.ends .. source, field.data_bytes .. source, 'spread'))
+  if not c or handover or ends or data_bytes or spread == '1' then return false, c or '' end
   local credit = redis.call('HGET', group, field.credit .. c) or ''
   local session, number = credit:match('^(%w+) (%d+)$')
   if not session or session_of(redis.call('HGET', 'framedb:members:' .. g, c)) ~= session then return false, c end

@@ -18,6 +18,12 @@ var runScript string
 //go:embed run_end.lua
 var runEndScript string
 
+//go:embed run_pace.lua
+var runPaceScript string
+
+//go:embed awaited.lua
+var awaitedScript string
+
 const (
 	fnRun        redismaster.Function = "group_run"
 	fnTendRuns   redismaster.Function = "group_tend_runs"
@@ -45,8 +51,24 @@ type RunUpdate struct {
 	Close  bool   `json:"close"`
 	Abort  bool   `json:"abort"`
 	Error  string `json:"error,omitempty"`
-	// Progress asks for RunReport.Unfinished and Missed.
+	// Progress asks for RunReport.Unfinished, GivenUp and Missed.
 	Progress bool `json:"progress,omitempty"`
+	// These are as in wire.UpdateRun. The first three count only in the update that creates the run.
+	Job          string   `json:"job,omitempty"`
+	Unordered    bool     `json:"unordered,omitempty"`
+	NameFailures bool     `json:"name_failures,omitempty"`
+	Window       int      `json:"window,omitempty"`
+	Noted        []string `json:"noted,omitempty"`
+	// Skips lists the sources of the run that stages skip. The run fails if it awaits such a stage, and
+	// one of its consumers names the source.
+	Skips []RunSkip `json:"skips,omitempty"`
+}
+
+// RunSkip is a source that a stage skips.
+type RunSkip struct {
+	Stage  wire.GroupName `json:"stage"`
+	Source wire.SourceID  `json:"source"`
+	Reason string         `json:"reason"`
 }
 
 // RunStage is a stage's source in a [RunUpdate].
@@ -72,11 +94,15 @@ type RunReport struct {
 	ChainAge int64                                         `json:"chain_age"`
 	// Backlog counts the frames that the awaited groups have not acknowledged.
 	Backlog int64 `json:"backlog"`
-	// Share is how many bytes of such frames the run may have, or 0 for no limit.
+	// Window is how many such frames the run may have.
+	Window int `json:"window"`
+	// Share is how many bytes the writer may have stored in them, or 0 for no limit.
 	Share int64 `json:"share"`
 	// Unfinished and Missed are as in wire.RunProgress. The names are keys, because Lua has no empty list.
 	Unfinished map[string]bool `json:"unfinished"`
 	Missed     bool            `json:"missed"`
+	// GivenUp is wire.RunProgress.Failed.
+	GivenUp []wire.FailedFrame `json:"given_up"`
 }
 
 // RunGroup is a group in a [RunReport].
@@ -84,6 +110,8 @@ type RunGroup struct {
 	Consumed       bool  `json:"consumed"`  // a consumer reads the source
 	Permanent      bool  `json:"permanent"` // set only before the run begins
 	Unacknowledged int64 `json:"unacknowledged"`
+	// Interrupted means that the job's last run has awaited the group, and has failed. It is set like Permanent.
+	Interrupted bool `json:"interrupted"`
 }
 
 // UpdateRun creates or updates the run of a source, and counts as its writer's heartbeat.

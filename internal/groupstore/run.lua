@@ -1,19 +1,20 @@
 -- Runs: finite sequences of frames that some groups must get completely. This file has the writer's
--- side, and continues run_end.lua, which describes the keys.
--- luacheck: read globals field announced close_leg consumers_of counter drop forget_witnesses frame_bytes leg_of legs_of linger_ms millis notify
--- luacheck: read globals holders parse receivers runs_of settle_runs source_of store_runs subscriptions unacknowledged
+-- side, and continues run_pace.lua. run_end.lua describes the keys.
+-- luacheck: read globals field announced close_leg consumers_of counter drop forget_witnesses leg_of legs_of linger_ms millis notify
+-- luacheck: read globals awaited pace receivers runs_of settle_runs store_runs subscriptions unacknowledged witnesses
 -- luacheck: ignore 211/group_.* 211/forget_runs 212/keys (used by later files, and called by Redis)
 --
 -- A run that is not over also has the fields agent (which has passed on the last heartbeat), watched (equal
 -- to beat until that agent reports the writer's silence), chain and chained (how many stages it has seen
--- while it waits, and since when), and those of share_memory.
+-- while it waits, and since when), those of share_memory, window and widest (the largest window so far),
+-- and unordered and name_failures from its first update. With name_failures, a run that is over has given_up,
+-- and accounted if the awaited groups have acknowledged all other frames.
 
 -- A run fails after heartbeat_ms without a heartbeat, or after unheard_ms if its agent is silent too.
 -- That is longer than writers look for an agent.
 local heartbeat_ms, unheard_ms = 10000, 70000
 -- most_foreign bounds the frames of other writers during a run. Nothing pauses or drops those.
 local most_foreign = 256
-local reshare_ms = 200
 
 local function has_consumer(g, source)
   local spread, owner = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'spread', field.owner .. source))
@@ -34,8 +35,9 @@ end
 local function begin_leg(run, leg, groups)
   leg.first, leg.awaited, leg.finished = announced(leg.source), {}, {}
   for _, g in ipairs(groups or {}) do
-    leg.awaited[g] = {base = counter(g, field.acknowledged, leg.source) + unacknowledged(g, leg.source)}
-    redis.call('SADD', 'framedb:awaited', g .. ' ' .. leg.source)
+    local base = counter(g, field.acknowledged, leg.source) + unacknowledged(g, leg.source)
+    leg.awaited[g] = {base = base, missed_before = leg.first - base}
+    awaited.begin(g, leg.source, run)
   end
   for _, g in ipairs(receivers(leg.source)) do notify(g, run, leg) end
 end
@@ -63,10 +65,16 @@ end
 local function end_run(runs, run, why, abandoned)
   run.over, run.error, runs.changed = true, why or run.error, true
   if run.awaited and not run.last then close_run(run, why) end
+  if run.awaited and run.name_failures then
+    local last = {}
+    pace.add_progress(last, run)
+    run.given_up, run.accounted = last.given_up, not why and not last.missed
+  end
+
   local backlog = backlog_of(run)
   for _, leg in ipairs(legs_of(run)) do
     for g, it in pairs(leg.awaited) do
-      redis.call('SREM', 'framedb:awaited', g .. ' ' .. leg.source)
+      awaited.clear(g, leg.source)
       local keep = not leg.finished[g] and redis.call('HGET', 'framedb:groups:' .. leg.source, g)
       if keep and g == abandoned then
         drop(g, leg.source, tonumber(keep))
@@ -123,26 +131,28 @@ local function expire_run(runs, run)
   if silence >= unheard_ms then end_run(runs, run, 'neither its writer nor the agent on ' .. run.agent .. ' has answered for 70 s') end
 end
 
--- share_memory sets how many bytes a run holds, and its share: how many it may hold. All runs together get
--- half of the memory that nothing else uses. The rest is for the one frame that each may always write,
--- because a program may acknowledge a frame of one run only after it has written to another.
-local function share_memory(run)
-  if run.beat - (run.shared_at or 0) < reshare_ms then return end
-  local info = redis.call('INFO', 'memory')
-  local function number(name) return tonumber(info:match('\n' .. name .. ':(%d+)') or 0) end
-  local limit, used = number('maxmemory'), number('used_memory') - number('mem_not_counted_for_evict')
-  run.shared_at, run.share = run.beat, nil
-  if limit == 0 then return end
-  run.bytes = backlog_of(run) * frame_bytes(redis.call('LINDEX', 'framedb:waiting::' .. run.source, -1) or '')
-  local all, count, held, claimed = redis.call('HGETALL', 'framedb:runs'), 1, run.bytes, 0
-  for i = 1, #all, 2 do
-    if all[i] ~= run.source then -- decoding would take too long with hundreds of runs
-      local bytes, share = tonumber(all[i + 1]:match('"bytes":(%d+)') or 0), tonumber(all[i + 1]:match('"share":(%d+)') or 0)
-      count, held, claimed = count + 1, held + bytes, claimed + math.max(bytes, share)
+-- enroll makes the consumers that are connected now witnesses of a job's run. Only its writer's requests do
+-- that, so the programs of a restarted job do not get the end of the run that was interrupted.
+local function enroll(run)
+  for _, leg in ipairs(run.job and legs_of(run) or {}) do
+    for _, g in ipairs(receivers(leg.source)) do
+      local added = 0
+      for _, c in ipairs(consumers_of(g, leg.source)) do added = added + redis.call('SADD', witnesses(run, leg), c) end
+      if added > 0 then redis.call('PUBLISH', 'framedb:run:' .. g, run.source) end
     end
   end
-  local budget = (limit - math.max(0, used - held)) / 2
-  run.share = math.max(1, math.floor(math.min(limit / 4, budget / count, budget - claimed)))
+  run.answered = run.over
+end
+
+-- skipped_branch returns the error for a source that an awaited stage skips although a consumer asks for it.
+local function skipped_branch(run, skips)
+  for _, it in ipairs(skips or {}) do
+    for _, leg in ipairs(legs_of(run)) do
+      if leg.awaited[it.stage] and #consumers_of(it.stage, it.source) > 0 then
+        return 'the stage ' .. it.stage .. ' skips ' .. it.source .. ', because ' .. it.reason
+      end
+    end
+  end
 end
 
 -- advance_run applies a writer's update.
@@ -155,49 +165,47 @@ local function advance_run(runs, run, update)
   if run.awaited then add_stages(run, stages) end
   if not run.awaited and run.chain ~= #stages then run.chain, run.chained = #stages, run.beat end
   if not run.awaited and run.beat - run.created >= linger_ms then return end_run(runs, run, 'no consumer has come for ten minutes') end
+
+  local skipped = skipped_branch(run, update.skips)
+  if skipped then return end_run(runs, run, skipped) end
+
+  run.window = update.window or pace.window(run)
+  run.widest = math.max(run.widest or pace.least_window, run.window)
+  if update.noted then pace.forget_noted(run, update.noted) end
+
   if run.awaited and not run.last then
-    if announced(run.source) - run.first > run.frames + most_foreign then return end_run(runs, run, 'another program writes to the source') end
+    -- The writer's count lacks the frames that are on their way, and a wider window has more of them.
+    local most = run.frames + most_foreign + run.widest - pace.least_window
+    if announced(run.source) - run.first > most then return end_run(runs, run, 'another program writes to the source') end
     if update.close then close_run(run, update.error) end
   end
-  if run.awaited then share_memory(run) end
+  if run.awaited then pace.share_memory(run, backlog_of(run)) end
   tend_run(runs, run)
 end
 
-local function candidates(source)
+-- candidates returns the groups of a source for a run that waits. former is the run before it, if any.
+local function candidates(source, run, former)
+  local resumed = run.job and former and former.job == run.job and former.error and leg_of(former, source)
   local groups = {}
   for _, g in ipairs(receivers(source)) do
-    groups[g] = {consumed = has_consumer(g, source), permanent = redis.call('HEXISTS', subscriptions(g), 'permanent') == 1}
+    -- Consumers that were killed with their agent take a while to expire. A job with little left to do
+    -- would end before their successors have connected.
+    local is_dead = run.job and redis.call('PUBSUB', 'NUMSUB', 'framedb:run:' .. g)[2] == 0
+    groups[g] = {
+      consumed = has_consumer(g, source) and not is_dead,
+      permanent = redis.call('HEXISTS', subscriptions(g), 'permanent') == 1,
+      interrupted = resumed and resumed.awaited[g] ~= nil,
+    }
   end
   return groups
 end
 
--- progress_of returns the set of frames that the awaited groups have not acknowledged, by their names on
--- the run's own source, and whether a frame has failed or was lost.
-local function progress_of(run)
-  local names, missed = {}, run.missed ~= nil or announced(run.source) - run.first < run.frames
-  for _, leg in ipairs(legs_of(run)) do
-    local function add(entries)
-      for _, entry in ipairs(entries) do
-        local frame = select(5, parse(entry))
-        if source_of(frame) == leg.source then names[run.source .. frame:sub(#leg.source + 1)] = true end
-      end
-    end
-    for g, it in pairs(leg.awaited) do
-      local due = it.base + announced(leg.source) - leg.first
-      missed = missed or due > counter(g, field.acknowledged, leg.source) + unacknowledged(g, leg.source)
-      add(redis.call('LRANGE', 'framedb:waiting:' .. g .. ':' .. leg.source, 0, -1))
-      for _, c in ipairs(holders(g, leg.source)) do add(redis.call('HVALS', 'framedb:held:' .. c)) end
-    end
-  end
-  return names, missed
-end
-
 -- run_report returns the JSON of a RunReport; see run.go.
-local function run_report(run, stages, progress)
+local function run_report(run, stages, progress, former)
   if not run.awaited and not run.over then
     local behind = {}
-    for _, it in ipairs(stages or {}) do behind[it.source] = candidates(it.source) end
-    return cjson.encode({groups = candidates(run.source), stages = behind, chain_age = run.beat - run.chained})
+    for _, it in ipairs(stages or {}) do behind[it.source] = candidates(it.source, run, former) end
+    return cjson.encode({groups = candidates(run.source, run, former), stages = behind, chain_age = run.beat - run.chained})
   end
   local groups = {}
   for _, leg in ipairs(legs_of(run)) do
@@ -209,36 +217,55 @@ local function run_report(run, stages, progress)
       groups[g] = it
     end
   end
-  local unfinished, missed
-  if progress and not run.over then unfinished, missed = progress_of(run) end
-  return cjson.encode({
+
+  local report = {
     begun = run.awaited ~= nil, over = run.over, failed = run.over and run.error ~= nil, error = run.error or run.missed, groups = groups,
-    backlog = backlog_of(run), share = run.share, unfinished = unfinished, missed = missed,
-  })
+    backlog = backlog_of(run), window = run.window, share = run.share and math.max(1, run.share - (run.added or 0)),
+  }
+  if run.over then
+    report.given_up, report.missed = run.given_up, not run.accounted
+  elseif progress then
+    pace.add_progress(report, run)
+  end
+  return cjson.encode(report)
 end
 
 -- group_run creates or updates a run. ARGV: S and the JSON of a RunUpdate; see run.go.
 local function group_run(keys, args)
   local runs, update = runs_of(args[1]), cjson.decode(args[2])
   for _, run in ipairs(runs) do
-    if run.over and run.id == update.id then return run_report(run) end
+    if run.over and run.id == update.id then
+      if run.job and not run.answered and run == runs[#runs] then -- it has ended between two requests
+        enroll(run)
+        runs.changed = true
+        store_runs(runs)
+      end
+      return run_report(run)
+    end
   end
+
   local run = current_of(runs)
   if not run or run.id ~= update.id then
     if update.resumed or update.abort then
       return run_report({over = true, error = 'Redis has lost the run: the cluster was emptied, or the source was mapped anew'})
     end
-    if run then
+    if run and update.job and run.job == update.job then
+      end_run(runs, run, 'its job was started again')
+      if not run.awaited then table.remove(runs) end
+    elseif run then
       run.watched = nil -- the writer's successor need not wait for an agent that was killed with it
       expire_run(runs, run)
       if not run.over then return redis.error_reply('RUNNING already') end
     end
     run = {id = update.id, source = runs.source, created = millis(), frames = 0}
+    run.job, run.unordered, run.name_failures = update.job, update.unordered, update.name_failures
     runs[#runs + 1] = run
   end
+
   advance_run(runs, run, update)
+  enroll(run)
   store_runs(runs)
-  return run_report(run, update.stages, update.progress)
+  return run_report(run, update.stages, update.progress, runs[#runs - 1])
 end
 
 -- group_tend_runs calls tend_run for all runs. If ARGV[1] is 1, it fails those whose writers are

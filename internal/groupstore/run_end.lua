@@ -17,7 +17,7 @@
 -- awaited (by group: base, see finish_group; since when it is alone, without a consumer; and how many
 -- frames are spared after a failure) and finished (by group: its error or ''). When no frame follows,
 -- it has last (a mark) and stored (the frames announced during the run). error concerns all groups,
--- and missed an awaited one.
+-- and missed an awaited one. A run that can be resumed has job, and answered once its writer knows its end.
 --
 -- A *leg* is the part of a run on one source: the run itself, or one of its stages. Those have the
 -- fields from first to error, and source, parent and stage. A parent comes before its stages.
@@ -146,9 +146,9 @@ local function store_runs(runs)
   end
 end
 
--- notify makes a group's consumers witnesses of a leg, and signals them.
+-- notify makes a group's consumers witnesses of a leg, and signals them. For a job, see enroll.
 local function notify(g, run, leg)
-  for _, c in ipairs(consumers_of(g, leg.source)) do redis.call('SADD', witnesses(run, leg), c) end
+  for _, c in ipairs(run.job and {} or consumers_of(g, leg.source)) do redis.call('SADD', witnesses(run, leg), c) end
   redis.call('PUBLISH', 'framedb:run:' .. g, run.source)
 end
 
@@ -223,14 +223,14 @@ local function awaits_pending(t, runs, run, leg)
 end
 
 -- stands_at_end reports whether the end of a run comes before a consumer's next frame of a source. t is
--- as in take. A consumer that gets a frame of a run which awaited its group also gets the end.
+-- as in take. A consumer that gets a frame of a run which awaited its group also gets the end, except in a job.
 function stands_at_end(t, source, origin)
   local g, runs, due = t.g, runs_of(origin), false
   for _, run in ipairs(runs) do
     local leg = run.over and leg_of(run, source)
     if leg and not leg.finished[g] then
       local last = tonumber(leg.last) or math.huge
-      local inherits = leg.awaited[g] and mark_at('framedb:waiting:' .. g .. ':' .. source, 0) <= last
+      local inherits = not run.job and leg.awaited[g] and mark_at('framedb:waiting:' .. g .. ':' .. source, 0) <= last
       if inherits and redis.call('SADD', witnesses(run, leg), t.c) == 1 then redis.call('PUBLISH', 'framedb:run:' .. g, origin) end
       if not leg.last or first_mark(g, source, last) <= last then return false end
       if awaits_pending(t, runs, run, leg) then
@@ -251,6 +251,7 @@ end
 -- phase_of returns the phase of a leg for a consumer, and the end's error; nothing if the leg does not
 -- concern the consumer.
 local function phase_of(g, c, run, leg)
+  if run.job and redis.call('SISMEMBER', witnesses(run, leg), c) == 0 then return end
   if not leg.finished[g] and (not run.over or not leg.last and leg.awaited[g]) then
     redis.call('SADD', witnesses(run, leg), c)
     return run.over and 'draining' or 'running'

@@ -40,15 +40,18 @@ local function group_history(keys, args)
   return redis.call('HDEL', 'framedb:histories', source)
 end
 
--- weigh estimates the bytes that wait for a group, by the first frame of each source. It
--- leaves out sources with no more than spare frames, and those that a run protects.
+-- weigh estimates the bytes that wait for a group. It leaves out sources with no more than spare frames,
+-- and those that a run protects.
 local function weigh(g, sources, spare)
+  -- Redis serves nobody meanwhile, so long queues are weighed by evenly spaced samples.
+  local most_samples = math.ceil(2000 / #sources)
   local it = {group = g, bytes = 0, sources = {}}
   for _, source in ipairs(sources) do
     local list = 'framedb:waiting:' .. g .. ':' .. source
     local n = redis.call('LLEN', list)
     if n > spare and not is_awaited(g, source) then
-      local bytes = frame_bytes(redis.call('LINDEX', list, 0))
+      local samples, bytes = math.min(n, most_samples), 0
+      for i = 1, samples do bytes = bytes + frame_bytes(redis.call('LINDEX', list, math.floor((i - 0.5) * n / samples))) / samples end
       it.bytes, it.sources[#it.sources + 1] = it.bytes + n * bytes, {name = source, bytes = n * bytes, n = n}
     end
   end

@@ -49,3 +49,18 @@ func TestEventsKeepTheNewestHundred(t *testing.T) {
 		t.Errorf("got %+v, want the events 2 to 101 with their times", got)
 	}
 }
+
+func TestRelieveWeighsTheWholeQueue(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	consume(t, c, "heavy", "A", 10, source)
+	consume(t, c, "light", "B", 10, otherSource)
+	write(t, c, source, 1, 2, 3)
+	write(t, c, otherSource, 1, 2, 3, 4)
+	must(t, rdb.SetRange(t.Context(), key(3).Data("8x8"), 100_000, "x").Err())
+
+	must(t, rdb.ConfigSet(t.Context(), "maxmemory", "100").Err())
+	if got, err := c.Relieve(t.Context()); got.Group != "heavy" || err != nil {
+		t.Errorf("got %+v, %v, want frames of the group heavy", got, err)
+	}
+}

@@ -25,6 +25,38 @@ func stagesOn(v *state.View, origin wire.SourceID, cluster wire.ClusterName) (st
 	return stages
 }
 
+// skipsOf returns where a stage behind an origin skips the origin or another stage's source. It leaves
+// out the sources behind the stage itself, whose frames it has had.
+func skipsOf(v *state.View, origin wire.SourceID) (skips []groupstore.RunSkip) {
+	stages := v.StagesOf(origin)
+	sources, parents := []wire.SourceID{origin}, map[wire.SourceID]wire.SourceID{}
+	for _, m := range stages {
+		sources = append(sources, m.Source)
+		parents[m.Source] = m.Stage.Parent
+	}
+
+	for _, m := range stages {
+		g, recorded := v.Group(m.Stage.Group)
+		for _, source := range sources {
+			if recorded && g.Skipped[source] != "" && !descends(source, m.Source, parents) {
+				skips = append(skips, groupstore.RunSkip{Stage: g.Name, Source: source, Reason: g.Skipped[source]})
+			}
+		}
+	}
+	return skips
+}
+
+// descends reports whether a source is the ancestor, or lies behind it.
+func descends(source, ancestor wire.SourceID, parents map[wire.SourceID]wire.SourceID) bool {
+	for range len(parents) {
+		if source == ancestor {
+			return true
+		}
+		source = parents[source]
+	}
+	return false
+}
+
 // chain is a source and the stages behind it on one cluster, before a run begins.
 type chain struct {
 	origin wire.SourceID
@@ -79,7 +111,7 @@ func chooseGroups(v *state.View, chains []chain, named []wire.GroupName) (awaite
 		for _, groups := range c.groups() {
 			for name, g := range groups {
 				consumed[name] = consumed[name] || g.Consumed
-				if len(named) == 0 && !name.Anonymous() && (g.Consumed || g.Permanent) {
+				if len(named) == 0 && !name.Anonymous() && (g.Consumed || g.Permanent || g.Interrupted) {
 					awaited = append(awaited, name)
 				}
 			}
@@ -105,4 +137,23 @@ func chooseGroups(v *state.View, chains []chain, named []wire.GroupName) (awaite
 	slices.Sort(awaited)
 	slices.Sort(missing)
 	return slices.Compact(awaited), slices.Compact(missing)
+}
+
+// unreadStages returns the awaited stages whose frames no consumer reads and no recording keeps.
+func unreadStages(v *state.View, chains []chain, awaited []wire.GroupName) []wire.GroupName {
+	isRead := map[wire.GroupName]bool{}
+	for _, c := range chains {
+		for _, stage := range c.stages {
+			_, read := v.RecordedStage(stage.Stage)
+			for _, g := range c.report.Stages[stage.Source] {
+				read = read || g.Consumed
+			}
+			isRead[stage.Stage] = isRead[stage.Stage] || read
+		}
+	}
+
+	return slices.DeleteFunc(slices.Clone(awaited), func(g wire.GroupName) bool {
+		read, isStage := isRead[g]
+		return read || !isStage
+	})
 }

@@ -92,7 +92,12 @@ func checkRun(v *state.View, source wire.SourceID) error {
 
 // updateRun applies an update on each cluster of a run.
 func (s *Service) updateRun(ctx context.Context, v *state.View, source wire.SourceID, in *wire.UpdateRun) (wire.Run, error) {
-	u := groupstore.RunUpdate{ID: in.Run, Agent: s.cfg.Node, Resumed: len(in.Clusters) > 0, Frames: in.Frames, Close: in.End, Abort: in.Abort, Error: in.Error, Progress: in.Progress}
+	u := groupstore.RunUpdate{
+		ID: in.Run, Agent: s.cfg.Node, Resumed: len(in.Clusters) > 0, Skips: skipsOf(v, source),
+		Job: in.Job, Unordered: in.Unordered, Window: in.Window,
+		Progress: in.Progress, NameFailures: in.NameFailures, Noted: in.Noted,
+		Frames: in.Frames, Close: in.End, Abort: in.Abort, Error: in.Error,
+	}
 	r := runCopies{service: s, view: v, source: source, clusters: copiesOf(v, source)}
 	if !u.Resumed {
 		if err := checkRun(v, source); err != nil {
@@ -120,24 +125,30 @@ func (s *Service) updateRun(ctx context.Context, v *state.View, source wire.Sour
 	}
 	if !slices.ContainsFunc(reports, func(r groupstore.RunReport) bool { return !r.Begun && !r.Over }) {
 		run := r.describe(reports, in.Frames)
-		if in.Progress && run.State == wire.RunRunning {
+		if in.Progress && (run.State == wire.RunRunning || in.NameFailures) {
 			run.Progress = progressOf(reports)
 		}
 		return run, nil
 	}
-	return r.begin(ctx, u, reports, in.WaitFor)
+	return r.begin(ctx, u, reports, in)
 }
 
 // begin begins a run that waits, if all its groups have consumers.
-func (r *runCopies) begin(ctx context.Context, u groupstore.RunUpdate, reports []groupstore.RunReport, named []wire.GroupName) (wire.Run, error) {
+func (r *runCopies) begin(ctx context.Context, u groupstore.RunUpdate, reports []groupstore.RunReport, in *wire.UpdateRun) (wire.Run, error) {
 	chains := make([]chain, len(reports))
 	for i, report := range reports {
 		chains[i] = chain{r.source, stagesOn(r.view, r.source, r.clusters[i]), report}
 	}
-	awaited, missing := chooseGroups(r.view, chains, named)
-	if len(awaited) == 0 || len(missing) > 0 || !r.knowsStages(ctx, awaited) {
-		return wire.Run{State: wire.RunWaiting, Awaited: awaited, Missing: missing}, nil
+
+	awaited, missing := chooseGroups(r.view, chains, in.WaitFor)
+	var unread []wire.GroupName
+	if in.AwaitReaders && len(in.WaitFor) == 0 && len(missing) == 0 {
+		unread = unreadStages(r.view, chains, awaited)
 	}
+	if len(awaited) == 0 || len(missing) > 0 || len(unread) > 0 || !r.knowsStages(ctx, awaited) {
+		return wire.Run{State: wire.RunWaiting, Awaited: awaited, Missing: missing, Unread: unread}, nil
+	}
+
 	u.Begin = true
 	reports, err := r.update(ctx, u, func(i int) map[wire.SourceID][]wire.GroupName { return chains[i].await(awaited) })
 	return r.describe(reports, u.Frames), err
@@ -198,11 +209,12 @@ func (r *runCopies) update(ctx context.Context, u groupstore.RunUpdate, await fu
 	return reports, calls.Wait()
 }
 
-// progressOf sums up the progress on the clusters of a run. One on which it is over tells nothing.
+// progressOf sums up the progress on the clusters of a run.
 func progressOf(reports []groupstore.RunReport) *wire.RunProgress {
 	var p wire.RunProgress
 	for _, report := range reports {
-		p.Unfinished, p.Missed = slices.AppendSeq(p.Unfinished, maps.Keys(report.Unfinished)), p.Missed || report.Missed || report.Over
+		p.Unfinished, p.Missed = slices.AppendSeq(p.Unfinished, maps.Keys(report.Unfinished)), p.Missed || report.Missed
+		p.Failed = append(p.Failed, report.GivenUp...)
 	}
 	slices.Sort(p.Unfinished)
 	p.Unfinished = slices.Compact(p.Unfinished)
@@ -221,6 +233,7 @@ func (r *runCopies) describe(reports []groupstore.RunReport, stored int64) wire.
 				run.Missing = append(run.Missing, name)
 			}
 		}
+		run.Window = max(run.Window, report.Window)
 		if run.Done = min(run.Done, stored-report.Backlog); report.Share > 0 {
 			run.MaxBytes = min(cmp.Or(run.MaxBytes, report.Share), report.Share)
 		}
