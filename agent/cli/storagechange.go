@@ -139,8 +139,8 @@ func (a *app) storageCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create ID",
 		Short: "Create a persistent instance and wait until it is ready",
-		Long: `Create a persistent instance. It runs on TiDB or, if TiDB is not installed, on a
-server with the same protocol. The ENGINE column shows which.
+		Long: `Create a persistent instance. It runs on TiDB on Kubernetes, and by default on
+MariaDB elsewhere. The ENGINE column shows which.
 
 Without --node-tag it goes to the first tag of the agent's node. Without
 --password-file it has the deployment's password. If --wait expires, the creation
