@@ -19,12 +19,13 @@ local function matches(pattern, source)
 end
 
 -- named_by returns a function that reports whether the consumer with this description names a
--- source; see description in actors/groups. One without sources names all.
-local function named_by(info)
+-- source; see description in actors/groups. One without sources names all. With asked, a source also counts
+-- if the consumer asks for it but cannot read it.
+local function named_by(info, asked)
   local ok, who = pcall(cjson.decode, info)
   if not ok or type(who) ~= 'table' or type(who.sources) ~= 'table' then who = {sources = {'*'}} end
   return function(source)
-    if type(who.except) == 'table' and who.except[source] then return false end
+    if not asked and type(who.except) == 'table' and who.except[source] then return false end
     for _, pattern in ipairs(who.sources) do
       if matches(pattern, source) then return true end
     end

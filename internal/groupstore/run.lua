@@ -148,7 +148,7 @@ end
 local function skipped_branch(run, skips)
   for _, it in ipairs(skips or {}) do
     for _, leg in ipairs(legs_of(run)) do
-      if leg.awaited[it.stage] and #consumers_of(it.stage, it.source) > 0 then
+      if leg.awaited[it.stage] and #consumers_of(it.stage, it.source, true) > 0 then
         return 'the stage ' .. it.stage .. ' skips ' .. it.source .. ', because ' .. it.reason
       end
     end

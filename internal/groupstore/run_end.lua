@@ -60,11 +60,11 @@ local function receivers(source)
   return names
 end
 
--- consumers_of returns the consumers of a group that name a source.
-local function consumers_of(g, source)
+-- consumers_of returns the consumers of a group that name a source. asked is as in named_by.
+local function consumers_of(g, source, asked)
   local all, found = redis.call('HGETALL', 'framedb:members:' .. g), {}
   for i = 1, #all, 2 do
-    if named_by(all[i + 1])(source) then found[#found + 1] = all[i] end
+    if named_by(all[i + 1], asked)(source) then found[#found + 1] = all[i] end
   end
   return found
 end
