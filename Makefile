@@ -115,6 +115,10 @@ test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, 
 test-models: setup python-agent ## Run the examples with real models; it downloads PyTorch, and the models from Hugging Face
 	@python3 client/python/check.py models
 
+.PHONY: test-install
+test-install: setup ## Run the tutorial outside the checkout: with `go install` and pip from git, and with the .deb and the wheel
+	@deploy/dev/test-install.sh
+
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh
@@ -159,6 +163,12 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 .PHONY: docs
 docs: ## Generate docs/commands.md and docs/routes.md
 	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
+
+.PHONY: screenshots
+screenshots: test-tools python-agent ## Run the tutorial, and save pictures of the web page in docs/images
+	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,user,screenshots}_test.go
+	python3 client/python/check.py page docs/tutorial.md \
+	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test"'
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

@@ -38,7 +38,7 @@ func (p *proc) fetchFrame(path, accept string) (string, []byte) {
 // readmeCommand returns the arguments of the README's first command that begins with prefix.
 func readmeCommand(t *testing.T, prefix string) string {
 	text, err := os.ReadFile("../README.md")
-	_, rest, found := strings.Cut(string(text), "    bin/framedb "+prefix)
+	_, rest, found := strings.Cut(string(text), "    framedb "+prefix)
 	if !found {
 		t.Fatalf("the README lacks %q: %v", prefix, err)
 	}

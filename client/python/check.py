@@ -24,7 +24,7 @@ REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
 TIMEOUT = 1800  # seconds for all tests with one Python
-USAGE = "usage: check.py bench | lint | models | test newest|oldest [pytest's arguments]"
+USAGE = "usage: check.py bench | lint | models | page FILE [COMMAND] | test newest|oldest [pytest's arguments]"
 
 
 def pythons():
@@ -122,6 +122,9 @@ def test():
     if version != found[0][0]:
         print("client/python: SKIPPED tests/test_install.py, which is slow: `make python` runs it with the oldest pip")
         command += ["--ignore", "tests/test_install.py"]
+    if which == "oldest":
+        print("client/python: SKIPPED tests/test_manual.py, which is slow: it runs with the newest Python")
+        command += ["--ignore", "tests/test_manual.py"]
 
     with report.open("w") as log:
         run = subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)
@@ -151,6 +154,12 @@ def models():
     return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
 
 
+def page():
+    """Run the examples on one page of the manual, as tests/manual.py describes."""
+    command = [environment(*pythons()[-1]), str(HERE / "tests" / "manual.py"), *sys.argv[2:]]
+    return subprocess.run(command, env={**os.environ, "PYTHONPATH": str(HERE / "src")}).returncode
+
+
 def lint():
     """Run ruff on all files, and mypy on the package. Both also check the script that chooses Go's tests."""
     newest = pythons()[-1]
@@ -173,5 +182,6 @@ if __name__ == "__main__":
     os.environ.setdefault("FRAMEDB_TEST_BINARY", str(CACHE / "framedb"))
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
-    what = {"bench": bench, "lint": lint, "models": models, "test": test}.get(sys.argv[1] if len(sys.argv) > 1 else "")
+    verbs = {"bench": bench, "lint": lint, "models": models, "page": page, "test": test}
+    what = verbs.get(sys.argv[1] if len(sys.argv) > 1 else "")
     sys.exit(what() if what else USAGE)

@@ -55,6 +55,14 @@ def counts(db: framedb.FrameDB, group: str) -> Counter[str]:
     return total
 
 
+def reserve_port() -> socket.socket:
+    """Return a socket that keeps a free port from others. It does not listen, so a server of the test can."""
+    reserved = socket.socket()
+    reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reserved.bind(("127.0.0.1", 0))
+    return reserved
+
+
 class Agent:
     """One agent process and its data."""
 
@@ -63,10 +71,7 @@ class Agent:
         self.socket = self.dir / "d" / "agent.sock"
         self.args, self.env = args, env
         self.process: subprocess.Popen[bytes] | None = None
-        # This socket keeps the port from others while the agent is down. It does not listen, so the agent can.
-        self._reserved = socket.socket()
-        self._reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self._reserved.bind(("127.0.0.1", 0))
+        self._reserved = reserve_port()  # also for the times when the agent is down
         self.tcp = f"127.0.0.1:{self._reserved.getsockname()[1]}"
 
     @property

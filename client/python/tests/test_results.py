@@ -7,7 +7,6 @@ import os
 import re
 import subprocess
 import sys
-import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -101,13 +100,16 @@ def test_answers_resume_after_a_disconnect(recorded: framedb.FrameDB) -> None:
 
 
 def test_manual_query_runs_over_s3(recorder: Agent, tmp_path: Path) -> None:
-    program, printed = re.findall(r"(?:^    .*\n+)+", MANUAL.read_text().split("### Query them")[1], re.MULTILINE)[:2]
+    """Unlike the page's own example, this recording has empty segments and several labels."""
+    (program,) = re.findall(r"# count\.py\n(.*?)```", MANUAL.read_text(), re.DOTALL)
+    program = program.replace("2025-06-01", "2026-12-25").replace('"car"', '"person"')
+    printed = "minute,frames 2026-12-25T10:00,10 2026-12-25T10:02,3"
     env = {
         "FRAMEDB_ADDR": recorder.addr,
         "PYTHONPATH": os.pathsep.join(sys.path),
         "HOME": str(tmp_path),
         "AWS_EC2_METADATA_DISABLED": "true",
     }
-    command = [sys.executable, "-c", textwrap.dedent(program)]
+    command = [sys.executable, "-c", program]
     done = subprocess.run(command, env=env, capture_output=True, text=True, timeout=300)
     assert (done.returncode, done.stdout.split()) == (0, printed.split()), done.stderr

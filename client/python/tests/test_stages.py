@@ -4,21 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import json
-import re
 import subprocess
-import sys
 
 import numpy as np
 import pytest
-from agents import ROOT, program
+from agents import program
 
 import framedb
-
-
-def test_manual_prints_what_it_shows() -> None:
-    script, output = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs" / "stages.md").read_text(), re.DOTALL)[:2]
-    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=120)
-    assert done.stdout == output, done.stderr
 
 
 def test_forward_hands_on_all_sizes_with_the_meta(db: framedb.FrameDB, source: str, group: str) -> None:

@@ -1,0 +1,55 @@
+"""The examples of the manual print what their pages show. manual.py describes the form of an example."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from pathlib import Path
+
+import pytest
+from agents import ROOT
+from manual import Shell, Step, check, shell_with_agent
+
+PAGES = [
+    "README.md",
+    "docs/consumers.md",
+    "docs/groups.md",
+    "docs/ingestion.md",
+    "docs/recording.md",
+    "docs/stages.md",
+    "docs/tutorial.md",
+    "docs/video.md",
+]
+
+
+@pytest.mark.parametrize("page", PAGES)
+def test_page_prints_what_it_shows(page: str) -> None:
+    with shell_with_agent() as shell:
+        check(shell, (ROOT / page).read_text())
+
+
+@pytest.mark.parametrize(
+    ("shown", "output", "accepted"),
+    [
+        ("A    B", "A B", True),
+        ("3 frames in 12ms", "3 frames in 1m2.5s", True),
+        ("3 frames in 12ms", "4 frames in 12ms", False),
+        ("3 sources", "4 sources", False),
+        ("at 2025-06-01T10:00:00Z", "at 2026-01-31T23:59:59.040Z", True),
+        ("at 2025-06-01T10:00:00Z", "at -", False),
+        ("at 5 fps", "at 4.9 fps", True),
+        ("at 5 fps", "at most 5 fps", False),
+        ("a\n...\nd", "a\nb\nc\nd", True),
+        ("a\n...\nd", "a\nb", False),
+        ("", "warning", False),
+    ],
+)
+def test_comparison_ignores_only_what_varies(shown: str, output: str, accepted: bool) -> None:
+    assert Step("", shown, vary=[r"\d+(?= fps)"]).accepts(0, output) == accepted
+
+
+@pytest.mark.parametrize("example", ["$ echo a\nb", "$ echo a >&2", "$ false", "$ false &\n$ true &\n$ wait"])
+def test_wrong_example_fails(example: str, tmp_path: Path) -> None:
+    shell = Shell(tmp_path, dict(os.environ), {})
+    with contextlib.closing(shell), pytest.raises(AssertionError, match="got exit code"):
+        check(shell, f"```console\n{example}\n```\n")
