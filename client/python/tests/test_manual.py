@@ -13,10 +13,16 @@ from manual import Shell, Step, check, shell_with_agent
 PAGES = [
     "README.md",
     "docs/consumers.md",
+    "docs/frames.md",
     "docs/groups.md",
     "docs/ingestion.md",
+    "docs/python.md",
     "docs/recording.md",
+    "docs/redis-clients.md",
+    "docs/reference-counts.md",
+    "docs/s3.md",
     "docs/stages.md",
+    "docs/storage.md",
     "docs/tutorial.md",
     "docs/video.md",
 ]
