@@ -60,6 +60,23 @@ type RunOptions struct {
 	// stays within 100 frames of it. Once a frame has failed or was lost, the number stands still, and
 	// Put does not wait for it. An error ends the run.
 	Progress func(finished int64) error
+	// Finished is an alternative to Progress, with which a slow or failed frame does not hold back the
+	// others. It is called at least once a second, one call at a time, with the frames that were
+	// finished since. It may block to store them. It gets no further frames after a loss that the
+	// agent cannot name, as in a failover. An error ends the run.
+	Finished func([]FinishedFrame) error
+
+	// Window is the number of unfinished frames at which Put pauses, up to [wire.MaxRunWindow]. The
+	// default is [wire.RunWindow], or more if the consumers' batches need it.
+	Window int
+	// Unordered lets stages with spread hand each frame on at once.
+	Unordered bool
+	// Job is the same for all runs that resume one another: 16 to 64 letters and digits. A run
+	// replaces an earlier one of its job at once. See also [Run.Lead].
+	Job string
+	// AwaitReaders, if set, extends the default of WaitFor: each awaited stage must have a reader or a
+	// recording. It is called when the stages that lack one change.
+	AwaitReaders func(stages []wire.GroupName)
 }
 
 // Run writes a finite sequence of frames at the pace of the groups that must get them all.
@@ -98,7 +115,14 @@ type Run struct {
 // minutes), ErrInvalidArgument, ErrUnavailable.
 func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions) (*Run, error) {
 	opts.Level.NoSpool = true
-	r := &Run{client: c, source: source, opts: opts, stored: make(chan struct{}, 1), request: wire.UpdateRun{Run: rand.Text(), WaitFor: opts.WaitFor}}
+	r := &Run{client: c, source: source, opts: opts, stored: make(chan struct{}, 1)}
+	r.request = wire.UpdateRun{
+		Run: rand.Text(), WaitFor: opts.WaitFor, AwaitReaders: opts.AwaitReaders != nil,
+		Job: opts.Job, Unordered: opts.Unordered, Window: opts.Window, NameFailures: opts.Finished != nil,
+	}
+	if opts.Progress != nil && opts.Finished != nil {
+		return nil, wire.InField("finished", wire.Errorf(wire.CodeInvalidArgument, "give Progress or Finished, not both"))
+	}
 	if err := r.request.Validate(); err != nil {
 		return nil, err
 	}
@@ -108,7 +132,7 @@ func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions)
 	r.ctx, r.stop = context.WithCancelCause(ctx)
 	for wait := time.Duration(0); r.state.State != wire.RunRunning; wait = runWait {
 		// An agent that cannot report progress refuses the question, before the run begins.
-		if _, err := r.ask(wait, func(in *wire.UpdateRun) { in.Progress = opts.Progress != nil }); err != nil {
+		if _, err := r.ask(wait, func(in *wire.UpdateRun) { in.Progress = r.needsProgress() }); err != nil {
 			if r.stop(err); r.state.State != "" || ctx.Err() != nil {
 				r.abort()
 			}
@@ -119,6 +143,8 @@ func (c *Client) Run(ctx context.Context, source wire.SourceID, opts RunOptions)
 	r.heartbeats.Go(r.beat)
 	if opts.Progress != nil {
 		r.heartbeats.Go(r.followProgress)
+	} else if opts.Finished != nil {
+		r.heartbeats.Go(r.followFinished)
 	}
 	return r, nil
 }
@@ -141,7 +167,7 @@ func (r *Run) Awaited() []wire.GroupName {
 // Done returns a channel that is closed when the run has ended. Abort then returns the reason.
 func (r *Run) Done() <-chan struct{} { return r.ctx.Done() }
 
-// Put queues a frame. It blocks while an awaited group has [wire.RunWindow] unacknowledged
+// Put queues a frame. It blocks while an awaited group has RunOptions.Window unacknowledged
 // frames, or the run's share of the memory. Do not modify the frame's data until
 // RunOptions.Each has its result, or the run has ended.
 //
@@ -158,6 +184,9 @@ func (r *Run) Put(f ingest.Frame) error {
 	err := r.awaitRoom(size)
 	if err == nil {
 		err = r.awaitProgress(r.sent + 1 - runLead)
+	}
+	if err == nil && r.opts.Job != "" {
+		err = r.awaitReported(r.sent + 1 - r.Lead())
 	}
 	if err == nil {
 		err = r.stream.Send(f)
@@ -182,7 +211,7 @@ func (r *Run) awaitRoom(size int64) error {
 		for int64(len(r.sizes)) > max(open, 0) {
 			r.bytes, r.sizes = r.bytes-r.sizes[0], r.sizes[1:]
 		}
-		if open <= 0 || open < wire.RunWindow && (maxBytes == 0 || r.bytes+size <= maxBytes) {
+		if open <= 0 || open < r.window() && (maxBytes == 0 || r.bytes+size <= maxBytes) {
 			return nil
 		}
 		if done >= stored { // the rest is on its way to the agent
@@ -207,15 +236,24 @@ func (r *Run) Finish(problem error) error {
 		r.noted.Store(-1) // forces a checkpoint
 		err = r.awaitProgress(r.sent)
 	}
+	if err == nil && r.opts.Job != "" {
+		err = r.awaitReported(r.sent) // so that all is noted when a consumer gets the end
+	}
 	if err == nil && r.ctx.Err() == nil {
 		r.mu.Lock()
 		r.request.End, r.request.Error = true, endReason(problem)
+		r.request.Progress = r.request.NameFailures // any answer may be the last
 		r.mu.Unlock()
 	}
 	for err == nil {
 		err = r.update(runWait, nil)
 	}
-	return r.Abort(err)
+
+	err = r.Abort(err)
+	if r.opts.Finished != nil {
+		return cmp.Or(err, r.reportRest(err == nil))
+	}
+	return err
 }
 
 // errRunComplete ends the context of a run whose frames were all acknowledged.
@@ -289,12 +327,31 @@ func (r *Run) ask(wait time.Duration, amend func(*wire.UpdateRun)) (wire.Run, er
 	r.mu.Unlock()
 	amend(&in)
 	now, err := r.client.updateRun(r.ctx, r.source, in, wait)
-	if err != nil && in.Progress && wire.CodeOf(err) == wire.CodeUnknownField {
-		return now, r.lacksProgress()
-	} else if err != nil {
+
+	switch {
+	case err == nil:
+		return now, r.note(now)
+	case wire.CodeOf(err) != wire.CodeUnknownField:
 		return now, err
+	case wire.AsError(err).Field != "progress" && dropNewFields(&in):
+		r.mu.Lock()
+		dropNewFields(&r.request)
+		r.mu.Unlock()
+		return r.ask(wait, amend)
+	case in.Progress && r.needsProgress():
+		return now, r.lacksProgress()
+	case in.Progress:
+		return now, nil // the run can do without
 	}
-	return now, r.note(now)
+	return now, err
+}
+
+// dropNewFields clears the fields that agents of data format 4 refuse, and reports whether one was set.
+func dropNewFields(in *wire.UpdateRun) bool {
+	wasSet := in.AwaitReaders || in.Unordered || in.NameFailures || in.Job != "" || in.Window != 0
+	in.AwaitReaders, in.Unordered, in.NameFailures = false, false, false
+	in.Job, in.Window = "", 0
+	return wasSet
 }
 
 func (r *Run) note(now wire.Run) error {
@@ -314,8 +371,12 @@ func (r *Run) note(now wire.Run) error {
 		return errRunComplete
 	}
 	changed := before.State == "" || !slices.Equal(now.Missing, before.Missing)
-	if changed && r.opts.Waiting != nil && (now.State == wire.RunWaiting || len(now.Missing) > 0) {
+	lacksGroup := len(now.Missing) > 0 || (now.State == wire.RunWaiting && len(now.Unread) == 0)
+	if changed && r.opts.Waiting != nil && lacksGroup {
 		r.opts.Waiting(now.Missing)
+	}
+	if r.opts.AwaitReaders != nil && len(now.Unread) > 0 && !slices.Equal(now.Unread, before.Unread) {
+		r.opts.AwaitReaders(now.Unread)
 	}
 	return nil
 }
@@ -349,7 +410,8 @@ func (r *Run) store(ctx context.Context, batch []ingest.Frame) ([]ingest.Result,
 			if result.Error != nil || result.Frame == "" {
 				break
 			}
-			if r.count(batch[0], result); r.opts.Progress != nil {
+			r.count(batch[0], result)
+			if r.opts.Progress != nil || r.opts.Finished != nil {
 				r.progress.names = append(r.progress.names, string(result.Frame))
 			}
 			batch = batch[1:]

@@ -3,6 +3,7 @@ package client
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -22,6 +23,13 @@ type runProgress struct {
 
 	mu       sync.Mutex // held during a checkpoint
 	finished int64      // guarded by mu
+
+	// For RunOptions.Finished, which takes the frames out of names as they come:
+	open      []openFrame // guarded by mu: the oldest first
+	listed    int64       // guarded by mu: how many frames were ever in open
+	noted     []string    // guarded by mu: the failures that the agent need not repeat
+	isUnknown bool        // guarded by mu: the last answer did not tell which frames are finished
+	reported  atomic.Int64
 }
 
 // followProgress makes a checkpoint each second until the run ends.
@@ -91,6 +99,9 @@ func (r *Run) takeFinished() (n int64, missed bool, err error) {
 	p.names = p.names[first:]
 	return int64(first), false, nil
 }
+
+// needsProgress reports whether the run is of no use at an agent that cannot report progress.
+func (r *Run) needsProgress() bool { return r.opts.Progress != nil || r.opts.Job != "" }
 
 // lacksProgress returns the error for an agent of an earlier version.
 func (r *Run) lacksProgress() error {

@@ -28,6 +28,9 @@ const MaxCount = metadata.MaxCount
 // MaxTTL bounds how long a frame may live.
 const MaxTTL = 366 * 24 * time.Hour
 
+// DataSize names the size that holds a file as it is. It is the only size that may be empty.
+const DataSize = "data"
+
 // Frame is a frame to ingest.
 type Frame struct {
 	// Key names the frame and must belong to the source that it is sent to. If it is zero, the
@@ -121,7 +124,7 @@ func (f *Frame) checkSizes() error {
 	}
 	for i, s := range f.Sizes {
 		switch {
-		case len(s.Data) == 0:
+		case len(s.Data) == 0 && s.Name != DataSize:
 			return refuse("sizes", "%.100q has 0 bytes", s.Name)
 		case len(s.Data) > wire.MaxFrame:
 			return sizeTooLarge(s.Name, len(s.Data))

@@ -40,5 +40,9 @@ func IsPartial(name string) bool {
 
 // digits returns the number of leading digits in s.
 func digits(s string) int {
-	return len(s) - len(strings.TrimLeft(s, "0123456789"))
+	n := 0
+	for n < len(s) && '0' <= s[n] && s[n] <= '9' {
+		n++
+	}
+	return n
 }
