@@ -56,16 +56,16 @@ func resumeBehindStageAfterKill(a archive, short, long []byte) {
 
 	wait := a.ingest(args, 0, "1 of 2 files finished, and 10 frames of")
 	more, err := a.places(first)
-	if a.expectError(err, client.ErrRunFailed, "no heartbeat"); len(more) > 0 {
+	if a.expectError(err, client.ErrRunFailed); len(more) > 0 {
 		a.t.Errorf("the writer has gone further than 100 frames: %v", more)
 	}
-	_, err = a.places(a.stage("b", "a", false))
-	a.expectError(err, client.ErrRunFailed)
 	last = a.stage("b", "a", false)
 	if got, err := a.places(a.stage("a", "", true)); err != nil || !slices.Equal(got, placesOf("b.mp4", 10, 150)) {
 		a.t.Errorf("the second call gives %v: %v", got, err)
 	}
-	a.wantAll(last, 0, 0)
+	if got, err := a.places(last); err != nil || !slices.Equal(got, []string{"b.mp4#10"}) {
+		a.t.Errorf("got %v and %v in the last group, want what the first call has left and no error", got, err)
+	}
 	wait()
 }
 
@@ -77,23 +77,20 @@ func resumeAfterDeletion(a archive, short, long []byte) {
 	path := filepath.Join(a.t.TempDir(), "progress.json")
 	args := "--objects DIR/ --start 2026-01-01T00:00:00Z --resume " + path
 	c := a.join("g", client.Consume{})
-	wait := a.ingest(args, 1, "b.mp4: the object was replaced or deleted", "the same command continues")
+	wait := a.ingest(args, 1, "b.mp4: the object was replaced or deleted")
 	a.awaitWaiting("g", 64)
 	a.must(a.store.Delete(a.t.Context(), a.key("b.mp4"), objects.Condition{}))
-	if got, err := a.places(c); err == nil || !slices.Equal(got, placesOf("a.mp4", 0, 150)) {
+	if got, err := a.places(c); err == nil || !slices.Equal(got, append(placesOf("a.mp4", 0, 150), "c.jpg#0")) {
 		a.t.Errorf("the first call gives %v: %v", got, err)
 	}
 	wait()
 
 	saved, err := os.ReadFile(path)
 	a.must(err)
-	a.ingest(args, 2, "was written for other inputs: 3 files, not 2")()
-	a.put("b.mp4", long)
-	a.ingest(args, 2, "another name or content")()
 	a.put("b.mp4", short)
 	a.ingest(args+" --fps 5", 2, `was written for --fps "0", not for "5"`)()
 	a.ingest(args+"/x", 1, "--resume")()
-	a.ingest("- --resume "+path, 2, "cannot be read again")()
+	a.ingest("- "+args, 2, "cannot be read again")()
 	cut := filepath.Join(folder(a.t, map[string][]byte{"cut.json": saved[:len(saved)/2]}), "cut.json")
 	a.ingest("--objects DIR/ --resume "+cut, 2, "cut.json is no valid progress file (it is cut off)")()
 	if now, _ := os.ReadFile(path); !bytes.Equal(now, saved) {
@@ -106,7 +103,7 @@ func resumeAfterDeletion(a archive, short, long []byte) {
 		a.t.Errorf("the second call begins with %s at %v", f.Meta, f.Time)
 	}
 	a.must(f.Ack(a.t.Context()))
-	if got, err := a.places(c); err != nil || !slices.Equal(got, append(placesOf("b.mp4", 1, 30), "c.jpg#0")) {
+	if got, err := a.places(c); err != nil || !slices.Equal(got, placesOf("b.mp4", 1, 30)) {
 		a.t.Errorf("the second call gives %v: %v", got, err)
 	}
 	wait()
@@ -119,7 +116,7 @@ func resumeRemembersFailures(a archive, _, long []byte) {
 	dir := folder(a.t, map[string][]byte{"a.mp4": []byte("hello"), "b.mp4": long})
 	args := dir + " --resume " + dir + "/progress.json"
 	c := a.join("g", client.Consume{})
-	wait := a.ingest(args, 1, "a.mp4: not a video")
+	wait := a.ingest(args, 1, "a.mp4: not a video", "b.mp4: the frame with index 5 failed in group "+string(a.group("g")))
 	for range 5 {
 		a.must(a.takeOne(c).Ack(a.t.Context()))
 	}
@@ -127,7 +124,7 @@ func resumeRemembersFailures(a archive, _, long []byte) {
 	a.must(f.NackAfter(a.t.Context(), 0))
 	polltest.Until(a.t, "the progress is noted", polltest.Holds(func() bool {
 		text, _ := os.ReadFile(dir + "/progress.json")
-		return bytes.Contains(text, []byte(`"index": 5,`))
+		return bytes.Contains(text, []byte(" begun 5 "))
 	}))
 	for range groupstore.MaxFailures - 1 {
 		a.must(a.takeOne(c).NackAfter(a.t.Context(), 0))
@@ -137,7 +134,7 @@ func resumeRemembersFailures(a archive, _, long []byte) {
 	}
 	wait()
 
-	c, wait = a.join("g", client.Consume{}), a.ingest(args, 1, "an earlier call has failed on", "a.mp4: not a video")
+	c, wait = a.join("g", client.Consume{}), a.ingest(args, 1, "a.mp4: not a video")
 	if got, err := a.places(c); err == nil || !slices.Equal(got, placesOf("b.mp4", 5, 150)) {
 		a.t.Errorf("the second call gives %v: %v", got, err)
 	}

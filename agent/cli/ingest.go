@@ -33,6 +33,19 @@ type ingestFlags struct {
 	recursive bool
 	period    video.Period
 	resume    string
+	include   []string
+	shard     shardFlag
+	window    int
+}
+
+// shardFlag is the value of --shard.
+type shardFlag struct{ filerun.Shard }
+
+func (f *shardFlag) Type() string { return "part/parts" }
+
+func (f *shardFlag) Set(s string) (err error) {
+	f.Shard, err = filerun.ParseShard(s)
+	return err
 }
 
 // ingestFormat is the value of --format.
@@ -43,8 +56,8 @@ func (f *ingestFormat) Type() string   { return "format" }
 
 func (f *ingestFormat) Set(s string) error {
 	*f = ingestFormat(s)
-	if !slices.Contains([]filerun.Format{filerun.FormatAuto, filerun.FormatImages, filerun.FormatFrames}, filerun.Format(*f)) {
-		return fmt.Errorf("give auto, images or frames")
+	if !slices.Contains([]filerun.Format{filerun.FormatAuto, filerun.FormatImages, filerun.FormatFrames, filerun.FormatData}, filerun.Format(*f)) {
+		return fmt.Errorf("give auto, images, frames or data")
 	}
 	return nil
 }
@@ -53,7 +66,7 @@ func (a *app) ingestCommand() *cobra.Command {
 	o := ingestFlags{format: ingestFormat(filerun.FormatAuto)}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
-		Short: "Send videos or pictures to the agent, or show its backlog",
+		Short: "Send videos, pictures or any files to the agent, or show its backlog",
 		Long: `Send frames of a source to the agent. The agent writes them to the source's target,
 and spools them on disk while the target is down or slow.
 
@@ -65,13 +78,18 @@ picture is skipped, and its file is reported with the reason.
 Video files are decoded with ffmpeg, and make a run: it starts when the groups of
 --wait-for have consumers, and goes at their pace, so that they get every frame. Their
 consumers then get its end; see consume --until-end. The exit code is 0 only if every frame
-was acknowledged. Pictures make a run if --wait-for or --resume is given.
+was acknowledged. Pictures make a run if --wait-for, --window or --resume is given.
+
+With --format data, any files make a run: each is sent as it is, as one frame of the size
+"data", with its name in the meta. A file that fails is named, and the others go on. With
+--resume, the next call sends only the files that are failed, unfinished, changed or new.
 
 Without --source, show the rate, lag and spool of each source that the agent ingests.
 On a terminal, or with --watch, the display refreshes every second.`,
 		Example: "  framedb ingest --source clip --wait-for detector --fps 5 videos/\n" +
 			"  framedb ingest --source clip --objects archive/videos/ --resume progress.json\n" +
 			"  framedb ingest --source clip --objects archive/videos/a.mp4 --from 1:30 --to 3:30\n" +
+			"  framedb ingest --source docs --format data -r --include '*.txt' --resume progress.json corpus/\n" +
 			"  framedb ingest --source camera-001 --ack durable shots/",
 		ValidArgsFunction: completeFiles,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -89,7 +107,7 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f := cmd.Flags()
 	f.StringVar(&o.source, "source", "", "the source that the frames belong to")
 	f.StringVar(&o.ack, "ack", "", "what an acknowledgement means: received, master, replicated:N or durable (default: the source's setting)")
-	f.Var(&o.format, "format", "input format: images, frames (with headers, as for /v1/ingest) or auto")
+	f.Var(&o.format, "format", "input format: images, frames (with headers, as for /v1/ingest), data (each file as it is) or auto")
 	f.StringVar(&o.size, "size", "", "each file is one frame of this size, WxH")
 	f.Int64Var(&o.count, "count", 0, "reference count of each frame (default: the source's setting)")
 	f.DurationVar(&o.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: the source's setting)")
@@ -99,6 +117,9 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.Var((*position)(&o.period.From), "from", "begin each video at this position, in seconds or as [h:]m:s")
 	f.Var((*position)(&o.period.To), "to", "end each video before this position")
 	f.StringVar(&o.resume, "resume", "", "note the progress in this file, and continue from it")
+	f.StringArrayVar(&o.include, "include", nil, "send only the files whose names match this pattern, such as '*.txt'; may be repeated")
+	f.Var(&o.shard, "shard", "send only this part of the files, such as 2/8; a file's name decides its part")
+	f.IntVar(&o.window, "window", 0, "pause a run at this many unfinished frames (default: 64, or what the consumers' batches need)")
 	o.run.add(cmd)
 	addPictureFlags(cmd, &o.decoding.Keyframes, &o.decoding.Rotate, &o.decoding.Fit)
 	f.StringVar(&o.decoding.HWAccel, "hwaccel", "", "decode videos with this accelerator of ffmpeg, such as vaapi or cuda; auto falls back to software")
@@ -140,22 +161,35 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	if s.cmd.Flags().Changed("resume") && (o.resume == "" || o.resume == "-") {
 		return usagef(s.cmd, "--resume: give the name of a file")
 	}
+	if err := filerun.Patterns(o.include).Check(); err != nil {
+		return usagef(s.cmd, "--include: %v", err)
+	}
+	if s.cmd.Flags().Changed("window") && (o.window < 1 || o.window > wire.MaxRunWindow) {
+		return usagef(s.cmd, "--window: %d is out of range: give 1 to %d frames", o.window, wire.MaxRunWindow)
+	}
+	isData := filerun.Format(o.format) == filerun.FormatData
+	if isData && o.size != "" {
+		return usagef(s.cmd, "--size: with --format data, each file has the size %q: leave out one of them", ingest.DataSize)
+	}
 
 	opts := o.options(s.cmd, source)
-	opts.Paths, opts.Level, opts.Start = inputs, level, start
+	opts.Paths, opts.Level, opts.Start, opts.Window = inputs, level, start, o.window
 	opts.OpenObjects = func(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
 		at, err := s.openObjects(ctx, id)
 		return at.Store, err
 	}
 
 	sum, err := filerun.Send(ctx, s.client, opts, ingestReporter{ctx, s, source})
+	if isData && sum != nil {
+		return s.ingestedFiles(source, sum, err)
+	}
 	return s.ingested(source, sum, err)
 }
 
 const (
 	// identityFlags decide which frames are sent, and to whom. Progress files store their names, and
 	// their values as the flags print them, so neither may change.
-	identityFlags = "source wait-for from to fps keyframes sizes pixels rotate fit start size format"
+	identityFlags = "source wait-for from to fps keyframes sizes pixels rotate fit start size format shard"
 	// videoFlags apply only to videos.
 	videoFlags = "fps sizes pixels start keyframes rotate fit hwaccel from to"
 )
@@ -167,6 +201,8 @@ func (fl *ingestFlags) options(cmd *cobra.Command, source wire.SourceID) filerun
 		Stdin:      cmd.InOrStdin(),
 		Objects:    fl.objects,
 		Recursive:  fl.recursive,
+		Include:    fl.include,
+		Shard:      fl.shard.Shard,
 		Format:     filerun.Format(fl.format),
 		Size:       fl.size,
 		TTL:        fl.ttl,

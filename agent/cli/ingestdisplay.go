@@ -22,7 +22,7 @@ type ingestReporter struct {
 
 var _ filerun.Reporter = ingestReporter{}
 
-func (r ingestReporter) Note(text string) { r.s.note("%s", text) }
+func (r ingestReporter) Note(text string) { r.s.note("%s", printable(text)) }
 
 func (r ingestReporter) Display(totals func() filerun.Summary) filerun.Display {
 	ctx, stop := context.WithCancel(r.ctx)
@@ -43,7 +43,7 @@ type ingestDisplay struct {
 	writing sync.Mutex
 }
 
-func (d *ingestDisplay) Line(text string) { d.write(text + "\n") }
+func (d *ingestDisplay) Line(text string) { d.write(printable(text) + "\n") }
 
 // Close stops drawing, and erases the status line.
 func (d *ingestDisplay) Close() {
@@ -64,7 +64,7 @@ func (d *ingestDisplay) write(text string) {
 	fmt.Fprint(w, text)
 }
 
-// draw shows rate, lag and spool until ctx ends.
+// draw shows the files of a run, or else rate, lag and spool, until ctx ends.
 func (d *ingestDisplay) draw(ctx context.Context, totals func() filerun.Summary) {
 	last, at := 0, time.Now()
 	for retry.Sleep(ctx, ratePause/2) {
@@ -72,12 +72,23 @@ func (d *ingestDisplay) draw(ctx context.Context, totals func() filerun.Summary)
 		rate := float64(sum.Frames-last) / time.Since(at).Seconds()
 		last, at = sum.Frames, time.Now()
 
+		if sum.Files.Total() > 0 {
+			d.write(filesLine(sum.Files, rate))
+			continue
+		}
+
 		line := fmt.Sprintf("%s: %d frames, %.1f a second, %d failed", d.source, sum.Frames, rate, sum.Failed)
 		if st, err := d.s.client.IngestStatus(ctx, d.source); err == nil {
 			line += spoolLine(st)
 		}
 		d.write(line)
 	}
+}
+
+// filesLine returns the progress bar of a run. It fits 80 columns with a million files.
+func filesLine(files filerun.FileCounts, rate float64) string {
+	bar := barOf(int64(files.Done+files.Failed), int64(files.Total()), barWidth/2)
+	return fmt.Sprintf("[%s] files: %d done, %d failed, %d left; %.1f frames/s", bar, files.Done, files.Failed, files.Left, rate)
 }
 
 // spoolLine summarizes the frames that wait on disk.
@@ -102,6 +113,21 @@ func (s *session) ingested(source wire.SourceID, sum *filerun.Summary, err error
 	}
 
 	printed := s.print(sum, func() { s.ingestedTable(source, sum) })
+	return cmp.Or(err, printed)
+}
+
+// ingestedFiles is like ingested, for --format data.
+func (s *session) ingestedFiles(source wire.SourceID, sum *filerun.Summary, err error) error {
+	files := sum.Files
+	if files.Total() == 0 { // nothing could be listed, so there was no run
+		files.Failed = sum.Failed
+	}
+
+	printed := s.print(sum, func() {
+		t := newTable(s.out, "SOURCE", "FILES", "SENT", "DONE", "FAILED", "LEFT")
+		t.row(source, files.Total(), sum.Frames, files.Done, files.Failed, files.Left)
+		t.flush()
+	})
 	return cmp.Or(err, printed)
 }
 

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"sync"
 	"testing"
+
+	"github.com/framedb/framedb/internal/filerun"
 )
 
 func TestIngestDrawsStatusLineOnTerminal(t *testing.T) {
@@ -40,5 +42,12 @@ func TestIngestDrawsStatusLineOnTerminal(t *testing.T) {
 		if !regexp.MustCompile(want).MatchString(o.stderr) {
 			t.Errorf("got %q, want a match of %s", o.stderr, want)
 		}
+	}
+}
+
+func TestIngestBarCountsFailedFilesAsPassed(t *testing.T) {
+	got := filesLine(filerun.FileCounts{Done: 150, Failed: 50, Left: 100}, 12.5)
+	if want := "[==========     ] files: 150 done, 50 failed, 100 left; 12.5 frames/s"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -81,6 +81,7 @@ func TestResumeRefusesOtherSettings(t *testing.T) {
 		"--fit=pad":                    `--fit "", not for "pad"`,
 		"--start=2026-01-31T23:59:59Z": `--start "", not for "2026-01-31T23:59:59Z"`,
 		"--size=8x8":                   `--size "", not for "8x8"`,
+		"--shard=2/8":                  `--shard "", not for "2/8"`,
 		"--format=images":              `--format "auto", not for "images"`,
 	} {
 		t.Run(flag, func(t *testing.T) {
@@ -104,7 +105,7 @@ func TestResumeRefusesOtherSettings(t *testing.T) {
 }
 
 func TestResumeAcceptsSettingsThatSendTheSameFrames(t *testing.T) {
-	for _, flag := range []string{"--fps=0.0", "--from=0:00", "--ack=master", "--hwaccel=auto", "--recursive"} {
+	for _, flag := range []string{"--fps=0.0", "--from=0:00", "--ack=master", "--hwaccel=auto", "--recursive", "--window=8", "--include=*.mp4"} {
 		t.Run(flag, func(t *testing.T) {
 			f := newFakeAPI(t)
 			video, progress, _ := finishedJob(t)
@@ -116,5 +117,26 @@ func TestResumeAcceptsSettingsThatSendTheSameFrames(t *testing.T) {
 				t.Errorf("got the requests %q and %q, want a run for the group in the progress file", calls, o.stderr)
 			}
 		})
+	}
+}
+
+func TestIngestRefusesBadOptionsOfABatch(t *testing.T) {
+	dir := files(t, map[string][]byte{"a.txt": nil})
+	for flag, want := range map[string]string{
+		"--shard=0/8":        "from 1/8 to 8/8",
+		"--shard=9/8":        "from 1/8 to 8/8",
+		"--shard=2":          "from 1/8 to 8/8",
+		"--window=0":         "--window: 0 is out of range",
+		"--window=5000":      "--window: 5000 is out of range",
+		"--include=[":        `--include: "[" is not a pattern`,
+		"--include=**/*.txt": "matches at any depth",
+		"--include=*.pdf":    "--include: no file matches",
+		"--size=1x1":         "--size: with --format data",
+		"--fps=1":            "--fps applies to video files",
+	} {
+		o := cliFixture{api: newFakeAPI(t)}.run(t, "ingest", "--source", "docs", "--format", "data", dir, flag)
+		if o.code != exitUsage || !strings.Contains(o.stderr, want) {
+			t.Errorf("%s: got exit %d and %q, want exit %d and %q", flag, o.code, o.stderr, exitUsage, want)
+		}
 	}
 }

@@ -56,16 +56,20 @@ func (p *progress) draw(done, total int64, text string) {
 	if done != total && now.Sub(p.drawn) < barPause {
 		return
 	}
-	filled := 0
-	if total > 0 {
-		filled = int(float64(min(done, total)) / float64(total) * barWidth)
-	}
-	bar := strings.Repeat("=", filled) + strings.Repeat(" ", barWidth-filled)
-	line := fmt.Sprintf("%s [%s] %s", p.label, bar, text)
+	line := fmt.Sprintf("%s [%s] %s", p.label, barOf(done, total, barWidth), text)
 	if line != p.last {
 		fmt.Fprintf(p.w, "\r%s\x1b[K", line)
 	}
 	p.drawn, p.last = now, line
+}
+
+// barOf returns the inside of a bar.
+func barOf(done, total int64, width int) string {
+	filled := 0
+	if total > 0 {
+		filled = int(float64(min(done, total)) / float64(total) * float64(width))
+	}
+	return strings.Repeat("=", filled) + strings.Repeat(" ", width-filled)
 }
 
 // finish erases the bar.

@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
-	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client"
@@ -31,6 +29,7 @@ type feeder struct {
 	stream   *client.IngestStream // nil in a run
 	writer   *runWriter           // nil outside a run
 	progress *progressFile        // nil without --resume
+	ledger   *ledger              // nil outside a run
 	index    int64                // counts the frames of the current file, unless it is a video
 	times    videoTimes
 	opened   *openedVideo // by needsRun, until it is sent
@@ -41,6 +40,7 @@ type feeder struct {
 func (f *feeder) all(ctx context.Context, inputs []ingestInput) error {
 	for _, in := range inputs {
 		f.meter.begin(in.path)
+		f.ledger.begin(in)
 		f.path, f.name, f.index = in.path, in.name, 0
 		err := f.file(ctx, in)
 		if f.ended != nil || ctx.Err() != nil {
@@ -49,32 +49,39 @@ func (f *feeder) all(ctx context.Context, inputs []ingestInput) error {
 		if err != nil {
 			f.meter.bad(err)
 		}
-		if f.progress != nil && in.leftOut == nil && mayPass(err) {
+		f.ledger.end(f.meter.currentHasFailed())
+
+		if f.progress != nil && concernsAll(err) {
 			f.meter.reportLine("the run ends here; the same command continues it")
 			return nil
-		}
-		if f.progress != nil {
-			f.progress.endInput(f.times, f.meter.damage())
 		}
 	}
 	return nil
 }
 
-// mayPass reports whether an input's error is not due to its content, so that another try may
-// give more frames.
-func mayPass(err error) bool {
-	_, isRead := errors.AsType[readFailure](err)
-	_, isSystem := errors.AsType[syscall.Errno](err)
-	exit, isExit := errors.AsType[*exec.ExitError](err)
-	return isRead || isSystem || isExit && !exit.Exited() || errors.Is(err, video.ErrNoFFmpeg)
+// concernsAll reports whether the later inputs would fail with the same error.
+func concernsAll(err error) bool {
+	return errors.Is(err, wire.ErrUnavailable) || errors.Is(err, video.ErrNoFFmpeg)
 }
 
 func (f *feeder) file(ctx context.Context, input ingestInput) error {
 	if input.leftOut != nil {
 		return input.leftOut
-	} else if input.isVideo() {
+	} else if f.opts.Format == FormatData {
+		return f.data(ctx, input)
+	}
+
+	if f.progress != nil {
+		sum, err := contentSum(ctx, input, f.opts.Format)
+		if err != nil {
+			return err
+		}
+		f.ledger.identify(sum)
+	}
+	if input.isVideo() {
 		return f.video(ctx, input)
 	}
+
 	in, size, err := f.open(ctx, input)
 	if err != nil {
 		return err
@@ -216,7 +223,7 @@ func (f *feeder) frames(r io.Reader) error {
 }
 
 func (f *feeder) send(frame ingest.Frame) error {
-	if f.index++; !f.progress.take(f.index - 1) {
+	if f.index++; !f.ledger.take(f.index - 1) {
 		return nil
 	}
 	if frame.Count == nil {

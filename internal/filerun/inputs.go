@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -28,12 +29,22 @@ const (
 
 // ingestInput is one file or object of ingest, or - for stdin.
 type ingestInput struct {
-	path    string
-	name    string       // for meta.file
-	object  *objectInput // nil for a file
-	kind    inputKind
-	leftOut error // why it is not sent, although it has pictures
+	path     string
+	name     string       // for meta.file
+	object   *objectInput // nil for a file
+	kind     inputKind
+	leftOut  error // why it is not sent, although it has pictures
+	stamp    fileStamp
+	isStream bool // it can be read only once
 }
+
+// fileStamp is what a listing says about an input.
+type fileStamp struct {
+	size     int64
+	modified int64 // in Unix nanoseconds; 0 for an object
+}
+
+func stampOf(info fs.FileInfo) fileStamp { return fileStamp{info.Size(), info.ModTime().UnixNano()} }
 
 func (in ingestInput) isVideo() bool { return in.kind == inputVideo }
 
@@ -118,15 +129,23 @@ func (s *session) listInputs(ctx context.Context, args []string, o *Options) ([]
 		}
 	}
 	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool { return isProgressFile(in, o.Resume) })
+	if len(all) == 0 && len(s.include) > 0 {
+		return nil, usagef("--include: no file matches %q", []string(s.include))
+	}
 	if o.Size != "" || o.Format != FormatAuto {
-		return all, nil
+		return o.Shard.filter(all), nil
+	}
+
+	// The files of other shards are opened only if one of them may be the video of a companion.
+	if o.Shard.Of > 0 && !slices.ContainsFunc(all, func(in ingestInput) bool { return hasExtension(in.path, companionExtensions) }) {
+		all = o.Shard.filter(all)
 	}
 	for i, in := range all {
 		if in.leftOut == nil {
-			all[i].kind = kindOf(ctx, in)
+			all[i].kind = s.progress.kindOf(ctx, in)
 		}
 	}
-	all = s.withoutCompanions(all)
+	all = o.Shard.filter(s.withoutCompanions(all))
 	if o.awaitsGroups() || slices.ContainsFunc(all, ingestInput.isVideo) {
 		for i, in := range all {
 			if in.kind == inputAnimation {
@@ -145,16 +164,51 @@ func (s *session) listPath(ctx context.Context, path string, recursive bool) (ar
 	}
 	arg.directory, _ = filepath.Abs(path) // without it, equal names stay equal
 	if path == "-" || !info.IsDir() {
-		return inputArgument{filepath.Dir(arg.directory), []ingestInput{{path: path, name: filepath.Base(path)}}}, nil
+		in := ingestInput{path: path, name: filepath.Base(path), isStream: path == "-" || !info.Mode().IsRegular()}
+		if !in.isStream {
+			in.stamp = stampOf(info)
+		}
+		return inputArgument{filepath.Dir(arg.directory), s.ifIncluded(in)}, nil
 	}
 	arg.inputs, err = s.appendDirectory(ctx, nil, ingestInput{path: path}, recursive, []fs.FileInfo{info})
 	return arg, err
 }
 
-var (
-	errHidden       = errors.New("it is hidden, and is not sent: pass it as an argument")
-	errSubdirectory = errors.New("it is a directory, whose pictures and videos are not sent: give --recursive, or pass it as an argument")
-)
+// ifIncluded returns a list of one input, or of none if --include leaves it out.
+func (s *session) ifIncluded(in ingestInput) []ingestInput {
+	if !s.include.match(in.name) {
+		return nil
+	}
+	return []ingestInput{in}
+}
+
+// wouldSend reports whether a file is of the kind that the command sends.
+func (s *session) wouldSend(ctx context.Context, in ingestInput) bool {
+	return s.include.match(in.name) && (s.isData || kindOf(ctx, in) != inputOther)
+}
+
+var errHidden = errors.New("it is hidden, and is not sent: pass it as an argument")
+
+func (s *session) subdirectoryError() error {
+	content := "pictures and videos"
+	if s.isData {
+		content = "files"
+	}
+	return fmt.Errorf("it is a directory, whose %s are not sent: give --recursive, or pass it as an argument", content)
+}
+
+// skipsHidden reports whether an entry whose name begins with a dot is left out without an error.
+// Any file can be data, so there it gets a note: folders often have hidden files of other programs.
+func (s *session) skipsHidden(ctx context.Context, in ingestInput) bool {
+	if !s.include.match(in.name) {
+		return true
+	}
+	if s.isData {
+		s.note("skipping %s: it is hidden", in.path)
+		return true
+	}
+	return !isHiddenPicture(ctx, in)
+}
 
 // isHiddenPicture reports whether an entry whose name begins with a dot is worth an error.
 func isHiddenPicture(ctx context.Context, in ingestInput) bool {
@@ -165,16 +219,27 @@ func isHiddenPicture(ctx context.Context, in ingestInput) bool {
 // appendDirectory appends the files of a directory in natural order (2 before 10). parents has the
 // directory and those above it, to which a link may lead back.
 func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir ingestInput, recursive bool, parents []fs.FileInfo) ([]ingestInput, error) {
-	entries, err := os.ReadDir(dir.path)
-	slices.SortFunc(entries, func(a, b os.DirEntry) int { return ingest.CompareNames(a.Name(), b.Name()) })
-	for _, e := range entries {
-		in := ingestInput{path: filepath.Join(dir.path, e.Name()), name: filepath.Join(dir.name, e.Name())}
+	names, err := namesIn(dir.path)
+	if cap(all)-len(all) < len(names) {
+		all = slices.Grow(all, max(len(all), len(names))) // append would copy a long list far more often
+	}
+
+	pathPrefix, namePrefix := prefixOf(dir.path), prefixOf(dir.name)
+	for _, name := range names {
+		if ctx.Err() != nil {
+			return all, ctx.Err()
+		}
+
+		in := ingestInput{path: pathPrefix + name}
+		in.name = in.path[len(pathPrefix)-len(namePrefix):]
 		switch info, err := os.Stat(in.path); {
-		case strings.HasPrefix(e.Name(), "."):
-			if !isHiddenPicture(ctx, in) {
+		case strings.HasPrefix(name, "."):
+			if s.skipsHidden(ctx, in) {
 				continue
 			}
 			in.leftOut = errHidden
+		case (errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir())) && !s.include.match(in.name):
+			continue
 		case err != nil:
 			in.leftOut = err
 		case slices.ContainsFunc(parents, func(p fs.FileInfo) bool { return os.SameFile(p, info) }):
@@ -184,24 +249,45 @@ func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir in
 			if all, in.leftOut = s.appendDirectory(ctx, all, in, true, append(parents, info)); in.leftOut == nil {
 				continue
 			}
-		case info.IsDir() && holdsPictures(ctx, in.path):
-			in.leftOut = errSubdirectory
+		case info.IsDir() && s.holdsInputs(ctx, in):
+			in.leftOut = s.subdirectoryError()
+		case info.IsDir() && (s.isData || len(s.include) > 0):
+			continue
 		case info.IsDir():
 			s.note("skipping directory %s: it has no pictures or videos", in.path)
 			continue
-		case !info.Mode().IsRegular() || ingest.IsPartial(e.Name()):
+		case !info.Mode().IsRegular() || ingest.IsPartial(name):
 			s.note("skipping %s: not a regular file, or still being written", in.path)
 			continue
+		default:
+			in.stamp = stampOf(info)
 		}
 		all = append(all, in)
 	}
 	return all, err
 }
 
-// holdsPictures reports whether a directory has a picture or a video at any depth, or may have.
-func holdsPictures(ctx context.Context, dir string) bool {
-	return nil != fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error {
-		if err == nil && kindOf(ctx, ingestInput{path: filepath.Join(dir, path)}) != inputOther {
+// namesIn returns the names in a directory in natural order.
+func namesIn(path string) ([]string, error) {
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+
+	names, err := dir.Readdirnames(0)
+	slices.SortFunc(names, ingest.CompareNames)
+	return names, err
+}
+
+// prefixOf returns what filepath.Join puts before a name in a directory.
+func prefixOf(dir string) string { return strings.TrimSuffix(filepath.Join(dir, "x"), "x") }
+
+// holdsInputs reports whether a directory has a file to send at any depth, or may have.
+func (s *session) holdsInputs(ctx context.Context, dir ingestInput) bool {
+	return nil != fs.WalkDir(os.DirFS(dir.path), ".", func(path string, entry fs.DirEntry, err error) error {
+		in := ingestInput{path: filepath.Join(dir.path, path), name: filepath.Join(dir.name, path)}
+		if err == nil && !entry.IsDir() && s.wouldSend(ctx, in) {
 			return fs.ErrExist
 		}
 		return err

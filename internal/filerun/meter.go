@@ -14,6 +14,7 @@ import (
 type ingestMeter struct {
 	level   ingest.Level
 	display Display
+	ledger  *ledger // nil unless files make a run
 
 	mu       sync.Mutex
 	sum      Summary        // guarded by mu
@@ -50,7 +51,7 @@ func (m *ingestMeter) sent() {
 }
 
 func (s *session) newIngestMeter(level ingest.Level) *ingestMeter {
-	m := &ingestMeter{level: level}
+	m := &ingestMeter{level: level, ledger: s.ledger}
 	m.display = s.reporter.Display(m.totals)
 	return m
 }
@@ -103,6 +104,13 @@ func (m *ingestMeter) failedLocked(file int, err error) {
 	}
 }
 
+// currentHasFailed reports whether a part of the current file could not be sent.
+func (m *ingestMeter) currentHasFailed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.files[len(m.files)-1].failed > 0
+}
+
 // reportLine passes a line to the display.
 func (m *ingestMeter) reportLine(text string) {
 	m.mu.Lock()
@@ -131,7 +139,15 @@ func (m *ingestMeter) damage() error {
 func (m *ingestMeter) totals() Summary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.sum
+	return m.totalsLocked()
+}
+
+func (m *ingestMeter) totalsLocked() Summary {
+	sum := m.sum
+	if m.ledger != nil {
+		sum.Files = m.ledger.totals()
+	}
+	return sum
 }
 
 // finish closes the display and returns the totals.
@@ -147,7 +163,7 @@ func (m *ingestMeter) finish() (sum Summary, err error) {
 		}
 		err = e
 	}
-	return m.sum, err
+	return m.totalsLocked(), err
 }
 
 // failedFrames summarizes failures that have already been reported.

@@ -15,6 +15,10 @@ type inputArgument struct {
 // nameInputs returns the inputs of all arguments. Arguments that would give the same name to
 // different files get as much of their directories as tells them apart.
 func nameInputs(args []inputArgument) (all []ingestInput) {
+	if len(args) == 1 {
+		return args[0].inputs
+	}
+
 	prefixes := make([]string, len(args))
 	for grown := len(args) > 1; grown; {
 		grown = false

@@ -30,7 +30,7 @@ func newObjectInput(store *objects.Store, id wire.FrameDBID, info objects.Info, 
 	if objectdir.HasSum(info) {
 		o.sum = info.Sum
 	}
-	return ingestInput{path: objectdir.Name{ID: id, Key: string(info.Key)}.String(), name: name, object: o}
+	return ingestInput{path: objectdir.Name{ID: id, Key: string(info.Key)}.String(), name: name, object: o, stamp: fileStamp{size: info.Size}}
 }
 
 // listStored is like listPath, for an object or a prefix. A prefix need not end with its slash.
@@ -46,7 +46,7 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 	if !name.IsDirectory() {
 		info, err := at.Stat(ctx, objects.Key(name.Key))
 		if !errors.Is(err, wire.ErrNotFound) {
-			return inputArgument{path.Dir(name.String()), []ingestInput{newObjectInput(at, name.ID, info, name.Base())}}, err
+			return inputArgument{path.Dir(name.String()), s.ifIncluded(newObjectInput(at, name.ID, info, name.Base()))}, err
 		}
 	}
 	prefix := name.AsPrefix()
@@ -68,15 +68,15 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 func (s *session) appendObject(ctx context.Context, all []ingestInput, in ingestInput, recursive bool) []ingestInput {
 	dir, base := path.Split(in.name)
 	switch first, rest, _ := strings.Cut(in.name, "/"); {
-	case strings.Contains("/"+dir, "/."):
+	case !s.include.match(in.name), strings.Contains("/"+dir, "/."):
 		return all
 	case dir != "" && !recursive:
-		if len(all) > 0 && all[len(all)-1].name == first || kindOf(ctx, in) == inputOther {
+		if len(all) > 0 && all[len(all)-1].name == first || !s.wouldSend(ctx, in) {
 			return all
 		}
-		in = ingestInput{path: strings.TrimSuffix(in.path, rest), name: first, leftOut: errSubdirectory}
+		in = ingestInput{path: strings.TrimSuffix(in.path, rest), name: first, leftOut: s.subdirectoryError()}
 	case strings.HasPrefix(base, "."):
-		if !isHiddenPicture(ctx, in) {
+		if s.skipsHidden(ctx, in) {
 			return all
 		}
 		in.leftOut = errHidden
@@ -114,19 +114,12 @@ type block struct {
 
 var errObjectChanged = wire.Errorf(wire.CodeConflict, "the object was replaced or deleted while it was read")
 
-// readFailure marks an error that says nothing about an input's content.
-type readFailure struct{ error }
-
-func (e readFailure) Unwrap() error { return e.error }
-
 // objectError returns the error of a request for an object that has existed.
 func objectError(err error) error {
 	if errors.Is(err, wire.ErrNotFound) || errors.Is(err, wire.ErrPrecondition) || errors.Is(err, wire.ErrConflict) {
-		return readFailure{errObjectChanged}
-	} else if errors.Is(err, wire.ErrCorrupt) {
-		return err
+		return errObjectChanged
 	}
-	return readFailure{err}
+	return err
 }
 
 func (o *objectInput) open(ctx context.Context) (*objectReader, error) {

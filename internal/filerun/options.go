@@ -19,22 +19,21 @@ const (
 	FormatAuto   Format = "auto"   // detected for each input; only this finds videos
 	FormatImages Format = "images" // concatenated pictures
 	FormatFrames Format = "frames" // frames with headers, as for /v1/ingest
+	FormatData   Format = "data"   // anything; each input is one frame
 )
 
 // RunOptions says where frames go, and in which shape.
 type RunOptions struct {
 	Source wire.SourceID
-	// WaitFor and Level are as in [client.RunOptions].
+	// WaitFor, Level and Window are as in [client.RunOptions].
 	WaitFor []wire.GroupName
 	Level   ingest.Level
+	Window  int
 
 	// FPS, Sizes and Pixels apply to the frames of videos; see [VideoOptions].
 	FPS    float64
 	Sizes  []string
 	Pixels wire.Pixels
-
-	progress func(finished int64) error
-	follows  bool // the run continues one whose writer may just have been killed
 }
 
 // Options holds the options of [Send]. The caller checks that each value is valid by itself. Send
@@ -51,6 +50,9 @@ type Options struct {
 	OpenObjects func(context.Context, wire.FrameDBID) (*objects.Store, error)
 	// Recursive includes the subdirectories of a directory or prefix.
 	Recursive bool
+	// Include and Shard select among the files and objects.
+	Include Patterns
+	Shard   Shard
 
 	// Format is required.
 	Format Format
@@ -79,4 +81,6 @@ type Options struct {
 }
 
 // awaitsGroups reports whether pictures make a run too.
-func (o *Options) awaitsGroups() bool { return len(o.WaitFor) > 0 || o.Resume != "" }
+func (o *Options) awaitsGroups() bool {
+	return len(o.WaitFor) > 0 || o.Resume != "" || o.Window > 0 || o.Format == FormatData
+}

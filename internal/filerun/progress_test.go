@@ -1,121 +1,194 @@
 package filerun
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
 
-func randomProgress(random *rand.Rand) progressRecord {
-	text := func() string { return []string{"", "a.mp4", "\"}\n", "größe \x1b[2J"}[random.IntN(4)] }
-	r := progressRecord{Format: progressFormat, Options: map[string]string{"source": text()}, Inputs: random.IntN(1e6), Digest: objects.SumOf([]byte(text())), Groups: []wire.GroupName{"g"}}
-	times := videoTimes{End: time.Unix(random.Int64N(1e11), random.Int64N(1e9)).UTC(), Begun: random.IntN(2) == 0, Shift: time.Duration(random.Uint64()), Shifted: random.IntN(2) == 0}
-	r.Next = place{Input: random.IntN(r.Inputs + 1), Index: random.Int64(), Times: times, Failure: text()}
-	return r
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
-func TestProgressIsReadOnlyWhenWhole(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	for range 50 {
-		want := randomProgress(random)
-		text := want.encode()
-		if got, err := parseProgress(text); err != nil || !reflect.DeepEqual(got, want) {
-			t.Fatalf("%s is read as %+v: %v", text, got, err)
-		}
-		for n := range len(text) - 1 {
-			if _, err := parseProgress(text[:n]); err == nil || err.Error() != "it is cut off" {
-				t.Fatalf("%s: %v", text[:n], err)
+func resumeOptions(t testing.TB, dir string) *Options {
+	return &Options{Paths: []string{dir}, Recursive: true, Format: FormatData, Resume: filepath.Join(t.TempDir(), "progress.json")}
+}
+
+// beginCall does what Send does up to the first frame, and returns the inputs to send.
+func beginCall(t testing.TB, o *Options) (*ledger, []ingestInput) {
+	t.Helper()
+	p, err := openProgress(o, time.Now())
+	must(t, err)
+
+	s := &session{reporter: new(transcript), progress: p, isData: true}
+	inputs, err := s.listInputs(t.Context(), o.Paths, o)
+	must(t, err)
+	inputs, err = p.remaining(t.Context(), inputs)
+	must(t, err)
+
+	l := newLedger(p, FileCounts{Left: len(inputs)})
+	must(t, l.start([]wire.GroupName{"g"}))
+	return l, inputs
+}
+
+// finishCall reads each remaining input as one frame that is acknowledged, and returns those inputs.
+func finishCall(t testing.TB, o *Options) []ingestInput {
+	t.Helper()
+	l, inputs := beginCall(t, o)
+	for window := range slices.Chunk(inputs, wire.RunWindow) {
+		var frames []client.FinishedFrame
+		for _, in := range window {
+			sum, err := contentSum(t.Context(), in, o.Format)
+			if err != nil {
+				t.Fatal(err)
 			}
+			l.begin(in)
+			l.identify(sum)
+			if l.take(0) {
+				frames = append(frames, client.FinishedFrame{Index: l.sent - 1})
+			}
+			l.end(false)
 		}
+		_, err := l.finish(frames)
+		must(t, err)
 	}
-	for reason, change := range map[string]func(*progressRecord){
-		"later version": func(r *progressRecord) { r.Format++ },
-		"lacks a field": func(r *progressRecord) { r.Groups = nil },
-		"outside":       func(r *progressRecord) { r.Next.Input = r.Inputs + 1 },
-		"too large":     func(r *progressRecord) { r.Next.Failure = strings.Repeat("x", maxProgress) },
-	} {
-		r := randomProgress(random)
-		change(&r)
-		if _, err := parseProgress(r.encode()); err == nil || !strings.Contains(err.Error(), reason) {
-			t.Errorf("%s: %v", reason, err)
+	must(t, l.close())
+	return inputs
+}
+
+func namesOf(inputs []ingestInput) string {
+	var names []string
+	for _, in := range inputs {
+		names = append(names, in.name)
+	}
+	return strings.Join(names, " ")
+}
+
+func TestProgressFindsChangedFiles(t *testing.T) {
+	side := strings.Repeat("x", sampleBytes)
+	dir := files(t, map[string][]byte{"edited": []byte(side + "a" + side), "longer": nil, "same": nil, "touched": []byte("a"), "removed": nil})
+	o := resumeOptions(t, dir)
+	finishCall(t, o)
+
+	must(t, os.Remove(dir+"/removed"))
+	for name, text := range map[string]string{"edited": side + "b" + side, "longer": "a", "new": "", "touched": "a"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		must(t, os.Chtimes(filepath.Join(dir, name), time.Time{}, time.Unix(1, 0)))
+	}
+	for _, want := range []string{"edited longer new", ""} {
+		if got := namesOf(finishCall(t, o)); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
 
-func TestProgressDigestSeesBothEndsOfAFile(t *testing.T) {
-	middle, seen := strings.Repeat("x", 2*sampleBytes), map[objects.Sum]bool{}
-	for _, text := range []string{"a" + middle + "a", "b" + middle + "a", "a" + middle + "b", "a" + middle + "xa"} {
-		path := filepath.Join(files(t, map[string][]byte{"v": []byte(text)}), "v")
-		sum, err := digestOf(t.Context(), []ingestInput{{path: path, name: "v"}})
-		if err != nil || seen[sum] {
-			t.Errorf("file %d has the digest of an earlier one: %v", len(seen), err)
-		}
-		seen[sum] = true
-	}
-}
+// In each call, frames are acknowledged, fail or stay unfinished in any order, and the writer dies.
+func TestProgressContinuesEachFileAtItsOldestUnfinishedFrame(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	o := resumeOptions(t, files(t, map[string][]byte{"a": make([]byte, 3), "b": nil, "c": make([]byte, 20), "d": {0}}))
+	acknowledged := map[string]bool{} // each byte stands for a frame
 
-func FuzzProgress(f *testing.F) {
-	r := randomProgress(rand.New(rand.NewPCG(3, 4)))
-	for _, seed := range [][]byte{r.encode(), append(r.encode(), '}'), []byte("null"), []byte(`{"format":1,"next":{"input":-1}}`), []byte(`{"\u001b":1}`)} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, text []byte) {
-		r, err := parseProgress(text)
-		if err != nil {
-			if strings.ContainsRune(err.Error(), '\x1b') {
-				t.Errorf("the error controls the terminal: %q", err)
+	for range 100 {
+		l, inputs := beginCall(t, o)
+		if len(inputs) == 0 {
+			must(t, l.close())
+			if len(acknowledged) != 24 {
+				t.Errorf("got %d acknowledged frames, want 24", len(acknowledged))
 			}
 			return
 		}
-		again, err := parseProgress(r.encode())
-		if r.Next.Input < 0 || r.Next.Input > r.Inputs || r.Next.Index < 0 || err != nil || !bytes.Equal(again.encode(), r.encode()) {
-			t.Errorf("%+v is read again as %+v: %v", r, again, err)
-		}
-	})
-}
 
-// Each call sends some frames, of which the first ones are finished, and then dies.
-func TestProgressContinuesAtTheOldestUnfinishedFrame(t *testing.T) {
-	random, path := rand.New(rand.NewPCG(5, 6)), filepath.Join(t.TempDir(), "progress.json")
-	lengths, all := []int64{3, 0, 7, 1, 0, 0, 4, 0}, "0/0 0/1 0/2 2/0 2/1 2/2 2/3 2/4 2/5 2/6 3/0 6/0 6/1 6/2 6/3"
-	record := randomProgress(random)
-	record.Inputs, record.Next = len(lengths), place{Times: record.Next.Times}
-	var finished []string
-	for record.Next.Input < len(lengths) {
-		p := &progressFile{path: path, record: record, places: []place{record.Next}}
 		var sent []string
-		for input := record.Next.Input; input < len(lengths); input++ {
-			for index := range lengths[input] {
-				if p.take(index) {
-					sent = append(sent, fmt.Sprintf("%d/%d", input, index))
+		for _, in := range inputs {
+			l.begin(in)
+			l.identify(objects.SumOf(nil))
+			for index := range in.stamp.size {
+				if frame := fmt.Sprint(in.name, index); l.take(index) {
+					sent = append(sent, frame)
+				} else if !acknowledged[frame] {
+					t.Fatalf("frame %s is skipped, want it sent", frame)
 				}
 			}
-			p.endInput(record.Next.Times, nil)
+			l.end(false)
 		}
-		n := random.IntN(min(len(sent), 4) + 1)
-		if err := errors.Join(p.begin(record.Groups), p.save(int64(n/2)), p.save(int64(n))); err != nil {
-			t.Fatal(err)
+
+		for _, i := range random.Perm(len(sent)) {
+			frame := client.FinishedFrame{Index: int64(i)}
+			switch random.IntN(8) {
+			case 0:
+				continue
+			case 1:
+				frame.Failures = []wire.FailedFrame{{Group: "g"}}
+			default:
+				acknowledged[sent[i]] = true
+			}
+			_, err := l.finish([]client.FinishedFrame{frame})
+			must(t, err)
 		}
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if record, err = parseProgress(text); err != nil {
-			t.Fatal(err)
-		}
-		finished = append(finished, sent[:n]...)
+		l.progress.journal.unlock()
 	}
-	if got := strings.Join(finished, " "); got != all {
-		t.Errorf("the calls finish %s", got)
+	t.Error("files are left after 100 calls, want none")
+}
+
+func TestProgressRefusesForeignFiles(t *testing.T) {
+	o := resumeOptions(t, t.TempDir())
+	for _, text := range []string{"", "notes\n", `{"name": "x"}`, `{"format": 3, "synced": 1}`, journalPrefix + strings.Repeat("x", 99)} {
+		must(t, os.WriteFile(o.Resume, []byte(text), 0o600))
+		if _, err := openProgress(o, time.Now()); wire.CodeOf(err) != wire.CodeMalformed {
+			t.Errorf("%q: got %v, want it refused", text, err)
+		}
+		if got, err := os.ReadFile(o.Resume); err != nil || string(got) != text {
+			t.Errorf("got %q (%v), want %q", got, err, text)
+		}
+	}
+}
+
+func TestProgressServesOneCommandAtATime(t *testing.T) {
+	o := resumeOptions(t, t.TempDir())
+	l, _ := beginCall(t, o)
+	defer l.close()
+
+	if _, err := openProgress(o, time.Now()); !errors.Is(err, wire.ErrConflict) {
+		t.Errorf("got %v, want a conflict", err)
+	}
+}
+
+func TestProgressOfFormat1ContinuesAtItsPlace(t *testing.T) {
+	dir := files(t, map[string][]byte{"a": {1}, "b": {2}, "c": {3}})
+	o := resumeOptions(t, dir)
+	old := randomProgress(rand.New(rand.NewPCG(7, 8)))
+	old.Inputs, old.Next.Input, old.Next.Index = 3, 1, 5
+	old.Digest = objects.SumOf([]byte("\"a\"1\n\x01\x01\"b\"1\n\x02\x02\"c\"1\n\x03\x03"))
+	must(t, os.WriteFile(o.Resume, old.encode(), 0o600))
+
+	p, err := openProgress(o, time.Now())
+	must(t, err)
+	a := ingestInput{path: dir + "/a", name: "a"}
+	for _, others := range [][]ingestInput{{a}, {a, a, a}} {
+		if _, err := p.remaining(t.Context(), others); !errors.Is(err, wire.ErrInvalidArgument) {
+			t.Errorf("got %v, want other inputs refused", err)
+		}
+	}
+	p.journal.unlock()
+
+	for range 2 { // the second call reads format 2
+		l, inputs := beginCall(t, o)
+		if got := l.progress.find("b").frames; namesOf(inputs) != "b c" || got != 5 || l.progress.latestTimes() != old.Next.Times {
+			t.Errorf("got %q from frame %d at %v, want b c from frame 5 at %v", namesOf(inputs), got, l.progress.latestTimes(), old.Next.Times)
+		}
+		must(t, l.close())
 	}
 }

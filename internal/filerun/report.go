@@ -27,4 +27,18 @@ type Summary struct {
 	// slow. Consumers see them later.
 	Spooled int `json:"spooled"`
 	Failed  int `json:"failed"`
+	// Files is zero unless files make a run.
+	Files FileCounts `json:"files,omitzero"`
 }
+
+// FileCounts counts the files of a run. Each is done, failed or left.
+type FileCounts struct {
+	Done   int `json:"done"` // acknowledged by all awaited groups
+	Failed int `json:"failed"`
+	Left   int `json:"left"`
+	// Earlier is the part of Done that earlier calls have finished.
+	Earlier int `json:"earlier"`
+}
+
+// Total returns the number of files.
+func (c FileCounts) Total() int { return c.Done + c.Failed + c.Left }

@@ -55,6 +55,14 @@ func (w *runWriter) send(f ingest.Frame) error { return w.sendHeld(f, video.Fram
 
 // sendHeld is like send, and releases memory when the frame is stored.
 func (w *runWriter) sendHeld(f ingest.Frame, memory video.Frame) error {
+	if w.ledger != nil {
+		if index, exists := w.ledger.laggard(w.run.Lead()); exists {
+			if err := w.run.AwaitFinished(index); err != nil {
+				return err
+			}
+		}
+	}
+
 	w.mu.Lock()
 	w.pending = append(w.pending, memory)
 	w.mu.Unlock()
@@ -69,6 +77,15 @@ func (w *runWriter) stored(r ingest.Result) {
 	w.pending = w.pending[1:]
 	w.mu.Unlock()
 	w.result(r)
+}
+
+// finished takes the frames that the groups have finished, and names the files that have failed.
+func (w *runWriter) finished(frames []client.FinishedFrame) error {
+	failures, err := w.ledger.finish(frames)
+	for _, line := range failures {
+		w.reportLine(line)
+	}
+	return err
 }
 
 // picture sends a decoded frame.
@@ -99,12 +116,26 @@ func (s *session) writeRun(ctx context.Context, o RunOptions, feed func(*runWrit
 	if o.Pixels == wire.PixelsBGR24 {
 		w.format = string(o.Pixels)
 	}
-	var err error
-	w.run, err = s.startRun(ctx, o.Source, o.follows, client.RunOptions{
-		WaitFor: o.WaitFor, Level: o.Level, Each: w.stored, Progress: o.progress,
+
+	opts := client.RunOptions{
+		WaitFor: o.WaitFor, Level: o.Level, Window: o.Window, Unordered: s.isData, Each: w.stored,
 		Waiting: func(missing []wire.GroupName) { w.reportLine(waitingFor(o.Source, missing)) },
 		Stalled: func(err error) { w.reportLine(fmt.Sprintf("the run pauses, because frames cannot be stored: %v", err)) },
-	})
+	}
+	if s.ledger != nil {
+		opts.Finished = w.finished
+		opts.AwaitReaders = func(stages []wire.GroupName) {
+			for _, stage := range stages {
+				w.reportLine(fmt.Sprintf("waiting for a reader or a recording behind the stage %s; --wait-for %[1]s starts without one", stage))
+			}
+		}
+	}
+	if s.progress != nil {
+		opts.Job = s.progress.job.ID
+	}
+
+	var err error
+	w.run, err = s.startRun(ctx, o.Source, opts)
 	if err != nil {
 		w.finish()
 		return nil, err
@@ -129,8 +160,10 @@ func (s *session) writeRun(ctx context.Context, o RunOptions, feed func(*runWrit
 // killedRunEnds is a little more than the time after which a run without a writer ends.
 const killedRunEnds = 15 * time.Second
 
-// startRun starts a run. If it follows another, it waits for that one's end.
-func (s *session) startRun(ctx context.Context, source wire.SourceID, follows bool, opts client.RunOptions) (*client.Run, error) {
+// startRun starts a run. If it follows one that it cannot replace, because an earlier release took
+// part in that, it waits for that one's end.
+func (s *session) startRun(ctx context.Context, source wire.SourceID, opts client.RunOptions) (*client.Run, error) {
+	follows := s.progress != nil && s.progress.isResumed
 	for first, until := true, time.Now().Add(killedRunEnds); ; first = false {
 		isLast := time.Now().After(until)
 		run, err := s.client.Run(ctx, source, opts)

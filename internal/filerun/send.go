@@ -20,6 +20,11 @@ type session struct {
 	client      *client.Client
 	reporter    Reporter
 	openObjects func(context.Context, wire.FrameDBID) (*objects.Store, error)
+
+	include  Patterns
+	isData   bool
+	progress *progressFile // nil without --resume
+	ledger   *ledger       // nil unless files make a run
 }
 
 func (s *session) note(format string, args ...any) {
@@ -27,7 +32,7 @@ func (s *session) note(format string, args ...any) {
 }
 
 // Send sends the frames of the inputs that o names. They make a run if one of them is a readable
-// video, or if o has WaitFor or Resume. Otherwise they are sent without waiting for any group.
+// video, or if o has WaitFor, Window, Resume or FormatData. Otherwise they wait for no group.
 //
 // A damaged input does not stop the others, but makes Send return an error at the end. The summary
 // is nil if sending has not begun. Otherwise it is valid, also beside an error.
@@ -35,20 +40,30 @@ func (s *session) note(format string, args ...any) {
 // Errors: [UsageError], those of [client.Client.Run] and [client.Run.Finish], and the first
 // failure of an input or a frame.
 func Send(ctx context.Context, c *client.Client, o Options, r Reporter) (*Summary, error) {
-	s := &session{client: c, reporter: r, openObjects: o.OpenObjects}
+	s := &session{client: c, reporter: r, openObjects: o.OpenObjects, include: o.Include, isData: o.Format == FormatData}
 	began := o.Start
 	if began.IsZero() {
 		began = time.Now()
+	}
+
+	if o.Resume != "" {
+		p, err := openProgress(&o, began)
+		if err != nil {
+			return nil, err
+		}
+		defer p.journal.unlock()
+		s.progress = p
 	}
 
 	inputs, err := s.listInputs(ctx, o.Paths, &o)
 	if err != nil {
 		return nil, err
 	}
-	if o.VideoFlag != "" && !slices.ContainsFunc(inputs, ingestInput.isVideo) {
+	if o.VideoFlag != "" && o.Shard.Of == 0 && !slices.ContainsFunc(inputs, ingestInput.isVideo) {
 		return nil, usagef("--%s applies to video files, and none is given", o.VideoFlag)
 	}
 
+	listed := len(inputs)
 	feed := &feeder{opts: o, times: videoTimes{End: began}, id: string(client.NewRequestID())}
 	if o.Resume != "" {
 		inputs, err = s.resume(ctx, feed, inputs)
@@ -62,27 +77,38 @@ func Send(ctx context.Context, c *client.Client, o Options, r Reporter) (*Summar
 		return nil, err
 	}
 	if isRun {
-		return s.ingestRun(ctx, feed, inputs)
+		done := listed - len(inputs)
+		s.ledger = newLedger(s.progress, FileCounts{Done: done, Earlier: done, Left: len(inputs)})
+		sum, err := s.ingestRun(ctx, feed, inputs)
+		return sum, cmp.Or(err, s.ledger.close())
 	}
 	return s.ingestStream(ctx, feed, inputs)
 }
 
 // resume prepares a feeder for --resume, and returns the inputs that are not finished.
 func (s *session) resume(ctx context.Context, feed *feeder, inputs []ingestInput) ([]ingestInput, error) {
-	p, err := s.openProgress(ctx, feed.opts.Resume, feed.opts.Identity, inputs, feed.times.End)
+	p := s.progress
+	rest, err := p.remaining(ctx, inputs)
 	if err != nil {
-		return nil, err
+		return nil, resumeError(err)
 	}
-	run, rest := &feed.opts.RunOptions, inputs[p.from.Input:]
-	if feed.progress, feed.times, run.progress = p, p.from.Times, p.save; !p.isResumed {
+
+	feed.progress, feed.times = p, p.latestTimes()
+	if !p.isResumed {
 		return rest, nil
 	}
-	run.WaitFor, run.follows = p.record.Groups, true
+
+	feed.opts.WaitFor = p.job.Groups
 	if len(rest) == 0 {
-		s.note("%s: all files are finished; the consumers only get the end", p.path)
-	} else {
-		s.note("%s: %d of %s finished, and %s of %s", p.path, p.from.Input, plural(len(inputs), "file"), plural(int(p.from.Index), "frame"), rest[0].path)
+		s.note("%s: all files are finished; the consumers only get the end", p.journal.path)
+		return rest, nil
 	}
+
+	finished := fmt.Sprintf("%d of %s finished", len(inputs)-len(rest), plural(len(inputs), "file"))
+	if r := p.find(rest[0].name); r != nil && r.frames > 0 && r.matchesListing(rest[0]) {
+		finished += fmt.Sprintf(", and %s of %s", plural(int(r.frames), "frame"), rest[0].path)
+	}
+	s.note("%s: %s", p.journal.path, finished)
 	return rest, nil
 }
 
@@ -103,13 +129,13 @@ func (s *session) ingestRun(ctx context.Context, feed *feeder, paths []ingestInp
 	ctx, cancel := context.WithCancel(ctx) // ends ffmpeg
 	defer cancel()
 	sum, err := s.writeRun(ctx, feed.opts.RunOptions, func(w *runWriter) error {
-		feed.writer, feed.meter = w, w.ingestMeter
-		if err := feed.progress.begin(w.run.Awaited()); err != nil {
+		feed.writer, feed.meter, feed.ledger = w, w.ingestMeter, s.ledger
+		if err := s.ledger.start(w.run.Awaited()); err != nil {
 			return err
 		}
-		if p := feed.progress; p != nil && p.from.Failure != "" {
+		if p := feed.progress; p != nil && p.job.Failure != "" {
 			w.begin("-")
-			w.bad(fmt.Errorf("an earlier call has failed on %q", p.from.Failure))
+			w.bad(fmt.Errorf("an earlier call has failed on %q", p.job.Failure))
 		}
 		return feed.all(ctx, paths)
 	})

@@ -58,6 +58,14 @@ func (t *videoTimes) begin(created time.Time, hasStart bool) time.Time {
 	return t.End
 }
 
+// orLater returns other if it follows a video that ends no earlier than those before t.
+func (t videoTimes) orLater(other videoTimes) videoTimes {
+	if other.Begun && (!t.Begun || !other.End.Before(t.End)) {
+		return other
+	}
+	return t
+}
+
 // fileMeta is the meta of a frame from a file.
 type fileMeta struct {
 	File     string  `json:"file"`
@@ -113,24 +121,27 @@ func (f *feeder) video(ctx context.Context, in ingestInput) error {
 		}
 	}
 	if f.writer == nil {
-		return readFailure{errors.New("the file has changed since the command began: run it again")}
+		return errors.New("the file has changed since the command began: run it again")
 	}
 	d, err := v.Decode(ctx, f.opts.Decoding)
 	if err != nil {
 		return err
 	}
 	defer d.Close()
-	start := f.times.begin(v.Created, !f.opts.Start.IsZero())
+	times := f.ledger.beginVideo(f.times)
+	start := times.begin(v.Created, !f.opts.Start.IsZero())
 	for {
 		frame, err := d.Next()
 		if err != nil {
-			f.times.End = start.Add(d.End())
+			times.End = start.Add(d.End())
+			f.ledger.endVideo(times)
+			f.times = f.times.orLater(times)
 			if remark := d.Remark(); remark != "" && err == io.EOF {
 				f.meter.reportLine(fmt.Sprintf("warning: %s: the video shows no damage, but ffmpeg remarks: %s", in.path, remark))
 			}
 			return v.finish(err)
 		}
-		if !f.progress.take(frame.Index) {
+		if !f.ledger.take(frame.Index) {
 			frame.Release()
 			continue
 		}
