@@ -12,6 +12,7 @@ from manual import Shell, Step, check, shell_with_agent
 
 PAGES = [
     "README.md",
+    "docs/batches.md",
     "docs/consumers.md",
     "docs/frames.md",
     "docs/groups.md",
@@ -20,6 +21,7 @@ PAGES = [
     "docs/recording.md",
     "docs/redis-clients.md",
     "docs/reference-counts.md",
+    "docs/runs.md",
     "docs/s3.md",
     "docs/stages.md",
     "docs/storage.md",
