@@ -2658,6 +2658,8 @@ components:
                   decode_errors: {type: integer, description: frames that arrived damaged}
                   raw_bytes: {type: integer, description: what all sizes of one frame take as raw pixels}
                   sends_jpeg: {type: boolean, description: the camera sends JPEGs over HTTP}
+                  pixel_path: {type: string, enum: [direct, socket], description: "how raw pixels leave ffmpeg; direct takes one copy"}
+                  pixel_path_reason: {type: string, description: why they take the socket}
                   modify_index: {type: integer, description: that of the settings with which it runs; absent if they are outdated}
                   restarts: {type: integer}
               refused: {type: integer, description: elements or files dead-lettered since the input started}

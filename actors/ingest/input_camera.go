@@ -21,6 +21,7 @@ type CameraInput struct {
 	Address         wire.CameraAddress
 	CA              string
 	FFmpeg, HWAccel string
+	DirectRead      bool
 	Keyframes       bool
 	Rotate          int
 	Fit             wire.Fit
@@ -69,7 +70,7 @@ func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 		Address: in.Address, CA: in.CA, RecordOnly: in.Record.Only, Deliver: c.deliver, Failed: c.failed, Record: c.record,
 		Options: video.Options{
 			FFmpeg: in.FFmpeg, HWAccel: in.HWAccel, FPS: in.FPS, Keyframes: in.Keyframes, Rotate: in.Rotate, Fit: in.Fit,
-			Pixels: in.Pixels, Sizes: strings.Fields(in.Sizes), Alloc: c.alloc,
+			Pixels: in.Pixels, Sizes: strings.Fields(in.Sizes), DirectRead: in.DirectRead, Alloc: c.alloc,
 		},
 	}
 	c.update(func(s *FetchStatus) { s.Camera.State, s.Camera.Cause, s.Trouble = wire.CameraConnecting, "", nil })
@@ -154,6 +155,7 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 			s.Camera.State, s.Camera.Cause, s.Camera.Size, s.Trouble = wire.CameraStreaming, "", size, nil
 			s.Camera.SendsJPEG = f.FromJPEG
 		}
+		s.Camera.PixelPath, s.Camera.PixelPathReason = c.pixelPath(f.Fallback)
 		if s.Camera.DecodeErrors += int64(f.Errors); f.Errors > 0 {
 			c.damagedAt = time.Now()
 		}
@@ -171,6 +173,19 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	default:
 		c.backlog <- f
 	}
+}
+
+// pixelPath returns the fields of wire.CameraStatus that say how raw pixels leave ffmpeg.
+func (c *cameraFetcher) pixelPath(fallback error) (path, reason string) {
+	switch {
+	case c.Input.Camera.Pixels != wire.PixelsBGR24:
+		return "", ""
+	case !c.Input.Camera.DirectRead:
+		return "socket", "the setting ffmpeg_direct_read is off"
+	case fallback != nil:
+		return "socket", fallback.Error()
+	}
+	return "direct", ""
 }
 
 // finished counts dropped frames. Their reason is the camera's trouble until frames are stored.

@@ -123,6 +123,7 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	o.run.add(cmd)
 	addPictureFlags(cmd, &o.decoding.Keyframes, &o.decoding.Rotate, &o.decoding.Fit)
 	f.StringVar(&o.decoding.HWAccel, "hwaccel", "", "decode videos with this accelerator of ffmpeg, such as vaapi or cuda; auto falls back to software")
+	f.BoolVar(&o.decoding.DirectRead, "direct-read", true, "copy raw pixels straight out of ffmpeg's memory, where a self-test passes")
 	f.StringVar(&o.start, "start", "", "the time at which the first video begins, in RFC 3339 (default: its creation time, else now)")
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
 	cmd.AddCommand(a.ingestStatusCommand())
@@ -191,7 +192,7 @@ const (
 	// their values as the flags print them, so neither may change.
 	identityFlags = "source wait-for from to fps keyframes sizes pixels rotate fit start size format shard"
 	// videoFlags apply only to videos.
-	videoFlags = "fps sizes pixels start keyframes rotate fit hwaccel from to"
+	videoFlags = "fps sizes pixels start keyframes rotate fit hwaccel direct-read from to"
 )
 
 // options returns the flags that need no parsing as the options of package filerun.

@@ -117,6 +117,10 @@ type CameraStatus struct {
 	RawBytes int64 `json:"raw_bytes,omitempty"`
 	// SendsJPEG says that the camera sends JPEGs over HTTP, instead of video.
 	SendsJPEG bool `json:"sends_jpeg,omitempty"`
+	// PixelPath says how raw pixels leave ffmpeg: "direct" with one copy, or else "socket", for
+	// which PixelPathReason gives the reason.
+	PixelPath       string `json:"pixel_path,omitempty"`
+	PixelPathReason string `json:"pixel_path_reason,omitempty"`
 	// ModifyIndex is that of the settings with which the camera runs, or 0 if they are outdated.
 	ModifyIndex uint64 `json:"modify_index,omitempty"`
 }

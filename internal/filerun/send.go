@@ -124,6 +124,7 @@ func (s *session) ingestRun(ctx context.Context, feed *feeder, paths []ingestInp
 		d := &feed.opts.Decoding
 		if d.FPS, d.Sizes, d.Pixels = run.FPS, run.Sizes, run.Pixels; d.Pixels == wire.PixelsBGR24 {
 			d.Alloc = new(video.Pool).Alloc
+			d.DirectRead = d.DirectRead && video.CheckDirectRead(ctx, d.FFmpeg) == nil
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx) // ends ffmpeg

@@ -54,6 +54,7 @@ type Camera struct {
 	onlyUDP       bool   // the camera has refused TCP in a way that ffmpeg does not understand
 	transfer      string // see plan.transfer
 	tooSlowForHDR bool   // tone mapping has been given up
+	fallback      error  // see Frame.Fallback
 }
 
 const (
@@ -108,7 +109,10 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		if err := Check(ctx, c.Options); err != nil {
 			return err
 		}
-		c.checked = true
+		if c.Options.readsDirectly() {
+			c.fallback = CheckDirectRead(ctx, c.Options.FFmpeg)
+		}
+		c.checked = ctx.Err() == nil // an interrupted self-test has shown nothing
 	}
 	var pumping sync.WaitGroup
 	defer pumping.Wait()
@@ -178,6 +182,10 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	if _, isFailure := errors.AsType[*Failure](err); isFailure || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
+	if errors.Is(err, errNoDirectRead) {
+		c.fallback = err
+		return errOtherWay
+	}
 	if c.triesOtherWay(p, c.delivered > before) {
 		return errOtherWay
 	}
@@ -204,6 +212,7 @@ func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Reco
 		segments = segmentOutput(recording.Dir())
 	}
 	how := plan{Options: c.Options, live: true, oneThread: true, transfer: c.transfer, quick: !in.stills && !c.refusedQuick && c.Options.Pixels != wire.PixelsBGR24}
+	how.DirectRead = how.DirectRead && c.fallback == nil
 	switch {
 	case c.RecordOnly && in.stills:
 		return nil, unsupported("the camera sends JPEGs, which are recorded as frames: leave out --record-only")
@@ -270,7 +279,7 @@ func (c *Camera) deliver(d *pipeline, in *feed, packets *packetClock, alive func
 		if f.Errors, f.Damaged = f.mark.errors+int(in.broken.Swap(0)), f.mark.smeared; f.Damaged {
 			f.Release()
 		}
-		f.Index, f.FromJPEG = c.delivered, in.stills
+		f.Index, f.FromJPEG, f.Fallback = c.delivered, in.stills, c.fallback
 		c.delivered++
 		c.Deliver(f, d.size)
 	}

@@ -151,6 +151,8 @@ func (r *fileReader) advance() {
 			f.Release()
 			r.repeated--
 			continue
+		case errors.Is(err, errNoDirectRead):
+			r.plan.DirectRead = false
 		case err != nil && r.plan.quick && r.pipeline.process.log.matches(refusesQuick):
 			r.plan.quick = false
 		case r.seek > 0 && r.taken == 0 && r.missesStart(f, err):

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -63,7 +64,7 @@ func startPipeline(ctx context.Context, p *process, opts Options, sizes []string
 	var parentEnds []io.ReadCloser
 	defer func() { closeAll(p.extra) }()
 	for i := range d.pipes {
-		r, w, err := newPipe(i > 0 && opts.Pixels == wire.PixelsBGR24, i > 0)
+		r, w, err := opts.newOutput(i > 0)
 		if err != nil {
 			closeAll(parentEnds)
 			return nil, err
@@ -85,6 +86,14 @@ func startPipeline(ctx context.Context, p *process, opts Options, sizes []string
 	return d, nil
 }
 
+// newOutput returns the ends of an output for pictures, or else for timestamps.
+func (o *Options) newOutput(pictures bool) (io.ReadCloser, *os.File, error) {
+	if pictures && o.readsDirectly() {
+		return newHeadPipe()
+	}
+	return newPipe(pictures && o.Pixels == wire.PixelsBGR24, pictures)
+}
+
 func closeAll[F io.Closer](files []F) {
 	for _, f := range files {
 		f.Close()
@@ -94,7 +103,7 @@ func closeAll[F io.Closer](files []F) {
 func (d *pipeline) readTimestamps(f io.ReadCloser) {
 	defer f.Close()
 	r := bufio.NewReader(f)
-	size, err := readDimensions(r)
+	size, err := d.readHeader(r)
 	if err == nil && len(d.pipes) > 1 && len(d.opts.Sizes) == 0 && wire.CheckDecoding(0, "", []string{size}) != nil {
 		size, err = "", fmt.Errorf("pictures of %s are too large: give smaller sizes", size)
 	}
@@ -115,17 +124,39 @@ func (d *pipeline) readTimestamps(f io.ReadCloser) {
 	d.end(0, err)
 }
 
+// readHeader returns the size of the video. It checks the version at each start, because ffmpeg
+// may have been upgraded since the self-test.
+func (d *pipeline) readHeader(r *bufio.Reader) (string, error) {
+	if d.opts.readsDirectly() {
+		if err := checkDirectVersion(r); err != nil {
+			return "", err
+		}
+	}
+	return readDimensions(r)
+}
+
+// pictureReader returns the function that reads the next picture from the result of newOutput.
+func (d *pipeline) pictureReader(f io.Reader) func(string, allocator) (Picture, error) {
+	if d.opts.readsDirectly() {
+		r := &directReader{heads: f.(*os.File), pid: d.process.pid}
+		return r.readPicture
+	}
+
+	r := bufio.NewReaderSize(f, smallRead)
+	return func(size string, alloc allocator) (Picture, error) { return d.opts.readPicture(r, size, alloc) }
+}
+
 func (d *pipeline) readPictures(f io.ReadCloser, at int, size string) {
 	defer f.Close()
 	if size == "" {
 		<-d.sized
 		size = d.size
 	}
-	r := bufio.NewReaderSize(f, smallRead)
+	read := d.pictureReader(f)
 	var err error
 	for size != "" && err == nil && d.awaitRoom() {
 		var p Picture
-		if p, err = d.opts.readPicture(r, size); err == nil {
+		if p, err = read(size, d.opts.alloc); err == nil {
 			d.add(at, part{picture: p})
 		}
 	}

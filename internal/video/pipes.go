@@ -118,8 +118,8 @@ func readPartLength(r *bufio.Reader) (n int, err error) {
 	}
 }
 
-// readPicture reads the next picture of a size. Its Buffer is nil if Alloc refused.
-func (o *Options) readPicture(r *bufio.Reader, size string) (p Picture, err error) {
+// readPicture reads the next picture of a size. Its Buffer is nil if alloc refused.
+func (o *Options) readPicture(r *bufio.Reader, size string, alloc allocator) (p Picture, err error) {
 	var n int
 	if o.Pixels == wire.PixelsBGR24 {
 		width, height := dimensions(size)
@@ -131,9 +131,7 @@ func (o *Options) readPicture(r *bufio.Reader, size string) (p Picture, err erro
 	if err != nil {
 		return p, err
 	}
-	if o.Alloc == nil {
-		p.Buffer = make(heapBuffer, n)
-	} else if p.Buffer = o.Alloc(size, n); p.Buffer == nil {
+	if p.Buffer = alloc(size, n); p.Buffer == nil {
 		_, err = r.Discard(n)
 		return p, err
 	}

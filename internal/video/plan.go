@@ -67,8 +67,10 @@ func (p *plan) outputs() []string {
 	graph := fmt.Sprintf(`[0:%s]settb=1/90000,%s,setpts='if(lte(PTS,PREV_OUTPTS),PREV_OUTPTS+1,PTS)',%ssplit=%d[t]`, cmp.Or(p.track, "V:0"), p.selection(),
 		map[int]string{90: "transpose=clock,", 180: "hflip,vflip,", 270: "transpose=cclock,"}[p.Rotate], len(sizes)+1)
 	encode := jpegOutput
-	if p.Pixels == wire.PixelsBGR24 {
-		encode = "-c:v rawvideo -avioflags direct -f rawvideo"
+	if p.readsDirectly() {
+		encode = fmt.Sprintf("-c:v wrapped_avframe -blocksize %d -f rawvideo", pieceSize)
+	} else if p.Pixels == wire.PixelsBGR24 {
+		encode = "-c:v rawvideo -f rawvideo"
 	}
 	const common = "-fps_mode passthrough -enc_time_base 1:90000 -threads 1 -flush_packets 1"
 	scalers, maps := "", fmt.Sprintf("-map [t] %s -c:v wrapped_avframe -f framecrc pipe:%d", common, firstPipe)

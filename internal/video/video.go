@@ -25,6 +25,9 @@ type Options struct {
 	Pixels wire.Pixels
 	// HWAccel is ffmpeg's name of an accelerator for decoding, or "auto". The default is none.
 	HWAccel string
+	// DirectRead copies raw pixels straight out of ffmpeg's memory, which saves three copies. Where
+	// that fails, a Camera or a File goes on without it. A Camera calls CheckDirectRead itself.
+	DirectRead bool
 	// Alloc provides the memory that a picture of n bytes is read into. It is called
 	// concurrently. If it returns nil, the frame is dropped. The default is the heap.
 	Alloc func(size string, n int) Buffer
@@ -62,6 +65,8 @@ type Frame struct {
 	Errors  int
 	// FromJPEG says that a Camera got the frame as a JPEG over HTTP.
 	FromJPEG bool
+	// Fallback is why a Camera has given up Options.DirectRead, or nil.
+	Fallback error
 
 	arrival time.Time
 	mark    mark
@@ -90,6 +95,19 @@ const ticksPerSecond = 90000
 func ticksToDuration(ticks int64) time.Duration {
 	return time.Duration(ticks/ticksPerSecond)*time.Second + time.Duration(ticks%ticksPerSecond)*time.Second/ticksPerSecond
 }
+
+// allocator returns the memory of a picture, or nil to drop it.
+type allocator func(size string, n int) Buffer
+
+// alloc is Alloc or its default.
+func (o *Options) alloc(size string, n int) Buffer {
+	if o.Alloc == nil {
+		return make(heapBuffer, n)
+	}
+	return o.Alloc(size, n)
+}
+
+func (o *Options) readsDirectly() bool { return o.DirectRead && o.Pixels == wire.PixelsBGR24 }
 
 // sizes returns one name for each picture of a frame. The empty name is the video's own size.
 func (o *Options) sizes() []string {

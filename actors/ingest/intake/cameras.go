@@ -25,7 +25,7 @@ const (
 
 func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	in := ingest.CameraInput{
-		CA: row.Camera.CA, Pinned: row.Camera.Node != "", FFmpeg: i.cfg.FFmpeg, HWAccel: i.cfg.HWAccel,
+		CA: row.Camera.CA, Pinned: row.Camera.Node != "", FFmpeg: i.cfg.FFmpeg, HWAccel: i.cfg.HWAccel, DirectRead: i.cfg.DirectRead,
 		FPS: row.FPS, Keyframes: row.Keyframes, Rotate: row.Rotate, Fit: row.Fit, Pixels: row.Pixels,
 	}
 	in.Address, _ = v.Camera(row.Source)

@@ -29,9 +29,10 @@ type Config struct {
 	Groups  Groups // nil for none
 	Logger  *slog.Logger
 
-	FFmpeg   string          // empty for the one in PATH
-	HWAccel  string          // as in video.Options
-	Recorder ingest.Recorder // nil for none
+	FFmpeg     string          // empty for the one in PATH
+	HWAccel    string          // as in video.Options
+	DirectRead bool            // as in video.Options
+	Recorder   ingest.Recorder // nil for none
 	// Staleness returns the time since this node last knew that nobody takes its work over; see
 	// raftstore.Store.Isolation. Only cameras need it.
 	Staleness func() time.Duration

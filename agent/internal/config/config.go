@@ -194,6 +194,9 @@ type Config struct {
 	MaxCameras int `koanf:"max_cameras"`
 	// FFmpegHWAccel is ffmpeg's accelerator for decoding cameras, or "auto"; default: none.
 	FFmpegHWAccel string `koanf:"ffmpeg_hwaccel"`
+	// FFmpegDirectRead copies the raw pixels of cameras straight out of ffmpeg's memory, where a
+	// self-test passes. Without it they take a socket, which costs three more copies.
+	FFmpegDirectRead bool `koanf:"ffmpeg_direct_read"`
 
 	// SharedMemoryBytes limits the shared memory in which local programs read frames without
 	// copying; 0 disables it. The agent uses at most half of the difference between its memory

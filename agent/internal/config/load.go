@@ -79,7 +79,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := resolveUnits(k); err != nil {
 		return Config{}, err
 	}
-	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory}
+	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory, FFmpegDirectRead: true}
 	var err error
 	if c.BackupTargets, err = takeBackupTargets(k); err != nil {
 		return Config{}, err
