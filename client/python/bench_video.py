@@ -21,5 +21,5 @@ else:
     import framedb
 
     for frame in framedb.consume(sys.argv[2], group=sys.argv[4], until_end=True):
-        assert frame.numpy(copy=False).shape == (height, width, 3)
+        assert frame.numpy().shape == (height, width, 3)
         os.write(1, b".")

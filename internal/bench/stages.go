@@ -159,13 +159,19 @@ func (b *bench) startGroup(cmd *exec.Cmd) {
 	})
 }
 
-// chainPIDs returns the programs of a chain, and the servers and decoders that it uses.
-func (v videoBench) chainPIDs(c chain, parent int) (pids []int) {
+// groupPIDs returns a program that startGroup has started, and its children.
+func groupPIDs(parent int) (pids []int) {
 	for _, p := range must(procfs.AllProcs()) {
 		if stat, err := p.Stat(); err == nil && stat.PGRP == parent {
 			pids = append(pids, p.PID)
 		}
 	}
+	return pids
+}
+
+// chainPIDs returns the programs of a chain, and the servers and decoders that it uses.
+func (v videoBench) chainPIDs(c chain, parent int) []int {
+	pids := groupPIDs(parent)
 	if c.Way == "queue" {
 		return pids
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,12 +24,11 @@ const (
 
 // costRow compares the processor time for one array in a Python program with that of cv2.
 type costRow struct {
-	name     string
-	goal     float64
-	size     string
-	every    int // one frame in so many is kept; 0 means all
-	isJPEG   bool
-	programs int // of a camera; 0 means one
+	name   string
+	goal   float64
+	size   string
+	every  int // one frame in so many is kept; 0 means all
+	isJPEG bool
 
 	// A file is the clip, repeated until it gives so many arrays.
 	clip   func() string
@@ -41,12 +39,10 @@ type costRow struct {
 func (v videoBench) costs() {
 	v.step(func() {
 		url := videotest.NewCamera(v, scene(1920, 1080, "4M"), "").URL()
+		v.compareDefaults(url)
 		v.step(func() { v.jpegCamera(url) })
 		for _, row := range []costRow{
 			{name: "camera as JPEG", goal: 0.4, size: fullHD, isJPEG: true},
-			{name: "camera, raw and local, 1 program", goal: 0.6, size: fullHD},
-			{name: "camera, raw and local, 2 programs", goal: 1.2, size: fullHD, programs: 2},
-			{name: "camera, raw and local, 4 programs", goal: 2.1, size: fullHD, programs: 4},
 			{name: "camera as 640x360 at 5 fps", goal: 0.9, size: detector, every: 5},
 		} {
 			v.reportCost(row, func(isPeer bool) time.Duration { return v.cameraCost(row, url, isPeer) })
@@ -62,7 +58,7 @@ func (v videoBench) costs() {
 	}
 	plain, reordered := clip("plain.mp4", scene(1920, 1080, "4M")), clip("reordered.mp4", scene(1920, 1080, "4M"), "-bf", "3")
 	for _, row := range []costRow{
-		{name: "file, raw and local", goal: 0.5, size: fullHD, clip: plain, arrays: 400},
+		{name: "file, raw and local, otherwise defaults", goal: 0.5, size: fullHD, clip: plain, arrays: 400},
 		{name: "file with B-frames as 640x360 at 5 fps", goal: 1.25, size: detector, every: 5, clip: reordered, arrays: 120, flags: "--fps 5"},
 		{name: "file's keyframes as 640x360", goal: 8, size: detector, every: sceneFrames, clip: plain, arrays: 60, flags: "--keyframes"},
 		{name: "file of 640x360, raw and local", goal: 0.35, size: detector, clip: clip("small.mp4", scene(640, 360, "500k")), arrays: 2000},
@@ -107,23 +103,22 @@ func (v videoBench) cameraCost(row costRow, url string, isPeer bool) time.Durati
 	var frames tally
 	var pids []int
 	source, metadata := v.source(row)
-	for i := range cmp.Or(row.programs, 1) {
-		if isPeer {
-			pids = append(pids, v.peer(&frames, row, url))
-			continue
+	if isPeer {
+		pids = append(pids, v.peer(&frames, row, url))
+	} else {
+		spec := wire.IngestionSpec{Sizes: []string{row.size}}
+		if !row.isJPEG {
+			spec.Pixels = wire.PixelsBGR24
 		}
-		if spec := (wire.IngestionSpec{Sizes: []string{row.size}}); i == 0 {
-			if !row.isJPEG {
-				spec.Pixels = wire.PixelsBGR24
-			}
-			if row.every > 0 {
-				spec.FPS = 25 / float64(row.every)
-			}
-			v.addCamera(source, metadata, url, spec)
+		if row.every > 0 {
+			spec.FPS = 25 / float64(row.every)
 		}
-		pids = append(pids, v.program(&frames, "framedb", string(source), row.size, fmt.Sprint(source, "-", i)))
+		v.addCamera(source, metadata, url, spec)
+		pids = append(pids, v.program(&frames, "framedb", string(source), row.size, string(source)))
 	}
-	if v.await(&frames, int64(len(pids)*60/max(row.every, 1))); !isPeer {
+
+	v.await(&frames, int64(60/max(row.every, 1)))
+	if !isPeer {
 		pids = slices.Concat(pids, []int{v.agent.Pid}, v.decoders(v.agent.Pid), v.agent.serverPIDs("redis"))
 	}
 	rate, cores := v.window(&frames, pids)

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// defaultsRow is a set of Python programs behind one camera that has the defaults of `camera add`.
+type defaultsRow struct {
+	name string
+	goal float64
+	// shape is "apart" if each program takes each frame, "stages" if they hand it on, and "slow"
+	// if they take one frame in five.
+	shape    string
+	programs int
+	rate     int64 // finished arrays in a second
+}
+
+// arrayCost is the processor time of all processes for one finished array.
+type arrayCost struct{ ms, rate float64 }
+
+func (c arrayCost) String() string { return fmt.Sprintf("%.1f ms at %.1f/s", c.ms, c.rate) }
+
+// compareDefaults compares FrameDB and a pipeline in Frigate's style with cv2.
+func (v videoBench) compareDefaults(url string) {
+	for _, row := range []defaultsRow{
+		{"defaults, 1 program", 0.62, "apart", 1, 25},
+		{"defaults, 2 programs", 1.1, "apart", 2, 50},
+		{"defaults, 4 programs", 1.85, "apart", 4, 100},
+		{"defaults, 3 stages", 1.25, "stages", 3, 25},
+		{"defaults, a detector that takes 5 of 25 frames", 0.72, "slow", 1, 5},
+	} {
+		if v.skips(row.name) {
+			continue
+		}
+
+		// cv2 runs before and after FrameDB, because each ratio depends on it.
+		before := v.programsCost(row, "cv2", url)
+		ours, status := v.defaultsCost(row, url)
+		after := v.programsCost(row, "cv2", url)
+		peer := (before.ms + after.ms) / 2
+
+		name := "video: " + row.name
+		v.report(name, peer/ours.ms, "×", goal{lower: row.goal},
+			fmt.Sprintf("%v, %s, %d skipped; cv2: %v, then %v", ours, status.PixelPath, status.Skipped, before, after))
+
+		ring := v.programsCost(row, "ring", url)
+		v.report(name+": Frigate's style", peer/ring.ms, "×", goal{}, ring)
+		ring = v.programsCost(row, "ring-one-thread", url)
+		v.report(name+": the same with one OpenCV thread", peer/ring.ms, "×", goal{}, ring)
+	}
+}
+
+// defaultsCost adds a camera, measures its programs, and removes it.
+func (v videoBench) defaultsCost(row defaultsRow, url string) (cost arrayCost, status wire.CameraStatus) {
+	v.step(func() {
+		api, source := v.agent.api, wire.SourceID(fmt.Sprint(row.shape, row.programs))
+		must(api.AddCamera(v.ctx, source, wire.AddCamera{CameraSettings: wire.CameraSettings{URL: url}}, timeout))
+		v.cleanup(func() error { return errOf(api.RemoveCamera(context.WithoutCancel(v.ctx), source)) })
+
+		cost = v.programsCost(row, "framedb", string(source))
+		status = must(api.Cameras(v.ctx))[0].Status
+	})
+	return cost, status
+}
+
+// programsCost runs bench_camera.py. camera is a source for the way "framedb", and else a URL.
+func (v videoBench) programsCost(row defaultsRow, way, camera string) (cost arrayCost) {
+	v.step(func() {
+		var arrays tally
+		cmd := command(v.python, []string{filepath.Join(v.pythonDir, "bench_camera.py"), way, row.shape, fmt.Sprint(row.programs), camera},
+			"PYTHONPATH="+filepath.Join(v.pythonDir, "src"), "FRAMEDB_ADDR=unix://"+v.agent.socket)
+		cmd.Stdout, cmd.Stderr = &arrays, os.Stderr
+		v.startGroup(cmd)
+		v.await(&arrays, 2*row.rate) // a decoder begins with a burst
+
+		pids := groupPIDs(cmd.Process.Pid)
+		if way == "framedb" {
+			pids = slices.Concat(pids, []int{v.agent.Pid}, v.decoders(v.agent.Pid), v.agent.serverPIDs("redis"))
+		}
+
+		// A count ends the window, because one array more or less would show at a low rate.
+		v.await(&arrays, arrays.Load()+1)
+		start, first, used := time.Now(), arrays.Load(), cpuTime(pids...)
+		v.await(&arrays, first+row.rate*int64(videoWindow.Seconds()))
+
+		n := float64(arrays.Load() - first)
+		cost = arrayCost{ms: 1e3 * (cpuTime(pids...) - used).Seconds() / n, rate: n / time.Since(start).Seconds()}
+	})
+	return cost
+}
