@@ -12,34 +12,41 @@ import (
 )
 
 // claimForwarded pins the local frames that a consumer asks for under the name of a stage's source.
-// Only their descriptors in Redis tell which pixels those names have. It returns the query's marks
-// without those that it has checked.
+// Their marks tell which pixels those names have, or else their descriptors in Redis. It returns the
+// query's marks without those that it has checked.
 func (s *Store) claimForwarded(ctx context.Context, q query, claimed []*frame) []Mark {
 	if q.marks == nil || s.cfg.Local == nil {
 		return q.marks
 	}
+	marks := slices.Clone(q.marks)
+	pin := func(i int, id string) {
+		s.mu.Lock()
+		defer s.unlock()
+
+		if claimed[i] = s.locals.byID[id].pinLocked(q.keys[i]); claimed[i] != nil {
+			marks[i].At = 0
+		}
+	}
+
 	var at []int
 	var keys []string
 	var marked []frames.Marked
 	for i, key := range q.keys {
 		source, _, _ := strings.Cut(key, "?")
-		if claimed[i] == nil && strings.Contains(source, ".") && s.cfg.Local.Keeps(q.cluster, wire.SourceID(source)) {
+		if claimed[i] == nil && marks[i].LocalID != "" {
+			pin(i, marks[i].LocalID)
+		} else if claimed[i] == nil && strings.Contains(source, ".") && s.cfg.Local.Keeps(q.cluster, wire.SourceID(source)) {
 			name, _, _ := wire.ParseDataKey(key)
 			at, keys = append(at, i), append(keys, frames.DescriptorKey(name))
 			marked = append(marked, frames.Marked{Frame: name, Mark: frames.Mark(strconv.FormatInt(q.marks[i].At, 10))})
 		}
 	}
 	if len(at) == 0 {
-		return q.marks
+		return marks
 	}
-	ids := s.descriptorIDs(ctx, q.cluster, keys, marked)
-	marks := slices.Clone(q.marks)
-	s.mu.Lock()
-	defer s.unlock()
-	for j, id := range ids {
-		if claimed[at[j]] = s.locals.byID[id].pinLocked(q.keys[at[j]]); claimed[at[j]] != nil {
-			marks[at[j]].At = 0
-		}
+
+	for j, id := range s.descriptorIDs(ctx, q.cluster, keys, marked) {
+		pin(at[j], id)
 	}
 	return marks
 }

@@ -125,6 +125,8 @@ type query struct {
 type Mark struct {
 	Count string // the key of the frame's reference count; its expiry time is the mark
 	At    int64
+	// LocalID is optional: the ID in the descriptor that a stage has forwarded with this mark.
+	LocalID string
 }
 
 func (q *query) mark(i int) Mark {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // lend appends to all.List the frames that the consumer can read from shared memory. It
@@ -17,7 +18,7 @@ func (c *Consumer) lend(ctx context.Context, all *Frames, m *membership, got []d
 	marks := make([]framecache.Mark, len(got))
 	for i, d := range got {
 		at, _ := strconv.ParseInt(string(d.Mark), 10, 64)
-		marks[i] = framecache.Mark{Count: d.Frame.Count(), At: at}
+		marks[i] = framecache.Mark{Count: d.Frame.Count(), At: at, LocalID: groupstore.LocalID(&d.Delivery)}
 	}
 	var others []delivery
 	var remoteKeys []string

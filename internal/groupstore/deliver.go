@@ -32,7 +32,8 @@ type Delivery struct {
 	// DroppedBefore is like Dropped, for the frames that earlier stages missed.
 	DroppedBefore int64
 
-	named []wire.NamedData // without lengths; see NamesOf
+	named   []wire.NamedData // without lengths; see NamesOf
+	localID string           // see LocalID
 }
 
 // Demand holds the arguments of [Store.Deliver].

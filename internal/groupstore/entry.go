@@ -118,10 +118,11 @@ func ParseEntry(entry string) (Delivery, error) {
 	if err1 != nil || err2 != nil || err3 != nil || at < 0 || !ok || a.Check() != nil {
 		return Delivery{}, unreadable(entry)
 	}
+	_, localID, _ := strings.Cut(f[5], ",?@")
 	unused := len(f[1]) - len(strconv.Itoa(deliveries))
 	return Delivery{
 		Mark: Mark(f[0]), Frame: frame, Time: a.Time, Sizes: slices.DeleteFunc(strings.Split(f[5], ","), isOddSize), Format: a.Format, Meta: a.Meta,
-		Dropped: dropped, Deliveries: deliveries, Failures: max(0, deliveries-1-unused), named: parseNamed(f[5]),
+		Dropped: dropped, Deliveries: deliveries, Failures: max(0, deliveries-1-unused), named: parseNamed(f[5]), localID: localID,
 	}, nil
 }
 

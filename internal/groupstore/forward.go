@@ -33,6 +33,9 @@ const (
 	NamesTTL    = time.Hour
 )
 
+// LocalID returns the ID in the descriptor of a forwarded local frame, or "" if its entry has none.
+func LocalID(d *Delivery) string { return d.localID }
+
 // ErrUnplanned is returned by Forward if the cluster lacks the subscriptions of the stage's source.
 var ErrUnplanned = errors.New("the next groups are not subscribed yet")
 

@@ -9,7 +9,8 @@
 --    framedb:incoming:<N>  the Nth value of a call's named data. It exists only within that transaction
 --
 -- Named data follows the sizes in an entry, as "?<name>:<format>", and has a key as a size has. So
--- every library releases and weighs it with the pixels.
+-- every library releases and weighs it with the pixels. Last comes "?@<ID>" if the pixels are local,
+-- so that the next consumer's agent need not read the descriptor. It has no key.
 --
 -- A *step* has what a consumer has said about a frame: mark, target, rest, former, removed and added, as
 -- in group_forward. values is the prefix of the keys that hold the added data.
@@ -42,10 +43,10 @@ function stage.copy_keys(command, frame, name, sizes)
 end
 
 -- copy_pixels gives the sizes of a frame, or its descriptor, a second name. It returns false if the
--- frame has neither.
+-- frame has neither, and else the end of the new entry's sizes.
 function stage.copy_pixels(command, frame, name, sizes)
   redis.call('UNLINK', count_prefix .. name, 'framedb:local:' .. name)
-  if stage.copy_keys(command, frame, name, sizes) then return true end
+  if stage.copy_keys(command, frame, name, sizes) then return '' end
 
   local descriptor = redis.call('GET', 'framedb:local:' .. frame)
   local id = descriptor and descriptor:match('"id":"(%w+)"')
@@ -54,7 +55,7 @@ function stage.copy_pixels(command, frame, name, sizes)
   redis.call('COPY', 'framedb:local:' .. frame, 'framedb:local:' .. name)
   redis.call('SADD', 'framedb:names:' .. id, name)
   redis.call('PEXPIRE', 'framedb:names:' .. id, stage.names_ms)
-  return true
+  return ',?@' .. id
 end
 
 -- carry gives the new frame the named data that the step keeps or adds. It returns their list, in which
@@ -104,10 +105,12 @@ function stage.hand_on(g, c, entry, step)
   local mark, _, _, time, frame, all = parse(entry)
   local source = source_of(frame)
   local name = step.target .. frame:sub(#source + 1)
+  all = all:gsub(',%?@%w+$', '')
   local sizes = all:match('^(.-),%?') or all
 
   local command = redis.call('GET', count_prefix .. frame) == '1' and 'RENAME' or 'COPY'
-  if not is_marked(frame, mark) or not stage.copy_pixels(command, frame, name, sizes) then
+  local pixels = is_marked(frame, mark) and stage.copy_pixels(command, frame, name, sizes)
+  if not pixels then
     for i = 1, #step.added do redis.call('UNLINK', step.values .. i) end
     return false, select(2, ack(g, c, field.lost, {mark}, 1))
   end
@@ -118,7 +121,7 @@ function stage.hand_on(g, c, entry, step)
   local _, busy = ack(g, c, field.acknowledged, {mark}, 1, step.rest)
   stage.record_sizes(step.target, sizes)
   redis.call('INCR', count_prefix .. name)
-  announce('w', 0, name, time, sizes .. named, step.rest, true)
+  announce('w', 0, name, time, sizes .. named .. pixels, step.rest, true)
   stage.keep_stay(source, tonumber(mark), step.target, step.former)
   note(g, field.forwarded, source)
   return true, busy

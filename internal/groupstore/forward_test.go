@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/groupstore"
 )
@@ -123,4 +124,28 @@ func TestForwardKeepsFrameInTheStayOfItsOriginal(t *testing.T) {
 
 	openStay(t, c, stageSource, stageIndex)
 	wantTaken(t, c, next, 1)
+}
+
+func TestForwardCarriesTheIDOfLocalPixels(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	stage, next := withStage(t, c)
+	beginStay(t, c, "g.cam", stageIndex)
+	last := consume(t, c, "last", "L", 10, "g.cam")
+
+	write(t, c, source, 1, 2)
+	must(t, rdb.Del(t.Context(), key(1).Data("8x8")).Err())
+	must(t, rdb.Set(t.Context(), "framedb:local:"+key(1).String(), `{"id":"PIXELS1"}`, 0).Err())
+	forward(t, c, stage, wantTaken(t, c, stage, 1, 2)...)
+
+	for i, want := range []string{"PIXELS1", ""} {
+		first := wantNext(t, c, next, uint64(i+1), 0)
+		data := []wire.NamedData{{Name: "mask", Bytes: []byte("x")}}
+		must(t, c.Forward(t.Context(), next, groupstore.Forwarding{Mark: first.Mark, To: "g.cam", Index: stageIndex, Data: data}))
+
+		second := wantNext(t, c, last, uint64(i+1), 0)
+		if groupstore.LocalID(&first) != want || groupstore.LocalID(&second) != want || len(second.Sizes) != 1 || len(groupstore.NamesOf(&second)) != 1 {
+			t.Errorf("got %+v and %+v, want the ID %q, one size and one name", first, second, want)
+		}
+	}
 }

@@ -35,6 +35,19 @@ _MAX_FRAME_BYTES = 512 << 20
 _encode = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 
 
+def _encode_request(request: Request) -> str:
+    """Return a request as JSON. The meta of a forwarded frame is JSON already."""
+    forward = request.get("forward")
+    if not isinstance(forward, dict) or "meta_text" not in forward:
+        return _encode(request)
+
+    fields = dict(forward)
+    meta = fields.pop("meta_text")
+    others = {key: value for key, value in request.items() if key != "forward"}
+    unclosed = _encode({**others, "forward": fields}).removesuffix("}}")
+    return f'{unclosed},"meta":{meta}}}}}'
+
+
 class NoGroupsError(UnavailableError):
     """The agent has no consumer groups. `error` is its response."""
 
@@ -116,7 +129,7 @@ class ConsumerConnection:
 
     def _send(self, message: Request, payload: Sequence[memoryview] = ()) -> None:
         try:
-            self._socket.sendall(_encode(message).encode(errors="backslashreplace") + b"\n")
+            self._socket.sendall(_encode_request(message).encode(errors="backslashreplace") + b"\n")
             for part in payload:
                 sent = 0
                 while sent < len(part):  # with `sendall`, the socket's timeout would bound the whole transfer

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import sys
 import time as clock
@@ -172,7 +171,7 @@ class Frame(FrameData):
         Raises InvalidArgumentError, TooLargeError, and ConflictError for a frame that is already finished.
         """
         text = meta_text(self._with_plain_boxes(meta), _MAX_FORWARDED_META, "; pass large results with data=")
-        options = {"meta": json.loads(text)} if text else {}
+        options: dict[str, Any] = {"meta_text": text} if text else {}
         if data is not None:
             from ._named import encode_named
 

@@ -3,19 +3,27 @@
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import Any
 
 from ._errors import Error
 
 _PACKAGES = {"numpy": "numpy", "cv2": "opencv-python-headless", "PIL.Image": "pillow"}
+# import_module is slow for each frame, and sys.modules also has the modules that another thread is still importing.
+_imported: dict[str, Any] = {}
 
 
 def installed(name: str) -> Any:
     """Import a module, or return None."""
+    module = _imported.get(name)
+    if module is not None and sys.modules.get(name) is module:
+        return module
+
     try:
-        return importlib.import_module(name)
+        _imported[name] = importlib.import_module(name)
     except ImportError:
         return None
+    return _imported[name]
 
 
 def required(*names: str) -> Any:
