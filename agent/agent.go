@@ -39,6 +39,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore"
 )
@@ -66,6 +67,7 @@ type agent struct {
 	crashes   *crashlog.Log
 	started   time.Time
 	lifecycle lifecycle
+	demand    demand.Consumers // tells cameras what the consumers are doing
 
 	dir       *datadir.Dir
 	node      wire.NodeName

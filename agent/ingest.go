@@ -41,7 +41,7 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.allSupport = func(level int) bool { return allSupport(level, a.node, a.gossip.Members(), a.store.View().Nodes()) }
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
-		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder,
+		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder, Consumers: &a.demand,
 		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
 			return groups.ForLane(a.store.View(), to, source)
 		},

@@ -126,7 +126,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/cameras", path: "/v1/cameras", status: 200},
 		{"POST", "/v1/cameras/:source", "/v1/cameras/gate?wait=0", `{"url":"rtsp://127.0.0.1:9/main","login":"u:p","node_tag":"node-1","cluster":"alpha"}`, []string{"url"}, 0},
 		{"PATCH", "/v1/cameras/:source", "/v1/cameras/gate?wait=0", `{"url":"rtsp://127.0.0.1:9/sub","login":"u:p","ca":"","node":"n1","fps":5,"pixels":"jpeg","sizes":["8x8"],
-			"keyframes":true,"rotate":90,"fit":"pad","record":"disk-1","record_keep_ms":1000,"record_only":false}`, nil, 0},
+			"keyframes":true,"on_demand":true,"rotate":90,"fit":"pad","record":"disk-1","record_keep_ms":1000,"record_only":false}`, nil, 0},
 		{method: "DELETE", route: "/v1/cameras/:source", path: "/v1/cameras/gate"},
 
 		{method: "GET", route: "/v1/ingest", path: "/v1/ingest", status: 200},

@@ -2655,6 +2655,7 @@ components:
                   fps: {type: number, description: the rate of decoded frames in the last seconds}
                   frames: {type: integer, description: frames decoded since this agent took the camera}
                   dropped: {type: integer, description: those that were not stored}
+                  skipped: {type: integer, description: "frames that on_demand has left out, which are not among dropped"}
                   decode_errors: {type: integer, description: frames that arrived damaged}
                   raw_bytes: {type: integer, description: what all sizes of one frame take as raw pixels}
                   sends_jpeg: {type: boolean, description: the camera sends JPEGs over HTTP}
@@ -3249,6 +3250,7 @@ components:
         fps: {type: number, minimum: 0, maximum: 1000, description: "the highest rate at which the camera's frames are kept; 0 keeps all"}
         pixels: {enum: [jpeg, bgr24], description: "the format of the camera's frames; default jpeg"}
         keyframes: {type: boolean, description: "decode only the camera's keyframes"}
+        on_demand: {type: boolean, description: "skip the camera's frames that no consumer waits for; they count as written and dropped"}
         rotate: {enum: [0, 90, 180, 270], description: "degrees by which the camera's pictures are turned clockwise, before they are scaled"}
         fit: {enum: [stretch, pad], description: 'pad keeps the aspect ratio, centered on black; default stretch'}
         record:
@@ -3281,6 +3283,7 @@ components:
         pixels: {enum: [jpeg, bgr24], description: a new camera gets bgr24 in shared memory if its first picture shows that this fits}
         sizes: {type: array, maxItems: 8, items: {type: string}}
         keyframes: {type: boolean}
+        on_demand: {type: boolean, description: true by default for a new camera}
         rotate: {enum: [0, 90, 180, 270]}
         fit: {enum: [stretch, pad]}
         record: {$ref: '#/components/schemas/FrameDBID'}

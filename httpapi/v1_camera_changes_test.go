@@ -90,6 +90,7 @@ func TestCameraChangesNeedUpgradedAgents(t *testing.T) {
 		a.do(method, "/v1/ingestions/gate/record", "{}").refused(t, wire.CodeConflict, "record")
 	}
 	a.do("PUT", "/v1/ingestions/gate?modify_index=0", "{}").refused(t, wire.CodeConflict, "modify_index")
+	putIngestionFrom(a, "127.0.0.1:4000", `{"camera":{"url":"rtsp://127.0.0.1:9"},"on_demand":true}`).refused(t, wire.CodeConflict, "on_demand")
 }
 
 func TestCameraIsAddedOnceAndRemovedWhole(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -33,6 +34,7 @@ type Consumer struct {
 	began time.Time
 	log   *slog.Logger
 	times groupTimes
+	pace  *demand.Consumer
 	// writable lists the sources and patterns to which the consumer may forward; nil for all.
 	writable []string
 
@@ -205,6 +207,7 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c.moves = newMoves(h, &c.spec, c)
 	c.witness = newWitness(h, c.self, c.spec.Sources, c.ready, c)
 	c.sharer = newSharer(c)
+	c.pace = h.cfg.Demand.Add(c.self.Session)
 	c.times = h.metrics.timesOf(group)
 	for _, id := range in.Held {
 		c.claimed[id] = true
@@ -344,6 +347,7 @@ func (c *Consumer) Close(resumable bool) {
 	c.stop()
 	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
+	c.hub.cfg.Demand.Remove(c.self.Session)
 	c.locked(c.releaseUnsentLocked)
 	var leaving job.Group
 	for _, m := range c.all() {

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -49,6 +50,8 @@ type Config struct {
 	// descriptor's ID, or ErrNotFound if it is gone. Nil means that there are no local sources.
 	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
 	Logger    *slog.Logger
+	// Demand is told of the consumers' requests; nil for none.
+	Demand *demand.Consumers
 	// Registerer gets the metrics; nil for none.
 	Registerer prometheus.Registerer
 	// Crashes records the panics that close a connection; nil for none.
@@ -83,6 +86,9 @@ func New(cfg Config) *Hub {
 	}
 	if cfg.CatchUp == nil {
 		cfg.CatchUp = func(context.Context) error { return nil }
+	}
+	if cfg.Demand == nil {
+		cfg.Demand = &demand.Consumers{}
 	}
 	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: patience{healthy: healthyPatience, slow: slowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
@@ -74,8 +75,12 @@ func (c *Consumer) Take(ctx context.Context, w Want) (*Frames, error) {
 func (c *Consumer) takeOrInterrupt(ctx context.Context, w Want, interrupt *interruption) (*Frames, error) {
 	c.wake()
 	c.witness.passEnds()
+	if w.Frames > 0 {
+		c.pace.Asked(demand.Request{Frames: w.Frames, Sources: len(c.readSet.Load().targets), Wait: w.Wait}, time.Now())
+	}
 	all, err := c.take(ctx, w, interrupt)
 	if err == nil && len(all.List) > 0 {
+		c.pace.Served(time.Now())
 		c.hub.metrics.countDeliveries(all.List)
 	}
 	if err == nil {

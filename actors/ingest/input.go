@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/demand"
 )
 
 // Queues is the cluster that a queue is on, such as a *frames.Cluster.
@@ -29,6 +30,8 @@ type Fetcher struct {
 	Input    Input
 	Queues   Queues   // of Input.Cluster; nil for a directory
 	Recorder Recorder // for a camera; may be nil
+	// Consumers are those of this agent. Without them, a camera stores each frame.
+	Consumers *demand.Consumers
 
 	now      func() time.Time // for files; nil is time.Now
 	noLeases bool             // see watch.Config

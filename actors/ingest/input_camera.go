@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -60,17 +61,24 @@ type cameraFetcher struct {
 	unrecorded atomic.Bool // the recorder has refused the current connection
 	frameTimes []time.Time // the times of the frames in rateWindow
 	damagedAt  time.Time   // guarded by mu: the latest decoding error
+
+	gate demand.Gate
+	// Only store uses these:
+	sessions []string  // that may get the next frame
+	demandAt time.Time // when they were last asked for
 }
 
 // runCamera returns when ctx has ended and ffmpeg is gone.
 func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 	in := f.Input.Camera
 	c := &cameraFetcher{Fetcher: f, log: log.With("camera", in.Address.String()), backlog: make(chan video.Frame, cameraBacklog)}
+	c.gate.Consumers = f.Consumers
 	camera := &video.Camera{
 		Address: in.Address, CA: in.CA, RecordOnly: in.Record.Only, Deliver: c.deliver, Failed: c.failed, Record: c.record,
 		Options: video.Options{
 			FFmpeg: in.FFmpeg, HWAccel: in.HWAccel, FPS: in.FPS, Keyframes: in.Keyframes, Rotate: in.Rotate, Fit: in.Fit,
 			Pixels: in.Pixels, Sizes: strings.Fields(in.Sizes), DirectRead: in.DirectRead, Alloc: c.alloc,
+			Skip: func() bool { return c.gate.Skips(time.Now()) },
 		},
 	}
 	c.update(func(s *FetchStatus) { s.Camera.State, s.Camera.Cause, s.Trouble = wire.CameraConnecting, "", nil })
@@ -167,7 +175,7 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	case c.Input.Camera.Record.Only:
 	case f.Damaged:
 		c.finished(1, nil)
-	case f.Pictures == nil || len(c.backlog) == cap(c.backlog):
+	case (f.Pictures == nil && !f.Skipped) || len(c.backlog) == cap(c.backlog):
 		f.Release()
 		c.finished(1, errNoRoom)
 	default:
@@ -204,36 +212,55 @@ func (c *cameraFetcher) finished(dropped int, cause error) {
 
 // store ingests the backlog until it is closed.
 func (c *cameraFetcher) store(ctx context.Context) {
-	raw := c.Input.Camera.Pixels == wire.PixelsBGR24
 	for first := range c.backlog {
 		batch := []video.Frame{first}
 		for range len(c.backlog) {
 			batch = append(batch, <-c.backlog)
 		}
-		var grant *Grant
-		frames := make([]ingest.Frame, len(batch))
-		for i, f := range batch {
-			if frames[i].Time = f.Time; raw {
-				frames[i].Format = string(wire.PixelsBGR24)
+
+		// Skipped frames are counted in their place, so that the next stored one reports them.
+		for len(batch) > 0 {
+			n := 1
+			for n < len(batch) && batch[n].Skipped == batch[0].Skipped {
+				n++
 			}
-			if f.Unpadded != "" {
-				frames[i].Meta = fmt.Sprintf(`{"unpadded_size":%q}`, f.Unpadded)
+
+			if batch[0].Skipped {
+				c.countSkipped(ctx, n)
+			} else {
+				c.storeBatch(ctx, batch[:n])
 			}
-			for _, p := range f.Pictures {
-				frames[i].Sizes = append(frames[i].Sizes, ingest.Size{Name: p.Size, Data: p.Data})
-				grant = grant.Add(p.Buffer.(pictureMemory).Grant)
-			}
+			batch = batch[n:]
 		}
-		results, err := c.Service.Ingest(ctx, c.Source, frames, Options{Grant: grant, Level: ingest.Level{NoSpool: raw}})
-		failed := slices.DeleteFunc(results, func(r ingest.Result) bool { return r.Error == nil })
-		switch {
-		case ctx.Err() != nil: // the service finishes what it has accepted
-		case err != nil:
-			c.finished(len(frames), err)
-		case len(failed) > 0:
-			c.finished(len(failed), failed[0].Error)
-		default:
-			c.finished(0, nil)
+		c.checkDemand(ctx)
+	}
+}
+
+func (c *cameraFetcher) storeBatch(ctx context.Context, batch []video.Frame) {
+	raw := c.Input.Camera.Pixels == wire.PixelsBGR24
+	var grant *Grant
+	frames := make([]ingest.Frame, len(batch))
+	for i, f := range batch {
+		if frames[i].Time = f.Time; raw {
+			frames[i].Format = string(wire.PixelsBGR24)
 		}
+		if f.Unpadded != "" {
+			frames[i].Meta = fmt.Sprintf(`{"unpadded_size":%q}`, f.Unpadded)
+		}
+		for _, p := range f.Pictures {
+			frames[i].Sizes = append(frames[i].Sizes, ingest.Size{Name: p.Size, Data: p.Data})
+			grant = grant.Add(p.Buffer.(pictureMemory).Grant)
+		}
+	}
+	results, err := c.Service.Ingest(ctx, c.Source, frames, Options{Grant: grant, Level: ingest.Level{NoSpool: raw}})
+	failed := slices.DeleteFunc(results, func(r ingest.Result) bool { return r.Error == nil })
+	switch {
+	case ctx.Err() != nil: // the service finishes what it has accepted
+	case err != nil:
+		c.finished(len(frames), err)
+	case len(failed) > 0:
+		c.finished(len(failed), failed[0].Error)
+	default:
+		c.finished(0, nil)
 	}
 }

@@ -35,18 +35,33 @@ const (
 	maxRecent = 256
 )
 
-// assignKey assigns a key to a frame that has none, and returns the frame's token.
-func (s *Service) assignKey(source wire.SourceID, f *ingest.Frame) frames.FrameToken {
-	if f.Key != (wire.FrameKey{}) {
-		return f.Token(source)
-	}
+func (s *Service) numbersOf(source wire.SourceID) *numbers {
 	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	n := s.numbers[source]
 	if n == nil {
 		n = &numbers{recent: map[frames.FrameToken]assignedKey{}}
 		s.numbers[source] = n
 	}
-	s.mu.Unlock()
+	return n
+}
+
+// skipNumbers uses up the numbers of frames that count as written, but are not stored.
+func (s *Service) skipNumbers(source wire.SourceID, count int) {
+	n := s.numbersOf(source)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.next += uint64(count)
+}
+
+// assignKey assigns a key to a frame that has none, and returns the frame's token.
+func (s *Service) assignKey(source wire.SourceID, f *ingest.Frame) frames.FrameToken {
+	if f.Key != (wire.FrameKey{}) {
+		return f.Token(source)
+	}
+	n := s.numbersOf(source)
 	key := func(number uint64) wire.FrameKey {
 		return wire.NewFrameKey(source, uint64(s.id.Spool), s.id.Epoch, number)
 	}

@@ -36,6 +36,7 @@ func (fl *cameraFlags) addSettings(cmd *cobra.Command, spec *wire.IngestionSpec,
 	f.StringVar((*string)(&fl.camera.Node), prefix+"node", "", "the node that connects to the camera (default: the owner of the source's cluster)")
 	f.Float64Var(&spec.FPS, "fps", 0, "keep at most this many of the camera's frames per second (default: all)")
 	addPictureFlags(cmd, &spec.Keyframes, &spec.Rotate, &spec.Fit)
+	f.BoolVar(&spec.OnDemand, "on-demand", false, "skip the frames that no consumer waits for; camera add does so unless you give --on-demand=false")
 	f.StringVar((*string)(&fl.record.Instance), "record", "", "also record the source in this persistent instance")
 	f.DurationVar(&fl.keep, "record-keep", 0, "how long to keep the recording (default 24h)")
 	f.BoolVar(&fl.record.Only, "record-only", false, "record the camera and decode nothing, so the source gets no frames")
@@ -55,7 +56,7 @@ func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error
 	if fl.record.Only && !given("record") {
 		return usagef(cmd, "--record-only needs --record, the persistent instance that stores the recording")
 	}
-	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "record-only"} {
+	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only"} {
 		if given(flag) && !given("camera") {
 			return usagef(cmd, "--%s needs --camera", flag)
 		}
@@ -115,7 +116,8 @@ func (fl *cameraFlags) readCA(cmd *cobra.Command, flag string) error {
 // cameraCell describes the camera of a spec, which must come from a response.
 func cameraCell(spec *wire.IngestionSpec) string {
 	return joinSet(" ", spec.Camera.URL, ifSet(spec.Camera.Node, "on "+string(spec.Camera.Node)), ifSet(spec.FPS, fmt.Sprintf("at %v fps", spec.FPS)), ifSet(spec.Pixels, "as "+string(spec.Pixels)),
-		ifSet(spec.Keyframes, "keyframes"), ifSet(spec.Rotate, fmt.Sprintf("turned by %d", spec.Rotate)), ifSet(spec.Fit, "fit by "+string(spec.Fit)), ifSet(spec.Camera.CA, "verified"))
+		ifSet(spec.Keyframes, "keyframes"), ifSet(spec.Rotate, fmt.Sprintf("turned by %d", spec.Rotate)), ifSet(spec.Fit, "fit by "+string(spec.Fit)), ifSet(spec.Camera.CA, "verified"),
+		ifSet(spec.OnDemand, "on demand"))
 }
 
 func recordCell(r *wire.IngestRecord) string {

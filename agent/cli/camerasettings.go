@@ -66,6 +66,7 @@ func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire
 		Keyframes:  ifGiven(cmd, "keyframes", fl.decoding.Keyframes),
 		Rotate:     ifGiven(cmd, "rotate", fl.decoding.Rotate),
 		Fit:        fl.decoding.Fit,
+		OnDemand:   ifGiven(cmd, "on-demand", fl.decoding.OnDemand),
 		Record:     fl.record.Instance,
 		RecordKeep: ifGiven(cmd, "record-keep", fl.keep.Milliseconds()),
 		RecordOnly: ifGiven(cmd, "record-only", fl.record.Only),
@@ -85,6 +86,6 @@ func inSettingsFlag(err error, urlFlag string) error {
 	return withFlagName(err, map[string]string{
 		"url": urlFlag, "login": "--login-file", "ca": "--ca-file", "node": "--node", "node_tag": "--node-tag", "cluster": "--cluster",
 		"fps": "--fps", "pixels": "--pixels", "sizes": "--sizes", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit",
-		"record": "--record", "record_keep_ms": "--record-keep (in ms)", "record_only": "--record-only", "wait": "--wait",
+		"record": "--record", "record_keep_ms": "--record-keep (in ms)", "record_only": "--record-only", "wait": "--wait", "on_demand": "--on-demand",
 	})
 }

@@ -110,6 +110,9 @@ type CameraStatus struct {
 	Frames   int64 `json:"frames"`
 	Dropped  int64 `json:"dropped"`
 	Restarts int64 `json:"restarts"`
+	// Skipped counts the frames that no consumer has waited for; see IngestionSpec.OnDemand. They are
+	// not among Dropped.
+	Skipped int64 `json:"skipped,omitempty"`
 	// DecodeErrors counts the frames that arrived damaged. The frames from there to the next
 	// keyframe are dropped, if ffmpeg marks them.
 	DecodeErrors int64 `json:"decode_errors"`
@@ -278,6 +281,8 @@ func (s *IngestionSpec) decodingField() string {
 		return "rotate"
 	case s.Fit != "":
 		return "fit"
+	case s.OnDemand:
+		return "on_demand"
 	}
 	return ""
 }

@@ -21,6 +21,8 @@ type CameraSettings struct {
 	Keyframes *bool     `json:"keyframes,omitempty"`
 	Rotate    *int      `json:"rotate,omitempty"`
 	Fit       Fit       `json:"fit,omitempty"`
+	// OnDemand is on for a new camera, unless it is named.
+	OnDemand *bool `json:"on_demand,omitempty"`
 
 	// Record, RecordKeep and RecordOnly are the fields of [IngestRecord].
 	Record     FrameDBID `json:"record,omitempty"`

@@ -79,6 +79,9 @@ type IngestionSpec struct {
 	Rotate int `json:"rotate,omitempty"`
 	// Fit says how the camera's pictures get a size with another aspect ratio.
 	Fit Fit `json:"fit,omitempty"`
+	// OnDemand stores only one frame a second while all consumers are busy with slow work. The others
+	// count as written and dropped. It has no effect while anybody needs each frame.
+	OnDemand bool `json:"on_demand,omitempty"`
 	// Record also stores the source's video in a persistent instance.
 	Record *IngestRecord `json:"record,omitempty"`
 }

@@ -297,3 +297,26 @@ func TestDecoderDropsFramesWithoutMemoryAndReleasesTheRest(t *testing.T) {
 		t.Errorf("%d more frames, then %v; %d buffers are held", len(rest), err, held.Load())
 	}
 }
+
+func TestSkipDecidesOnceForAllSizes(t *testing.T) {
+	t.Parallel()
+	path := videotest.File(t, videotest.Spec{Frames: 12})
+
+	for _, opts := range []video.Options{{}, {Pixels: wire.PixelsBGR24}, {Pixels: wire.PixelsBGR24, DirectRead: true}} {
+		asked := 0
+		opts.Sizes = []string{"640x360", "64x36"}
+		opts.Skip = func() bool {
+			asked++
+			return asked%3 != 1
+		}
+
+		var kept []video.Frame
+		for _, f := range decodeAll(t, path, opts) {
+			if !f.Skipped || f.Pictures != nil {
+				f.Index = int64(len(kept))
+				kept = append(kept, f)
+			}
+		}
+		wantNumbers(t, kept, 4, 3, opts.Sizes...)
+	}
+}

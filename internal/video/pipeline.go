@@ -28,6 +28,7 @@ type pipeline struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	pipes   []pipe // guarded by mu: the timestamps, then each size
+	skips   []bool // guarded by mu: the answers of Options.Skip, in step with the parts
 	closed  bool   // guarded by mu
 	failure error  // guarded by mu: why a pipe was given up
 }
@@ -153,14 +154,34 @@ func (d *pipeline) readPictures(f io.ReadCloser, at int, size string) {
 		size = d.size
 	}
 	read := d.pictureReader(f)
+	alloc := func(size string, n int) Buffer {
+		if d.skipsNext(at) {
+			return nil
+		}
+		return d.opts.alloc(size, n)
+	}
+
 	var err error
 	for size != "" && err == nil && d.awaitRoom() {
 		var p Picture
-		if p, err = read(size, d.opts.alloc); err == nil {
+		if p, err = read(size, alloc); err == nil {
 			d.add(at, part{picture: p})
 		}
 	}
 	d.end(at, err)
+}
+
+// skipsNext reports whether a pipe's next picture is skipped. The first pipe that reaches a frame
+// decides for all.
+func (d *pipeline) skipsNext(at int) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+
+	next := len(d.pipes[at].parts)
+	if next == len(d.skips) {
+		d.skips = append(d.skips, d.opts.Skip != nil && d.opts.Skip())
+	}
+	return d.skips[next]
 }
 
 // awaitRoom waits while a whole frame is ready, and reports whether the pipeline is open. Until
@@ -232,6 +253,10 @@ func (d *pipeline) take() (f Frame, ok bool) {
 		} else {
 			f.Pictures = append(f.Pictures, p.picture)
 		}
+	}
+	if len(f.Pictures) > 0 {
+		f.Skipped = d.skips[0]
+		d.skips = slices.Delete(d.skips, 0, 1)
 	}
 	d.changed.Broadcast()
 	if slices.ContainsFunc(f.Pictures, func(p Picture) bool { return p.Buffer == nil }) {

@@ -118,6 +118,17 @@ func readPartLength(r *bufio.Reader) (n int, err error) {
 	}
 }
 
+// discard reads n bytes. bufio's Discard would make a system call for each smallRead of them.
+func discard(r io.Reader, n int) error {
+	scratch := make([]byte, min(n, 128<<10))
+	for ; n > 0; n -= len(scratch) {
+		if _, err := io.ReadFull(r, scratch[:min(n, len(scratch))]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // readPicture reads the next picture of a size. Its Buffer is nil if alloc refused.
 func (o *Options) readPicture(r *bufio.Reader, size string, alloc allocator) (p Picture, err error) {
 	var n int
@@ -132,8 +143,7 @@ func (o *Options) readPicture(r *bufio.Reader, size string, alloc allocator) (p 
 		return p, err
 	}
 	if p.Buffer = alloc(size, n); p.Buffer == nil {
-		_, err = r.Discard(n)
-		return p, err
+		return p, discard(r, n)
 	}
 	p.Size, p.Data = size, p.Buffer.Bytes()[:n]
 	if _, err = io.ReadFull(r, p.Data); err != nil {

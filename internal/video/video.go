@@ -31,6 +31,9 @@ type Options struct {
 	// Alloc provides the memory that a picture of n bytes is read into. It is called
 	// concurrently. If it returns nil, the frame is dropped. The default is the heap.
 	Alloc func(size string, n int) Buffer
+	// Skip is asked once for each frame, before its pictures are read, and must not block. If it
+	// returns true, they are not read. It may be nil.
+	Skip func() bool
 }
 
 // Buffer is the memory of one picture.
@@ -57,6 +60,8 @@ type Frame struct {
 	Time time.Time
 	// Pictures has one element for each size. It is nil if Alloc refused one of them.
 	Pictures []Picture
+	// Skipped says that the frame has no Pictures because of Options.Skip.
+	Skipped bool
 	// Unpadded is the video's size in square pixels, after Rotate. It is set only if the Pictures are padded.
 	Unpadded string
 	// Damaged says that the frame has no Pictures because they would be wrong. Errors counts the

@@ -104,6 +104,11 @@ func (d *clusterDestination) RunBacklog(ctx context.Context, source wire.SourceI
 	return clusterpool.Groups(d.cluster).RunBacklog(ctx, source)
 }
 
+// Skip counts the frames of a camera that no consumer has waited for.
+func (d *clusterDestination) Skip(ctx context.Context, source wire.SourceID, n int, busy []string) ([]string, bool, error) {
+	return clusterpool.Groups(d.cluster).Skip(ctx, source, n, busy)
+}
+
 // Publish implements ingest.Messenger.
 func (d *clusterDestination) Publish(ctx context.Context, channel string, message []byte) error {
 	return d.contain(func() error { return d.messenger.Publish(ctx, channel, message) })

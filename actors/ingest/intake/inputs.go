@@ -84,7 +84,7 @@ const crashPause = 5 * time.Second
 
 func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in input) {
 	log := i.cfg.Logger.With("source", in.source, "input", in.Kind)
-	f := &ingest.Fetcher{Service: service, Source: in.source, Input: in.Input, Recorder: i.cfg.Recorder}
+	f := &ingest.Fetcher{Service: service, Source: in.source, Input: in.Input, Recorder: i.cfg.Recorder, Consumers: i.cfg.Consumers}
 	if in.Cluster != "" {
 		f.Queues = queues{i, in.Cluster}
 	}

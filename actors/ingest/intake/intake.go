@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -29,10 +30,11 @@ type Config struct {
 	Groups  Groups // nil for none
 	Logger  *slog.Logger
 
-	FFmpeg     string          // empty for the one in PATH
-	HWAccel    string          // as in video.Options
-	DirectRead bool            // as in video.Options
-	Recorder   ingest.Recorder // nil for none
+	FFmpeg     string            // empty for the one in PATH
+	HWAccel    string            // as in video.Options
+	DirectRead bool              // as in video.Options
+	Recorder   ingest.Recorder   // nil for none
+	Consumers  *demand.Consumers // as in ingest.Fetcher
 	// Staleness returns the time since this node last knew that nobody takes its work over; see
 	// raftstore.Store.Isolation. Only cameras need it.
 	Staleness func() time.Duration

@@ -39,6 +39,7 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 	setIfNamed(&spec.Sizes, in.Sizes)
 	setIfNamed(&spec.Keyframes, in.Keyframes)
 	setIfNamed(&spec.Rotate, in.Rotate)
+	setIfNamed(&spec.OnDemand, in.OnDemand)
 	spec.Pixels = cmp.Or(in.Pixels, spec.Pixels)
 	spec.Fit = cmp.Or(in.Fit, spec.Fit)
 	return spec.Validate()
@@ -52,7 +53,7 @@ func setIfNamed[T any](setting, named *T) {
 
 // clearDecoding resets the settings that only a decoded camera may have.
 func clearDecoding(spec *wire.IngestionSpec) {
-	spec.FPS, spec.Keyframes = 0, false
+	spec.FPS, spec.Keyframes, spec.OnDemand = 0, false, false
 	spec.Pixels, spec.Rotate, spec.Fit = "", 0, ""
 }
 

@@ -91,7 +91,7 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 // request can be repeated.
 func addCamera(v *state.View, source wire.SourceID, spec *wire.IngestionSpec, in *wire.CameraSettings) error {
 	if spec.Camera == nil {
-		spec.Camera = &wire.IngestCamera{}
+		spec.Camera, spec.OnDemand = &wire.IngestCamera{}, true
 		return applySettings(v, source, spec, in)
 	}
 

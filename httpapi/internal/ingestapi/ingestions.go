@@ -99,6 +99,9 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 			return wire.InField("camera.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", node))
 		}
 	}
+	if in.OnDemand {
+		return s.cfg.Control.RequireFormat5("on_demand")
+	}
 	if field := format4Field(in); field != "" {
 		return s.cfg.Control.RequireFormat4(field)
 	}

@@ -49,6 +49,7 @@ class CameraCalls:
         The settings are `login` ("user:password"), `ca`, `node`, `fps`, `pixels`, `sizes`, `keyframes`, `rotate`,
         `fit`, `record`, `record_keep` (seconds or a timedelta), `record_only`, `node_tag` and `cluster`. Without
         `pixels`, the frames are raw pixels in shared memory if they fit. Repeating the call changes nothing.
+        Frames that no consumer waits for are skipped, unless `on_demand` is False.
 
         Raises UnavailableError with the cause if it waits for a picture in vain. The camera stays.
         """
