@@ -2,6 +2,7 @@
 -- continues awaited.lua.
 -- luacheck: read globals announced awaited counter digits field frame_bytes holders leg_of legs_of parse source_of
 -- luacheck: read globals stored_bytes unacknowledged
+-- luacheck: ignore 241/pace (used by run.lua)
 
 -- The windows are wire.RunWindow and wire.MaxRunWindow.
 local pace = {least_window = 64, most_window = 4096, reshare_ms = 200}

@@ -47,6 +47,17 @@ class Late:
         yield from Frames(*self.sources, **self.options)
 
 
+class Straggler:
+    """A data set around another one. Each worker connects only when the one before it has ended."""
+
+    def __init__(self, data: Iterable[Any]) -> None:
+        self.data, self.turn = data, multiprocessing.Lock()
+
+    def __iter__(self) -> Iterator[Any]:
+        with self.turn:
+            yield from self.data
+
+
 def change_pytorch(kind: str) -> None:
     """Do what another library or another version of PyTorch does."""
     from torch.utils.data._utils.fetch import _IterableDatasetFetcher as Fetcher
@@ -78,7 +89,9 @@ def main(sources: list[str], group: str | None, epochs: int, batches: int, kind:
         frames = type("Frames", (Late, IterableDataset), {})
     else:
         frames = importlib.import_module("framedb.torch").Frames
-    data = frames(*sources, group=group, keep_last=1000)
+    data = frames(*sources, group=group, keep_last=1000, **options.pop("consume", {}))
+    if kind == "straggler":
+        data = type("Frames", (Straggler, IterableDataset), {})(data)
     change_pytorch(kind)
     if kind == "collate":
         options["collate_fn"] = only_pictures

@@ -109,3 +109,34 @@ def test_run_covers_the_stages_behind_its_source(db: framedb.FrameDB, source: st
         assert [int(bytes(f.data)) for f in last] == list(range(0, 100, 3))
         for other in others:
             other.result()
+
+
+def test_run_window_fits_a_large_batch(db: framedb.FrameDB, source: str, group: str) -> None:
+    def write() -> None:
+        with db.run(source, wait_for=[group]) as run:
+            for n in range(100):
+                run.put(b"%d" % n)
+
+    options = {"group": group, "keep_last": 100, "until_end": True, "auto_ack": False}
+    with ThreadPoolExecutor() as pool, db.consume(source, **options) as frames:
+        writing, batch = pool.submit(write), []
+        while len(batch) < 100:
+            batch += frames.take(100)
+        for frame in batch:
+            frame.ack()
+        writing.result()
+
+
+def test_run_delivers_empty_data(db: framedb.FrameDB, remote: framedb.FrameDB, source: str, group: str) -> None:
+    files = [b"", b"text", b"P6\nnot a picture", b""]
+    for client in (db, remote):
+        with client.consume(source, group=group, keep_last=10) as frames, client.run(source) as run:
+            for data in files:
+                key = run.put({"data": data})
+                (frame,) = frames.take()
+                assert (bytes(frame.data), frame.size) == (data, "data")
+                assert bytes(client.get(key, size="data").data) == data
+                frame.ack()
+
+    for client in (db, remote):
+        assert bytes(client.get(client.put(source, {"data": b""}), size="data").data) == b""

@@ -117,3 +117,41 @@ import framedb.torch
 print(next(iter(framedb.torch.Frames({source!r}, last=1, meta=True)))[3])
 """
     assert json.loads(subprocess.check_output([sys.executable, "-c", script], timeout=120)) == {"n": 7}
+
+
+UNTIL_END = {
+    "no worker": {"batch_size": 8},
+    "idle workers": {"batch_size": 8, "num_workers": 3},
+    "a batch above the default window": {"batch_size": 100, "num_workers": 1},
+    "wrapped, with a worker that comes after the end": {"batch_size": 8, "num_workers": 2, "kind": "straggler"},
+}
+
+
+@pytest.mark.parametrize("loader", UNTIL_END)
+def test_data_loader_ends_with_the_run(db: framedb.FrameDB, source: str, group: str, loader: str) -> None:
+    n = UNTIL_END[loader]["batch_size"] + 12
+    line = command([source], group, batches=1000, consume={"until_end": True}, **UNTIL_END[loader])
+    with subprocess.Popen(line, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as program:
+        try:
+            with db.run(source, wait_for=[group]) as run:
+                for i in range(n):
+                    run.put(np.full((2, 2, 3), i, np.uint8), format="bgr24")
+                    if i == 2:  # a short batch must not end the epoch
+                        eventually(lambda: counts(db, group)["acknowledged"] == 3, "the batch holds its frames")
+            output, errors = program.communicate(timeout=120)
+        finally:
+            program.kill()
+
+    assert (program.returncode, sorted(map(int, output.split()))) == (0, list(range(n))), errors
+    assert ("acknowledged early" in errors) == ("kind" in UNTIL_END[loader])
+
+
+def test_frames_yield_a_file_as_bytes(db: framedb.FrameDB, source: str) -> None:
+    db.put(source, b"text")
+    script = f"""
+import sys
+sys.path.append({str(Path(__file__).with_name("standin"))!r})
+import framedb.torch
+print(next(iter(framedb.torch.Frames({source!r}, last=1, size="data")))[2])
+"""
+    assert subprocess.check_output([sys.executable, "-c", script], text=True, timeout=120) == "b'text'\n"

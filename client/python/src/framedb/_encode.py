@@ -95,6 +95,8 @@ def _is_buffer(array: Any, format: str) -> bool:
 
 def _from_bytes(field: str, size: str, value: Any, format: str) -> tuple[str, bytes | memoryview, str]:
     view = memoryview(value)
+    if not view.nbytes and size == _NO_SIZE:  # a file may be empty, but a picture may not
+        return size, b"", ""
     if not view.nbytes:
         raise invalid(field, "it has 0 bytes")
     data = view.cast("B") if view.c_contiguous and not isinstance(value, bytes) else bytes(value)

@@ -57,21 +57,30 @@ class Ledger:
         self._listener.start()
         _open.add(self)
 
-    def __iter__(self) -> Iterator[tuple[Frame, Receipt]]:
-        """Yield each frame with its receipt, until the ledger is closed."""
+    def frames(self, timeout: float | None) -> Iterator[tuple[Frame | None, Receipt]]:
+        """Yield each frame with its receipt, until the ledger is closed or the consumer's sources have ended.
+
+        After `timeout` seconds without a frame, yield None with the last receipt.
+        """
         number = 0
         while self in _open:
-            for frame in self._take():
+            frames = self._take(timeout)
+            if not frames and self._member.ended:
+                return
+            if not frames and timeout:
+                yield None, self._stop._replace(number=number)
+
+            for frame in frames:
                 number += 1
                 with self._lock:
                     self._pending.append((number, frame.id))
                 yield frame, self._stop._replace(number=number)
 
-    def _take(self) -> list[Frame]:
+    def _take(self, timeout: float | None) -> list[Frame]:
         """Take as few frames as the agent allows, because the others would grow old here."""
         held = len(self._member.session.held)
         try:
-            return self._member.take(1 if held < _MIN_HELD else min(held // 3 + 1, MAX_FRAMES), None, 0.0)
+            return self._member.take(1 if held < _MIN_HELD else min(held // 3 + 1, MAX_FRAMES), timeout, 0.0)
         except TooLargeError:
             _log.warning("%d frames have not reached the program yet, so no more are taken for now", held)
             self._listener.join(1)

@@ -24,7 +24,7 @@ Encode = Callable[[Any, str, int], tuple[dict[str, "bytes | memoryview"], str]]
 _log = logging.getLogger("framedb")
 
 # These are as in the Go client.
-_WINDOW = 64  # unacknowledged frames at which the writer pauses
+_WINDOW = 64  # unacknowledged frames at which the writer pauses, unless the agent says otherwise
 _HEARTBEAT = 1.0  # seconds
 _POLL_WAIT = 0.25  # seconds that an agent waits for the groups
 _UNREACHABLE_TIMEOUT = 60.0  # seconds that a run outlasts the loss of all agents, or of its cluster
@@ -82,8 +82,9 @@ class Run:
     ) -> str:
         """Store a frame as `FrameDB.put` does, and return its key.
 
-        It blocks while an awaited group has 64 unacknowledged frames, or the run's share of the memory. A frame
-        that is refused does not end the run. Raises RunFailedError and UnavailableError, which do.
+        It blocks while 64 frames are unacknowledged (more if the consumers' batches need that), or they fill the
+        run's share of the memory. A frame that is refused does not end the run. Raises RunFailedError and
+        UnavailableError, which do.
         """
         sizes, format = self._encode(images, format, quality)
         announcement, size = Announcement(time, format, meta), sum(len(data) for data in sizes.values())
@@ -110,7 +111,8 @@ class Run:
         while len(self._sizes) > ahead:
             self._sizes.popleft()
         max_bytes = self._state.get("max_bytes")
-        return ahead if ahead >= _WINDOW or (max_bytes and sum(self._sizes) + size > max_bytes) else 0
+        window = self._state.get("window", _WINDOW)
+        return ahead if ahead >= window or (max_bytes and sum(self._sizes) + size > max_bytes) else 0
 
     def finish(self, error: str = "") -> None:
         """End the run, and wait until the awaited groups have finished. With `error`, the end has that error.

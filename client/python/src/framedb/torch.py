@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import json
 import logging
 import multiprocessing
@@ -32,10 +33,13 @@ from ._db import consume
 from ._frame import Frame
 from ._ledger import Ledger, Receipt, close_ledgers
 from ._loop_exit import is_orderly
+from ._shared_ends import SharedEnds
 
 _log = logging.getLogger("framedb")
 
 _WORKER, _LOADER = "torch.utils.data._utils.worker", "torch.utils.data.dataloader"
+_BATCH_PATIENCE = 1.0  # seconds without a frame after which an incomplete batch stops holding up a run
+_CUT = (object(),)  # an item that ends a batch early
 
 
 class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where torch is missing
@@ -50,15 +54,20 @@ class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where t
     are ready, as with `in_order=False`. Without `group` the workers' group ends with them.
 
     With `meta=True`, the meta follows as JSON text, because a DataLoader cannot batch dictionaries that differ.
+    With `size="data"`, a file of `--format data` that is neither a picture nor an array comes as bytes.
+
+    With `until_end=True`, the loop ends with the run. A batch is then cut short after a second without a frame.
     """
 
     def __init__(self, *sources: str, group: str | None = None, meta: bool = False, **options: Any) -> None:
         super().__init__()
         self._sources, self._meta, self._pid = sources, meta, os.getpid()
         self._options = {"group": group or f"torch-{secrets.token_hex(6)}", "transient": not group, **options}
+        self._ends = SharedEnds() if options.get("until_end") else None
 
     def __iter__(self) -> Iterator[tuple[Any, ...]]:
         """Connect a consumer, in the process that asks for the frames."""
+        frame: Frame | None
         if _fetch.get() is None and get_worker_info() is not None:
             _warn(
                 "this loader does not report which batches reach the program",
@@ -69,10 +78,17 @@ class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where t
                 for frame in frames:
                     yield frame.source, *self._fields(frame)
             return
-        ledger = Ledger(consume(*self._sources, **{**self._options, "auto_ack": False})._member)
+        member = consume(*self._sources, **{**self._options, "auto_ack": False})._member
+        ledger = Ledger(member)
         _close_when_terminated()
+        ends = self._ends if os.getpid() != self._pid else None  # only workers share them
         try:
-            for frame, receipt in ledger:
+            for frame, receipt in ledger.frames(_BATCH_PATIENCE if self._ends else None):
+                if frame is None:
+                    if ends and ends.catch_up():
+                        return
+                    yield from _unblock_run(ledger, receipt)
+                    continue
                 if fetch := _fetch.get():
                     fetch.add(ledger, receipt)
                     yield frame.source, *self._fields(frame)
@@ -84,14 +100,33 @@ class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where t
                     raise
                 yield _Source.of(frame.source, receipt), *fields
         finally:
+            if ends and member.ended:
+                ends.record()
             if fetch := _fetch.get():  # the batch that is being built may still reach the program
                 fetch.ended.append(ledger)
             else:
                 ledger.close()
 
     def _fields(self, frame: Frame) -> tuple[Any, ...]:
-        fields = (frame.time, torch.from_numpy(frame.numpy()))
+        is_file = self._options.get("size") == "data" and not frame.width and frame.format != "npy"
+        fields = (frame.time, bytes(frame.data) if is_file else torch.from_numpy(frame.numpy()))
         return (*fields, json.dumps(frame.meta)) if self._meta else fields
+
+
+def _unblock_run(ledger: Ledger, last: Receipt) -> Iterator[tuple[Any, ...]]:
+    """Give up waiting for a full batch, because a run neither goes on nor ends while its frames are held."""
+    fetch = _fetch.get()
+    if fetch and ledger not in fetch.last:
+        return
+
+    if fetch and fetch.can_cut:
+        yield _CUT
+    elif last.number:
+        _warn(
+            "this loader cannot cut a batch short, and its frames are acknowledged early",
+            "give Frames directly to PyTorch's DataLoader, without drop_last",
+        )
+        last.confirm()
 
 
 @functools.cache
@@ -106,6 +141,7 @@ class _Fetch:
     first: dict[Ledger, Receipt] = field(default_factory=dict)
     last: dict[Ledger, Receipt] = field(default_factory=dict)
     ended: list[Ledger] = field(default_factory=list)
+    can_cut: bool = False  # whether _CUT may be yielded
 
     def add(self, ledger: Ledger, receipt: Receipt) -> None:
         self.first.setdefault(ledger, receipt)
@@ -133,6 +169,23 @@ class _Batch:
         return self.data
 
 
+@contextlib.contextmanager
+def _cutting(fetcher: Any, fetch: _Fetch) -> Iterator[None]:
+    """Let _CUT end a batch but not the epoch, if the fetcher reads `Frames` directly and keeps a short batch."""
+    items: Any = getattr(fetcher, "dataset_iter", None)
+    is_direct = getattr(items, "gi_code", None) is Frames.__iter__.__code__
+    if not is_direct or getattr(fetcher, "drop_last", True):
+        yield
+        return
+
+    fetch.can_cut = True
+    fetcher.dataset_iter = itertools.takewhile(lambda item: item is not _CUT, items)
+    try:
+        yield
+    finally:
+        fetcher.dataset_iter, fetcher.ended = items, False  # a generator that has ended says so again
+
+
 def _with_receipts(build: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
     @functools.wraps(build)
     def fetch(fetcher: Any, index: Any) -> Any:
@@ -141,7 +194,8 @@ def _with_receipts(build: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any
             return build(fetcher, index)
         outer = _fetch.set(current := _Fetch())
         try:
-            data = build(fetcher, index)
+            with _cutting(fetcher, current):
+                data = build(fetcher, index)
         except BaseException as e:
             for ledger, first in current.first.items():
                 ledger.reject(first, at_fault=not is_orderly(e) and not isinstance(e, StopIteration))

@@ -41,12 +41,19 @@ class _MultiProcessingDataLoaderIter:
         self.pipes, early = list(workers), {pipe: [] for pipe in workers}
         try:
             for turn in itertools.cycle(workers):
+                if not self.pipes:
+                    return
+                if turn not in self.pipes:
+                    continue
                 while not early[turn]:
                     pipe, data = self._get_data()
                     early[pipe].append(data)
                     turn = turn if self._in_order else pipe
+                if isinstance(data := early[turn].pop(0), StopIteration):
+                    self.pipes.remove(turn)
+                    continue
                 turn.send(True)
-                if isinstance(data := early[turn].pop(0), Exception):
+                if isinstance(data, Exception):
                     raise data
                 yield data
         finally:

@@ -1,10 +1,16 @@
+import itertools
 from collections.abc import Callable, Iterable
 from typing import Any
 
 
 class _IterableDatasetFetcher:
     def __init__(self, dataset: Iterable[Any], collate: Callable[[list[Any]], Any]) -> None:
-        self.items, self.collate = iter(dataset), collate
+        self.dataset_iter, self.collate = iter(dataset), collate
+        self.drop_last, self.ended = False, False
 
     def fetch(self, size: int) -> Any:
-        return self.collate([next(self.items) for _ in range(size)])
+        items = [] if self.ended else list(itertools.islice(self.dataset_iter, size))
+        self.ended = len(items) < size
+        if not items:
+            raise StopIteration
+        return self.collate(items)
