@@ -34,7 +34,7 @@ var groups = []group{
 	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
-	{"fleet", measureFleet}, {"hops", measureHops},
+	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
