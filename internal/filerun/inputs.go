@@ -219,6 +219,12 @@ func isHiddenPicture(ctx context.Context, in ingestInput) bool {
 // appendDirectory appends the files of a directory in natural order (2 before 10). parents has the
 // directory and those above it, to which a link may lead back.
 func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir ingestInput, recursive bool, parents []fs.FileInfo) ([]ingestInput, error) {
+	opened, err := os.OpenRoot(dir.path)
+	if err != nil {
+		return all, err
+	}
+	defer opened.Close()
+
 	names, err := namesIn(dir.path)
 	if cap(all)-len(all) < len(names) {
 		all = slices.Grow(all, max(len(all), len(names))) // append would copy a long list far more often
@@ -232,7 +238,7 @@ func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir in
 
 		in := ingestInput{path: pathPrefix + name}
 		in.name = in.path[len(pathPrefix)-len(namePrefix):]
-		switch info, err := os.Stat(in.path); {
+		switch info, err := statIn(opened, name); {
 		case strings.HasPrefix(name, "."):
 			if s.skipsHidden(ctx, in) {
 				continue
@@ -278,6 +284,15 @@ func namesIn(path string) ([]string, error) {
 	names, err := dir.Readdirnames(0)
 	slices.SortFunc(names, ingest.CompareNames)
 	return names, err
+}
+
+// statIn is like os.Stat for an entry of an open directory, and saves resolving the directory's path.
+func statIn(dir *os.Root, name string) (fs.FileInfo, error) {
+	info, err := dir.Lstat(name)
+	if err != nil || info.Mode()&fs.ModeSymlink != 0 { // a link may lead out of the directory
+		return os.Stat(filepath.Join(dir.Name(), name))
+	}
+	return info, nil
 }
 
 // prefixOf returns what filepath.Join puts before a name in a directory.
