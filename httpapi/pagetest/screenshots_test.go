@@ -10,9 +10,12 @@ import (
 // TestScreenshotsOfTheManual saves the pictures of docs/page.md. `make screenshots` runs it at the
 // end of the tutorial, with the address of the tutorial's agent in FRAMEDB_TEST_PAGE.
 func TestScreenshotsOfTheManual(t *testing.T) {
-	const threeCars = "['red', 'green', 'blue'].every((label) => visible('svg text').some((x) => said(x) === label))"
+	const threeCars = "['red', 'green', 'blue'].every((label) => visible('svg text').some((x) => said(x) === label && x.getBoundingClientRect().left > 40))"
 	url := os.Getenv("FRAMEDB_TEST_PAGE")
-	b := open(t, 1200, 640)
+	b := open(t, 1200, 640, "--hide-scrollbars")
+	setHeight := func(height int) {
+		b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1200, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
+	}
 
 	b.visit(url + "#/sources/classifier.gate")
 	b.waitUntil("the chart has a minute of rates", "performance.now() > 60000")
@@ -20,6 +23,7 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.waitUntil("three cars have their labels", threeCars)
 	b.screenshot("source")
 
+	setHeight(440)
 	b.goTo("Sources")
 	b.waitUntil("the tiles have pictures and boxes", "pictures('main') >= 2 && visible('main svg rect').length >= 3")
 	b.screenshot("sources")
@@ -28,14 +32,17 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.waitUntil("the stages are listed", "document.body.innerText.includes('classifier')")
 	b.screenshot("groups")
 
+	setHeight(640)
 	b.click("Overview")
 	b.waitUntil("the instance is listed", "document.body.innerText.includes('archive')")
+	b.waitUntil("the rates are measured", "!document.body.innerText.includes('Rates show after')")
 	b.screenshot("overview")
 
 	b.visit(url + "#/sources/gate")
 	b.waitUntil("results are marked", "visible('.track .marks').length")
 	b.eval("Object.assign(document.querySelector('[name=span]'), { selectedIndex: 0 }).dispatchEvent(new Event('change'))")
 	b.waitUntil("ten minutes are shown", "visible('.track .marks')[0].getBoundingClientRect().width > 50")
+	setHeight(380)
 	b.eval("visible('.track')[0].scrollIntoView({ block: 'center' })")
 	b.screenshot("timeline")
 }
