@@ -101,7 +101,10 @@ func memoryMiB(pid int) (now, peak float64) {
 func cpuTime(pids ...int) (total time.Duration) {
 	for _, pid := range pids {
 		var used unix.Timespec
-		check(unix.ClockGettime(int32(^pid<<3|2), &used)) // the clock of clock_getcpuclockid(3); /proc counts in steps of 10 ms
+		err := unix.ClockGettime(int32(^pid<<3|2), &used) // the clock of clock_getcpuclockid(3); /proc counts in steps of 10 ms
+		if err != nil {
+			check(fmt.Errorf("process %d has ended during the measurement: %w", pid, err))
+		}
 		total += time.Duration(used.Nano())
 	}
 	return total

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -101,7 +102,7 @@ func TestDirectReadEqualsTheSocket(t *testing.T) {
 		"plain, padded and many rows": {noisy, Options{Sizes: []string{"128x72", "426x240", "1x1", "33x2100"}}},
 		"1080p":                       {noisy, Options{Sizes: []string{"1920x1080"}, FPS: 2}},
 		"black borders":               {noisy, Options{Sizes: []string{"65x64"}, Fit: wire.FitPad, Rotate: 90}},
-		"rows from the bottom up":     {uncompressed, Options{Rotate: 180}},
+		"turned and not converted":    {uncompressed, Options{Rotate: 180}},
 		"a change of resolution":      {growing, Options{}},
 	} {
 		t.Run(name, func(t *testing.T) { compareWays(t, c.path, c.opts, true, nil) })
@@ -283,6 +284,13 @@ func TestDirectReadNeedsATestedVersion(t *testing.T) {
 		if got := checkDirectVersion(bufio.NewReader(strings.NewReader(line + "\n"))); !errors.Is(got, want) {
 			t.Errorf("%s: got %v, want %v", line, got, want)
 		}
+	}
+}
+
+func TestFrameHeadFollowsANegativeStride(t *testing.T) {
+	h := frameHead{Planes: [8]uint64{1000}, Strides: [8]int32{-64}, Width: 10, Height: 2}
+	if got, want := h.rows(), []span{{1000, 30}, {936, 30}}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
