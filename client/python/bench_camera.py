@@ -80,8 +80,8 @@ def from_ring(position: int) -> Iterator[Any]:
 
 def fill_ring() -> None:
     """Read yuv420p from ffmpeg's pipe straight into shared memory, and tell the programs."""
-    command = f"ffmpeg -nostdin -v fatal -threads 1 -rtsp_transport tcp -i {camera} -fps_mode passthrough -threads 1"
-    command += " -f rawvideo -pix_fmt yuv420p pipe:1"
+    command = f"ffmpeg -nostdin -v fatal -threads 1 -fpsprobesize 0 -rtsp_transport tcp -i {camera}"
+    command += " -fps_mode passthrough -threads 1 -f rawvideo -pix_fmt yuv420p pipe:1"
     pipe: Any = subprocess.Popen(command.split(), stdout=subprocess.PIPE).stdout
 
     count = 0

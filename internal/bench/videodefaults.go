@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -23,7 +22,10 @@ type defaultsRow struct {
 }
 
 // arrayCost is the processor time of all processes for one finished array.
-type arrayCost struct{ ms, rate float64 }
+type arrayCost struct {
+	ms, rate float64
+	parts    []float64 // of ms: the programs, and for FrameDB also ffmpeg, the agent and Redis
+}
 
 func (c arrayCost) String() string { return fmt.Sprintf("%.1f ms at %.1f/s", c.ms, c.rate) }
 
@@ -48,7 +50,7 @@ func (v videoBench) compareDefaults(url string) {
 
 		name := "video: " + row.name
 		v.report(name, peer/ours.ms, "×", goal{lower: row.goal},
-			fmt.Sprintf("%v, %s, %d skipped; cv2: %v, then %v", ours, status.PixelPath, status.Skipped, before, after))
+			fmt.Sprintf("%v (programs, ffmpeg, agent, Redis: %.1f), %s, %d skipped; cv2: %v, then %v", ours, ours.parts, status.PixelPath, status.Skipped, before, after))
 
 		ring := v.programsCost(row, "ring", url)
 		v.report(name+": Frigate's style", peer/ring.ms, "×", goal{}, ring)
@@ -80,18 +82,27 @@ func (v videoBench) programsCost(row defaultsRow, way, camera string) (cost arra
 		v.startGroup(cmd)
 		v.await(&arrays, 2*row.rate) // a decoder begins with a burst
 
-		pids := groupPIDs(cmd.Process.Pid)
+		sets := [][]int{groupPIDs(cmd.Process.Pid)}
 		if way == "framedb" {
-			pids = slices.Concat(pids, []int{v.agent.Pid}, v.decoders(v.agent.Pid), v.agent.serverPIDs("redis"))
+			sets = append(sets, v.decoders(v.agent.Pid), []int{v.agent.Pid}, v.agent.serverPIDs("redis"))
 		}
 
 		// A count ends the window, because one array more or less would show at a low rate.
 		v.await(&arrays, arrays.Load()+1)
-		start, first, used := time.Now(), arrays.Load(), cpuTime(pids...)
+		start, first := time.Now(), arrays.Load()
+		var before []time.Duration
+		for _, pids := range sets {
+			before = append(before, cpuTime(pids...))
+		}
 		v.await(&arrays, first+row.rate*int64(videoWindow.Seconds()))
 
 		n := float64(arrays.Load() - first)
-		cost = arrayCost{ms: 1e3 * (cpuTime(pids...) - used).Seconds() / n, rate: n / time.Since(start).Seconds()}
+		cost.rate = n / time.Since(start).Seconds()
+		for i, pids := range sets {
+			ms := 1e3 * (cpuTime(pids...) - before[i]).Seconds() / n
+			cost.ms += ms
+			cost.parts = append(cost.parts, ms)
+		}
 	})
 	return cost
 }
