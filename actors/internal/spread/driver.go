@@ -30,6 +30,7 @@ type Driver struct {
 	spec        wire.ClusterSpec // of the last Apply
 	observed    members          // the last observation
 	holdReasons map[int]string   // why the last Apply did not start a member
+	missedSpec  []wire.NodeName  // the nodes that were silent when spec was last sent
 }
 
 // NewDriver returns the driver of a cluster that this node owns in the given epoch.
@@ -49,7 +50,8 @@ func (d *Driver) row(view *state.View) (*wire.Cluster, error) {
 }
 
 // Observe implements deploy.Driver. It omits members that have no address yet, and those of
-// removed nodes. FilesLost is also set if the placement may have to change.
+// removed nodes. FilesLost is also set if the placement may have to change, or if a node
+// that missed the last Apply answers again.
 func (d *Driver) Observe(ctx context.Context, _ wire.ClusterName) (found deploy.Deployment, err error) {
 	row, err := d.observe(ctx)
 	if err != nil {
@@ -60,7 +62,8 @@ func (d *Driver) Observe(ctx context.Context, _ wire.ClusterName) (found deploy.
 	handsOver := d.observed.handsOver()
 	for i, m := range d.observed {
 		found.Exists = found.Exists || m.Exists || m.silent != nil
-		found.FilesLost = found.FilesLost || m.FilesLost
+		needsSpec := m.responds() && slices.Contains(d.missedSpec, m.node)
+		found.FilesLost = found.FilesLost || m.FilesLost || needsSpec
 		if !m.Exists {
 			continue
 		}
@@ -189,7 +192,16 @@ func (d *Driver) prepare(ctx context.Context, spec *wire.ClusterSpec) (row *wire
 	if row, err = d.observe(ctx); err != nil {
 		return nil, nil, err
 	}
-	return row, d.send(ctx, row, func(*member) (request, bool) { return request{Order: deploy.Order{Spec: spec}}, true }), nil
+	failed = d.send(ctx, row, func(*member) (request, bool) { return request{Order: deploy.Order{Spec: spec}}, true })
+
+	// A silent node does not fail the Apply, so Observe has to ask for another one.
+	d.missedSpec = nil
+	for _, m := range d.observed {
+		if m.silent != nil {
+			d.missedSpec = append(d.missedSpec, m.node)
+		}
+	}
+	return row, failed, nil
 }
 
 func (d *Driver) sendOrders(ctx context.Context, row *wire.Cluster, spec *wire.ClusterSpec, orders map[int]deploy.Order) error {
