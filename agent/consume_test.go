@@ -20,6 +20,8 @@ type pipeline struct {
 	*proc
 	db *client.FrameDB
 	n  uint64
+
+	pythonWriter *pythonWriter
 }
 
 func newPipeline(t *testing.T, env ...string) *pipeline {

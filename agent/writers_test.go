@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -207,17 +208,60 @@ func (p *pipeline) byCommand(t *testing.T, f ingest.Frame) (wire.FrameKey, error
 	return f.Key, p.command(t, args...)
 }
 
-func (p *pipeline) byPython(t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
-	const script = `source, time, format, meta, *files = args
-sizes = {path.name: path.read_bytes() for path in map(pathlib.Path, files)}
-print(db.put(source, sizes, time=int(time), format=format, meta=json.loads(meta or "null")))`
+// pythonWriter is a Python program that puts one frame for each line of its input. It outlives a write,
+// because starting Python can take longer than the agent remembers a consumer's demand.
+type pythonWriter struct {
+	requests *json.Encoder
+	answers  *json.Decoder
+}
+
+const pythonWriterScript = `for line in sys.stdin:
+    source, time, format, meta, *files = json.loads(line)
+    sizes = {path.name: path.read_bytes() for path in map(pathlib.Path, files)}
+    try:
+        answer = {"key": str(db.put(source, sizes, time=int(time), format=format, meta=json.loads(meta or "null")))}
+    except Exception as error:
+        answer = {"error": str(error)}
+    print(json.dumps(answer), flush=True)`
+
+func (p *pipeline) startPythonWriter(t *testing.T) {
+	cmd := p.pythonCommand(t, pythonWriterScript)
+	cmd.Stderr = t.Output()
+	stdin, stdinErr := cmd.StdinPipe()
+	stdout, stdoutErr := cmd.StdoutPipe()
+	if err := errors.Join(stdinErr, stdoutErr, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+
+	p.pythonWriter = &pythonWriter{json.NewEncoder(stdin), json.NewDecoder(stdout)}
+	t.Cleanup(func() {
+		cmd.Wait() // the end of the test has killed it
+		p.pythonWriter = nil
+	})
+}
+
+func (p *pipeline) byPython(t *testing.T, f ingest.Frame) (key wire.FrameKey, err error) {
+	if p.pythonWriter == nil {
+		p.startPythonWriter(t)
+	}
+
 	args := []string{string(f.Key.Source()), fmt.Sprint(f.Time.Unix()), f.Format, f.Meta}
 	for _, size := range f.Sizes {
 		args = append(args, fileWith(t, size.Name, size.Data))
 	}
-	out, err := p.python(t, script, args...)
-	key, _ := wire.ParseFrame(strings.TrimSpace(out))
-	return key, err
+	if err := p.pythonWriter.requests.Encode(args); err != nil {
+		return key, err
+	}
+
+	var answer struct{ Key, Error string }
+	if err := p.pythonWriter.answers.Decode(&answer); err != nil {
+		return key, err
+	}
+	if answer.Error != "" {
+		return key, errors.New(answer.Error)
+	}
+	key, _ = wire.ParseFrame(answer.Key)
+	return key, nil
 }
 
 func fileWith(t *testing.T, name string, data []byte) string {
@@ -259,11 +303,18 @@ func (p *pipeline) command(t *testing.T, args ...string) error {
 	return nil
 }
 
-// python runs a script that has the variables args and db, and returns its output.
-func (p *pipeline) python(t *testing.T, script string, args ...string) (string, error) {
+// pythonCommand prepares a script that has the variables args and db.
+func (p *pipeline) pythonCommand(t *testing.T, script string, args ...string) *exec.Cmd {
 	const start = "import framedb, json, pathlib, sys\nargs, db = sys.argv[1:], framedb.connect(retry_for=120)\n"
-	cmd, stderr := exec.CommandContext(t.Context(), "python3", append([]string{"-c", start + script}, args...)...), new(strings.Builder)
-	cmd.Env, cmd.Stderr = append(os.Environ(), "PYTHONPATH=../client/python/src", client.EnvAddr+"="+p.socketAddr()), stderr
+	cmd := exec.CommandContext(t.Context(), "python3", append([]string{"-c", start + script}, args...)...)
+	cmd.Env = append(os.Environ(), "PYTHONPATH=../client/python/src", client.EnvAddr+"="+p.socketAddr())
+	return cmd
+}
+
+// python runs such a script, and returns its output.
+func (p *pipeline) python(t *testing.T, script string, args ...string) (string, error) {
+	cmd, stderr := p.pythonCommand(t, script, args...), new(strings.Builder)
+	cmd.Stderr = stderr
 	out, err := cmd.Output()
 	if err != nil {
 		err = fmt.Errorf("%w: %s", err, stderr)
