@@ -124,7 +124,11 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is ingested into persistent instance %q: give its ingestion another target first", in.Source, c.ID)
 		}
 		if in.Record != nil && in.Record.Instance == c.ID {
-			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: set its ingestion without that recording first", in.Source, c.ID)
+			remedy := "set its ingestion without that recording first" // what agents of data format 4 answer
+			if t.HasFleet() {
+				remedy = "first run framedb recording stop " + string(in.Source)
+			}
+			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: %s", in.Source, c.ID, remedy)
 		}
 	}
 	for _, r := range t.RecordedStages() {

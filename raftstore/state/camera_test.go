@@ -69,4 +69,9 @@ func TestRecordingKeepsItsInstance(t *testing.T) {
 	if r := l.do(t, state.RemoveStorage{ID: "disk"}); r.Err == nil || r.Err.Code != wire.CodeConflict {
 		t.Errorf("the instance was removed: %v", r.Err)
 	}
+
+	must(t, l.do(t, state.RecordFeatureLevel{Level: state.FleetLevel}))
+	if r := l.do(t, state.RemoveStorage{ID: "disk"}); r.Err == nil || !strings.HasSuffix(r.Err.Message, "framedb recording stop s1") {
+		t.Errorf("got %v, want advice that keeps the other settings", r.Err)
+	}
 }
