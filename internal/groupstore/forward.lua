@@ -84,15 +84,16 @@ function stage.keep_stay(source, mark, target, is_former)
     if tonumber(it.mark) < mark then own = it.index else later = math.min(later, it.index) end
   end
 
-  local last, list, has_own = redis.call('GET', 'framedb:mark'), stays(target), false
+  local last, list, has_own, following = redis.call('GET', 'framedb:mark'), stays(target), false, nil
   for _, it in ipairs(list) do
-    if it.index >= later then it.mark = last end
+    if it.index >= later then it.mark, following = last, following or it.index end
     has_own = has_own or (it.index >= own and it.index < later)
   end
-  if not has_own then -- the stage has begun after that stay
-    table.insert(list, {index = own, mark = digits(last - 1)})
-    table.sort(list, function(a, b) return a.index < b.index end)
-  end
+
+  -- A stage that has begun after that stay lacks its beginning or its end. The next stage needs both.
+  if not has_own then table.insert(list, {index = own, mark = digits(last - 1)}) end
+  if following and following > later then table.insert(list, {index = later, mark = last}) end
+  table.sort(list, function(a, b) return a.index < b.index end)
 
   redis.call('DEL', 'framedb:stays:' .. target)
   for _, it in ipairs(list) do redis.call('RPUSH', 'framedb:stays:' .. target, digits(it.index) .. ' ' .. it.mark) end

@@ -126,6 +126,30 @@ func TestForwardKeepsFrameInTheStayOfItsOriginal(t *testing.T) {
 	wantTaken(t, c, next, 1)
 }
 
+func TestForwardKeepsTheStayThroughAnInsertedStage(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	beginStay(t, c, source, stageIndex)
+	beginStay(t, c, stageSource, stageIndex)
+	inserted, next := consume(t, c, "new", "N", 10, source), consume(t, c, "g", "A", 10, stageSource)
+	write(t, c, source, 1)
+
+	// The source leaves and returns. Only then does the inserted stage get a source of its own.
+	beginStay(t, c, source, 7)
+	beginStay(t, c, stageSource, 7)
+	write(t, c, source, 5)
+	beginStay(t, c, "new.cam", 9)
+	stage := consume(t, c, "stage", "S", 10, "new.cam")
+
+	for _, mark := range wantTaken(t, c, inserted, 1, 5) {
+		must(t, c.Forward(t.Context(), inserted, groupstore.Forwarding{Mark: mark, To: "new.cam", Index: 9}))
+	}
+	forward(t, c, stage, wantTaken(t, c, stage, 1, 5)...)
+
+	openStay(t, c, stageSource, stageIndex)
+	wantTaken(t, c, next, 1)
+}
+
 func TestForwardCarriesTheIDOfLocalPixels(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)
