@@ -323,6 +323,7 @@ func (m *moves) perform(ctx context.Context, s step) error {
 	if !s.open {
 		return clusterpool.Groups(s.cluster).HoldSource(ctx, m.group, s.Source)
 	}
+	s.drained = m.stillUnreported(ctx, s.drained)
 	var report groupstore.Report
 	for _, b := range s.drained {
 		report.Dropped, report.Restarted = report.Dropped+b.Unreported.Dropped, report.Restarted || b.Unreported.Restarted
@@ -336,4 +337,15 @@ func (m *moves) perform(ctx context.Context, s step) error {
 		}
 	}
 	return err
+}
+
+// stillUnreported returns the backlogs that have kept their reports since they were read. A dead cluster
+// delays a check by seconds, in which the owner may retire a backlog and pass its report on by itself.
+func (m *moves) stillUnreported(ctx context.Context, drained []backlog) []backlog {
+	return slices.DeleteFunc(slices.Clone(drained), func(b backlog) bool {
+		list, _ := clusterpool.Groups(b.cluster).Backlogs(ctx, m.group, []wire.SourceID{b.Source}) // the owner passes on what stays
+		return !slices.ContainsFunc(list, func(now groupstore.Backlog) bool {
+			return now.Source == b.Source && now.Unreported != (groupstore.Report{})
+		})
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -142,4 +143,22 @@ func TestOrderReadsAFormerClusterThatIsNotJoinedYet(t *testing.T) {
 	m.put("cam-3", 2)
 	m.checker.moves.order(t.Context())
 	m.expectOpen("cam-3", false)
+}
+
+func TestOrderLeavesTheReportOfARetiredBacklogToItsOwner(t *testing.T) {
+	t.Parallel()
+	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
+	m.put("cam-2", 21)
+
+	// The check has read a report on a cluster that has no such subscription any more.
+	retired := backlog{cluster: m.addCluster("c3", "t1", 1).cluster}
+	retired.Source, retired.Unreported = "cam-2", groupstore.Report{Index: 1, Dropped: 3}
+	held := backlog{Backlog: groupstore.Backlog{Source: "cam-2"}, cluster: m.cluster}
+	m.must(m.checker.moves.perform(t.Context(), openStep(held, m.state.View().Index(), []backlog{retired})))
+
+	list, err := clusterpool.Groups(m.cluster).Backlogs(t.Context(), "g", []wire.SourceID{"cam-2"})
+	m.must(err)
+	if len(list) != 1 || !list[0].Open || list[0].Unreported.Dropped != 0 {
+		t.Errorf("got %+v, want an open backlog without a report", list)
+	}
 }
