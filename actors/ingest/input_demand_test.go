@@ -1,6 +1,11 @@
 package ingest
 
-import "testing"
+import (
+	"context"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
 
 func TestRouteSkipsOnlyIfGroupsAreTheOnlyReaders(t *testing.T) {
 	var cluster struct {
@@ -19,5 +24,24 @@ func TestRouteSkipsOnlyIfGroupsAreTheOnlyReaders(t *testing.T) {
 		if _, got := r.skipper(); got != (name == "only groups") {
 			t.Errorf("%s: got %v, want %v", name, got, !got)
 		}
+	}
+}
+
+// unreachableSkipper is a destination whose cluster is down.
+type unreachableSkipper struct{ Destination }
+
+func (unreachableSkipper) Skip(context.Context, wire.SourceID, int, []string) ([]string, bool, error) {
+	return nil, false, wire.ErrUnavailable
+}
+
+func TestCameraDropsSkippedFramesThatItsClusterCannotCount(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, nil)
+	fx.routes.set(source, Settings{OnDemand: true}, Target{Groups: true, Destination: unreachableSkipper{fx.memory}})
+	c := &cameraFetcher{Fetcher: &Fetcher{Service: fx.service, Source: source}}
+
+	c.countSkipped(t.Context(), 3)
+	if got := c.Status().Camera; got.Dropped != 3 || got.Skipped != 0 {
+		t.Errorf("got %+v, want 3 dropped frames and no skipped one", got)
 	}
 }

@@ -61,3 +61,18 @@ func TestSkipIsRefusedIfSomebodyNeedsEachFrame(t *testing.T) {
 	wantCounters(t, c, "g", counters{})
 	wantWritten(t, c, 1)
 }
+
+func TestSkipIsRefusedDuringARunOrAMove(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	consume(t, c, "g", "A", 1, source)
+	write(t, c, source, 1)
+
+	for _, command := range [][]any{{"SADD", "framedb:awaited", "g " + string(source)}, {"HSET", "framedb:moved:g", string(source), 1}} {
+		must(t, rdb.Do(t.Context(), command...).Err())
+		if _, allowed, err := c.Skip(t.Context(), source, 1, nil); allowed || err != nil {
+			t.Errorf("after %v: got %v, %v; want a refusal", command, allowed, err)
+		}
+		must(t, rdb.Do(t.Context(), "DEL", command[1]).Err())
+	}
+}

@@ -13,6 +13,8 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"unsafe"
@@ -27,9 +29,18 @@ import (
 
 const changingNoise = "noise=alls=30:allf=t"
 
-// rawPictures returns all pictures of a file, and whether the last was read directly. It calls
-// each, if that is not nil, after each frame.
-func rawPictures(t *testing.T, f File, opts Options, each func(Frame)) (all [][]byte, direct bool) {
+// ffmpegIsTooNew reports whether the installed ffmpeg is beyond newestDirect, and must take the socket.
+var ffmpegIsTooNew = sync.OnceValue(func() bool {
+	out, _ := exec.Command("ffmpeg", "-version").Output()
+	_, version, _ := strings.Cut(string(out), "\nlibavformat")
+
+	var major int
+	_, _ = fmt.Sscanf(version, "%d", &major) // without a version, the tests expect direct reads
+	return major > newestDirect
+})
+
+// rawPictures returns all pictures of a file, and whether the last was read directly.
+func rawPictures(t *testing.T, f File, opts Options) (all [][]byte, direct bool) {
 	t.Helper()
 	opts.Pixels = wire.PixelsBGR24
 	d, err := f.Decode(t.Context(), opts)
@@ -49,24 +60,22 @@ func rawPictures(t *testing.T, f File, opts Options, each func(Frame)) (all [][]
 		for _, p := range frame.Pictures {
 			all = append(all, p.Data)
 		}
-		if each != nil {
-			each(frame)
-		}
 	}
 }
 
-// compareWays decodes a file through the socket and with DirectRead.
-func compareWays(t *testing.T, path string, opts Options, wantDirect bool, each func(Frame)) {
+// compareWays decodes a file through the socket and with DirectRead. The latter uses alloc, which may be nil.
+func compareWays(t *testing.T, path string, opts Options, wantDirect bool, alloc allocator) {
 	t.Helper()
 	f, err := Probe(t.Context(), "", path)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	want, _ := rawPictures(t, f, opts, nil)
-	opts.DirectRead = true
-	got, direct := rawPictures(t, f, opts, each)
+	want, _ := rawPictures(t, f, opts)
+	opts.DirectRead, opts.Alloc = true, alloc
+	got, direct := rawPictures(t, f, opts)
 
+	wantDirect = wantDirect && !ffmpegIsTooNew()
 	if direct != wantDirect || len(got) != len(want) || len(got) == 0 {
 		t.Fatalf("got %d pictures and direct=%v, want %d and %v", len(got), direct, len(want), wantDirect)
 	}
@@ -123,6 +132,10 @@ func isAsleep(pid int) bool {
 // heldPipeline decodes 30 numbered pictures. Before each copy, it calls hold with ffmpeg's ID.
 func heldPipeline(t *testing.T, hold func(pid int)) *pipeline {
 	t.Helper()
+	if ffmpegIsTooNew() {
+		t.Skip("this ffmpeg takes the socket: raise newestDirect to test its direct reads")
+	}
+
 	p := &process{args: []string{"-i", videotest.File(t, videotest.Spec{Frames: 30})}}
 	alloc := func(_ string, n int) Buffer {
 		hold(p.pid)
@@ -202,6 +215,10 @@ func wrapperScript(t *testing.T, body string) string {
 // wantCameraWay checks that a camera gives pictures, and why they take the socket, if they do.
 func wantCameraWay(t *testing.T, program, reason string) {
 	t.Helper()
+	if ffmpegIsTooNew() {
+		reason = "the self-test failed"
+	}
+
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program, Pixels: wire.PixelsBGR24, DirectRead: true}})
 
@@ -246,10 +263,10 @@ func forbidReadingMemory(t *testing.T) {
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		t.Fatal(err)
+		t.Error(err)
 	}
 	if _, _, errno := unix.Syscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program))); errno != 0 {
-		t.Fatal(errno)
+		t.Error(errno)
 	}
 }
 
@@ -265,11 +282,13 @@ func TestDirectReadFallsBackUnderSeccomp(t *testing.T) {
 		return
 	}
 
-	// The file changes its way in the middle.
-	compareWays(t, videotest.File(t, videotest.Spec{Filter: changingNoise}), Options{Sizes: []string{"128x72", "50x30"}}, false, func(f Frame) {
-		if f.Index == 5 {
+	// The file changes its way in the middle. Copies are counted, because they can be far ahead of the frames.
+	var copies atomic.Int64
+	compareWays(t, videotest.File(t, videotest.Spec{Filter: changingNoise}), Options{Sizes: []string{"128x72", "50x30"}}, false, func(_ string, n int) Buffer {
+		if copies.Add(1) == 20 {
 			forbidReadingMemory(t)
 		}
+		return make(heapBuffer, n)
 	})
 	wantCameraWay(t, "", "process_vm_readv: operation not permitted")
 }
@@ -283,6 +302,79 @@ func TestDirectReadNeedsATestedVersion(t *testing.T) {
 	} {
 		if got := checkDirectVersion(bufio.NewReader(strings.NewReader(line + "\n"))); !errors.Is(got, want) {
 			t.Errorf("%s: got %v, want %v", line, got, want)
+		}
+	}
+}
+
+func TestSelfTestRefusesOtherPixelsAndVersions(t *testing.T) {
+	t.Parallel()
+	for reason, script := range map[string]string{
+		"the pixels differ": `exec ffmpeg "$@" </dev/zero`,
+		"are tested":        `echo '#software: Lavf999.0.100' >&3; exec ffmpeg "$@"`,
+	} {
+		if ffmpegIsTooNew() {
+			reason = "the self-test failed"
+		}
+		if err := CheckDirectRead(t.Context(), wrapperScript(t, script)); !strings.Contains(fmt.Sprint(err), reason) {
+			t.Errorf("%s: got %v, want %q", script, err, reason)
+		}
+	}
+}
+
+// ownPicture returns a reader of this process, and the head of one pixel that it accepts.
+func ownPicture(t *testing.T) (*directReader, *frameHead) {
+	t.Helper()
+	zeros, err := unix.Mmap(-1, 0, pieceSize, unix.PROT_READ, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Munmap(zeros) })
+
+	address := uint64(uintptr(unsafe.Pointer(&zeros[0])))
+	return &directReader{pid: os.Getpid()}, &frameHead{Planes: [8]uint64{address}, Strides: [8]int32{3}, Self: address, Width: 1, Height: 1}
+}
+
+func TestDirectReaderRefusesAProcessWithAnotherHead(t *testing.T) {
+	r, head := ownPicture(t)
+	r.first[0] = 1
+
+	if r.copyPixels(make([]byte, 3), head) == nil {
+		t.Error("got a copy, want an error for another head")
+	}
+}
+
+func TestDirectReaderRefusesACopyAfterTheLastPiece(t *testing.T) {
+	heads, w, err := newHeadPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeAll([]*os.File{heads, w})
+
+	if _, err := w.WriteString("the last piece"); err != nil {
+		t.Fatal(err)
+	}
+
+	r, head := ownPicture(t)
+	r.heads = heads
+	if err := r.copyHeld(make([]byte, 3), head); !strings.Contains(fmt.Sprint(err), "does not wait") {
+		t.Errorf("got %v, want an error for a writer that does not wait", err)
+	}
+}
+
+func TestFrameHeadMustDescribeThePicture(t *testing.T) {
+	for name, change := range map[string]func(*frameHead){
+		"nothing": func(*frameHead) {},
+		"width":   func(h *frameHead) { h.Width-- },
+		"format":  func(h *frameHead) { h.Format-- },
+		"stride":  func(h *frameHead) { h.Strides[0]-- },
+	} {
+		h := frameHead{Strides: [8]int32{150}, Width: 50, Height: 8, Format: formatBGR24}
+		change(&h)
+		piece := make([]byte, pieceSize)
+		_, _ = binary.Encode(piece, binary.NativeEndian, h)
+
+		if _, err := parseHead(piece, 50, 8); (err == nil) != (name == "nothing") {
+			t.Errorf("%s changed: got %v, want an error for each change", name, err)
 		}
 	}
 }

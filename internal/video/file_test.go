@@ -301,8 +301,9 @@ func TestDecoderDropsFramesWithoutMemoryAndReleasesTheRest(t *testing.T) {
 func TestSkipDecidesOnceForAllSizes(t *testing.T) {
 	t.Parallel()
 	path := videotest.File(t, videotest.Spec{Frames: 12})
+	direct := video.CheckDirectRead(t.Context(), "") == nil // a fallback would ask again for the first frames
 
-	for _, opts := range []video.Options{{}, {Pixels: wire.PixelsBGR24}, {Pixels: wire.PixelsBGR24, DirectRead: true}} {
+	for _, opts := range []video.Options{{}, {Pixels: wire.PixelsBGR24}, {Pixels: wire.PixelsBGR24, DirectRead: direct}} {
 		asked := 0
 		opts.Sizes = []string{"640x360", "64x36"}
 		opts.Skip = func() bool {
