@@ -192,3 +192,14 @@ func TestProgressOfFormat1ContinuesAtItsPlace(t *testing.T) {
 		must(t, l.close())
 	}
 }
+
+func TestProgressRefusesOtherOptions(t *testing.T) {
+	o := resumeOptions(t, t.TempDir())
+	o.Identity = map[string]string{"source": "a"}
+	finishCall(t, o)
+
+	o.Identity = map[string]string{"source": "b"}
+	if _, err := openProgress(o, time.Now()); !errors.Is(err, wire.ErrInvalidArgument) {
+		t.Errorf("got %v, want it refused", err)
+	}
+}

@@ -2,6 +2,7 @@ package filerun
 
 import (
 	"fmt"
+	"io/fs"
 	"testing"
 )
 
@@ -26,6 +27,14 @@ func TestShardsDivideAFolder(t *testing.T) {
 		inputs, err := s.listInputs(t.Context(), []string{dir}, &Options{Format: FormatAuto, Shard: Shard{uint64(i + 1), 3}})
 		if got := namesOf(inputs); err != nil || got != want {
 			t.Errorf("shard %d: got %q (%v), want %q", i+1, got, err, want)
+		}
+	}
+}
+
+func TestShardsAllKeepWhatCannotBeListed(t *testing.T) {
+	for _, shard := range []Shard{{1, 2}, {2, 2}} {
+		if got := namesOf(shard.filter([]ingestInput{{name: "locked", leftOut: fs.ErrPermission}})); got != "locked" {
+			t.Errorf("shard %s: got %q, want locked", shard, got)
 		}
 	}
 }
