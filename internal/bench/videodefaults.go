@@ -80,7 +80,7 @@ func (v videoBench) programsCost(row defaultsRow, way, camera string) (cost arra
 			"PYTHONPATH="+filepath.Join(v.pythonDir, "src"), "FRAMEDB_ADDR=unix://"+v.agent.socket)
 		cmd.Stdout, cmd.Stderr = &arrays, os.Stderr
 		v.startGroup(cmd)
-		v.await(&arrays, 2*row.rate) // a decoder begins with a burst
+		v.awaitCameraRate(&arrays, row.rate)
 
 		sets := [][]int{groupPIDs(cmd.Process.Pid)}
 		if way == "framedb" {
@@ -105,4 +105,17 @@ func (v videoBench) programsCost(row defaultsRow, way, camera string) (cost arra
 		}
 	})
 	return cost
+}
+
+// awaitCameraRate waits until the programs have caught up with the camera. A decoder begins with a burst,
+// in which an array costs less than it does later.
+func (v videoBench) awaitCameraRate(arrays *tally, rate int64) {
+	v.await(arrays, rate)
+	for {
+		start := time.Now()
+		v.await(arrays, arrays.Load()+rate)
+		if time.Since(start) > 950*time.Millisecond {
+			return
+		}
+	}
 }
