@@ -153,6 +153,21 @@ func (fx *fixture) blockRecorder() (undo func()) {
 	return func() { check(fx.T, os.Remove(dir)) }
 }
 
+// awaitDrops waits until the recorder's group has dropped n frames. On a busy machine, frames that
+// were sent may still be in the spool, where they wait for the recorder and are not lost.
+func (l *ledger) awaitDrops(n int64) {
+	l.Helper()
+	polltest.Until(l, "the recorder's group has overflowed", func() error {
+		list, err := l.client.Groups(l.Context(), "")
+		for _, g := range list.Groups {
+			if g.Name == recording.Group("gate") && len(g.Sources) == 1 && g.Sources[0].Dropped >= n {
+				return nil
+			}
+		}
+		return errors.Join(err, fmt.Errorf("the groups are %+v", list.Groups))
+	})
+}
+
 var durable = ingest.Level{Promise: ingest.Durable}
 
 func TestFramesAreRecordedOrReportedUnderFaults(t *testing.T) {
@@ -164,6 +179,7 @@ func TestFramesAreRecordedOrReportedUnderFaults(t *testing.T) {
 	l.must("ingestion set gate --record archive")
 	l.awaitFinding("source gate is not recorded")
 	l.send(1200, ingest.Level{})
+	l.awaitDrops(200)
 	unblock()
 	lost := l.check(0)
 	if lost < 200 {
