@@ -343,7 +343,11 @@ func (m *moves) perform(ctx context.Context, s step) error {
 // delays a check by seconds, in which the owner may retire a backlog and pass its report on by itself.
 func (m *moves) stillUnreported(ctx context.Context, drained []backlog) []backlog {
 	return slices.DeleteFunc(slices.Clone(drained), func(b backlog) bool {
-		list, _ := clusterpool.Groups(b.cluster).Backlogs(ctx, m.group, []wire.SourceID{b.Source}) // the owner passes on what stays
+		list, err := clusterpool.Groups(b.cluster).Backlogs(ctx, m.group, []wire.SourceID{b.Source})
+		if err != nil {
+			return false // drops are reported twice rather than never
+		}
+
 		return !slices.ContainsFunc(list, func(now groupstore.Backlog) bool {
 			return now.Source == b.Source && now.Unreported != (groupstore.Report{})
 		})

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"context"
 	"crypto/rand"
 	"sync"
 	"sync/atomic"
@@ -160,5 +161,18 @@ func TestOrderLeavesTheReportOfARetiredBacklogToItsOwner(t *testing.T) {
 	m.must(err)
 	if len(list) != 1 || !list[0].Open || list[0].Unreported.Dropped != 0 {
 		t.Errorf("got %+v, want an open backlog without a report", list)
+	}
+}
+
+func TestOrderKeepsAReportThatItCannotReadAgain(t *testing.T) {
+	t.Parallel()
+	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
+	drained := backlog{cluster: m.cluster}
+	drained.Source, drained.Unreported = "cam-2", groupstore.Report{Index: 1, Dropped: 3}
+
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if got := m.checker.moves.stillUnreported(ended, []backlog{drained}); len(got) != 1 {
+		t.Errorf("got %+v, want the report of three drops", got)
 	}
 }
