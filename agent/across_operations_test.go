@@ -179,8 +179,8 @@ func TestAcrossNodesRemoveReplacesMember(t *testing.T) {
 			t.Errorf("the members are on %v", c.Placement)
 		}
 	})
-	via.awaitStatus(0)
 	s.runTrafficDuring(4, func() {
+		via.awaitStatus(0)
 		s.powerOn(dead)
 		eventually(t, func() error { return containsAll(s.servers[dead].log(), "its frames were saved to disk") })
 		s.ready(4)

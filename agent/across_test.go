@@ -121,6 +121,9 @@ func pictureOf(n uint64) []byte { return bytes.Repeat(fmt.Appendf(nil, "%08d", n
 // runTrafficDuring runs a consumer, and a writer that waits for one replica, at a server's agent while
 // fault happens. Every acknowledged frame must be delivered with its bytes. It returns the
 // longest pauses of the writer and the consumer.
+//
+// The interrupted last write may leave a frame for the next consumer. So only while traffic runs
+// can a test expect a status without problems.
 func (s *site) runTrafficDuring(via int, fault func()) (write, take time.Duration) {
 	s.t.Helper()
 	ctx, cancel := context.WithCancel(s.t.Context())
