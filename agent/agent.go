@@ -65,6 +65,7 @@ type agent struct {
 	metrics   *prometheus.Registry
 	counters  *refcount.Counters
 	crashes   *crashlog.Log
+	outages   placement.Outages
 	started   time.Time
 	lifecycle lifecycle
 	demand    demand.Consumers // tells cameras what the consumers are doing
@@ -373,7 +374,7 @@ func (a *agent) startActors(context.Context) error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down
 		}
-		return a.actors.Run(ctx)
+		return a.actors.Run(placement.WithOutages(ctx, &a.outages))
 	})
 	a.lifecycle.started("actors", func(stop context.Context) error {
 		cancel()

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 const (
@@ -22,10 +23,9 @@ const (
 	diskFullBelow  = 1 << 20
 	diskLowBelow   = 1 << 30
 	diskLowPercent = 5
-	// A data loss is reported as a problem for lossProblemFor, and then as a notice until it is
-	// older than lossNoticeFor.
-	lossProblemFor = 15 * time.Minute
-	lossNoticeFor  = 24 * time.Hour
+	// A data loss is reported as a problem for placement.LossProblemFor, and then as a notice
+	// until it is older than lossNoticeFor.
+	lossNoticeFor = 24 * time.Hour
 	// renewBefore is how long before its expiry a certificate is reported.
 	renewBefore = 7 * 24 * time.Hour
 )
@@ -35,7 +35,7 @@ const (
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings())
-	list = append(list, lossFindings(a.node, a.actors.DataLosses(), time.Now())...)
+	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, a.mover.Findings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
@@ -169,7 +169,7 @@ func expiryFindings(node wire.NodeName, subject, files string, expires, now time
 		Remedy: "Replace its " + files + ". The agent reads them again within seconds."}}
 }
 
-func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataLoss, now time.Time) (list []wire.Finding) {
+func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataLoss, outages *placement.Outages, now time.Time) (list []wire.Finding) {
 	for _, name := range slices.Sorted(maps.Keys(losses)) {
 		loss := losses[name]
 		if now.Sub(loss.At) > lossNoticeFor {
@@ -188,10 +188,15 @@ func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataL
 			}
 			f.What = fmt.Sprintf("cluster %s was recreated empty on node %s at %s: %s", name, node, loss.At.UTC().Format(time.RFC3339), reason)
 		}
+		if outages.Planned(name, loss) {
+			f.Grade, f.Notice = wire.GradeWarning, true
+			f.What = fmt.Sprintf("cluster %s restarted empty at %s, after its node was drained", name, loss.At.UTC().Format(time.RFC3339))
+			f.Remedy = "No source or group needed it. Frames and objects that programs read by key may still have been there: send again what is still needed."
+		}
 		if loss.Keys >= 0 {
 			f.What += fmt.Sprintf(" (%s when it was last seen)", findings.Count(int(loss.Keys), "key"))
 		}
-		if now.Sub(loss.At) > lossProblemFor {
+		if now.Sub(loss.At) > placement.LossProblemFor {
 			f.Grade, f.Notice = wire.GradeWarning, true
 		}
 		list = append(list, f)

@@ -64,7 +64,9 @@ func (h healthMetrics) collectFrameDBs(out gauges) {
 	out.set("framedb_storage_degraded", "Degraded persistent instances in the deployment.", storage)
 	out.set("framedb_storage_backups_failing", "Persistent instances whose latest scheduled backup failed or is incomplete.", backups)
 	lost := prometheus.NewDesc("framedb_cluster_data_lost_timestamp_seconds", "When a cluster of this agent last restarted or was recreated empty.", []string{"cluster"}, nil)
+	planned := prometheus.NewDesc("framedb_cluster_data_loss_planned", "1 if the cluster was drained when it last restarted empty.", []string{"cluster"}, nil)
 	for name, loss := range h.actors.DataLosses() {
+		out <- prometheus.MustNewConstMetric(planned, prometheus.GaugeValue, oneIf(h.outages.Planned(name, loss)), string(name))
 		out <- prometheus.MustNewConstMetric(lost, prometheus.GaugeValue, float64(loss.At.Unix()), string(name))
 	}
 }

@@ -99,7 +99,7 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 	batch.Close()
 	p.awaitOutput("group remove batch --yes", 0)
 
-	p.framedb("node drain n2", 0, "still in use", "cam-1 group absent needs a consumer to finish 3 frames",
+	p.framedb("node drain n2", 0, "still in use", "keep their frames on the node", "cam-1 group absent needs a consumer to finish 3 frames",
 		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")
 	p.framedb("source list", 0, "c-n1 (placed)", "c-n3 (placed)", "fixed site c-n2")
 

@@ -1,10 +1,12 @@
 package instance
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // Origin identifies a Redis process and the history of its data.
@@ -38,9 +40,8 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	if d.downSince.IsZero() && !keepsData && !slices.ContainsFunc(o.Members, func(m Member) bool { return m.Redis.Running }) {
 		d.downSince = o.At
 	}
-	name, agreed := o.agreed(c.Quorum)
-	m := o.memberAt(name)
-	if !agreed || m == nil || !m.Answers() || m.Info.Role != wire.RoleMaster {
+	m := workingMaster(c, o)
+	if m == nil {
 		return false
 	}
 	keys, lost := d.lostBy(m.Info.Origin, o.At)
@@ -54,6 +55,16 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 		}
 	}
 	return lost
+}
+
+// workingMaster returns the master on which the Sentinels agree, or nil if none answers as one.
+func workingMaster(c *wire.Cluster, o *Observation) *Member {
+	name, agreed := o.agreed(c.Quorum)
+	m := o.memberAt(name)
+	if o.Err != nil || !agreed || m == nil || !m.Answers() || m.Info.Role != wire.RoleMaster {
+		return nil
+	}
+	return m
 }
 
 // observeAbsence reports whether a node-bound cluster that was in use is newly found to be
@@ -97,7 +108,7 @@ func (w *worker) reportLoss(s *wire.ClusterStatus) {
 	}
 }
 
-func (w *worker) detectDataLoss(in *Input) {
+func (w *worker) detectDataLoss(ctx context.Context, in *Input) {
 	r := w.cfg.Record
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +118,17 @@ func (w *worker) detectDataLoss(in *Input) {
 	if (w.cfg.Driver.NodeBound() || len(in.Cluster.Placement) > 0) && r.loss.observeAbsence(in, w.cfg.Node) {
 		w.cfg.Logger.Warn("the cluster is recreated empty, because its data is not on this node", "cluster", w.cfg.Cluster, "former_node", r.loss.last.From)
 	}
-	if r.loss.observe(&in.Cluster, &in.Seen) {
+
+	restarted := r.loss.observe(&in.Cluster, &in.Seen)
+	outages := placement.OutagesOf(ctx)
+	outages.Observe(w.cfg.Store.View(), placement.Round{
+		Cluster: &in.Cluster, NodeBound: w.cfg.Driver.NodeBound(),
+		HasMaster: workingMaster(&in.Cluster, &in.Seen) != nil, Loss: r.loss.last, Restarted: restarted,
+	})
+
+	if restarted && outages.Planned(w.cfg.Cluster, r.loss.last) {
+		w.cfg.Logger.Info("the cluster restarted empty after its node was drained", "cluster", w.cfg.Cluster)
+	} else if restarted {
 		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and it has no backup", "cluster", w.cfg.Cluster)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -75,6 +76,10 @@ func (s *session) awaitDrained(ctx context.Context, node wire.Node, wait time.Du
 		}
 
 		drained := drainOutput{Node: node, Voter: memberNamed(&status, node.Name).Voter, Staying: sources.Staying}
+		if err == nil {
+			drained.checked = checkedClusters(&status, node.Name)
+		}
+
 		unfinished := stillDraining(node.Name, remainingWork(&status, node.Name), sources.Pending)
 		// After a move, poll once more: a writer's last frame may be on its way to the former cluster.
 		if unfinished == nil && !wasMoving {
@@ -175,6 +180,8 @@ type drainOutput struct {
 	Stays []wire.Resolved `json:"stays"`
 	// Staying lists the sources that still use the node.
 	Staying []wire.DrainItem `json:"staying,omitempty"`
+
+	checked map[wire.ClusterName]bool // see checkedClusters
 }
 
 func (s *session) printDrained(ctx context.Context, d drainOutput) error {
@@ -202,10 +209,56 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 			s.stayingTable(d.Staying)
 		}
 		if len(d.Stays) > 0 {
-			fmt.Fprintln(s.out, "\nthese instances keep their frames on the node:")
+			fmt.Fprintln(s.out, "\n"+d.instancesHeading())
 			s.instanceTable(d.Stays)
 		}
 	})
+}
+
+// instancesHeading calls the node's instances unneeded only if the drain has checked them all. It
+// does not check persistent instances, or clusters that have members elsewhere.
+func (d *drainOutput) instancesHeading() string {
+	unchecked := slices.ContainsFunc(d.Stays, func(i wire.Resolved) bool { return !d.checked[i.Cluster] })
+	if unchecked || len(d.Staying) > 0 {
+		return "these instances keep their frames on the node:"
+	}
+	return "no source or group needs these instances; they keep only history and what programs read by key:"
+}
+
+// checkedClusters returns the clusters whose sources and groups a node's drain accounts for.
+func checkedClusters(st *wire.Status, name wire.NodeName) map[wire.ClusterName]bool {
+	checked := map[wire.ClusterName]bool{}
+	for _, c := range st.Clusters {
+		checked[c.Name] = c.Status.Owner == name && placement.StaysOnNode(&c, placement.IsNodeBound(st.Driver))
+	}
+	return checked
+}
+
+// drainedNodes returns the nodes whose drain is known to be complete.
+func drainedNodes(ctx context.Context, c *client.Client, st *wire.Status) map[wire.NodeName]bool {
+	if st.Leader == "" {
+		return nil // each request would wait for one
+	}
+
+	// The answer about a node takes seconds if one of its clusters is unreachable.
+	complete := make([]bool, len(st.Members))
+	var asking sync.WaitGroup
+	for i, m := range st.Members {
+		if !m.Draining || remainingWork(st, m.Name) != "" {
+			continue
+		}
+		asking.Go(func() {
+			left, err := c.DrainStatus(ctx, m.Name)
+			complete[i] = err == nil && len(left.Pending)+len(left.Staying) == 0
+		})
+	}
+	asking.Wait()
+
+	drained := map[wire.NodeName]bool{}
+	for i, m := range st.Members {
+		drained[m.Name] = complete[i]
+	}
+	return drained
 }
 
 // maxStayingRows keeps the output of a drain on one screen.

@@ -25,6 +25,8 @@ type nodeRow struct {
 	Voter  bool `json:"voter"`
 	Leader bool `json:"leader"`
 	Owned  int  `json:"owned"`
+
+	drained bool
 }
 
 // listNodes has the signature of a client method, for listAll.
@@ -34,7 +36,16 @@ func listNodes(c *client.Client, ctx context.Context) ([]nodeRow, error) {
 		return nil, err
 	}
 	status, err := c.Status(ctx)
-	return nodeRows(nodes, status.Members), err
+	if err != nil {
+		return nil, err
+	}
+
+	rows := nodeRows(nodes, status.Members)
+	drained := drainedNodes(ctx, c, &status)
+	for i := range rows {
+		rows[i].drained = drained[rows[i].Name]
+	}
+	return rows, nil
 }
 
 // nodeRows joins registered nodes and gossip members by name. A new agent appears only in
@@ -61,7 +72,7 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 func (s *session) nodeTable(rows []nodeRow) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, r := range rows {
-		t.row(r.Name, r.Address, join(r.Tags), r.Label, nodeState(r.Alive, r.Draining), raftRole(r.Leader, r.Voter), r.Owned, r.Version)
+		t.row(r.Name, r.Address, join(r.Tags), r.Label, drainState(r.Alive, r.Draining, r.drained), raftRole(r.Leader, r.Voter), r.Owned, r.Version)
 	}
 	t.flush()
 }
@@ -74,6 +85,17 @@ func nodeState(alive, draining bool) string {
 		return "draining"
 	}
 	return "alive"
+}
+
+// drainState is like nodeState, but tells a complete drain from one that goes on.
+func drainState(alive, draining, drained bool) string {
+	switch {
+	case drained && alive:
+		return "drained"
+	case drained:
+		return "off"
+	}
+	return nodeState(alive, draining)
 }
 
 func raftRole(leader, voter bool) string {

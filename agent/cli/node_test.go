@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -164,5 +166,79 @@ func TestStatusScreenFitsManyNodes(t *testing.T) {
 		if !strings.Contains(o.stdout, want) {
 			t.Errorf("%q is not said:\n%s", want, o.stdout)
 		}
+	}
+}
+
+func TestNodeStateShowsFinishedDrain(t *testing.T) {
+	t.Parallel()
+	left := []wire.DrainItem{{Source: "cam-1"}}
+	for _, c := range []struct {
+		alive bool
+		drain wire.DrainStatus
+		want  string
+	}{
+		{true, wire.DrainStatus{}, "drained"},
+		{true, wire.DrainStatus{Pending: left}, "draining"},
+		{true, wire.DrainStatus{Staying: left}, "draining"},
+		{false, wire.DrainStatus{}, "off"},
+		{false, wire.DrainStatus{Staying: left}, "dead"},
+	} {
+		st := status()
+		st.Members[2].Alive = c.alive
+		f := newFakeAPI(t)
+		f.answer("GET /v1/status", st)
+		f.answer("GET /v1/nodes", []wire.Node{{Name: "node3", Draining: true}})
+		f.answer("GET /v1/nodes/node3/drain", c.drain)
+
+		for _, command := range [][]string{{"status"}, {"node", "list"}} {
+			got := cliFixture{api: f}.run(t, command...).stdout
+			if !regexp.MustCompile(`(?m)^node3 .* ` + c.want + ` +reader`).MatchString(got) {
+				t.Errorf("got\n%s\nwant node3 as %s", got, c.want)
+			}
+		}
+	}
+}
+
+func TestNodeStateStaysDrainingWithVoteOrWithoutLeader(t *testing.T) {
+	t.Parallel()
+	leaderless, voting := status(), status()
+	leaderless.Leader = ""
+	voting.Members[2].Voter = true
+	voting.Members = append(voting.Members, wire.Member{Name: "node4", Alive: true})
+
+	for _, st := range []wire.Status{leaderless, voting} {
+		f := newFakeAPI(t)
+		f.answer("GET /v1/status", st)
+		f.answer("GET /v1/nodes/node3/drain", wire.DrainStatus{})
+
+		got := cliFixture{api: f}.run(t, "status").stdout
+		if !strings.Contains(got, " draining ") {
+			t.Errorf("got\n%s\nwant node3 as draining", got)
+		}
+	}
+}
+
+func TestStatusAsksForDrainsConcurrently(t *testing.T) {
+	t.Parallel()
+	st := status()
+	st.Members[1].Draining = true
+	f := newFakeAPI(t)
+	f.answer("GET /v1/status", st)
+
+	// The first node's answer waits for the question about the second.
+	asked, markAsked := context.WithCancel(t.Context())
+	defer markAsked()
+	f.on("GET /v1/nodes/node2/drain", func(w http.ResponseWriter, _ *http.Request) {
+		<-asked.Done()
+		json.NewEncoder(w).Encode(wire.DrainStatus{})
+	})
+	f.on("GET /v1/nodes/node3/drain", func(w http.ResponseWriter, _ *http.Request) {
+		markAsked()
+		json.NewEncoder(w).Encode(wire.DrainStatus{})
+	})
+
+	got := cliFixture{api: f}.run(t, "status").stdout
+	if !strings.Contains(got, " off ") || !strings.Contains(got, " drained ") {
+		t.Errorf("got\n%s\nwant node2 as off and node3 as drained", got)
 	}
 }

@@ -31,6 +31,7 @@ type statusReport struct {
 	Findings []wire.Finding `json:"findings"`
 
 	unfolded bool // every finding is printed
+	drained  map[wire.NodeName]bool
 }
 
 func (a *app) statusCommand() *cobra.Command {
@@ -70,6 +71,7 @@ func (s *session) showStatus(ctx context.Context, st *statusReport) error {
 	if err != nil {
 		return err
 	}
+	st.drained = drainedNodes(ctx, s.client, &st.Status)
 	st.markStale()
 	s.printStatus(st, raft.Term, addr, time.Now())
 	return nil
@@ -160,7 +162,7 @@ func (s *session) printFindings(st *statusReport, heading string, list []wire.Fi
 func (s *session) memberTable(st *statusReport) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, m := range worstFirst(st.Members, memberUrgency) {
-		state := nodeState(m.Alive, m.Draining)
+		state := drainState(m.Alive, m.Draining, st.drained[m.Name])
 		if m.Alive && st.unavailable(m.Name) {
 			state = "unavailable"
 		}

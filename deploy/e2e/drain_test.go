@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -44,10 +45,12 @@ func TestDrainMovesCamerasOffANode(t *testing.T) {
 		}
 		return err
 	})
+	s.awaitOnlyNotices("cameras-node2", "is drained")
 
 	must(t, "uncordon", "node2")
-	s.run("node drain node2 --undo")
 	s.awaitClusters()
+	s.run("node drain node2 --undo")
+	s.awaitOnlyNotices("cameras-node2", "restarted empty")
 	s.run("source balance --node-tag site")
 	s.awaitCameras(map[wire.NodeName]int{"node1": 2, "node2": 2, "node3": 2})
 }
@@ -125,6 +128,25 @@ func (s *site) run(line string) {
 
 	out := must(s.t, append([]string{"-n", namespace, "exec", pod.Metadata.Name, "--", "framedb"}, strings.Fields(line)...)...)
 	s.t.Logf("$ framedb %s\n%s", line, out)
+}
+
+// awaitOnlyNotices waits until all findings about a cluster are notices, and one of them has the words.
+func (s *site) awaitOnlyNotices(cluster wire.ClusterName, words string) {
+	s.t.Helper()
+	eventually(s.t, 2*time.Minute, "the status has only notices", func() error {
+		list, err := s.agents[0].Findings(s.t.Context())
+		if err != nil {
+			return err
+		}
+
+		list = slices.DeleteFunc(list, func(f wire.Finding) bool { return f.Cluster != cluster })
+		hasProblem := slices.ContainsFunc(list, func(f wire.Finding) bool { return !f.Notice })
+		hasWords := slices.ContainsFunc(list, func(f wire.Finding) bool { return strings.Contains(f.What+" "+f.Remedy, words) })
+		if hasProblem || !hasWords {
+			return fmt.Errorf("got %+v, want a notice with %q", list, words)
+		}
+		return nil
+	})
 }
 
 // awaitClusters waits until the clusters are ready, and checks that each is on its node.

@@ -68,7 +68,7 @@ groups:
       summary: 'The scheduled backups of {{ $value }} persistent instances fail.'
       runbook: docs/runbook.md#framedbbackupsfailing
   - alert: FrameDBFramesLost
-    expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900
+    expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900 unless framedb_cluster_data_loss_planned == 1
     labels: {severity: critical}
     annotations:
       summary: 'Cluster {{ $labels.cluster }} has lost its frames and is empty.'

@@ -46,6 +46,9 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 		if !StaysOnNode(c, p.nodeBound) || c.Status.Phase == wire.PhaseRemoving {
 			continue
 		}
+		if !working[c.Name] && isDrained(v, c, p.nodeBound) {
+			continue // it is off, and a frame that waited there would have a handover
+		}
 		r.addMappings(c)
 
 		// A cluster that its owner finds working is only slow. Any other may never answer.

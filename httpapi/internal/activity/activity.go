@@ -24,7 +24,7 @@ const (
 	// minFresh is the minimum time for which a result is cached.
 	minFresh = 800 * time.Millisecond
 	// loadShare limits the load on a master: a result is cached for loadShare times as long as
-	// its query took.
+	// the queries take.
 	loadShare = 20
 	// parallelQueries bounds the clusters that are asked at the same time.
 	parallelQueries = 16
@@ -42,32 +42,37 @@ type Cache struct {
 
 // entry is the cache entry of one cluster.
 type entry struct {
-	mu   sync.Mutex // held while Redis is asked
-	last Sample     // guarded by mu
+	mu       sync.Mutex // guards the fields below, and is held while Redis is asked
+	last     Sample
+	validFor time.Duration // how long last is cached
+	cost     time.Duration // how long the latest successful query took
+}
+
+// store caches the result of a query that has just ended.
+func (e *entry) store(next Sample, err error, took time.Duration) {
+	if err != nil {
+		// Callers then wait for an unreachable cluster at most half of the time.
+		e.last.Err, e.validFor = err, took
+	} else {
+		// Only two slow queries in a row indicate load. A single one may have waited for a failover.
+		e.validFor = max(minFresh, loadShare*min(took, e.cost))
+		e.last, e.cost = next, took
+	}
+	e.last.at = time.Now()
 }
 
 // Sample is an immutable sample of one cluster.
 type Sample struct {
-	Runs     groupstore.RunEnds
-	at       time.Time
-	duration time.Duration
-	Sources  map[wire.SourceID]Frame
-	scanned  scan
-	groups   map[wire.GroupName]groupstore.GroupState
-	ends     []groupstore.GroupEnd
+	Runs    groupstore.RunEnds
+	at      time.Time
+	Sources map[wire.SourceID]Frame
+	scanned scan
+	groups  map[wire.GroupName]groupstore.GroupState
+	ends    []groupstore.GroupEnd
 	// Used and limit are the master's memory in bytes. A limit of 0 means unlimited.
 	Used, Limit int64
 	// Err is why the query failed. The other fields then keep their previous values.
 	Err error
-}
-
-// validFor returns how long the sample is cached. A failure is cached for as long as the
-// failed query took, so callers wait for an unreachable cluster at most half of the time.
-func (s *Sample) validFor() time.Duration {
-	if s.Err != nil {
-		return s.duration
-	}
-	return max(minFresh, loadShare*s.duration)
 }
 
 // Frame is the frame that a source wrote last.
@@ -101,7 +106,7 @@ func (cache *Cache) Of(ctx context.Context, v *state.View, name wire.ClusterName
 	w := cache.entry(v, name)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.last.at) < w.last.validFor() {
+	if time.Since(w.last.at) < w.validFor {
 		return w.last
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
@@ -111,14 +116,8 @@ func (cache *Cache) Of(ctx context.Context, v *state.View, name wire.ClusterName
 	if errors.Is(err, context.Canceled) {
 		return w.last // the caller has gone; the next one asks again
 	}
-	if err != nil {
-		next = w.last
-		next.Err = err
-	}
-	next.at = time.Now()
-	next.duration = next.at.Sub(start)
-	w.last = next
-	return next
+	w.store(next, err, time.Since(start))
+	return w.last
 }
 
 // entry returns the cluster's cache entry and drops the entries of removed clusters.

@@ -29,8 +29,9 @@ const (
 	fullPercent = 90
 )
 
-// Findings returns the problems of a cluster's master, sources and groups.
-func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.NodeName]bool, now time.Time) []wire.Finding {
+// Findings returns the problems of a cluster's master, sources and groups. Ages refer to the time of
+// the sample, because it does not show the frames that came or went since.
+func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.NodeName]bool) []wire.Finding {
 	name := cluster.Name
 	if s.Err != nil {
 		if phase := cluster.Status.Phase; phase == wire.PhaseCreating || phase == wire.PhaseRemoving {
@@ -49,9 +50,9 @@ func (s *Sample) Findings(v *state.View, cluster *wire.Cluster, alive map[wire.N
 	}
 	for _, end := range s.ends {
 		list = append(list, stuckConsumers(DescribeGroup(cluster, end, s.groups[end.Group], s.at))...)
-		list = append(list, missedFrames(name, end.Group, s.groups[end.Group], now)...)
+		list = append(list, missedFrames(name, end.Group, s.groups[end.Group], s.at)...)
 	}
-	return slices.Concat(list, s.silentSources(v, name, alive, now), s.groupFindings(name, now), skippedSources(v, name))
+	return slices.Concat(list, s.silentSources(v, name, alive, s.at), s.groupFindings(name, s.at), skippedSources(v, name))
 }
 
 // skippedSources reports each stage that cannot read some of the cluster's sources.

@@ -38,6 +38,18 @@ func TestAbandonedGroupIsReported(t *testing.T) {
 	}
 }
 
+func TestFindingsDoNotAgeWithTheirSample(t *testing.T) {
+	sampled := time.Now().Add(-time.Minute)
+	for waited, want := range map[time.Duration]int{time.Second: 0, behindAfter: 1} {
+		a := Sample{at: sampled, ends: []groupstore.GroupEnd{{Group: "g"}}, groups: map[wire.GroupName]groupstore.GroupState{
+			"g": {Sources: []groupstore.GroupSource{{Source: "cam", Waiting: 1, Oldest: sampled.Add(-waited)}}},
+		}}
+		if got := a.Findings(state.New().View(), &wire.Cluster{Name: "c"}, nil); len(got) != want {
+			t.Errorf("a frame that had waited for %v: got %+v, want %d findings", waited, got, want)
+		}
+	}
+}
+
 func TestRecordingThatLagsGetsItsOwnRemedy(t *testing.T) {
 	now, name := time.Now(), recording.Group("cam")
 	a := Sample{ends: []groupstore.GroupEnd{{Group: name}}, groups: map[wire.GroupName]groupstore.GroupState{
@@ -51,7 +63,7 @@ func TestRecordingThatLagsGetsItsOwnRemedy(t *testing.T) {
 func TestUnreachableFindingRequiresReadyCluster(t *testing.T) {
 	a := Sample{Err: errors.New("connection refused")}
 	for phase, want := range map[wire.Phase]int{wire.PhaseCreating: 0, wire.PhaseReady: 1, wire.PhaseRemoving: 0} {
-		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, nil, time.Now()); len(got) != want {
+		if got := a.Findings(nil, &wire.Cluster{Status: wire.ClusterStatus{Phase: phase}}, nil); len(got) != want {
 			t.Errorf("%s: %+v", phase, got)
 		}
 	}
@@ -60,13 +72,13 @@ func TestUnreachableFindingRequiresReadyCluster(t *testing.T) {
 func TestMemoryAdviceEndsItsFinding(t *testing.T) {
 	v, cluster := state.New().View(), &wire.Cluster{Name: "c"}
 	for _, a := range []Sample{{Used: 29 << 20, Limit: 32 << 20}, {Used: 52 << 20, Limit: 32 << 20}, {Used: 1 << 20, Limit: 1 << 20}} {
-		advice := a.Findings(v, cluster, nil, time.Now())[0].Command
+		advice := a.Findings(v, cluster, nil)[0].Command
 		if _, err := fmt.Sscanf(advice, "framedb cluster update c --max-memory %dMiB", &a.Limit); err != nil {
 			t.Fatal(err)
 		}
 
 		a.Limit <<= 20
-		if got := a.Findings(v, cluster, nil, time.Now()); len(got) != 0 {
+		if got := a.Findings(v, cluster, nil); len(got) != 0 {
 			t.Errorf("after %s: got %+v, want nothing", advice, got)
 		}
 	}

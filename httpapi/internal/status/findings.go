@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/gin-gonic/gin"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // NodeFindingsPath is the route at which agents ask each other for their findings.
@@ -57,10 +57,12 @@ func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
 			uploads = s.cfg.Uploads(ctx, cluster.Name, a.Limit)
 			cancel()
 		}
-		ofClusters = append(ofClusters, activity.BlameUploads(a.Findings(v, cluster, alive, time.Now()), uploads)...)
+		ofClusters = append(ofClusters, activity.BlameUploads(a.Findings(v, cluster, alive), uploads)...)
 	}
 	wg.Wait()
-	return web.OK(findings.Merge(s.knownFindings(&status), slices.Concat(ofAgents...), ofClusters))
+
+	asked := placement.ExplainMaintenance(v, &status, append(slices.Concat(ofAgents...), ofClusters...))
+	return web.OK(findings.Merge(s.knownFindings(&status), asked))
 }
 
 func (s *Service) NodeFindings(*gin.Context) (web.Reply, error) {
@@ -69,7 +71,8 @@ func (s *Service) NodeFindings(*gin.Context) (web.Reply, error) {
 
 // knownFindings returns the findings that need no network requests.
 func (s *Service) knownFindings(status *wire.Status) []wire.Finding {
-	return append(s.nodeFindings(), findings.OfStatus(status, s.cfg.Sync.Degraded())...)
+	list := append(s.nodeFindings(), findings.OfStatus(status, s.cfg.Sync.Degraded())...)
+	return placement.ExplainMaintenance(s.cfg.Store.View(), status, list)
 }
 
 func (s *Service) nodeFindings() (list []wire.Finding) {
