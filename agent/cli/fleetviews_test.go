@@ -54,7 +54,7 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 	f := newFakeAPI(t)
 	f.answer("GET /v1/groups", list)
 
-	want := `GROUP CLUSTERS SOURCES REMOTE CONSUMERS FPS LAG PENDING ACKED DROPPED FAILED LOST
+	want := `GROUP CLUSTERS SOURCES REMOTE CONSUMERS FPS LAG PENDING ACKED DROPPED FAILED LOST NOTES
 		(recordings) 30 30 0 0 0.0 0 0 0 0 0 0 30 without a consumer (!)
 		detector 30 30 4 1 0.0 60 (2.90 s) 0 300 0 0 30 2 silent, pid 7 keeps 3 MiB of shared memory (!)
 		no group reads 1 source
@@ -65,7 +65,7 @@ func TestGroupListSumsUpManySources(t *testing.T) {
 	}
 
 	got = cliFixture{api: f}.run(t, "group", "list", "--all").stdout
-	if strings.Count(got, " cam-") != 60 || !strings.Contains(got, "detector reads 4 of 30 sources on another node") {
+	if strings.Count(got, " cam-") != 60 || !strings.Contains(got, " NOTES\n") || !strings.Contains(got, "detector reads 4 of 30 sources on another node") {
 		t.Errorf("got\n%s\nwant each row, and the sources that are read on another node", got)
 	}
 

@@ -76,7 +76,7 @@ A source is remote if it is read on another node than the one that has its pixel
 // before.
 func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
 	earlier, stages := sourcesByRow(before), stagesIn(list)
-	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "")
+	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "NOTES")
 	for _, g := range list.Groups {
 		name := string(g.Name)
 		if g.Name.Anonymous() {

@@ -43,7 +43,7 @@ func groupRows(list wire.GroupList) int {
 func (s *session) groupSummary(list, before wire.GroupList, elapsed time.Duration) {
 	totals := totalsByGroup(list, before)
 
-	t := newTable(s.out, "GROUP", "CLUSTERS", "SOURCES", "REMOTE", "CONSUMERS", "FPS", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "")
+	t := newTable(s.out, "GROUP", "CLUSTERS", "SOURCES", "REMOTE", "CONSUMERS", "FPS", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "NOTES")
 	for _, name := range slices.Sorted(maps.Keys(totals)) {
 		g := totals[name]
 		t.row(name, len(g.clusters), len(g.sources), g.remote, len(g.consumers), frameRate(g.recent, elapsed),
