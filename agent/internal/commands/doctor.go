@@ -50,7 +50,7 @@ labels, rbac (the agent's rights) and crd (TiDB Operator).`,
 			ctx, cancel := commandContext(cmd)
 			defer cancel()
 			findings, err := doctor.Examine(ctx, doctor.Config{
-				Addrs: addrs(cmd), Driver: cfg.Driver, Namespace: cfg.Namespace, StorageNamespace: cmp.Or(cfg.StorageNamespace, kubernetes.DefaultStorageNamespace), Kubeconfig: cfg.Kubeconfig,
+				Addrs: doctorAddrs(cmd, &cfg), Driver: cfg.Driver, Namespace: cfg.Namespace, StorageNamespace: cmp.Or(cfg.StorageNamespace, kubernetes.DefaultStorageNamespace), Kubeconfig: cfg.Kubeconfig,
 				RedisServer: cfg.RedisServer, RedisSentinel: cfg.RedisSentinel, GossipLabel: cfg.GossipLabel, TLS: authority(&cfg),
 				FFmpeg: cfg.FFmpeg, HWAccel: cfg.FFmpegHWAccel,
 			})
@@ -66,6 +66,22 @@ labels, rbac (the agent's rights) and crd (TiDB Operator).`,
 	cmd.Flags().String("config", "", "configuration file of the agent, YAML (FRAMEDB_CONFIG)")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print a list of findings as JSON, like --output json")
 	return cmd
+}
+
+// doctorAddrs returns the socket of the configuration file's agent, unless the user has named an
+// agent. Nil leaves the choice to the client. It leaves out the agent's TCP address, because an
+// error about TLS or a token would hide what a starting agent says on the socket.
+func doctorAddrs(cmd *cobra.Command, cfg *config.Config) []string {
+	named := addrs(cmd)
+	file := cmp.Or(cmd.Flag("config").Value.String(), os.Getenv("FRAMEDB_CONFIG"))
+	if named != nil || os.Getenv(client.EnvAddr) != "" || file == "" {
+		return named
+	}
+
+	if _, err := os.Stat(cfg.Socket); err != nil {
+		return nil
+	}
+	return []string{"unix://" + cfg.Socket}
 }
 
 // authority returns the agent's TLS files, or else the command line's CA file.
