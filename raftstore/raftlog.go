@@ -6,7 +6,9 @@ import (
 	"io"
 	"log"
 	"log/slog"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -26,6 +28,7 @@ type raftLogger struct {
 	implied []any
 	// expected is set while the next warning is one that electNow causes.
 	expected atomic.Bool
+	repeats  repeats
 }
 
 var _ hclog.Logger = (*raftLogger)(nil)
@@ -33,7 +36,7 @@ var _ hclog.Logger = (*raftLogger)(nil)
 // expectWarning lowers the next warning to debug level.
 func (l *raftLogger) expectWarning() { l.expected.Store(true) }
 
-// Log maps the level and the arguments.
+// Log maps the level and the arguments. It lowers repeated errors about a peer to debug level.
 func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	to := slogLevel(level)
 	if msg == noPeers {
@@ -42,6 +45,15 @@ func (l *raftLogger) Log(level hclog.Level, msg string, args ...any) {
 	if to == slog.LevelWarn && l.expected.CompareAndSwap(true, false) {
 		to = slog.LevelDebug
 	}
+
+	if to == slog.LevelError {
+		if folded, due := l.repeats.admit(msg, args, time.Now()); !due {
+			to = slog.LevelDebug
+		} else if folded > 0 {
+			args = append(slices.Clip(args), "repeats", folded)
+		}
+	}
+
 	if !l.log.Enabled(context.Background(), to) {
 		return
 	}

@@ -53,3 +53,25 @@ func TestWaitingAgentLogsRemedy(t *testing.T) {
 		}
 	})
 }
+
+func TestRaftLoggerFoldsRepeatsForEachPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		l := &raftLogger{log: slog.New(slog.NewTextHandler(&out, nil))}
+		for attempt := range 61 {
+			l.Error("failed to heartbeat to", "peer", "n2", "error", attempt)
+			l.Error("failed to heartbeat to", "peer", "n3", "error", attempt)
+			l.Error("failed to commit logs", "error", "disk full")
+			<-time.After(10 * time.Second)
+		}
+
+		<-time.After(time.Minute)
+		l.Error("failed to heartbeat to", "peer", "n2", "error", "again")
+
+		for text, want := range map[string]int{"peer=n2": 3, "peer=n3": 2, "error=60 repeats=59": 2, "error=again\n": 1, "disk full": 61} {
+			if got := strings.Count(out.String(), text); got != want {
+				t.Errorf("got %d lines with %q, want %d", got, text, want)
+			}
+		}
+	})
+}
