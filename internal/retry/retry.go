@@ -4,6 +4,7 @@ package retry
 
 import (
 	"context"
+	"math/rand/v2"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -23,11 +24,15 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// NextTick returns the time until the clock reaches a multiple of interval, which must be
+// tickOffset shifts the ticks of this process. Clocks agree across a fleet, so all its agents would
+// otherwise poll at the same moment, and those that share a host would stall each other.
+var tickOffset = rand.N(time.Minute)
+
+// NextTick returns the time until the process's next tick of interval, which must be
 // positive. Polls that pause so wake the process together, and waking it costs more than most
 // polls. A tick that is less than a tenth of the interval away is skipped.
 func NextTick(interval time.Duration) time.Duration {
-	remaining := interval - time.Duration(time.Now().UnixNano())%interval
+	remaining := interval - time.Duration(time.Now().Add(tickOffset).UnixNano())%interval
 	if remaining < interval/10 {
 		remaining += interval
 	}

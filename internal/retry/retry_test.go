@@ -2,6 +2,10 @@ package retry
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,7 +40,8 @@ func TestBackoffGrowsToItsLimit(t *testing.T) {
 
 func TestNextTickAlignsPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start := time.Now() // the fake clock begins at a full second
+		Sleep(t.Context(), NextTick(500*time.Millisecond))
+		start := time.Now()
 		for _, step := range []struct{ work, want time.Duration }{{0, 500}, {130, 1000}, {620, 2000}, {470, 3000}} {
 			Sleep(t.Context(), step.work*time.Millisecond)
 			Sleep(t.Context(), NextTick(500*time.Millisecond))
@@ -45,4 +50,22 @@ func TestNextTickAlignsPolls(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestNextTickDiffersBetweenProcesses(t *testing.T) {
+	var tick string
+	synctest.Test(t, func(*testing.T) { // the fake clock is the same in each process
+		tick = fmt.Sprintf("tick in %v.", NextTick(time.Minute))
+	})
+	if os.Getenv("FRAMEDB_TEST_PRINT_TICK") != "" {
+		fmt.Println(tick)
+		return
+	}
+
+	other := exec.CommandContext(t.Context(), os.Args[0], "-test.run", t.Name())
+	other.Env = append(os.Environ(), "FRAMEDB_TEST_PRINT_TICK=1")
+	out, err := other.Output()
+	if err != nil || !strings.Contains(string(out), "tick in") || strings.Contains(string(out), tick) {
+		t.Errorf("got %q and %v from another process, want a tick other than %q", out, err, tick)
+	}
 }
