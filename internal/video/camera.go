@@ -49,7 +49,9 @@ type Camera struct {
 	times          captureTimes
 	delivered      int64
 	// What earlier connections have shown:
+	attempted     bool   // there has been one
 	checked       bool   // ffmpeg can be used
+	selfTested    bool   // fallback is known
 	refusedQuick  bool   // see plan.quick
 	onlyUDP       bool   // the camera has refused TCP in a way that ffmpeg does not understand
 	transfer      string // see plan.transfer
@@ -75,7 +77,7 @@ func (c *Camera) Run(ctx context.Context) {
 	}
 	for backoff := retry.NewBackoff(500*time.Millisecond, 5*time.Second); ; {
 		before := c.delivered
-		err := c.connect(ctx)
+		err := c.attempt(ctx)
 		if ctx.Err() != nil {
 			return
 		} else if other, ok := errors.AsType[otherTransfer](err); ok {
@@ -103,16 +105,42 @@ func (c *Camera) Run(ctx context.Context) {
 // errOtherWay ends a connection that has shown that ffmpeg needs other arguments.
 var errOtherWay = errors.New("ffmpeg needs other arguments")
 
+// attempt checks ffmpeg and connects. The check starts an ffmpeg of its own, which would prolong the
+// pause of a camera that moves. So the first attempt connects at once. An ffmpeg that is too old
+// refuses the arguments for decoding, and the check then runs to give a clearer error.
+func (c *Camera) attempt(ctx context.Context) error {
+	checkLater := !c.attempted && !c.RecordOnly && c.Options.HWAccel == ""
+	c.attempted = true
+	if checkLater {
+		err := c.connect(ctx)
+		return cmp.Or(c.checkFFmpeg(ctx), err)
+	}
+
+	if err := c.checkFFmpeg(ctx); err != nil {
+		return err
+	}
+	return c.connect(ctx)
+}
+
+// checkFFmpeg runs [Check], unless ffmpeg has already passed it or has delivered a frame.
+func (c *Camera) checkFFmpeg(ctx context.Context) error {
+	if c.checked || c.delivered > 0 || ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	if err := Check(ctx, c.Options); err != nil {
+		c.selfTested = false // another ffmpeg will be installed
+		return err
+	}
+	c.checked = true
+	return nil
+}
+
 // connect runs one ffmpeg. Each of its ends is a failure, whatever its exit code.
 func (c *Camera) connect(ctx context.Context) (err error) {
-	if !c.checked {
-		if err := Check(ctx, c.Options); err != nil {
-			return err
-		}
-		if c.Options.readsDirectly() {
-			c.fallback = CheckDirectRead(ctx, c.Options.FFmpeg)
-		}
-		c.checked = ctx.Err() == nil // an interrupted self-test has shown nothing
+	if !c.selfTested && c.Options.readsDirectly() {
+		c.fallback = CheckDirectRead(ctx, c.Options.FFmpeg)
+		c.selfTested = ctx.Err() == nil // an interrupted self-test has shown nothing
 	}
 	var pumping sync.WaitGroup
 	defer pumping.Wait()
