@@ -20,13 +20,24 @@ const minMark = 1e15
 // source only if match(source) is true. It scans all keys in small steps, which costs the
 // master about a second per million keys. A frame that has only a count so far has no Sizes.
 func (st Store) Unannounced(ctx context.Context, match func(wire.SourceID) bool) ([]Announcement, error) {
+	found, _, err := st.Scan(ctx, match)
+	return found, err
+}
+
+// Scan is like [Store.Unannounced]. It also returns the sizes of the frames that have no count so far.
+func (st Store) Scan(ctx context.Context, match func(wire.SourceID) bool) (found []Announcement, uncounted map[wire.FrameKey][]string, err error) {
 	s := search{match: match}
-	err := st.master.Do(ctx, true, func(cn *redismaster.Conn) error {
+	err = st.master.Do(ctx, true, func(cn *redismaster.Conn) error {
 		s.counted, s.sizes = nil, map[wire.SourceID]map[string]bool{}
+		s.data = map[wire.FrameKey][]string{}
 		return s.run(ctx, cn)
 	})
 	slices.SortFunc(s.found, func(a, b Announcement) int { return framekeys.CompareWritten(a.Frame, b.Frame) })
-	return s.found, err
+
+	for _, frame := range s.counted {
+		delete(s.data, frame)
+	}
+	return s.found, s.data, err
 }
 
 // search holds the state of one Unannounced call.
@@ -34,6 +45,7 @@ type search struct {
 	match   func(wire.SourceID) bool
 	counted []wire.FrameKey
 	sizes   map[wire.SourceID]map[string]bool // sizes seen for each source
+	data    map[wire.FrameKey][]string        // and for each frame
 	found   []Announcement
 }
 
@@ -82,6 +94,7 @@ func (s *search) step(cn *redismaster.Conn, cursor string) (next string, err err
 				s.sizes[source] = map[string]bool{}
 			}
 			s.sizes[source][d.Size] = true
+			s.data[d.Frame] = append(s.data[d.Frame], d.Size)
 		}
 	}
 	s.counted = append(s.counted, slices.DeleteFunc(keys.Counts, func(f wire.FrameKey) bool { return !s.match(f.Source()) })...)

@@ -244,7 +244,7 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 	if err := a.subscribe(ctx); err != nil {
 		return err
 	}
-	missed, err := clusterpool.Groups(a.cluster).Unannounced(ctx, isNew)
+	missed, uncounted, err := clusterpool.Groups(a.cluster).Scan(ctx, isNew)
 	if err != nil {
 		return err
 	}
@@ -258,6 +258,11 @@ func (a *announcer) catchUp(ctx context.Context, pubsub *redis.PubSub, messages 
 		}
 		for _, size := range f.Sizes { // the first notifications for a frame may have been ignored
 			a.assembled.noteSize(f.Frame.Source(), size)
+		}
+	}
+	for frame, sizes := range uncounted { // only its count may still be notified
+		for _, size := range sizes {
+			a.assembled.noteSize(frame.Source(), size)
 		}
 	}
 	written := map[string]bool{}

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -38,39 +39,75 @@ func TestAnnouncerKeepsSubscriptionWhenSocketIsFound(t *testing.T) {
 	}
 }
 
+// announcerFixture is an announcer of cam-1, whose steps the test calls itself.
+type announcerFixture struct {
+	*announcer
+	t         *testing.T
+	rdb       *redis.Client
+	pubsub    *redis.PubSub
+	messages  <-chan any
+	attempts  int
+	announced int
+}
+
+func newAnnouncerFixture(t *testing.T) *announcerFixture {
+	servers := redistest.StartCluster(t, 1)
+	fx := &announcerFixture{t: t, rdb: servers.Servers[0].Client()}
+	fx.pubsub = fx.rdb.Subscribe(t.Context(), setEventChannel, groupstore.AnnouncedChannel)
+	t.Cleanup(func() { fx.pubsub.Close() })
+	fx.messages = fx.pubsub.ChannelWithSubscriptions()
+	<-fx.messages
+	<-fx.messages
+
+	sources := func() Sources { return testSources{"cam-1": {}} }
+	fx.announcer = &announcer{
+		cluster: frames.New(frames.Config{Password: redistest.Password}, "c1", servers.Members("c1")),
+		sources: sources, assembled: newAssembler(sources),
+		subscribe: func(context.Context) error { return nil },
+		count: func(n int) {
+			fx.attempts++
+			fx.announced += n
+		},
+	}
+	t.Cleanup(func() { fx.cluster.Close() })
+	return fx
+}
+
+func (fx *announcerFixture) must(err error) {
+	fx.t.Helper()
+	if err != nil {
+		fx.t.Fatal(err)
+	}
+}
+
 func TestAnnouncerTriesAFrameOnceIfItsTimerFiresWithinATransaction(t *testing.T) {
 	t.Parallel()
-	must := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
+	ctx, fx, f := t.Context(), newAnnouncerFixture(t), frame("cam-1", 1)
+	_, err := enableNotifications(ctx, fx.rdb)
+	fx.must(err)
+	fx.assembled.noteSize("cam-1", "8x8")
+
+	fx.must(fx.rdb.MSet(ctx, f.Count(), 1, f.Data("8x8"), "data").Err())
+	fx.assembled.add(nil, (<-fx.messages).(*redis.Message).Payload, time.Now())
+	fx.must(fx.announceOverdue(ctx, time.Now(), fx.pubsub, fx.messages))
+	fx.must(fx.verify(ctx, fx.rdb, fx.pubsub, fx.messages)) // handles the remaining notifications
+
+	if fx.attempts != 1 {
+		t.Errorf("got %d attempts to announce one frame, want 1", fx.attempts)
 	}
-	ctx, servers := t.Context(), redistest.StartCluster(t, 1)
-	rdb := servers.Servers[0].Client()
-	must(enableNotifications(ctx, rdb))
-	pubsub := rdb.Subscribe(ctx, setEventChannel, groupstore.AnnouncedChannel)
-	defer pubsub.Close()
-	messages := pubsub.ChannelWithSubscriptions()
-	<-messages
-	<-messages
+}
 
-	attempts := 0
-	sources := func() Sources { return testSources{"cam-1": {}} }
-	a := &announcer{
-		cluster: frames.New(frames.Config{Password: redistest.Password}, "c1", servers.Members("c1")),
-		sources: sources, assembled: newAssembler(sources), count: func(int) { attempts++ },
-	}
-	defer a.cluster.Close()
-	a.assembled.noteSize("cam-1", "8x8")
+func TestAnnouncerFindsAFrameWhoseCountFollowsTheScan(t *testing.T) {
+	t.Parallel()
+	ctx, fx, f := t.Context(), newAnnouncerFixture(t), frame("cam-1", 1)
+	fx.must(fx.rdb.Set(ctx, f.Data("8x8"), "data", 0).Err()) // notifications are off
+	fx.must(fx.catchUp(ctx, fx.pubsub, fx.messages))
 
-	f := frame("cam-1", 1)
-	must(rdb.MSet(ctx, f.Count(), 1, f.Data("8x8"), "data").Result())
-	a.assembled.add(nil, (<-messages).(*redis.Message).Payload, time.Now())
-	must(nil, a.announceOverdue(ctx, time.Now(), pubsub, messages))
-	must(nil, a.verify(ctx, rdb, pubsub, messages)) // handles the remaining notifications
+	fx.must(fx.rdb.Set(ctx, f.Count(), 1, 0).Err())
+	fx.assembled.add(nil, f.Count(), time.Now())
+	fx.must(fx.announceOverdue(ctx, time.Now().Add(time.Minute), fx.pubsub, fx.messages))
 
-	if attempts != 1 {
-		t.Errorf("got %d attempts to announce one frame, want 1", attempts)
+	if fx.announced != 1 {
+		t.Errorf("got %d announced frames, want 1", fx.announced)
 	}
 }
