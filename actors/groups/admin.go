@@ -48,11 +48,7 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 		if running, _ := clusterpool.Groups(from).HasRun(ctx, source); running {
 			return wire.Errorf(wire.CodeConflict, "source %q has a run, which cannot move: wait for its end, or stop its writer", source)
 		}
-		for _, moving := range append(v.StagesOf(source), m) {
-			if err == nil && moving.Cluster == m.Cluster {
-				err = copyGroups(ctx, moving, from, to)
-			}
-		}
+		err = copyChain(ctx, movingWith(v, m), from, to)
 	}
 	if errors.Is(err, wire.ErrConflict) {
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict, "a consumer group of %s has other settings on cluster %s: %v", source, name, err))
@@ -63,12 +59,42 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 	return nil
 }
 
+// movingWith returns a mapping and those of the stages that follow it, each behind its parent. A stage
+// that has lost its parent stays with its unfinished frames.
+func movingWith(v *state.View, origin *wire.Mapping) []*wire.Mapping {
+	chain, stages := []*wire.Mapping{origin}, v.StagesOf(origin.Source)
+	for i := 0; i < len(chain); i++ {
+		for _, m := range stages {
+			if m.Stage.Parent == chain[i].Source && m.Cluster == origin.Cluster {
+				chain = append(chain, m)
+			}
+		}
+	}
+	return chain
+}
+
+// copyChain prepares the move of an origin and its stages. They all get the same stay, because a
+// forwarded frame finds its place by the stays of its parent.
+func copyChain(ctx context.Context, chain []*wire.Mapping, from, to *frames.Cluster) error {
+	// The move's own index is not known yet. This one sorts in the same place.
+	var stay uint64
+	for _, m := range chain {
+		stay = max(stay, m.ModifyIndex+1)
+	}
+
+	for _, m := range chain {
+		if err := copyGroups(ctx, m, stay, from, to); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // copyGroups begins a source's stay on the cluster that it moves to, and creates its groups there.
-func copyGroups(ctx context.Context, m *wire.Mapping, from, to *frames.Cluster) error {
+func copyGroups(ctx context.Context, m *wire.Mapping, stay uint64, from, to *frames.Cluster) error {
 	// Frames that older agents left there have no stay, and must not become part of the new one.
 	earlier := groupstore.SourcePlan{Source: m.Source, Stay: 1}
-	// The move's own index is not known yet. This one sorts in the same place.
-	next := groupstore.SourcePlan{Source: m.Source, Stay: m.ModifyIndex + 1}
+	next := groupstore.SourcePlan{Source: m.Source, Stay: stay}
 	if err := clusterpool.Groups(to).Subscribe(ctx, groupstore.Plan{Sources: []groupstore.SourcePlan{earlier, next}}); err != nil {
 		return err
 	}

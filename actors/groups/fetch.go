@@ -52,9 +52,25 @@ func (c *Consumer) fetchLocked(ctx context.Context, m *membership, f *fetch) err
 			c.giveBackLocked(d.id())
 		}
 	}
+	c.refetchBehindRestartsLocked(m, got, groupstore.SkippedRestarts(taken))
 	c.addFetchedLocked(read)
 
 	return err
+}
+
+// refetchBehindRestartsLocked gives back the frames that follow a skipped frame with restarted. Redis
+// moves that report to the source's next delivery, which must not come after these frames. sources
+// names those whose frame was skipped before the read.
+func (c *Consumer) refetchBehindRestartsLocked(m *membership, got []delivery, sources []wire.SourceID) {
+	for _, d := range got {
+		switch {
+		case len(sources) > 0 && slices.Contains(sources, d.Frame.Source()):
+			c.giveBackLocked(d.id())
+			m.due.Store(true)
+		case d.Restarted && !c.held[d.id()].unsent:
+			sources = append(sources, d.Frame.Source())
+		}
+	}
 }
 
 // deliverLocked asks a cluster for frames, unless it has pushed one.

@@ -203,11 +203,7 @@ func (m *moves) order(ctx context.Context) (retryTimer bool) {
 				m.consumer.joinCluster(b.cluster.Name())
 			}
 		}
-		tag := key.tag
-		if t := m.consumer.currentTargets()[key.source]; tag == "" && t != nil {
-			tag = t.NodeTag
-		}
-		mapping, _ := v.Mapping(key.source, tag)
+		mapping := m.mappingOf(v, key)
 		steps, waits := sequence(mapping, first[key], list, mapping != nil && plan.FeedsElsewhere(v, mapping))
 		// If a source was held back after the first reading, its former cluster was not asked about it.
 		mayOpen := asked[key.source] && skipFailed
@@ -246,6 +242,9 @@ func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, dow
 			clusters = append(clusters, t.Cluster)
 			clusters = append(clusters, t.displaced...)
 		}
+		if mapping := m.mappingOf(v, key); mapping != nil { // a return ends the handover before the targets follow
+			clusters = append(clusters, mapping.Cluster)
+		}
 	}
 	for tag := range tags {
 		for _, cluster := range v.ClustersOnTag(tag) {
@@ -254,6 +253,23 @@ func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, dow
 	}
 	slices.Sort(clusters)
 	return slices.Compact(clusters)
+}
+
+// mappingOf returns the mapping of a sequence in the view, or nil. It prefers the group's record to
+// the consumer's targets, which follow the view with a delay.
+func (m *moves) mappingOf(v *state.View, key sequenceKey) *wire.Mapping {
+	tag := key.tag
+	if record := recordOf(v, m.spec); tag == "" && record != nil {
+		if copies := record.Copies(v.GroupedMappings(key.source)); len(copies) == 1 {
+			return copies[0].Mapping
+		}
+	}
+	if t := m.consumer.currentTargets()[key.source]; tag == "" && t != nil {
+		tag = t.NodeTag
+	}
+
+	mapping, _ := v.Mapping(key.source, tag)
+	return mapping
 }
 
 // hasHandovers reports whether each move of the group's sources leaves a handover.
@@ -318,6 +334,11 @@ func (m *moves) readsOneCopy(v *state.View, source wire.SourceID) bool {
 }
 
 func (m *moves) perform(ctx context.Context, s step) error {
+	// A consumer may close right after the frame that this opens. Its report must not stay on both clusters then.
+	if len(s.drained) > 0 {
+		ctx = context.WithoutCancel(ctx)
+	}
+
 	ctx, cancel := context.WithTimeout(ctx, m.hub.clusterTimeout)
 	defer cancel()
 	if !s.open {

@@ -146,6 +146,22 @@ func TestOrderReadsAFormerClusterThatIsNotJoinedYet(t *testing.T) {
 	m.expectOpen("cam-3", false)
 }
 
+// A source returns to a cluster, which ends its handover there, before the consumer has joined it.
+func TestOrderReadsTheCurrentClusterBeforeTheTargetsFollow(t *testing.T) {
+	t.Parallel()
+	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
+	m.do(state.RecordFeatureLevel{Level: state.FleetLevel})
+	third := m.addCluster("c3", "t1", 1)
+	m.request(state.CreateMapping{Source: "cam-3", NodeTag: "t1", Cluster: "c3", Metadata: []byte(withGroups)})
+	third.put("cam-3", 1)
+	m.moveSourceHere("cam-3")
+	m.put("cam-3", 2)
+	third.moveSourceHere("cam-3")
+
+	m.checker.moves.order(t.Context())
+	m.expectOpen("cam-3", false)
+}
+
 func TestOrderLeavesTheReportOfARetiredBacklogToItsOwner(t *testing.T) {
 	t.Parallel()
 	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
@@ -167,12 +183,40 @@ func TestOrderLeavesTheReportOfARetiredBacklogToItsOwner(t *testing.T) {
 func TestOrderKeepsAReportThatItCannotReadAgain(t *testing.T) {
 	t.Parallel()
 	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
-	drained := backlog{cluster: m.cluster}
+	drained := backlog{cluster: m.addCluster("c3", "t1", 1).cluster}
 	drained.Source, drained.Unreported = "cam-2", groupstore.Report{Index: 1, Dropped: 3}
 
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	if got := m.checker.moves.stillUnreported(ended, []backlog{drained}); len(got) != 1 {
+	// A key of another type fails each reading. An ended context does not, if the answer is quick.
+	rdb, err := drained.cluster.Redis(t.Context())
+	m.must(err)
+	m.must(rdb.Set(t.Context(), "framedb:moved:g", "text", 0).Err())
+
+	if got := m.checker.moves.stillUnreported(t.Context(), []backlog{drained}); len(got) != 1 {
 		t.Errorf("got %+v, want the report of three drops", got)
+	}
+}
+
+func TestOrderMovesAReportWholeAlthoughItsConsumerCloses(t *testing.T) {
+	t.Parallel()
+	m := newMoveFixture(t, func(*moveFixture, wire.ClusterName, bool) error { return nil })
+	m.put("cam-2", 21)
+	read := func(cluster *frames.Cluster) backlog {
+		list, err := clusterpool.Groups(cluster).Backlogs(t.Context(), "g", []wire.SourceID{"cam-2"})
+		m.must(err)
+		return backlog{Backlog: list[0], cluster: cluster}
+	}
+
+	// A former cluster has no frame left, but three drops to report.
+	former := m.addCluster("c3", "t1", 1).cluster
+	m.must(clusterpool.Groups(m.cluster).CopyGroups(t.Context(), "cam-2", clusterpool.Groups(former)))
+	_, err := clusterpool.Groups(former).OpenSource(t.Context(), "g", "cam-2", 1, groupstore.Report{Dropped: 3})
+	m.must(err)
+
+	closed, cancel := context.WithCancel(t.Context())
+	cancel()
+	m.must(m.checker.moves.perform(closed, openStep(read(m.cluster), m.state.View().Index(), []backlog{read(former)})))
+
+	if left, moved := read(former).Unreported.Dropped, read(m.cluster).Unreported.Dropped; left != 0 || moved != 3 {
+		t.Errorf("got %d drops on the former cluster and %d on the new one, want 0 and 3", left, moved)
 	}
 }

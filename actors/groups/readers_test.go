@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -106,6 +107,52 @@ func TestReadersThatJoinAfterMovesGetTheBacklogInOrder(t *testing.T) {
 	e, g := fx.joinReaders()
 	for _, c := range []*Consumer{d, e, g} {
 		fx.wantPassed(c, "1", "2", "3")
+	}
+}
+
+func TestReadersKeepTheOrderWhenAnEarlierStageChangesBetweenMoves(t *testing.T) {
+	t.Parallel()
+	for name, returns := range map[string]bool{"Replaced": true, "Removed": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fx, d := newStageFixture(t, 100)
+			e, g := fx.joinReaders()
+			second := fx.addCluster("c2", "t1", 1)
+			second.moveSourceHere("cam-1")
+			second.put("cam-1", 1)
+			fx.moveSourceHere("cam-1")
+			fx.put("cam-1", 2)
+			fx.wantPassed(d, "1", "2")
+
+			d.Close(false)
+			fx.request(state.RemoveGroup{Name: "d"})
+			if returns {
+				fx.request(state.CreateGroup{CreateGroup: wire.CreateGroup{Name: "d", Sources: []string{"cam-*"}, KeepLast: 100, Forward: true}})
+			}
+			second.moveSourceHere("cam-1")
+
+			fx.wantPassed(e, "1", "2")
+			fx.wantPassed(g, "1", "2")
+		})
+	}
+}
+
+// A forwarded frame finds its place by its parent's stays, so theirs must have the same indexes.
+func TestPrepareMoveGivesAChainOneStay(t *testing.T) {
+	t.Parallel()
+	fx, _ := newStageFixture(t, 100)
+	fx.joinReaders()
+	second := fx.addCluster("c2", "t1", 1)
+	fx.must(fx.PrepareMove(t.Context(), "cam-1", "t1", "c2"))
+
+	var stays []uint64
+	for group, source := range map[wire.GroupName]wire.SourceID{"d": "cam-1", "e": "d.cam-1"} {
+		list, err := clusterpool.Groups(second.cluster).Backlogs(t.Context(), group, []wire.SourceID{source})
+		fx.must(err)
+		stays = append(stays, list[0].LastStay)
+	}
+	if stays[0] == 0 || stays[0] != stays[1] {
+		t.Errorf("got the stays %v, want the same for the origin and its stage", stays)
 	}
 }
 

@@ -3,6 +3,7 @@ package groups
 import (
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,45 @@ func TestGroupRestartIsReportedUntilAcknowledged(t *testing.T) {
 		if rest := fx.want(c, 2); !first.Restarted || second.Restarted || !again.Restarted || rest.Restarted || fx.want(c, 3).Restarted {
 			t.Errorf("%s: restarted is %v, %v, %v, %v", source, first.Restarted, second.Restarted, again.Restarted, rest.Restarted)
 		}
+	}
+}
+
+func TestGroupRestartPassesASkippedFrameWithinItsBatch(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, "cam-1", "cam-2", "cam-3", "cam-4")
+	c := fx.join(wire.Consume{Sources: []string{"cam-*"}, Group: "g", KeepLast: 10, Size: "8x8", Resumed: true})
+	defer c.Close(false)
+	for _, source := range []wire.SourceID{"cam-1", "cam-2", "cam-3", "cam-4"} {
+		fx.put(source, 1, 2, 3)
+	}
+
+	// The first frame lacks its data, lacks the size, or has broken meta. That of cam-4 is whole.
+	fx.must(fx.rdb.Del(t.Context(), frame("cam-1", 1).Data("8x8")).Err())
+	for source, replacement := range map[wire.SourceID]string{"cam-2": " 4x4 ", "cam-3": " 8x8 - {"} {
+		queue := groupstore.WaitingKey("g", source)
+		entry := fx.rdb.LIndex(t.Context(), queue, 0).Val()
+		fx.must(fx.rdb.LSet(t.Context(), queue, 0, strings.Replace(entry, " 8x8 ", replacement, 1)).Err())
+	}
+	c.locked(func() { c.largest = 1 }) // or the first fetch takes a single frame
+
+	got := map[wire.SourceID]string{}
+	for left := 9; left > 0; {
+		batch, err := c.Take(t.Context(), Want{Frames: 12, Wait: time.Minute})
+		if err != nil || len(batch.List) == 0 {
+			t.Fatalf("got %v and %v, want %d more frames", got, err, left)
+		}
+		for _, f := range batch.List {
+			got[f.Source] += fmt.Sprintf("%d:%v ", fx.check(f), f.Restarted)
+		}
+		left -= len(batch.List)
+		batch.Release()
+	}
+
+	want := map[wire.SourceID]string{
+		"cam-1": "2:true 3:false ", "cam-2": "2:true 3:false ", "cam-3": "2:true 3:false ", "cam-4": "1:true 2:false 3:false ",
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("got the frames and restarts %v, want %v", got, want)
 	}
 }
 

@@ -65,7 +65,12 @@ type Delivered struct {
 	Credited bool
 	// More means that further frames wait, which no notification will announce. Their sources may be paused.
 	More bool
+
+	skippedRestarts []wire.SourceID // see SkippedRestarts
 }
+
+// SkippedRestarts returns the sources of the unreadable entries that had to report a restart.
+func SkippedRestarts(d Delivered) []wire.SourceID { return d.skippedRestarts }
 
 // Deliver acknowledges frames and then delivers waiting ones, without blocking. The
 // acknowledgements also take effect on ErrNotFound and ErrTooLarge.
@@ -101,7 +106,24 @@ func (st Store) Deliver(ctx context.Context, m Consumer, d Demand) (Delivered, e
 	}
 	retryIn, _ := answer[2].(int64)
 	credited := d.Credit != 0 && len(list)+len(lost) == 0
-	return Delivered{List: list, Unreadable: len(lost), RetryIn: time.Duration(retryIn) * time.Millisecond, Credited: credited, More: answer[3] == int64(1)}, nil
+	return Delivered{
+		List: list, Unreadable: len(lost), skippedRestarts: lostRestarts(answer[0], lost, restarted),
+		RetryIn: time.Duration(retryIn) * time.Millisecond, Credited: credited, More: answer[3] == int64(1),
+	}, nil
+}
+
+// lostRestarts returns the sources of the entries whose marks are both lost and restarted.
+func lostRestarts(entries any, lost []Mark, restarted []string) (sources []wire.SourceID) {
+	if len(lost) == 0 {
+		return nil
+	}
+
+	for _, entry := range redismaster.Strings(entries) {
+		if mark := markOf(entry); slices.Contains(restarted, string(mark)) && slices.Contains(lost, mark) {
+			sources = append(sources, sourceOf(entry))
+		}
+	}
+	return sources
 }
 
 // TakeFrames is a short form of [Store.Deliver].

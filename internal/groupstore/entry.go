@@ -136,6 +136,17 @@ func markOf(entry string) Mark {
 	return Mark(mark)
 }
 
+// sourceOf returns the source of an entry, even of one that ParseEntry refuses.
+func sourceOf(entry string) wire.SourceID {
+	fields := strings.SplitN(entry, " ", 6)
+	if len(fields) < 5 {
+		return ""
+	}
+
+	source, _, _ := strings.Cut(fields[4], "?")
+	return wire.SourceID(source)
+}
+
 // announcedAt returns when an entry was announced, or zero if there is no entry.
 func announcedAt(entry string) time.Time {
 	if at := markOf(entry).Announced(); at.UnixMicro() > 0 {

@@ -92,7 +92,7 @@ function stage.keep_stay(source, mark, target, is_former)
 
   -- A stage that has begun after that stay lacks its beginning or its end. The next stage needs both.
   if not has_own then table.insert(list, {index = own, mark = digits(last - 1)}) end
-  if following and following > later then table.insert(list, {index = later, mark = last}) end
+  if later < math.huge and following ~= later then table.insert(list, {index = later, mark = last}) end
   table.sort(list, function(a, b) return a.index < b.index end)
 
   redis.call('DEL', 'framedb:stays:' .. target)

@@ -150,6 +150,26 @@ func TestForwardKeepsTheStayThroughAnInsertedStage(t *testing.T) {
 	wantTaken(t, c, next, 1)
 }
 
+func TestForwardKeepsTheStayThroughAStageThatWasInsertedElsewhere(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	beginStay(t, c, source, stageIndex)
+	beginStay(t, c, stageSource, stageIndex)
+	inserted, next := consume(t, c, "new", "N", 10, source), consume(t, c, "g", "A", 10, stageSource)
+	write(t, c, source, 1)
+
+	// The source returns once more, and leaves again. So the inserted stage's source has no stay here.
+	beginStay(t, c, source, 7)
+	beginStay(t, c, stageSource, 7)
+	stage := consume(t, c, "stage", "S", 10, "new.cam")
+
+	must(t, c.Forward(t.Context(), inserted, groupstore.Forwarding{Mark: wantTaken(t, c, inserted, 1)[0], To: "new.cam", Former: true}))
+	must(t, c.Forward(t.Context(), stage, groupstore.Forwarding{Mark: wantTaken(t, c, stage, 1)[0], To: stageSource, Former: true}))
+
+	openStay(t, c, stageSource, stageIndex)
+	wantTaken(t, c, next, 1)
+}
+
 func TestForwardCarriesTheIDOfLocalPixels(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)

@@ -38,6 +38,7 @@ var faults = []fault{
 	{"LocalSource", (*scenario).loseLocalFrames},
 	{"NarrowTokens", (*scenario).spreadOverTokens},
 	{"GroupExpires", (*scenario).expireGroup},
+	{"ChainKeepsMoving", (*scenario).keepChainMoving},
 }
 
 func (s *scenario) withoutAgents(nodes ...*node) {

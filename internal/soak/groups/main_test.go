@@ -2,6 +2,8 @@ package groups
 
 import (
 	"fmt"
+	"os"
+	"strconv"
 	"testing"
 
 	"github.com/framedb/framedb/agent"
@@ -28,7 +30,7 @@ func runScenarios(t *testing.T, d *deployment, faults []fault) {
 			scenarios++
 			seed := seeds.Uint64() // also for the scenarios that -run leaves out
 			ok := t.Run(f.name, func(t *testing.T) {
-				s := newScenario(t, d, seed, fmt.Sprintf("s%d-", scenarios))
+				s := newScenario(t, d, scenarioSeed(t, seed), fmt.Sprintf("s%d-", scenarios))
 				if agenttest.Binary() != d.format3 {
 					s.startChain()
 				}
@@ -43,4 +45,18 @@ func runScenarios(t *testing.T, d *deployment, faults []fault) {
 			}
 		}
 	})
+}
+
+// scenarioSeed returns FRAMEDB_TEST_SCENARIO if that is set, so that a failed scenario can be repeated alone.
+func scenarioSeed(t *testing.T, drawn uint64) uint64 {
+	given := os.Getenv("FRAMEDB_TEST_SCENARIO")
+	if given == "" {
+		return drawn
+	}
+
+	seed, err := strconv.ParseUint(given, 10, 64)
+	if err != nil {
+		t.Fatalf("FRAMEDB_TEST_SCENARIO: %v", err)
+	}
+	return seed
 }

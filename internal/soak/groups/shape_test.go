@@ -26,6 +26,21 @@ func chainChange(change func(*scenario) bool) func(*scenario) bool {
 	return configStep(func(s *scenario) bool { return s.chain != nil && change(s) })
 }
 
+// keepChainMoving moves and reshapes the chain faster than its stages work, so that frames of several
+// stays wait at each stage. Other scenarios rarely get there.
+func (s *scenario) keepChainMoving() {
+	if s.chain == nil {
+		return
+	}
+
+	s.run(60, chainWork, chainChanges, []step{
+		{10, chainChange((*scenario).moveChain)},
+		{4, chainStep(func(s *scenario, _ *link) { s.ingestInChain() })},
+		{2, chainChange((*scenario).replaceStage)},
+		{2, chainChange((*scenario).insertStage)},
+	})
+}
+
 // ingestWithGaps writes frames of which some lack the large size, so that the groups which want it miss them.
 func (s *scenario) ingestWithGaps() {
 	s.chain.origin.allSizes = false
