@@ -66,6 +66,15 @@ func TestSummaryShowsHungTestAndItsDump(t *testing.T) {
 	wantOutput(t, cmd, true, `== Failures\nFAIL: m TestHangs\nFAIL: m\nSIGQUIT: quit\ngoroutine 7`, `1 passed, 1 failed`)
 }
 
+func TestSummaryKeepsTheEndOfALongMessage(t *testing.T) {
+	row := `{"Action":"output","Package":"m","Test":"TestIt","Output":"a row\n"}` + "\n"
+	cmd := exec.Command("dev/summarize.py")
+	cmd.Stdin = strings.NewReader(strings.Repeat(row, 30) + `{"Action":"output","Package":"m","Test":"TestIt","Output":"the cause\n"}
+{"Action":"fail","Package":"m","Test":"TestIt"}
+`)
+	wantOutput(t, cmd, true, `== Failures.*the cause`)
+}
+
 func TestPartsEndAfterAFailedStage(t *testing.T) {
 	path := "PATH=" + pathWith(t, map[string]string{"make": `echo "output of $2"; [ "$2" != spare ] || echo "nice $(nice)"; [ "$2" != bad ]`}) + ":" + os.Getenv("PATH")
 	parts := func(stages ...string) *exec.Cmd {

@@ -16,6 +16,7 @@ from typing import Any
 
 MODULE = "github.com/framedb/framedb/"
 SLOWEST = 20
+FAILURE_LINES = 40  # enough for the output of `framedb status`, whose findings come last
 CRASH = re.compile(r"panic:|fatal error:|SIGQUIT:|ThreadSanitizer|WARNING: DATA RACE")
 MESSAGE = re.compile(r"\s+\S+\.go:\d+: ")
 NOISE = re.compile(r"=== (RUN|PAUSE|CONT|NAME) |(PASS|FAIL)$")
@@ -85,7 +86,7 @@ class Report:
         print(f"== FAIL: {name}\n{''.join(lines)}", end="")
         lines = [line for line in lines if not re.search(r" level=[A-Z]+ ", line)]
         start = next((i for i, line in enumerate(lines) if CRASH.match(line)), 0)
-        self.failures += [f"FAIL: {name}", *(line[:400].rstrip() for line in lines[start : start + 8])]
+        self.failures += [f"FAIL: {name}", *(line[:400].rstrip() for line in lines[start : start + FAILURE_LINES])]
 
     def finish(self) -> bool:
         """Print the summary, and return whether the run was good."""

@@ -46,10 +46,12 @@ if (($# > 0)); then lab chosen "${start_lab[@]}" "$work/e2e.test" -test.timeout 
 part() { E2E_RIGHTS_DIR=$work/$1 lab "$1" go tool test2json -t -p "e2e/$1" "${start_lab[@]}" "${@:2}"; }
 
 # The tests of one lab share nodes and agents, so most run in turn. They mostly wait, so three labs run at once, for about equally long.
-# Each lab skips the tests of the labs before it, and the last one takes the rest, so every test runs exactly once.
+# Each lab skips the tests of the labs before it, and the third one takes the rest, so every test runs exactly once.
 # The agents list only after the installation test (see "listing"), so tests of a cluster and of a persistent instance must follow it.
 faults='^Test(ClusterSurvivesMasterKill|RemoveLeavesNothing|Example|Faults)'
-install='^Test(DocumentedInstall|SingleMember|LeftoverVolumes|Password|Fleet|PersistentInstance)'
+install='^Test(DocumentedInstall|SingleMember|LeftoverVolumes|Password|PersistentInstance)'
+# These start 20 Redis pods or more, which keep two cores busy. Beside other labs the probes time out, so they run afterwards.
+heavy='^Test(CompatCommandsWork|Fleet)$'
 tests=("$work/e2e.test" -test.v=test2json -test.timeout 35m -test.parallel 3)
 # The driver's own tests run with a real API server instead of client-go's fake.
 cat >"$work/driver.sh" <<S
@@ -60,9 +62,10 @@ S
   first=$!
   part install "${tests[@]}" -test.skip "$faults" -test.run "$install" &
   status=0
-  part others bash "$work/driver.sh" "${tests[@]}" -test.skip "$faults|$install" || status=$?
+  part others bash "$work/driver.sh" "${tests[@]}" -test.skip "$faults|$install|$heavy" || status=$?
   wait "$first" || status=$?
-  wait $! && exit "$status"
+  wait $! || status=$?
+  part heavy "${tests[@]}" -test.run "$heavy" && exit "$status"
 } | ../dev/summarize.py
 
 sort -u "$work"/*/granted >"$work/granted"
