@@ -10,9 +10,10 @@ import (
 // at net.core.wmem_max.
 const socketBuffer = 512 << 10
 
-// dialSocket connects to an agent's unix socket.
+// dialSocket connects to an agent's unix socket. Connecting never waits for the agent, so
+// there is no timeout: one would expire only if this process stalled.
 func dialSocket(ctx context.Context, path string) (net.Conn, error) {
-	c, err := dial(ctx, "unix", path)
+	c, err := new(net.Dialer).DialContext(ctx, "unix", path)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"syscall"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -47,7 +46,7 @@ func removeStale(path string) error {
 	if info.Mode().Type() != os.ModeSocket {
 		return wire.Errorf(wire.CodeConflict, "%s is not a socket: move it away or choose another path", path)
 	}
-	conn, err := net.DialTimeout("unix", path, time.Second)
+	conn, err := net.Dial("unix", path)
 	if err == nil {
 		conn.Close()
 		return wire.Errorf(wire.CodeConflict, "another agent answers on %s: stop it or choose another path", path)

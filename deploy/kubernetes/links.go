@@ -174,7 +174,7 @@ func (l *links) sweep(pods map[wire.FrameDBID]bool) error {
 			continue
 		}
 		path := filepath.Join(l.dir, e.Name())
-		if conn, err := net.DialTimeout("unix", path, time.Second); err == nil {
+		if conn, err := net.Dial("unix", path); err == nil {
 			conn.Close()
 			continue
 		}
