@@ -71,6 +71,7 @@ func newChaos(t *testing.T, n int, compacts bool) *chaos {
 		t: t, ctx: ctx, rand: r, net: memnet.New(), compacts: compacts, changed: make(chan struct{}),
 		messages: newMessages(rand.New(rand.NewPCG(r.Uint64(), r.Uint64()))),
 	}
+	t.TempDir() // registers the removal of all directories, which must follow the cleanup below
 	t.Cleanup(func() {
 		cancel()
 		c.messages.close()

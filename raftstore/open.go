@@ -219,7 +219,7 @@ func (s *Store) bootstrap(deploymentID record, conf *raft.Config, snaps *snapsho
 
 // newRaft calls raft.NewRaft, which reads the snapshot and all later entries. It turns
 // Raft's panic on a damaged or missing entry into an error.
-func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, trans raft.Transport) (r *raft.Raft, err error) {
+func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, trans fullTransport) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			cause, ok := p.(error)
@@ -229,9 +229,12 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 			err = damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", cause))
 		}
 	}()
-	if r, err = raft.NewRaft(conf, f, logs, logs, snaps, trans); err != nil {
+
+	entries := &boundaryLog{logStore: logs}
+	if r, err = raft.NewRaft(conf, f, entries, logs, snaps, boundaryTransport{trans}); err != nil {
 		return nil, damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", err))
 	}
+	entries.raft.Store(r)
 	return r, nil
 }
 
