@@ -55,7 +55,8 @@ func lastInSnapshot(r *raft.Raft) (_ raft.Log, ok bool) {
 	return raft.Log{Index: index, Term: term, Type: placeholderType}, indexErr == nil && termErr == nil && index > 0
 }
 
-// boundaryTransport keeps placeholders from being replicated or committed.
+// boundaryTransport is the leader's side of boundaryLog. It skips entries that a follower has already
+// compacted, and keeps placeholders from being replicated or committed.
 type boundaryTransport struct{ fullTransport }
 
 func (t boundaryTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
@@ -66,5 +67,23 @@ func (t boundaryTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress
 
 	// A follower would commit up to its own last index, even beyond what this message has matched.
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
-	return t.fullTransport.AppendEntries(id, to, args, reply)
+	if err := t.fullTransport.AppendEntries(id, to, args, reply); err != nil {
+		return err
+	}
+
+	// Raft sets NoRetryBackoff when the previous entry is missing or differs.
+	if !reply.NoRetryBackoff || reply.LastLog <= args.PrevLogEntry || len(args.Entries) == 0 {
+		return nil
+	}
+	return t.fullTransport.AppendEntries(id, to, skipEntries(*args, reply.LastLog), reply)
+}
+
+// skipEntries returns the request without the entries up to index. The follower then checks the last
+// skipped entry, and a match proves that it has all earlier ones.
+func skipEntries(args raft.AppendEntriesRequest, index uint64) *raft.AppendEntriesRequest {
+	for len(args.Entries) > 0 && args.Entries[0].Index <= index {
+		args.PrevLogEntry, args.PrevLogTerm = args.Entries[0].Index, args.Entries[0].Term
+		args.Entries = args.Entries[1:]
+	}
+	return &args
 }

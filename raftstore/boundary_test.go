@@ -66,6 +66,19 @@ func TestFollowerCatchesUpAfterSnapshotShorterThanItsLog(t *testing.T) {
 	c.awaitMappings(follower, 3)
 }
 
+func TestFollowerCatchesUpAfterCompactingUnacknowledgedEntries(t *testing.T) {
+	t.Parallel()
+	c, leader, follower := newPair(t)
+	c.messages.set(messageFaults{only: "AppendEntries", dropAnswer: 1})
+	propose(t, c.ctx, leader, "", mapping("repeated"))
+	c.awaitMappings(follower, 1)
+	snapshotNow(t, follower.store())
+
+	propose(t, c.ctx, leader, "", mapping("later"))
+	c.messages.set(messageFaults{})
+	c.awaitMappings(follower, 2)
+}
+
 func TestBoundaryLogHasPlaceholdersOnlyAtAFollowersSnapshot(t *testing.T) {
 	t.Parallel()
 	c, leader, follower := newPair(t)
@@ -109,7 +122,7 @@ func TestBoundaryTransportCommitsOnlyMatchedEntries(t *testing.T) {
 	var sent commitRecorder
 	for count := range 4 {
 		args := raft.AppendEntriesRequest{PrevLogEntry: 7, LeaderCommitIndex: 9, Entries: slices.Repeat([]*raft.Log{{}}, count)}
-		if err := (boundaryTransport{&sent}).AppendEntries("n2", "", &args, nil); err != nil {
+		if err := (boundaryTransport{&sent}).AppendEntries("n2", "", &args, new(raft.AppendEntriesResponse)); err != nil {
 			t.Fatal(err)
 		}
 	}
