@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -20,43 +19,53 @@ var errPlaceholder = errors.New("the entries were replaced by a snapshot")
 // them only in the log, so it would reject them and install the same snapshot again and again.
 type boundaryLog struct {
 	*logStore
-	raft atomic.Pointer[raft.Raft] // nil while Raft starts
+	attached atomic.Bool // set after the fields below
+	raft     *raft.Raft
+	last     lastEntries
 }
 
-// GetLog returns the stored entry. A follower gets a placeholder for the snapshot's last entry, and
-// for the next one while its log is empty.
+// attach connects the log to the Raft that has started on it.
+func (b *boundaryLog) attach(r *raft.Raft) {
+	last, ok := findLastEntries(r)
+	b.raft, b.last = r, last
+	b.attached.Store(ok)
+}
+
+// GetLog returns the stored entry. A follower gets a placeholder for the snapshot's last entry.
 func (b *boundaryLog) GetLog(index uint64, entry *raft.Log) error {
 	err := b.logStore.GetLog(index, entry)
-	r := b.raft.Load()
-	if !errors.Is(err, raft.ErrLogNotFound) || r == nil || r.State() == raft.Leader {
+	if !errors.Is(err, raft.ErrLogNotFound) || !b.attached.Load() || b.raft.State() == raft.Leader {
 		return err
 	}
 
-	last, ok := lastInSnapshot(r)
-	switch {
-	case ok && index == last.Index:
-		*entry = last
-	case ok && index == last.Index+1 && b.isEmpty():
-		// Raft still counts the entries that it deleted for the snapshot. Term 0 conflicts with
-		// every entry, so Raft stores the leader's in their place.
-		*entry = raft.Log{Index: index, Type: placeholderType}
-	default:
+	b.last.mu.Lock()
+	defer b.last.mu.Unlock()
+	if index != *b.last.snapshotIndex {
 		return err
 	}
+	*entry = raft.Log{Index: index, Term: *b.last.snapshotTerm, Type: placeholderType}
 	return nil
 }
 
-// lastInSnapshot returns a placeholder for the last entry of the snapshot that Raft uses. The newest
-// snapshot on disk may be another one, which Raft could not restore.
-func lastInSnapshot(r *raft.Raft) (_ raft.Log, ok bool) {
-	stats := r.Stats()
-	index, indexErr := strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
-	term, termErr := strconv.ParseUint(stats["last_snapshot_term"], 10, 64)
-	return raft.Log{Index: index, Term: term, Type: placeholderType}, indexErr == nil && termErr == nil && index > 0
+// DeleteRange deletes entries. If none remain, it makes Raft continue at the snapshot. Raft would
+// otherwise still count the entries that it deleted when it installed that snapshot.
+func (b *boundaryLog) DeleteRange(minIndex, maxIndex uint64) error {
+	err := b.logStore.DeleteRange(minIndex, maxIndex)
+	if !b.attached.Load() {
+		return err
+	}
+
+	b.last.mu.Lock()
+	defer b.last.mu.Unlock()
+	// This node's own snapshot may finish after a newer one was installed. Raft then caches the older one.
+	if b.isEmpty() && *b.last.snapshotIndex >= b.raft.AppliedIndex() {
+		*b.last.logIndex, *b.last.logTerm = *b.last.snapshotIndex, *b.last.snapshotTerm
+	}
+	return err
 }
 
 // boundaryTransport is the leader's side of boundaryLog. It skips entries that a follower has already
-// compacted, and keeps placeholders from being replicated or committed.
+// compacted, and keeps placeholders from being replicated.
 type boundaryTransport struct{ fullTransport }
 
 func (t boundaryTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
@@ -65,17 +74,18 @@ func (t boundaryTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress
 		return errPlaceholder
 	}
 
-	// A follower would commit up to its own last index, even beyond what this message has matched.
-	args.LeaderCommitIndex = min(args.LeaderCommitIndex, args.PrevLogEntry+uint64(len(args.Entries)))
 	if err := t.fullTransport.AppendEntries(id, to, args, reply); err != nil {
 		return err
 	}
 
 	// Raft sets NoRetryBackoff when the previous entry is missing or differs.
-	if !reply.NoRetryBackoff || reply.LastLog <= args.PrevLogEntry || len(args.Entries) == 0 {
+	if !reply.NoRetryBackoff || reply.LastLog <= args.PrevLogEntry+1 || len(args.Entries) == 0 {
 		return nil
 	}
-	return t.fullTransport.AppendEntries(id, to, skipEntries(*args, reply.LastLog), reply)
+
+	// The follower's last entry is sent again, so that it must find the one before in its log. An
+	// older agent would confirm its last entry from Raft's cache, even after it has deleted it.
+	return t.fullTransport.AppendEntries(id, to, skipEntries(*args, reply.LastLog-1), reply)
 }
 
 // skipEntries returns the request without the entries up to index. The follower then checks the last

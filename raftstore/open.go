@@ -234,7 +234,7 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	if r, err = raft.NewRaft(conf, f, entries, logs, snaps, boundaryTransport{trans}); err != nil {
 		return nil, damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", err))
 	}
-	entries.raft.Store(r)
+	entries.attach(r)
 	return r, nil
 }
 
