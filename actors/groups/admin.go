@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -48,7 +49,9 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 		if running, _ := clusterpool.Groups(from).HasRun(ctx, source); running {
 			return wire.Errorf(wire.CodeConflict, "source %q has a run, which cannot move: wait for its end, or stop its writer", source)
 		}
-		err = copyChain(ctx, movingWith(v, m), from, to)
+		// A stage that has lost its parent stays here with its unfinished frames.
+		chain := append([]*wire.Mapping{m}, placement.StagesOnCluster(v, m.Source, m.Cluster)...)
+		err = copyChain(ctx, chain, from, to)
 	}
 	if errors.Is(err, wire.ErrConflict) {
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict, "a consumer group of %s has other settings on cluster %s: %v", source, name, err))
@@ -57,20 +60,6 @@ func (h *Hub) PrepareMove(ctx context.Context, source wire.SourceID, tag wire.No
 		h.cfg.Logger.Warn("a source moves ahead of its consumer groups; they follow it", "source", source, "err", err)
 	}
 	return nil
-}
-
-// movingWith returns a mapping and those of the stages that follow it, each behind its parent. A stage
-// that has lost its parent stays with its unfinished frames.
-func movingWith(v *state.View, origin *wire.Mapping) []*wire.Mapping {
-	chain, stages := []*wire.Mapping{origin}, v.StagesOf(origin.Source)
-	for i := 0; i < len(chain); i++ {
-		for _, m := range stages {
-			if m.Stage.Parent == chain[i].Source && m.Cluster == origin.Cluster {
-				chain = append(chain, m)
-			}
-		}
-	}
-	return chain
 }
 
 // copyChain prepares the move of an origin and its stages. They all get the same stay, because a

@@ -7,22 +7,22 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
-// ffmpegScript writes a program that stands in for ffmpeg. Its test must not run in parallel,
-// because a fork could keep the file open for writing.
-func ffmpegScript(t *testing.T, body string) string {
+// wrapperScript writes a program that stands in for ffmpeg.
+func wrapperScript(t *testing.T, body string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "ffmpeg")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700); err != nil {
+	path := filepath.Join(t.TempDir(), "wrapper")
+	if err := proctest.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	return path
 }
 
 func TestCameraConnectsBeforeItChecksFFmpeg(t *testing.T) {
-	program := ffmpegScript(t, `case "$*" in *-version) [ -e "$0.connected" ] || : > "$0.checked";; *) : > "$0.connected";; esac; exec ffmpeg "$@"`)
+	program := wrapperScript(t, `case "$*" in *-version) [ -e "$0.connected" ] || : > "$0.checked";; *) : > "$0.connected";; esac; exec ffmpeg "$@"`)
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program}})
 	w.await("")
@@ -34,7 +34,7 @@ func TestCameraConnectsBeforeItChecksFFmpeg(t *testing.T) {
 }
 
 func TestCameraNamesOldFFmpegAndUsesItsReplacement(t *testing.T) {
-	program := ffmpegScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) exit 1;; esac`)
+	program := wrapperScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) exit 1;; esac`)
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program, Pixels: wire.PixelsBGR24, DirectRead: true}})
 
@@ -62,7 +62,7 @@ func TestCameraNamesOldFFmpegAndUsesItsReplacement(t *testing.T) {
 
 // An old ffmpeg accepts the arguments for recording, so only the check can refuse it.
 func TestCameraWithRecordOnlyRefusesOldFFmpeg(t *testing.T) {
-	program := ffmpegScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) : > "$0.connected";; esac`)
+	program := wrapperScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) : > "$0.connected";; esac`)
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	watch(t, server.URL(), "", Camera{RecordOnly: true, Options: Options{FFmpeg: program}}).await(CauseBadFFmpeg)
 

@@ -23,7 +23,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -201,15 +200,6 @@ func TestDirectReadReportsTheDeathOfFFmpeg(t *testing.T) {
 	if _, err := d.next(); err == nil || !strings.Contains(err.Error(), "killed") {
 		t.Errorf("got %v, want the signal", err)
 	}
-}
-
-func wrapperScript(t *testing.T, body string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "wrapper")
-	if err := proctest.WriteFile(path, []byte("#!/bin/sh\n"+body+"\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // wantCameraWay checks that a camera gives pictures, and why they take the socket, if they do.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -29,18 +30,12 @@ func allowed(scope *web.Scope, sources []wire.SourceID) []wire.SourceID {
 
 // stagesOf returns the sources of the stages behind a mapping, by their distance from it.
 func stagesOf(v *state.View, origin *newestReport, scope *web.Scope) []wire.SourceID {
-	stages := v.StagesOf(origin.Source)
-
-	chain := []wire.SourceID{origin.Source}
-	for i := 0; i < len(chain); i++ {
-		for _, m := range stages {
-			if m.Stage.Parent == chain[i] && m.NodeTag == origin.NodeTag {
-				chain = append(chain, m.Source)
-			}
-		}
+	sources := []wire.SourceID{}
+	for _, m := range placement.StagesOnTag(v, origin.Source, origin.NodeTag) {
+		sources = append(sources, m.Source)
 	}
 
-	return allowed(scope, chain[1:])
+	return allowed(scope, sources)
 }
 
 // resultsOf returns the sources of the recorded stages that read an origin. A stage that does not run
