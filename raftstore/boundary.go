@@ -24,7 +24,8 @@ type boundaryLog struct {
 	last     lastEntries
 }
 
-// attach connects the log to the Raft that has started on it.
+// attach connects the log to the Raft that has started on it. With a version of Raft that has
+// other fields, the log stays detached and corrects nothing.
 func (b *boundaryLog) attach(r *raft.Raft) {
 	last, ok := findLastEntries(r)
 	b.raft, b.last = r, last

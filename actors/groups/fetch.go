@@ -58,9 +58,9 @@ func (c *Consumer) fetchLocked(ctx context.Context, m *membership, f *fetch) err
 	return err
 }
 
-// refetchBehindRestartsLocked gives back the frames that follow a skipped frame with restarted. Redis
-// moves that report to the source's next delivery, which must not come after these frames. sources
-// names those whose frame was skipped before the read.
+// refetchBehindRestartsLocked keeps the report of a restart in order. If the frame with that report
+// is skipped, Redis moves the report to the source's next delivery. So the source's later frames in
+// got are released and fetched again. sources lists the sources for which Deliver skipped such a frame.
 func (c *Consumer) refetchBehindRestartsLocked(m *membership, got []delivery, sources []wire.SourceID) {
 	for _, d := range got {
 		switch {

@@ -70,6 +70,7 @@ type Delivered struct {
 }
 
 // SkippedRestarts returns the sources of the unreadable entries that had to report a restart.
+// It is not a method, because client/frames exports Delivered.
 func SkippedRestarts(d Delivered) []wire.SourceID { return d.skippedRestarts }
 
 // Deliver acknowledges frames and then delivers waiting ones, without blocking. The

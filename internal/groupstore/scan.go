@@ -40,7 +40,7 @@ func (st Store) Scan(ctx context.Context, match func(wire.SourceID) bool) (found
 	return s.found, s.data, err
 }
 
-// search holds the state of one Unannounced call.
+// search holds the state of one Scan call.
 type search struct {
 	match   func(wire.SourceID) bool
 	counted []wire.FrameKey
