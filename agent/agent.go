@@ -40,6 +40,7 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/demand"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore"
 )
@@ -337,7 +338,7 @@ func (a *agent) openGossip(context.Context) error {
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
 		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind),
-		Meta:   cluster.Meta{API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: featureLevel, Spec: wire.SpecVersion},
+		Meta:   cluster.Meta{API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest), Spec: wire.SpecVersion},
 		Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {
@@ -361,9 +362,11 @@ func (a *agent) startActors(context.Context) error {
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
-		Leader: a.isLeader, Alive: a.alive, Answers: a.responds, AllKeepAddress: a.allSupportAddress, RestrictFailover: a.allHaveFailoverUser,
+		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
-		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
+		AllKeepAddress:   func() bool { return a.features().Allows(feature.Address) },
+		RestrictFailover: func() bool { return a.features().Allows(feature.FailoverUser) },
+		Logger:           a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
 	})
 	if err != nil {
 		return err
@@ -419,9 +422,7 @@ func (a *agent) serve(context.Context) error {
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
-		Older: func() []wire.NodeName { return a.agentsBelowLevel(featureVideo) }, ReadLocal: a.local.read, Offer: a.offerFrame,
-		BelowFormat4: func() []wire.NodeName { return a.agentsBelowLevel(featureStages) },
-		BelowFormat5: func() []wire.NodeName { return a.agentsBelowLevel(featureFleet) },
+		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
 	})
 	if err != nil {
 		return err

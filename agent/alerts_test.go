@@ -13,6 +13,7 @@ import (
 
 	"github.com/goccy/go-yaml"
 
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -22,7 +23,7 @@ func TestLostFramesAreReportedAndAlerted(t *testing.T) {
 	reconcile := func() { p.call(http.MethodPost, "/v1/clusters/c/sync", "") }
 	p.startReady()
 	p.change(http.MethodPost, "/v1/clusters", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
-	p.awaitStatus(0, " ready ", fmt.Sprintf("(data format %d)", dataFormat(featureLevel)))
+	p.awaitStatus(0, " ready ", fmt.Sprintf("(data format %d)", feature.DataFormat(feature.Latest)))
 	for _, pid := range p.redisPIDs() {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 )
 
@@ -16,10 +15,7 @@ func (a *agent) openConsumers(context.Context) error {
 	a.local = a.newLocalReader()
 	a.consumers = groups.New(groups.Config{
 		Node: a.node, View: a.store.View, Path: pool.Get, Memory: a.frames, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
-		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp, Demand: &a.demand,
-		Older:        func() []wire.NodeName { return a.agentsBelowLevel(featureGroups) },
-		BelowFormat4: func() []wire.NodeName { return a.agentsBelowLevel(featureStages) },
-		BelowFormat5: func() []wire.NodeName { return a.agentsBelowLevel(featureFleet) },
+		ReadLocal: a.local.readForConsumer, Store: a.store, CatchUp: a.store.CatchUp, Demand: &a.demand, Features: a.features(),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	expiring := a.background("group records", func() error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/commands"
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // Config is the agent's configuration. docs/configuration.md describes its keys.
@@ -48,7 +49,7 @@ func RecoverCommand() *cobra.Command { return commands.Recover() }
 // AddCommands adds this package's commands to the tree of cli.NewRoot, and the data format to its --version.
 func AddCommands(root *cobra.Command) {
 	if root.Version != "" {
-		root.Version += fmt.Sprintf(" (data format %d)", dataFormat(featureLevel))
+		root.Version += fmt.Sprintf(" (data format %d)", feature.DataFormat(feature.Latest))
 	}
 	root.AddCommand(Command(), ForwardCommand(), DoctorCommand(), CertsCommand(), DeployCommand())
 	if raft, _, err := root.Find([]string{"raft"}); err == nil {

@@ -2,11 +2,11 @@ package agent
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -39,8 +39,8 @@ func (a *agent) followFeatureLevel(ctx context.Context) error {
 
 // recordFeatureLevel makes one attempt, and reports whether the level is recorded now.
 func (a *agent) recordFeatureLevel(ctx context.Context) bool {
-	isRecorded := func() bool { return a.store.View().FeatureLevel() >= featureLevel }
-	isDue := func() bool { return mayRecordLevel(a.node, a.gossip.Members(), a.store.View().Nodes()) }
+	isRecorded := func() bool { return a.store.View().FeatureLevel() >= int(feature.Latest) }
+	isDue := func() bool { return len(a.agents().Below(feature.Latest, feature.Registered|feature.Running)) == 0 }
 	if isRecorded() || !isDue() {
 		return isRecorded()
 	}
@@ -48,7 +48,7 @@ func (a *agent) recordFeatureLevel(ctx context.Context) bool {
 	// The level cannot be taken back, so the list of agents must be the leader's.
 	err := a.store.CatchUp(ctx)
 	if err == nil && !isRecorded() && isDue() {
-		_, err = a.store.Propose(ctx, "", state.RecordFeatureLevel{Level: featureLevel})
+		_, err = a.store.Propose(ctx, "", state.RecordFeatureLevel{Level: int(feature.Latest)})
 	}
 	if err != nil {
 		a.log.Debug("the feature level is not recorded yet", "err", err)
@@ -57,25 +57,26 @@ func (a *agent) recordFeatureLevel(ctx context.Context) bool {
 	return isRecorded()
 }
 
-// mayRecordLevel reports whether all agents have this agent's feature level, including those that
-// have joined but are not registered yet.
-func mayRecordLevel(self wire.NodeName, members []cluster.Member, nodes []*wire.Node) bool {
-	isOlder := func(m cluster.Member) bool { return m.Alive && m.Meta.Fields < featureLevel }
-
-	return allSupport(featureLevel, self, members, nodes) && !slices.ContainsFunc(members, isOlder)
+// features returns the gate that the agent's parts ask before they use a feature level.
+func (a *agent) features() feature.Gate {
+	return func(level feature.Level) []wire.NodeName { return a.agents().Below(level, feature.Registered) }
 }
 
-// agentsBelowLevel returns the registered agents that lack a feature level.
-func (a *agent) agentsBelowLevel(level int) []wire.NodeName {
-	v := a.store.View()
-	members := a.gossip.Members()
-	older := unsupportingAgents(level, a.node, members, v.Nodes())
-	if v.FeatureLevel() < level {
-		return older
+// agents returns what gossip and the store know about the levels of all agents.
+func (a *agent) agents() feature.Agents {
+	view := a.store.View()
+
+	return feature.Agents{
+		Self: a.node, Members: memberLevels(a.gossip.Members()),
+		Nodes: view.Nodes(), Recorded: feature.Level(view.FeatureLevel()),
+	}
+}
+
+func memberLevels(members []cluster.Member) []feature.Member {
+	levels := make([]feature.Member, len(members))
+	for i, m := range members {
+		levels[i] = feature.Member{Name: m.Name, Level: feature.Level(m.Meta.Fields), Alive: m.Alive}
 	}
 
-	// All agents once had the level, so one that is down does not count as old.
-	return slices.DeleteFunc(older, func(name wire.NodeName) bool {
-		return !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == name && m.Alive })
-	})
+	return levels
 }

@@ -14,6 +14,7 @@ import (
 	client "github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // ingestFlush is how long shutdown keeps writing buffered frames before it spools the
@@ -23,9 +24,9 @@ const ingestFlush = 2 * time.Second
 // ingestAdapter connects the ingest service to the REST API.
 type ingestAdapter struct {
 	*ingest.Service
-	node       wire.NodeName
-	intake     *intake.Intake
-	allSupport func(level int) bool // reports whether all agents support this feature level
+	node     wire.NodeName
+	intake   *intake.Intake
+	features feature.Gate
 
 	memoryLimit, localLimit int64 // see wire.IngestStatus
 }
@@ -38,7 +39,7 @@ var _ httpapi.Ingest = ingestAdapter{}
 func (a *agent) openIngest(context.Context) error {
 	a.ingest.node = a.node
 	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
-	a.ingest.allSupport = func(level int) bool { return allSupport(level, a.node, a.gossip.Members(), a.store.View().Nodes()) }
+	a.ingest.features = a.features()
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
 		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder, Consumers: &a.demand,
@@ -105,7 +106,7 @@ type reservation struct {
 func (h *reservation) Grow(b []byte, n int) ([]byte, error) { return h.service.Grow(h.Grant, b, n) }
 
 // KeepSubfolders implements httpapi.Ingest.
-func (a ingestAdapter) KeepSubfolders() bool { return a.allSupport(featureSubfolders) }
+func (a ingestAdapter) KeepSubfolders() bool { return a.features.Allows(feature.Subfolders) }
 
 // Take implements httpapi.Ingest.
 func (a ingestAdapter) Take(ctx context.Context, source wire.SourceID, frames []client.Frame, level client.Level, held httpapi.Hold) ([]client.Result, error) {

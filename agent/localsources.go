@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/metadata"
 )
 
@@ -45,7 +46,8 @@ func (o *olderAgents) exist(gossip memberList) bool {
 		}
 	}
 	o.changed = gossip.Changed()
-	o.found = slices.ContainsFunc(gossip.Members(), func(m cluster.Member) bool { return m.Alive && m.Meta.Fields < featureVideo })
+	agents := feature.Agents{Members: memberLevels(gossip.Members())}
+	o.found = len(agents.Below(feature.Video, feature.Running)) > 0
 	return o.found
 }
 

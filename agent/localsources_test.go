@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 func TestLocalSourceKeepsItsPixelsOutOfRedis(t *testing.T) {
@@ -121,11 +122,11 @@ func TestLocalSourcesWaitForOlderAgents(t *testing.T) {
 	gossip := &fixedMembers{changed: make(chan struct{})}
 	for _, c := range []struct {
 		alive  bool
-		fields int
+		fields feature.Level
 		want   bool
-	}{{true, featureGroups, true}, {false, featureGroups, false}, {true, featureGroups, true}, {true, featureVideo, false}} {
+	}{{true, feature.Groups, true}, {false, feature.Groups, false}, {true, feature.Groups, true}, {true, feature.Video, false}} {
 		close(gossip.changed)
-		gossip.changed, gossip.members = make(chan struct{}), []cluster.Member{{Alive: c.alive, Meta: cluster.Meta{Fields: c.fields}}}
+		gossip.changed, gossip.members = make(chan struct{}), []cluster.Member{{Alive: c.alive, Meta: cluster.Meta{Fields: int(c.fields)}}}
 		if first, cached := older.exist(gossip), older.exist(gossip); first != c.want || cached != c.want {
 			t.Errorf("%+v: got %v, then %v", c, first, cached)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore"
 )
 
@@ -80,7 +81,7 @@ func (a *agent) members() []wire.Member {
 		if _, registered := view.Node(m.Name); !m.Alive && !registered && !slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name }) {
 			continue // the agent was removed, but gossip still lists dead members
 		}
-		all[m.Name] = &wire.Member{Name: m.Name, Address: m.Meta.API, Gossip: m.Addr, Alive: m.Alive, Version: m.Meta.Version, DataFormat: dataFormat(m.Meta.Fields)}
+		all[m.Name] = &wire.Member{Name: m.Name, Address: m.Meta.API, Gossip: m.Addr, Alive: m.Alive, Version: m.Meta.Version, DataFormat: feature.DataFormat(feature.Level(m.Meta.Fields))}
 	}
 	for _, n := range view.Nodes() {
 		m := all[n.Name]

@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -21,40 +21,6 @@ const (
 	// gossip reports no change.
 	versionsPause = 10 * time.Second
 )
-
-// Feature levels, in order. An agent drops unknown fields from the store's rows, so a new
-// field is proposed only when every registered agent supports it. Each agent gossips its
-// level as cluster.Meta.Fields.
-const (
-	featureMemory       = 1 // wire.Node.Memory and wire.ClusterSpec.MaxMemoryDefault
-	featureSubfolders   = 2 // wire.IngestDirectory.Subfolders
-	featureAddress      = 3 // wire.ClusterStatus.StableAddress
-	featureFailoverUser = 4 // no field: the agent starts failovers as a Sentinel user of its own
-	featureGroups       = 5 // the commands and tables of recorded groups
-	featureVideo        = 6 // cameras, recordings and the other fields of data format 3
-	featureStages       = 7 // stages and the other fields of data format 4
-
-	featureFleet = state.FleetLevel // data format 5; from here on, the store records the level
-	featureLevel = featureFleet
-)
-
-// dataFormat returns the newest data format that an agent of a feature level knows.
-// docs/upgrading.md names versions by it.
-func dataFormat(level int) int {
-	switch {
-	case level > featureLevel:
-		return 0 // only that later version knows
-	case level >= featureFleet:
-		return 5
-	case level >= featureStages:
-		return 4
-	case level >= featureVideo:
-		return 3
-	case level >= featureGroups:
-		return 2
-	}
-	return 1
-}
 
 // register records this node in the store once there is a leader. Until then the API
 // responds, but /readyz fails.
@@ -70,7 +36,7 @@ func (a *agent) register(ctx context.Context) error {
 		return err
 	}
 	memory := int64(0)
-	if a.allSupportMemory() {
+	if a.features().Allows(feature.Memory) {
 		memory = a.nodeMemory()
 	}
 	if err := a.propose(ctx, memory); err != nil || memory > 0 {
@@ -141,7 +107,7 @@ func (a *agent) nodeTags() (tags []wire.NodeTag) {
 func (a *agent) registerMemory(ctx context.Context) {
 	for {
 		changed := a.gossip.Changed()
-		if a.allSupportMemory() {
+		if a.features().Allows(feature.Memory) {
 			if err := a.propose(ctx, a.nodeMemory()); err == nil || ctx.Err() != nil {
 				return
 			} else {
@@ -155,39 +121,6 @@ func (a *agent) registerMemory(ctx context.Context) {
 			return
 		}
 	}
-}
-
-func (a *agent) allSupportMemory() bool {
-	return allSupport(featureMemory, a.node, a.gossip.Members(), a.store.View().Nodes())
-}
-
-func (a *agent) allSupportAddress() bool {
-	return len(a.agentsBelowLevel(featureAddress)) == 0
-}
-
-func (a *agent) allHaveFailoverUser() bool {
-	return len(a.agentsBelowLevel(featureFailoverUser)) == 0
-}
-
-// allSupport reports whether all registered agents support a feature level. An agent that
-// gossip has not seen may have any version, so it counts as lacking support. However, a
-// node that has registered its memory size is known to support featureMemory.
-func allSupport(level int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) bool {
-	return len(unsupportingAgents(level, self, members, nodes)) == 0
-}
-
-// unsupportingAgents returns the registered agents that keep allSupport from being true.
-func unsupportingAgents(level int, self wire.NodeName, members []cluster.Member, nodes []*wire.Node) (names []wire.NodeName) {
-	supports := map[wire.NodeName]bool{self: true}
-	for _, m := range members {
-		supports[m.Name] = supports[m.Name] || m.Meta.Fields >= level
-	}
-	for _, n := range nodes {
-		if !supports[n.Name] && (n.Memory == 0 || level > featureMemory) {
-			names = append(names, n.Name)
-		}
-	}
-	return names
 }
 
 // nodeMemory returns the bytes available to this node's instances, or 0 if unknown. Child

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/internal/rawjpeg"
@@ -58,7 +59,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Older: cfg.Older, BelowFormat4: cfg.BelowFormat4, BelowFormat5: cfg.BelowFormat5,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(),
 	})
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
@@ -67,6 +68,17 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
 	})
 	return s, err
+}
+
+// features returns Features, or a gate that asks the deprecated fields.
+func (cfg *Config) features() feature.Gate {
+	if cfg.Features != nil {
+		return cfg.Features
+	}
+
+	return feature.ByLevel(map[feature.Level]func() []wire.NodeName{
+		feature.Video: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
+	})
 }
 
 // passwords returns the passwords of the deployment that this agent accepts.

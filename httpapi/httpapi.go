@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much
@@ -39,11 +40,20 @@ type Config struct {
 	SocketDir string
 	StartedAt time.Time
 
+	// Features names the registered agents that lack a feature level. If it is nil, the three
+	// fields below are asked.
+	Features feature.Gate
 	// Older returns the agents that would drop the fields of data format 3. nil means none.
+	//
+	// Deprecated: Features answers for all formats.
 	Older func() []wire.NodeName
 	// BelowFormat4 is the same for the fields of data format 4.
+	//
+	// Deprecated: Features answers for all formats.
 	BelowFormat4 func() []wire.NodeName
 	// BelowFormat5 is the same for data format 5.
+	//
+	// Deprecated: Features answers for all formats.
 	BelowFormat5 func() []wire.NodeName
 
 	// CheckStorage refuses a spec of a persistent instance that the driver cannot deploy. old is

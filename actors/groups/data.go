@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
@@ -18,17 +19,19 @@ func (h *Hub) checkData(d *groupstore.Delivery, changes []wire.NamedData) error 
 	if len(changes) == 0 {
 		return nil
 	}
-	if older := h.belowFormat5(); len(older) > 0 {
-		return wire.InField("data", wire.Errorf(wire.CodeConflict, "every agent must support named data: first upgrade, start or remove the agents on %v", older))
+	if err := h.checkFleet(); err != nil {
+		return err
 	}
 	return groupstore.CheckData(d, changes)
 }
 
-func (h *Hub) belowFormat5() []wire.NodeName {
-	if h.cfg.BelowFormat5 == nil || h.cfg.View().HasFleet() {
+// checkFleet returns an ErrConflict that names the agents which do not know named data. It runs for
+// each frame, so it does not ask gossip once the level is recorded.
+func (h *Hub) checkFleet() error {
+	if h.cfg.View().HasFleet() {
 		return nil
 	}
-	return h.cfg.BelowFormat5()
+	return h.cfg.Features.Require(feature.Fleet, "data", "named data")
 }
 
 // answerGet sends the named data of a frame.

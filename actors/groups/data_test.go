@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 func withMask(id string) *wire.Forward {
@@ -43,7 +44,9 @@ func TestDataNeedsNewAgentsAndATokenForTheStage(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	older := []wire.NodeName{"node-7"}
-	fx.cfg.BelowFormat5 = func() []wire.NodeName { return older }
+	fx.cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
+		feature.Fleet: func() []wire.NodeName { return older },
+	})
 	stage := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "d", Forward: true})
 	defer stage.Close(false)
 	fx.put("cam-1", 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -50,7 +51,7 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	c.prepareRecording(ctx, v, target)
 
 	step := &forwarding{target: target, buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
-	if len(c.hub.belowFormat5()) == 0 { // an older agent would not hand on the frames that wait
+	if c.hub.checkFleet() == nil { // an older agent would not hand on the frames that wait
 		step.OrderWait = orderWait
 	}
 	c.locked(func() {
@@ -236,13 +237,7 @@ func (h *Hub) admitStage(ctx context.Context, in *wire.Consume) error {
 
 // checkStages returns an ErrConflict that names the agents which do not know stages.
 func (h *Hub) checkStages() error {
-	if h.cfg.BelowFormat4 == nil {
-		return nil
-	}
-	if older := h.cfg.BelowFormat4(); len(older) > 0 {
-		return wire.InField("forward", wire.Errorf(wire.CodeConflict, "every agent must support stages: first upgrade, start or remove the agents on %v", older))
-	}
-	return nil
+	return h.cfg.Features.Require(feature.Stages, "forward", "stages")
 }
 
 // skippedNotes returns a note about the consumer's sources that its stage skips. g may be nil.

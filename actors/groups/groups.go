@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/demand"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -36,11 +37,20 @@ type Config struct {
 	// CatchUp returns once View contains all that any agent acknowledged before the call; nil if
 	// it always does.
 	CatchUp func(context.Context) error
-	// Older returns the registered agents that cannot store such records; nil for none.
+	// Features names the registered agents that lack a feature level. If it is nil, the three
+	// fields below are asked.
+	Features feature.Gate
+	// Older returns the registered agents that cannot store the records of groups (data format 2); nil for none.
+	//
+	// Deprecated: Features answers for all formats.
 	Older func() []wire.NodeName
 	// BelowFormat4 is the same for stages.
+	//
+	// Deprecated: Features answers for all formats.
 	BelowFormat4 func() []wire.NodeName
 	// BelowFormat5 is the same for named data, and for the order behind a stage with spread.
+	//
+	// Deprecated: Features answers for all formats.
 	BelowFormat5 func() []wire.NodeName
 	// Path returns the client of a cluster.
 	Path func(v *state.View, name wire.ClusterName) (*frames.Cluster, error)
@@ -89,6 +99,11 @@ func New(cfg Config) *Hub {
 	}
 	if cfg.Demand == nil {
 		cfg.Demand = &demand.Consumers{}
+	}
+	if cfg.Features == nil {
+		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{
+			feature.Groups: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
+		})
 	}
 	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: patience{healthy: healthyPatience, slow: slowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())

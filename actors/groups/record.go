@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -32,17 +32,10 @@ type Store records.Store
 // CheckRecords returns an ErrConflict that names the agents which cannot store the records
 // of groups. If there is a record, all of them could when it was made.
 func (h *Hub) CheckRecords() error {
-	if h.cfg.View().HasGroups() || h.cfg.Older == nil {
+	if h.cfg.View().HasGroups() {
 		return nil
 	}
-	var older []string
-	for _, name := range h.cfg.Older() {
-		older = append(older, string(name))
-	}
-	if len(older) > 0 {
-		return wire.Errorf(wire.CodeConflict, "every agent must support recorded groups: first upgrade, start or remove the agents on %s", strings.Join(older, ", "))
-	}
-	return nil
+	return h.cfg.Features.Require(feature.Groups, "", "recorded groups")
 }
 
 // overridden applies the settings of a permanent group to a consumer's request. It returns

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -91,7 +92,7 @@ func TestConsumerNeedsNoLeader(t *testing.T) {
 func TestGroupRecordsRequireUpgradedAgents(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.cfg.Older = func() []wire.NodeName { return []wire.NodeName{"n2", "n3"} }
+	fx.cfg.Features = lacking(feature.Groups, "n2", "n3")
 	c := fx.join(recorder("cam-*"))
 	fx.put("cam-1", 1)
 	fx.want(c, 1)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -59,7 +60,7 @@ func TestReturningGroupCountsFramesOfSourceThatComesBackToItsCluster(t *testing.
 func TestReturningGroupLeavesNoReportBesideOlderAgents(t *testing.T) {
 	t.Parallel()
 	a, _ := newExpiredGroup(t)
-	a.cfg.BelowFormat4 = func() []wire.NodeName { return []wire.NodeName{"n2"} }
+	a.cfg.Features = lacking(feature.Stages, "n2")
 	c := a.join(recorder("cam-*"))
 	defer c.Close(false)
 	c.reportUnmapped(a.state.View())

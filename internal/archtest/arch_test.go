@@ -33,8 +33,8 @@ var layers = []struct {
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
+	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
@@ -44,6 +44,7 @@ var layers = []struct {
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
 	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
+	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
 	{"internal/filerun", []string{"client", "internal/atomicfile", "internal/metadata", "internal/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
@@ -53,7 +54,7 @@ var layers = []struct {
 	{"internal/rawjpeg", []string{"client/wire", "internal/video"}, "the API and the command line encode raw frames in the same way"},
 	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/video"}, "agents and the command line read recordings by the same rules"},
 	{"internal/locality", []string{"client/wire", "internal/groupstore", "internal/metadata", "raftstore/state"}, "it only reads states that others have fetched"},
-	{"internal/runs", []string{"client/wire", "internal/clusterpool", "internal/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
+	{"internal/runs", []string{"client/wire", "internal/clusterpool", "internal/feature", "internal/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
 	{"internal/placement", []string{"client/wire", "internal/clusterpool", "internal/findings", "internal/metadata", "raftstore/state"}, "the API and the leader place sources by the same rules"},
 	{"internal/pattern", []string{"client/wire"}, "the agent and apply refuse the same patterns"},
 	{"internal/framekeys", []string{"client/wire"}, "it knows the names of keys, and sends no command"},
@@ -72,7 +73,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -25,7 +26,7 @@ const firstRunPoll, lastRunPoll = time.Millisecond, 40 * time.Millisecond
 // Update starts, paces and ends a run. The run's state is in Redis and in the request.
 func (s *Service) Update(ctx context.Context, source wire.SourceID, in *wire.UpdateRun, wait time.Duration) (wire.Run, error) {
 	if len(in.Clusters) == 0 && !in.Abort {
-		if err := s.cfg.Control.RequireUpgraded("run"); err != nil {
+		if err := s.cfg.Control.Require(feature.Video, "run"); err != nil {
 			return wire.Run{}, err
 		}
 	}

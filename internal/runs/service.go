@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -24,8 +25,8 @@ type Store interface {
 type Control interface {
 	// ViewWith returns the local view. If isPresent is false in it, it first catches up with the leader.
 	ViewWith(ctx context.Context, isPresent func(*state.View) bool) *state.View
-	// RequireUpgraded returns an error in field if an agent may be too old for runs.
-	RequireUpgraded(field string) error
+	// Require returns an error in field if an agent may lack the level.
+	Require(level feature.Level, field string) error
 }
 
 // Config configures a Service. All fields are required.

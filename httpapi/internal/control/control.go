@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -55,9 +56,7 @@ type Config struct {
 	Groups       Subscriber
 	Tokens       *web.Tokens
 	Members      func() []wire.Member
-	Older        func() []wire.NodeName
-	BelowFormat4 func() []wire.NodeName
-	BelowFormat5 func() []wire.NodeName
+	Features     feature.Gate
 
 	Clusters *clusterpool.Pool
 	// Others sends requests to other agents.

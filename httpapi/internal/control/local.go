@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -61,7 +62,7 @@ func (s *Service) checkLocalMapping(v *state.View, source wire.SourceID, tag wir
 	if conflict != nil {
 		conflict = wire.InField(field, conflict)
 	}
-	return cmp.Or(s.RequireUpgraded(field), conflict)
+	return cmp.Or(s.Require(feature.Video, field), conflict)
 }
 
 func checkLocalOn(cluster wire.ClusterName, spec *wire.ClusterSpec, mappings ...*wire.Mapping) error {

@@ -2,6 +2,7 @@ package control
 
 import (
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // Specs is httpapi.Specs, which documents it.
@@ -23,29 +24,9 @@ func (s *Service) checkSupported(requested, result *wire.ClusterSpec) error {
 	return s.cfg.Store.View().CheckSpecVersion(requested, s.cfg.Specs.Versions())
 }
 
-// RequireUpgraded refuses a field of data format 3 while a registered agent would drop it.
+// Require refuses a field of a feature level while a registered agent would drop it.
 //
 // Errors: ErrConflict, which names the field and the agents.
-func (s *Service) RequireUpgraded(field string) error { return refuseForOlder(field, s.cfg.Older) }
-
-// RequireFormat4 is like RequireUpgraded, for a field of data format 4.
-func (s *Service) RequireFormat4(field string) error {
-	return refuseForOlder(field, s.cfg.BelowFormat4)
-}
-
-// RequireFormat5 is like RequireUpgraded, for a field of data format 5.
-func (s *Service) RequireFormat5(field string) error {
-	return refuseForOlder(field, s.cfg.BelowFormat5)
-}
-
-func refuseForOlder(field string, list func() []wire.NodeName) error {
-	if list == nil {
-		return nil
-	}
-	older := list()
-	if len(older) == 0 {
-		return nil
-	}
-	return wire.InField(field, wire.Errorf(wire.CodeConflict,
-		"the agents on %v do not support it, or are not running: upgrade them, and remove nodes that are gone", older))
+func (s *Service) Require(level feature.Level, field string) error {
+	return s.cfg.Features.Require(level, field, "it")
 }

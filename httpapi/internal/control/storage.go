@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -123,7 +124,7 @@ func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
 	if spec.Kubernetes.IsZero() || old != nil && !old.Kubernetes.IsZero() {
 		return nil
 	}
-	return s.RequireUpgraded("kubernetes")
+	return s.Require(feature.Video, "kubernetes")
 }
 
 // checkCA refuses the CA of an external server while an agent would drop it.
@@ -131,7 +132,7 @@ func (s *Service) checkCA(external *wire.ExternalStorage) error {
 	if external == nil || external.CA == "" {
 		return nil
 	}
-	return s.RequireUpgraded("external.ca")
+	return s.Require(feature.Video, "external.ca")
 }
 
 // checkPlan validates the schedule and the target, which the store cannot do.
@@ -143,7 +144,7 @@ func (s *Service) checkPlan(plan *wire.BackupPlan) error {
 		return web.Respell(err, map[string]string{"schedule": "backup.schedule"})
 	}
 	if strings.Contains(plan.Schedule, "@every") && strings.Contains(plan.Schedule, "d") { // older agents cannot read days
-		if err := s.RequireFormat5("backup.schedule"); err != nil {
+		if err := s.Require(feature.Fleet, "backup.schedule"); err != nil {
 			return err
 		}
 	}

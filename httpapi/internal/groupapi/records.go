@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/pattern"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -79,7 +80,7 @@ func (s *Service) checkForward(name wire.GroupName, forward bool) error {
 	if !forward {
 		return nil
 	}
-	return web.FirstError(name.CheckStage(), s.cfg.Control.RequireFormat4("forward"))
+	return web.FirstError(name.CheckStage(), s.cfg.Control.Require(feature.Stages, "forward"))
 }
 
 func (s *Service) declare(c *gin.Context, cmd state.Command) (record wire.GroupRecord, err error) {

@@ -19,7 +19,7 @@ const maxEdits = 32
 
 // edit changes some ingestion settings of a source. If another change comes between, it calls
 // change again with the new settings. Settings that end up empty are deleted. The caller must have
-// checked RequireFormat5.
+// required feature.Fleet.
 func (s *Service) edit(c *gin.Context, source wire.SourceID, change func(*state.View, *wire.IngestionSpec) error) (wire.Ingestion, error) {
 	for range maxEdits {
 		v := s.currentView(c)

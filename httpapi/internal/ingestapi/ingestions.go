@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -41,9 +42,8 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 			return web.Reply{}, wire.InField("directory.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", d.Node))
 		}
 	}
-	if d := in.Directory; d != nil && d.Subfolders && (s.cfg.Ingest == nil || !s.cfg.Ingest.KeepSubfolders()) {
-		return web.Reply{}, wire.InField("directory.subfolders", wire.Errorf(wire.CodeConflict,
-			"some agents may not support subfolders: upgrade them, and remove nodes that are gone"))
+	if err := s.checkSubfolders(in.Directory); err != nil {
+		return web.Reply{}, err
 	}
 	if err := s.checkVideo(c, in); err != nil {
 		return web.Reply{}, err
@@ -59,6 +59,18 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	return web.Reply{Body: row}, err
 }
 
+// checkSubfolders refuses subfolders that an agent would drop. d may be nil.
+func (s *Service) checkSubfolders(d *wire.IngestDirectory) error {
+	if d == nil || !d.Subfolders || (s.cfg.Ingest != nil && s.cfg.Ingest.KeepSubfolders()) {
+		return nil
+	}
+
+	// KeepSubfolders does not say which agents are old, and a Config without Features cannot either.
+	const field = "directory.subfolders"
+	unnamed := wire.Errorf(wire.CodeConflict, "some agents may not support subfolders: upgrade them, and remove nodes that are gone")
+	return web.FirstError(s.cfg.Control.Require(feature.Subfolders, field), wire.InField(field, unnamed))
+}
+
 // expectedIndex returns ?modify_index=, or nil.
 func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
 	const name = "modify_index"
@@ -68,7 +80,7 @@ func (s *Service) expectedIndex(c *gin.Context) (*uint64, error) {
 	}
 
 	index, err := web.ParseUint(q, name, 0, 0, math.MaxUint64)
-	return &index, web.FirstError(err, s.cfg.Control.RequireFormat5(name))
+	return &index, web.FirstError(err, s.cfg.Control.Require(feature.Fleet, name))
 }
 
 func (s *Service) checkMaySetCamera(c *gin.Context) error {
@@ -92,7 +104,7 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 		if in.Record == nil {
 			return nil
 		}
-		return s.cfg.Control.RequireUpgraded("record")
+		return s.cfg.Control.Require(feature.Video, "record")
 	}
 	if node := in.Camera.Node; node != "" {
 		if _, known := s.cfg.Store.View().Node(node); !known {
@@ -100,12 +112,12 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 		}
 	}
 	if in.OnDemand {
-		return s.cfg.Control.RequireFormat5("on_demand")
+		return s.cfg.Control.Require(feature.Fleet, "on_demand")
 	}
 	if field := format4Field(in); field != "" {
-		return s.cfg.Control.RequireFormat4(field)
+		return s.cfg.Control.Require(feature.Stages, field)
 	}
-	return s.cfg.Control.RequireUpgraded("camera")
+	return s.cfg.Control.Require(feature.Video, "camera")
 }
 
 // format4Field returns a field of a camera's settings that needs data format 4, or "".

@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -12,7 +13,7 @@ import (
 // withCluster checks that a new mapping may be placed, and chooses its cluster if it names none.
 func (s *Service) withCluster(c *gin.Context, cmd state.CreateMapping) (state.CreateMapping, error) {
 	if cmd.Placed {
-		if err := s.cfg.Control.RequireFormat5("placed"); err != nil {
+		if err := s.cfg.Control.Require(feature.Fleet, "placed"); err != nil {
 			return cmd, err
 		}
 	}

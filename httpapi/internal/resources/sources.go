@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -115,7 +116,7 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 	case in.Placed != nil && (in.Cluster != "" || in.Metadata != nil):
 		return web.Reply{}, wire.InField("placed", wire.Errorf(wire.CodeInvalidArgument, "change it in a request of its own, without a cluster or metadata"))
 	case in.Placed != nil:
-		if err := s.cfg.Control.RequireFormat5("placed"); err != nil {
+		if err := s.cfg.Control.Require(feature.Fleet, "placed"); err != nil {
 			return web.Reply{}, err
 		}
 		cmd = state.SetPlaced{Source: source, NodeTag: tag, Placed: *in.Placed}
