@@ -7,6 +7,13 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
+// awaitNextCheck waits until the consumer begins another check of the order, so all earlier ones have ended.
+func awaitNextCheck(t *testing.T, c *Consumer) {
+	t.Helper()
+	c.moves.wake()
+	polltest.Until(t, "the next check of the order", polltest.Holds(func() bool { return len(c.moves.due) == 0 }))
+}
+
 func TestMoveAsksNoClusterThatIsDeadOrUninvolved(t *testing.T) {
 	t.Parallel()
 	f := newImpatientFleet(t, 3)
@@ -14,6 +21,9 @@ func TestMoveAsksNoClusterThatIsDeadOrUninvolved(t *testing.T) {
 
 	f[1].must(f[1].rdb.HSet(t.Context(), "framedb:group:g", "ending", 1).Err()) // Redis refuses the renewals
 	polltest.Until(t, "the cluster is down", polltest.Holds(func() bool { return c.downClusters()["c2"] }))
+
+	// A check that began before the cluster was down has asked it, and would wait for it until the timeout.
+	awaitNextCheck(t, c)
 	defer f[1].stall()()
 	defer f[2].stall()()
 
