@@ -268,7 +268,7 @@ func TestSynchronizeEndsWithItsContext(t *testing.T) {
 func TestUnavailableStoreIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fx := newFixture(t, newFaultyDriver())
-		fx.store.fail(errors.New("no leader"))
+		fx.store.Refuse(errors.New("no leader"), state.ReportCluster{})
 		fx.start()
 		fx.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"alpha"}, Spec: spec(1)})
 		<-time.After(time.Minute) // of the bubble's clock
@@ -278,7 +278,7 @@ func TestUnavailableStoreIsRetried(t *testing.T) {
 		if wrong := fx.Degraded(); len(wrong) != 1 || !strings.Contains(wrong[0], "alpha: its state cannot be stored") || !strings.Contains(wrong[0], "no leader") {
 			t.Errorf("degraded: %q", wrong)
 		}
-		fx.store.fail(nil)
+		fx.store.Refuse(nil)
 		<-time.After(time.Minute)
 		if fx.store.cluster("alpha").Status.Reason == "" {
 			t.Error("no report was stored after the leader came back")

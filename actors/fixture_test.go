@@ -27,6 +27,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -52,7 +53,7 @@ type fixture struct {
 	node     wire.NodeName
 	store    *store
 	gossip   *fakeGossip
-	replica  *replica
+	replica  *storetest.Replica
 	driver   deploy.Driver
 	storage  actors.Storage
 	objects  sweep.Objects
@@ -82,7 +83,7 @@ func newFixture(t *testing.T, driver deploy.Driver) *fixture {
 func (r *fakeGossip) join(t *testing.T, s *store, name wire.NodeName, driver deploy.Driver) *fixture {
 	t.Helper()
 	fx := &fixture{
-		t: t, node: name, gossip: r, store: s, replica: s.replicate(t), driver: driver, storage: storageOf(driver), timing: shortTiming(), registry: prometheus.NewRegistry(),
+		t: t, node: name, gossip: r, store: s, replica: s.Replicate(t), driver: driver, storage: storageOf(driver), timing: shortTiming(), registry: prometheus.NewRegistry(),
 		restarts: actors.Restarts{First: time.Millisecond, Longest: 10 * time.Millisecond, Limit: 3, Window: time.Minute, Pause: 100 * time.Millisecond},
 	}
 	r.set(name, true)

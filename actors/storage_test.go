@@ -80,7 +80,7 @@ func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 			t.Fatalf("it is %+v", s)
 		}
 
-		b1.replica.cut(true)
+		b1.replica.Cut(true)
 		b1.gossip.elect(secondNode)
 		b1.gossip.set(node, false)
 		<-time.After(5 * time.Minute)
@@ -89,7 +89,7 @@ func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 			t.Errorf("its node is gone, and it is %+v", s)
 		}
 		b1.gossip.set(node, true)
-		b1.replica.cut(false)
+		b1.replica.Cut(false)
 		<-time.After(time.Minute)
 		if s = b1.store.disk("corpus").Status; s.Phase != wire.PhaseReady || s.OwnerEpoch != 1 {
 			t.Errorf("its node is back, and it is %+v", s)
@@ -98,7 +98,7 @@ func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 			t.Errorf("the other node looked %d times", n)
 		}
 
-		b1.replica.cut(true)
+		b1.replica.Cut(true)
 		b1.gossip.set(node, false)
 		<-time.After(time.Minute)
 		b1.store.must(t, state.RemoveStorage{ID: "corpus"})
@@ -107,7 +107,7 @@ func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 			t.Errorf("it is stored: %v; its node has %s", known, d1.deployedNames())
 		}
 		b1.gossip.set(node, true)
-		b1.replica.cut(false)
+		b1.replica.Cut(false)
 		<-time.After(time.Minute)
 		if left := b1.store.View().LeftoversOn(node); d1.deployedNames() != "[]" || len(left) > 0 {
 			t.Errorf("its node has %s, and %d leftovers", d1.deployedNames(), len(left))

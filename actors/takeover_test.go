@@ -99,7 +99,7 @@ func TestOwnersNeverActConcurrently(t *testing.T) {
 		d1.onApply("alpha", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 		<-time.After(10 * time.Second) // in the middle of a round
 
-		b1.replica.cut(true)
+		b1.replica.Cut(true)
 		b1.gossip.elect(secondNode)
 		b1.gossip.set(node, false)
 		cut := time.Now()
@@ -126,7 +126,7 @@ func TestOwnersNeverActConcurrently(t *testing.T) {
 		}
 
 		b1.gossip.set(node, true)
-		b1.replica.cut(false)
+		b1.replica.Cut(false)
 		<-time.After(10 * time.Second)
 		if d1.deployedNames() != "[]" || d2.deployedNames() != "[alpha]" {
 			t.Errorf("the former owner has %s, the new one %s", d1.deployedNames(), d2.deployedNames())
@@ -233,14 +233,14 @@ func TestCleanupRemovesOnlyRecordedLeftovers(t *testing.T) {
 			state.AssignOwner{Item: state.Item{Cluster: "gone"}, Owner: node}, state.AssignOwner{Item: state.Item{Cluster: "gone"}, Owner: secondNode, Epoch: 1},
 			state.RemoveCluster{Name: "gone"}, state.PurgeCluster{Name: "gone", Epoch: 2},
 			state.ImportCluster{Name: "theirs", Spec: spec(1), Owner: secondNode})
-		b1.replica.cut(true)
+		b1.replica.Cut(true)
 		b1.start()
 		b2.start()
 		<-time.After(time.Minute)
 		if got := d1.deployedNames(); got != "[alpha gone theirs unknown]" {
 			t.Errorf("cut off from the leader it ended some: %s are left", got)
 		}
-		b1.replica.cut(false)
+		b1.replica.Cut(false)
 		<-time.After(10 * time.Second)
 		if got := d1.deployedNames(); got != "[theirs unknown]" {
 			t.Errorf("%s are left, want what it never owned", got)

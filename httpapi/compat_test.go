@@ -216,7 +216,7 @@ func TestStoreErrorsMapToStatusCodes(t *testing.T) {
 	for _, code := range []wire.Code{wire.CodeNoLeader, wire.CodeOutcomeUnknown, wire.CodeDiskFull, wire.CodeOverloaded, wire.CodeTooLarge} {
 		e := wire.Errorf(code, "because")
 		e.RetryAfter = 1_200_000_000
-		a.store.refuse = e
+		a.store.Refuse(e)
 		for _, call := range []string{"/cluster/createCluster", "/v1/clusters"} {
 			for _, ep := range endpoints() {
 				if ep.String() != "POST "+call {

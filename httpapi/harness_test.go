@@ -22,16 +22,13 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// store is the replicated state without Raft: one mutex is the log.
+// store adds an owner, and the faults of a node that is behind, to the shared store.
 type store struct {
-	*state.State
-	mu    sync.Mutex
-	index uint64
-	// refuse, when set, answers instead of the store.
-	refuse error
+	*storetest.Store
 	// behind, if set, applies the changes that this node is missing.
 	behind func(*store) error
 	// lag makes Propose return an index that the view has not reached.
@@ -44,19 +41,13 @@ type store struct {
 	applied func(*store, state.Command)
 }
 
-func newStore() *store { return &store{State: state.New()} }
+func newStore() *store { return &store{Store: storetest.New()} }
 
-func (s *store) Propose(_ context.Context, id wire.RequestID, cmd state.Command) (state.Result, error) {
-	s.mu.Lock()
-	if s.refuse != nil {
-		defer s.mu.Unlock()
-		return state.Result{}, s.refuse
-	}
-	res, err := s.apply(id, cmd)
+func (s *store) Propose(ctx context.Context, id wire.RequestID, cmd state.Command) (state.Result, error) {
+	res, err := s.Store.Propose(ctx, id, cmd)
 	if s.lag {
 		res.Index++
 	}
-	s.mu.Unlock()
 	if err == nil && s.applied != nil {
 		s.applied(s, cmd)
 	}
@@ -71,30 +62,11 @@ func (s *store) CatchUp(context.Context) error {
 }
 
 func (s *store) Staleness() time.Duration { return s.stale }
-func (s *store) Deployment() string       { return cmp.Or(s.deployment, "ours") }
-
-func (s *store) apply(id wire.RequestID, cmd state.Command) (state.Result, error) {
-	b, err := state.Encode(cmd, id, time.Unix(1_700_000_000, 0))
-	if err != nil {
-		return state.Result{}, err
-	}
-	s.index++
-	res := s.Apply(s.index, b)
-	if res.Err != nil {
-		return res, res.Err
-	}
-	return res, nil
-}
+func (s *store) Deployment() string       { return cmp.Or(s.deployment, s.Store.Deployment()) }
 
 func (s *store) must(t testing.TB, cmd state.Command) state.Result {
 	t.Helper()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	res, err := s.apply("", cmd)
-	if err != nil {
-		t.Fatalf("%s: %v", cmd.Type(), err)
-	}
-	return res
+	return s.Must(t, cmd)
 }
 
 // tables is the snapshot without its header, which holds the moving index.

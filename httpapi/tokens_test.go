@@ -159,7 +159,7 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 	if err := rdb.MSet(t.Context(), "cam?0?0__7__8x8", solidJPEG(t, 8, 8), "ref__cam?0?0__7", 1, "a/b", "x").Err(); err != nil {
 		t.Fatal(err)
 	}
-	a.store.refuse = wire.Errorf(wire.CodeInternal, "a command was proposed")
+	a.store.Refuse(wire.Errorf(wire.CodeInternal, "a command was proposed"))
 	real := strings.NewReplacer("alpha", "real", "redis-node-1", "redis-node-0", "cam-1", "cam")
 	for _, e := range endpoints() {
 		if role := a.server.Roles()[e.String()]; role != "anyone" && role != "reader" || e.route == "/v1/events" {

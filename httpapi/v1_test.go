@@ -346,7 +346,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 			t.Errorf("no advice when to try again: %s", r.body)
 		}
 	}
-	a.store.refuse = wire.Errorf(wire.CodeUnavailable, "the store is closed")
+	a.store.Refuse(wire.Errorf(wire.CodeUnavailable, "the store is closed"))
 	if r := a.do("DELETE", "/v1/clusters/alpha", ""); r.header.Get("Retry-After") != "1" {
 		t.Errorf("no advice when to try again: %d %s", r.status, r.body)
 	}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -33,7 +33,7 @@ type fixture struct {
 	*Hub
 	t       testing.TB
 	servers *redistest.Cluster
-	state   *store
+	state   *storetest.Store
 	rdb     *redis.Client
 	cluster *frames.Cluster
 	paths   *sync.Map // *frames.Cluster by name
@@ -45,7 +45,7 @@ func newFixture(t testing.TB, sources ...wire.SourceID) *fixture {
 
 // newFixtureOf returns a fixture whose cluster has the given number of members.
 func newFixtureOf(t testing.TB, members int, sources ...wire.SourceID) *fixture {
-	fx := &fixture{t: t, state: &store{State: state.New()}, paths: &sync.Map{}}
+	fx := &fixture{t: t, state: storetest.New(), paths: &sync.Map{}}
 	fx.do(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
 	fx = fx.addCluster("c1", "t1", members)
 	for _, s := range sources {
@@ -70,30 +70,6 @@ func (fx *fixture) hub(node wire.NodeName) *Hub {
 	return h
 }
 
-// store is the replicated state of a deployment with one voter.
-type store struct {
-	*state.State
-	leaderless atomic.Bool
-	mu         sync.Mutex
-}
-
-func (s *store) Propose(_ context.Context, _ wire.RequestID, cmd state.Command) (state.Result, error) {
-	if s.leaderless.Load() {
-		return state.Result{}, wire.ErrNoLeader
-	}
-	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
-	if err != nil {
-		return state.Result{}, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	res := s.Apply(s.View().Index()+1, text)
-	if res.Err != nil {
-		return res, res.Err
-	}
-	return res, nil
-}
-
 // addCluster starts a further cluster, and returns a fixture that writes there.
 func (fx fixture) addCluster(name wire.ClusterName, tag wire.NodeTag, members int) *fixture {
 	fx.servers = redistest.StartCluster(fx.t, members)
@@ -113,11 +89,7 @@ func (fx *fixture) mapSource(s wire.SourceID, metadata string) {
 
 func (fx *fixture) do(cmd state.Command) (index uint64) {
 	fx.t.Helper()
-	res, err := fx.state.Propose(fx.t.Context(), "", cmd)
-	if err != nil {
-		fx.t.Fatalf("%s: %v", cmd.Type(), err)
-	}
-	return res.Index
+	return fx.state.Must(fx.t, cmd).Index
 }
 
 // request applies a command as the API does.

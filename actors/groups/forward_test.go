@@ -91,13 +91,13 @@ func TestStageBeginsOnlyWithALeaderAndReturnsWithoutOne(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	in := wire.Consume{Consumer: "0123456789abcdef", Sources: []string{"cam-1"}, Group: "d", KeepLast: 10, Forward: true}
-	fx.state.leaderless.Store(true)
+	fx.state.Refuse(wire.ErrNoLeader)
 	if _, _, err := fx.hub("node-1").Open(t.Context(), in); !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "leader") {
 		t.Fatalf("got %v, want an error that the client retries", err)
 	}
-	fx.state.leaderless.Store(false)
+	fx.state.Refuse(nil)
 	fx.join(in).Close(false)
-	fx.state.leaderless.Store(true)
+	fx.state.Refuse(wire.ErrNoLeader)
 	next := fx.join(recorder("d.cam-1"))
 	defer next.Close(false)
 	fx.holdingStage()()

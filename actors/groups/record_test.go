@@ -79,13 +79,13 @@ func (fx *fixture) ingest(source wire.SourceID, numbers ...int) {
 func TestConsumerNeedsNoLeader(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.state.leaderless.Store(true)
+	fx.state.Refuse(wire.ErrNoLeader)
 	c := fx.join(recorder("cam-*"))
 	defer c.Close(false)
 	fx.put("cam-1", 1)
 	fx.want(c, 1)
 	fx.awaitRecord("none")
-	fx.state.leaderless.Store(false)
+	fx.state.Refuse(nil)
 	fx.awaitRecord("[cam-*] []")
 }
 

@@ -85,12 +85,12 @@ func TestRedeployKeepsWhatIsNotNamed(t *testing.T) {
 
 func TestRedeployKeepsSettingsThatOnlyRedisHas(t *testing.T) {
 	fx := newRedeployFixture(t)
-	fx.state.leaderless.Store(true)
+	fx.state.Refuse(wire.ErrNoLeader)
 	fx.join(keeping(10, "cam-1")).Close(false)
 	fx.put("cam-1", 1, 2, 3)
 	fx.wantRefusal(keeping(2, "cam-1"), true, "until the agents have a leader")
 
-	fx.state.leaderless.Store(false)
+	fx.state.Refuse(nil)
 	fx.want(fx.joinWithNote(keeping(0, "cam-1"), "keeps its keep_last 10"), 1, 2, 3)
 }
 
@@ -128,12 +128,12 @@ func TestRedeployLetsConsumersResumeThatDifferByCluster(t *testing.T) {
 	fx := newFixture(t, "cam-1")
 	fx.addCluster("c2", "t1", 1).mapSource("far", withGroups)
 
-	fx.state.leaderless.Store(true)
+	fx.state.Refuse(wire.ErrNoLeader)
 	consumers := []*Consumer{fx.join(keeping(10, "cam-1")), fx.join(keeping(1, "far"))}
 	for _, c := range consumers {
 		c.Close(true)
 	}
-	fx.state.leaderless.Store(false)
+	fx.state.Refuse(nil)
 
 	for _, former := range consumers {
 		in := former.spec

@@ -46,7 +46,7 @@ func TestSourceMoveIsRefusedIfGroupChanges(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	fx.addCluster("c2", "t1", 1).mapSource("cam-2", withGroups)
-	fx.state.leaderless.Store(true) // with a record, the second consumer would take the group's settings
+	fx.state.Refuse(wire.ErrNoLeader) // with a record, the second consumer would take the group's settings
 	defer fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 3000}).Close(false)
 	defer fx.join(wire.Consume{Sources: []string{"cam-2"}, Group: "g"}).Close(false)
 	if err := fx.PrepareMove(t.Context(), "cam-1", "t1", "c2"); !errors.Is(err, wire.ErrConflict) {

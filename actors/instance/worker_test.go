@@ -10,15 +10,15 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // fakeDeps fakes the lease, driver, tags and store of one worker.
 type fakeDeps struct {
 	deploy.Driver
-	*state.State
+	*storetest.Store
 	t         *testing.T
-	index     uint64
 	lapsed    bool
 	applies   func()
 	redirects int
@@ -26,14 +26,7 @@ type fakeDeps struct {
 
 func (h *fakeDeps) do(cmd state.Command) {
 	h.t.Helper()
-	entry, err := state.Encode(cmd, "", now)
-	if err != nil {
-		h.t.Fatal(err)
-	}
-	h.index++
-	if res := h.State.Apply(h.index, entry); res.Err != nil {
-		h.t.Fatal(res.Err)
-	}
+	h.Must(h.t, cmd)
 }
 
 func (h *fakeDeps) Propose(context.Context, wire.RequestID, state.Command) (state.Result, error) {
@@ -68,7 +61,8 @@ func (h *fakeDeps) Hold(ctx context.Context) (context.Context, func(), error) {
 // newOwnerWorker is a worker of n1, which owns x in epoch 1.
 func newOwnerWorker(t *testing.T) (*fakeDeps, *worker) {
 	t.Helper()
-	h := &fakeDeps{State: state.New(), t: t, applies: func() {}}
+	h := &fakeDeps{Store: storetest.New(), t: t, applies: func() {}}
+	h.Now = func() time.Time { return now }
 	for _, name := range []wire.NodeName{"n1", "n2"} {
 		h.do(state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{"tag"}}})
 	}

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -18,12 +18,12 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 type fixture struct {
 	*Pool
 	t       *testing.T
-	state   *state.State
+	state   *storetest.Store
 	removed []wire.ClusterName
 }
 
 func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t, state: state.New()}
+	f := &fixture{t: t, state: storetest.New()}
 	f.Pool = New(frames.Config{}, func(name wire.ClusterName) { f.removed = append(f.removed, name) })
 	t.Cleanup(f.Close)
 	f.apply(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"t1"}}})
@@ -32,13 +32,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (f *fixture) apply(cmd state.Command) *state.View {
 	f.t.Helper()
-	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	if res := f.state.Apply(f.state.View().Index()+1, text); res.Err != nil {
-		f.t.Fatalf("%s: %v", cmd.Type(), res.Err)
-	}
+	f.state.Must(f.t, cmd)
 	return f.state.View()
 }
 

@@ -4,20 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // site has the nodes n1 to n3 with the clusters c1 to c3, in the real state without Raft. No Redis
 // answers. The tests of package agent move sources between real servers.
 type site struct {
-	*state.State
+	*storetest.Store
 	t     *testing.T
 	mover *Mover
 
@@ -25,13 +25,10 @@ type site struct {
 	term     uint64
 	minority bool
 	refusals map[wire.SourceID]error // of PrepareMove
-
-	mu    sync.Mutex
-	index uint64 // guarded by mu
 }
 
 func newSite(t *testing.T, maxCameras int) *site {
-	s := &site{State: state.New(), t: t, dead: map[wire.NodeName]bool{}}
+	s := &site{Store: storetest.New(), t: t, dead: map[wire.NodeName]bool{}}
 	for _, n := range []string{"1", "2", "3"} {
 		name := wire.NodeName("n" + n)
 		s.do(state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{"site"}, MaxCameras: maxCameras}})
@@ -56,22 +53,6 @@ func (s *site) members() (all []wire.Member) {
 	return all
 }
 
-func (s *site) Propose(_ context.Context, id wire.RequestID, cmd state.Command) (state.Result, error) {
-	entry, err := state.Encode(cmd, id, time.Unix(1, 0))
-	if err != nil {
-		return state.Result{}, err
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.index++
-	result := s.Apply(s.index, entry)
-	if result.Err != nil {
-		return result, result.Err
-	}
-	return result, nil
-}
-
 func (s *site) PrepareMove(_ context.Context, source wire.SourceID, _ wire.NodeTag, _ wire.ClusterName) error {
 	return s.refusals[source]
 }
@@ -80,9 +61,7 @@ func (s *site) Committed(context.Context, state.Command, uint64) {}
 
 func (s *site) do(cmd state.Command) {
 	s.t.Helper()
-	if _, err := s.Propose(s.t.Context(), "", cmd); err != nil {
-		s.t.Fatal(err)
-	}
+	s.Must(s.t, cmd)
 }
 
 func (s *site) addCluster(name wire.ClusterName, owner wire.NodeName, spec wire.ClusterSpec) {

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"time"
 
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -21,12 +21,11 @@ func TestMain(m *testing.M) { leaktest.Main(m) }
 type fixture struct {
 	*Intake
 	t     *testing.T
-	state *state.State
-	index uint64
+	state *storetest.Store
 }
 
 func newFixture(t *testing.T) *fixture {
-	fx := &fixture{t: t, state: state.New()}
+	fx := &fixture{t: t, state: storetest.New()}
 	sentinels := sentinel.New(sentinel.Config{})
 	fx.Intake = New(Config{
 		Node: "n1", View: fx.state.View, Sentinels: sentinels, Logger: slog.New(slog.DiscardHandler),
@@ -43,14 +42,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (fx *fixture) do(cmd state.Command) {
 	fx.t.Helper()
-	text, err := state.Encode(cmd, "", time.Unix(1_700_000_000, 0))
-	if err != nil {
-		fx.t.Fatal(err)
-	}
-	fx.index++
-	if res := fx.state.Apply(fx.index, text); res.Err != nil {
-		fx.t.Fatalf("%s: %v", cmd.Type(), res.Err)
-	}
+	fx.state.Must(fx.t, cmd)
 }
 
 func TestRouteFollowsMappingChanges(t *testing.T) {

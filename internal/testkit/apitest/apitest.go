@@ -31,34 +31,9 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
-
-// store is the replicated state, with a mutex in place of the Raft log.
-type store struct {
-	*state.State
-	mu    sync.Mutex
-	index uint64 // guarded by mu
-}
-
-func (s *store) Propose(_ context.Context, id wire.RequestID, cmd state.Command) (state.Result, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b, err := state.Encode(cmd, id, time.Unix(1_700_000_000, 0))
-	if err != nil {
-		return state.Result{}, err
-	}
-	s.index++
-	res := s.Apply(s.index, b)
-	if res.Err != nil {
-		return res, res.Err
-	}
-	return res, nil
-}
-
-func (*store) CatchUp(context.Context) error { return nil }
-func (*store) Staleness() time.Duration      { return 0 }
-func (*store) Deployment() string            { return "ours" }
 
 // noopAgent stands in for the actors and for Raft.
 type noopAgent struct{}
@@ -83,7 +58,7 @@ type API struct {
 	S3URL string
 
 	t     testing.TB
-	store *store
+	store *storetest.Store
 }
 
 // Start serves until the test ends.
@@ -103,7 +78,7 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	a := &API{t: t, store: &store{State: state.New()}, Socket: filepath.Join(dir, "agent.sock")}
+	a := &API{t: t, store: storetest.New(), Socket: filepath.Join(dir, "agent.sock")}
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
 	objects := pool.New(pool.Config{
 		Locator:   httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View},
@@ -158,9 +133,7 @@ func (a *API) listen(server *httpapi.Server) *sync.WaitGroup {
 // Propose applies a command, which has to succeed.
 func (a *API) Propose(cmd state.Command) {
 	a.t.Helper()
-	if _, err := a.store.Propose(context.Background(), "", cmd); err != nil {
-		a.t.Fatalf("%s: %v", cmd.Type(), err)
-	}
+	a.store.Must(a.t, cmd)
 }
 
 // Persistent registers a persistent instance with a new, empty database, and returns that

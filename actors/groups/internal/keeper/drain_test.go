@@ -5,24 +5,12 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestDrainSettlesCamerasAndThenTheirStages(t *testing.T) {
-	store := state.New()
-	apply := func(commands ...state.Command) {
-		t.Helper()
-		for _, cmd := range commands {
-			entry, err := state.Encode(cmd, "", time.Unix(1, 0))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if result := store.Apply(store.View().Index()+1, entry); result.Err != nil {
-				t.Fatal(result.Err)
-			}
-		}
-	}
-
+	store := storetest.New()
 	var tracker drainTracker
 	expect := func(second int64, want wire.SourceID) {
 		t.Helper()
@@ -35,7 +23,7 @@ func TestDrainSettlesCamerasAndThenTheirStages(t *testing.T) {
 	}
 
 	grouped := []byte(`{"groups":true}`)
-	apply(
+	store.Must(t,
 		state.RecordFeatureLevel{Level: state.FleetLevel},
 		state.RegisterNode{Node: wire.Node{Name: "n", Tags: []wire.NodeTag{"site"}}},
 		state.CreateClusters{Names: []wire.ClusterName{"old", "new"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}},
@@ -51,10 +39,10 @@ func TestDrainSettlesCamerasAndThenTheirStages(t *testing.T) {
 	expect(0, "")
 	expect(10, "")
 
-	apply(state.DrainNode{Name: "n", Draining: true})
+	store.Must(t, state.DrainNode{Name: "n", Draining: true})
 	expect(20, "")
 	expect(25, "cam")
 
-	apply(state.ReportGroups{Cluster: "old", Reports: []state.GroupReport{retired}})
+	store.Must(t, state.ReportGroups{Cluster: "old", Reports: []state.GroupReport{retired}})
 	expect(30, "stage.cam")
 }

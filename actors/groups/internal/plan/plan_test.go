@@ -1,23 +1,24 @@
 package plan_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // log is a state with the clusters a1 and a2 on the node tag a, and b1 on b.
-type log struct{ *state.State }
+type log struct{ *storetest.Store }
 
 func newLog() log {
-	l := log{state.New()}
+	l := log{storetest.New()}
 	for _, name := range []wire.ClusterName{"a1", "a2", "b1"} {
 		l.do(state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: wire.NodeTag(name[:1]), Replicas: 1, Quorum: 1}})
 	}
@@ -26,8 +27,7 @@ func newLog() log {
 
 // do applies a command, which may be refused.
 func (l log) do(cmd state.Command) {
-	text, _ := state.Encode(cmd, "", time.Unix(0, 0)) // cannot fail
-	l.Apply(l.View().Index()+1, text)
+	l.Propose(context.Background(), "", cmd)
 }
 
 func mapping(source wire.SourceID, cluster wire.ClusterName) state.Command {
