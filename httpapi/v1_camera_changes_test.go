@@ -112,15 +112,22 @@ func TestCameraIsAddedOnceAndRemovedWhole(t *testing.T) {
 
 func TestCameraRemovalKeepsOtherInputs(t *testing.T) {
 	t.Parallel()
-	a := newAPI(t).populate()
-	a.do("PUT", "/v1/ingestions/gate", `{"ttl_ms":7,"queue":{"kind":"list","cluster":"alpha","key":"q"}}`).want(t, 200)
-	want := settingsOfGate(a)
+	for name, settings := range map[string]string{
+		"queue":     `{"ttl_ms":7,"queue":{"kind":"list","cluster":"alpha","key":"q"}}`,
+		"directory": `{"ttl_ms":7,"directory":{"node":"n1","path":"/in"}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := newAPI(t).populate()
+			requestFrom(a, "127.0.0.1:4000", "PUT", "/v1/ingestions/gate", settings).want(t, 200)
+			want := settingsOfGate(a)
 
-	changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","fps":5}`).want(t, 201)
-	changeGate(a, "DELETE", "").want(t, 200)
-	a.get("/v1/sources/gate").want(t, 200)
-	if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
+			changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","fps":5}`).want(t, 201)
+			changeGate(a, "DELETE", "").want(t, 200)
+			a.get("/v1/sources/gate").want(t, 200)
+			if got := settingsOfGate(a); !reflect.DeepEqual(got, want) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		})
 	}
 }
 
