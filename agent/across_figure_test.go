@@ -17,9 +17,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // TestPowerOffFigure measures the pause and the acknowledged frames lost when the master's server
@@ -38,13 +39,13 @@ func TestPowerOffFigure(t *testing.T) {
 			f.trial(func(replicas int) *program {
 				source := fmt.Sprintf("t%d-%d", trial, replicas)
 				s.mapSource(wire.SourceID(source), "{}")
-				return s.runGo(via, "read", s.servers[via].socket(), source, replicas)
+				return runGo(s.Lab, via, "read", s.servers[via].SocketAddr(), source, replicas)
 			}, func() {
 				write, take := s.runTrafficDuring(via, func() { s.powerOff(master) })
 				f.add("ingestion with 1 replica", write, 0)
 				f.add("its consumer", take, 0)
 			})
-			t.Logf("server %d was the master, and %s the owner; %s", master, c.Status.Owner, sentinelTroubles(filepath.Join(s.servers[via].dir, datadir.ProcessDir, "wide", "*", "sentinel.log")))
+			t.Logf("server %d was the master, and %s the owner; %s", master, c.Status.Owner, sentinelTroubles(filepath.Join(s.servers[via].ClusterDir("wide"), "*", "sentinel.log")))
 			s.powerOn(master)
 		}
 	})
@@ -55,7 +56,7 @@ func TestPowerOffFigure(t *testing.T) {
 			master := s.ready()
 			via := master%3 + 1
 			f.trial(func(replicas int) *program {
-				return s.runGo(via, "sentinel", "", fmt.Sprintf("t%d-%d", trial, replicas), replicas)
+				return runGo(s.Lab, via, "sentinel", "", fmt.Sprintf("t%d-%d", trial, replicas), replicas)
 			}, func() { s.powerOff(master) })
 			t.Logf("server %d was the master; %s", master, sentinelTroubles(filepath.Join(s.dirs[via], "sentinel.log")))
 			s.powerOn(master)
@@ -168,31 +169,31 @@ func writeAndReadWithSentinel(ctx context.Context, source string, replicas int) 
 	return nil
 }
 
-func sentinelAt(i int) string { return addrOf(i) + ":26379" }
+func sentinelAt(i int) string { return agenttest.LabAddr(i) + ":26379" }
 
 // sentinelSite is a lab with a Redis and a Sentinel on each of three servers. They have the
 // timers of a cluster across nodes, and otherwise their defaults.
 type sentinelSite struct {
-	*lab
+	*agenttest.Lab
 	dirs    [4]string // from 1
 	running [4][]*exec.Cmd
 }
 
 func newSentinelSite(t *testing.T) *sentinelSite {
-	s := &sentinelSite{lab: newLab(t, 3)}
+	s := &sentinelSite{Lab: agenttest.NewLab(t, 3)}
 	spec := wire.ClusterSpec{AcrossNodes: true}
 	spec.ApplyDefaults()
 	for i := 1; i <= 3; i++ {
 		s.dirs[i] = t.TempDir()
-		common := fmt.Sprintf("bind %s\nprotected-mode no\n", addrOf(i))
+		common := fmt.Sprintf("bind %s\nprotected-mode no\n", agenttest.LabAddr(i))
 		server := common + "logfile redis.log\nsave \"\"\n"
 		if i > 1 {
-			server += "replicaof " + addrOf(1) + " 6379"
+			server += "replicaof " + agenttest.LabAddr(1) + " 6379"
 		}
-		replaceFile(t, filepath.Join(s.dirs[i], "redis-server.conf"), server)
-		replaceFile(t, filepath.Join(s.dirs[i], "redis-sentinel.conf"), common+fmt.Sprintf(
+		agenttest.WriteLine(t, filepath.Join(s.dirs[i], "redis-server.conf"), server)
+		agenttest.WriteLine(t, filepath.Join(s.dirs[i], "redis-sentinel.conf"), common+fmt.Sprintf(
 			"logfile sentinel.log\nsentinel monitor %s %s 6379 2\nsentinel down-after-milliseconds %[1]s %[3]d\nsentinel failover-timeout %[1]s %[4]d",
-			wire.MasterName, addrOf(1), spec.DownAfter, spec.FailoverTimeout))
+			wire.MasterName, agenttest.LabAddr(1), spec.DownAfter, spec.FailoverTimeout))
 		s.powerOn(i)
 		t.Cleanup(func() { s.powerOff(i) })
 	}
@@ -200,19 +201,19 @@ func newSentinelSite(t *testing.T) *sentinelSite {
 }
 
 func (s *sentinelSite) powerOn(i int) {
-	s.cut(i, false)
+	s.Cut(i, false)
 	for _, name := range []string{"redis-server", "redis-sentinel"} {
-		cmd := exec.Command("ip", "netns", "exec", s.netns(i), name, filepath.Join(s.dirs[i], name+".conf"))
+		cmd := exec.Command("ip", "netns", "exec", s.Namespace(i), name, filepath.Join(s.dirs[i], name+".conf"))
 		cmd.Dir = s.dirs[i]
 		if err := cmd.Start(); err != nil {
-			s.t.Fatal(err)
+			s.T.Fatal(err)
 		}
 		s.running[i] = append(s.running[i], cmd)
 	}
 }
 
 func (s *sentinelSite) powerOff(i int) {
-	s.cut(i, true)
+	s.Cut(i, true)
 	for _, cmd := range s.running[i] {
 		cmd.Process.Kill()
 		cmd.Wait()
@@ -223,22 +224,22 @@ func (s *sentinelSite) powerOff(i int) {
 // ready waits until each Sentinel sees the same master, two replicas in sync and the other two
 // Sentinels. It returns the master's server.
 func (s *sentinelSite) ready() (master int) {
-	s.t.Helper()
-	eventually(s.t, func() (err error) {
+	s.T.Helper()
+	polltest.Eventually(s.T, func() (err error) {
 		master = 0
 		for i := 1; i <= 3 && err == nil; i++ {
-			rdb := s.redis(i, sentinelAt(i), "")
+			rdb := s.Redis(i, sentinelAt(i), "")
 			ask := func(desc string) string {
-				return rdb.Do(s.t.Context(), "SENTINEL", desc, wire.MasterName).String()
+				return rdb.Do(s.T.Context(), "SENTINEL", desc, wire.MasterName).String()
 			}
 			leader, replicas, others := ask("MASTER"), ask("REPLICAS"), ask("SENTINELS")
 			rdb.Close()
 			for j := 1; j <= 3 && master == 0; j++ {
-				if strings.Contains(leader, " ip "+addrOf(j)+" ") {
+				if strings.Contains(leader, " ip "+agenttest.LabAddr(j)+" ") {
 					master = j
 				}
 			}
-			err = containsAll(leader, " ip "+addrOf(master)+" ", "flags master ")
+			err = agenttest.ContainsAll(leader, " ip "+agenttest.LabAddr(master)+" ", "flags master ")
 			if strings.Count(replicas, "flags slave ") != 2 || strings.Count(replicas, "master-link-status ok") != 2 || strings.Count(others, "flags sentinel ") != 2 {
 				err = fmt.Errorf("the Sentinel of server %d sees %s and %s", i, replicas, others)
 			}

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/manifest"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -21,8 +21,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
-func withPasswordFiles(p *proc) []string {
-	return []string{"FRAMEDB_PASSWORD_FILE=" + filepath.Join(p.dir, datadir.PasswordFile), "FRAMEDB_FORMER_PASSWORD_FILE=" + filepath.Join(p.dir, "former")}
+func withPasswordFiles(p *agenttest.Agent) []string {
+	return []string{"FRAMEDB_PASSWORD_FILE=" + p.PasswordFile(), "FRAMEDB_FORMER_PASSWORD_FILE=" + filepath.Join(p.Dir, "former")}
 }
 
 func TestAcrossNodesOperations(t *testing.T) {
@@ -51,7 +51,7 @@ func TestSoakAcrossNodesChangesPasswordAndAddress(t *testing.T) {
 func (s *site) sharesMemoryEverywhere() {
 	for i := 1; i <= 3; i++ {
 		s.runTrafficDuring(i, func() {
-			polltest.Until(s.t, fmt.Sprint("shared memory on server ", i), polltest.Holds(func() bool { return s.usedSharedMemory(i) }))
+			polltest.Until(s.T, fmt.Sprint("shared memory on server ", i), polltest.Holds(func() bool { return s.usedSharedMemory(i) }))
 		})
 	}
 }
@@ -59,7 +59,7 @@ func (s *site) sharesMemoryEverywhere() {
 // exportsAndApplies removes the cluster and creates it again from its export.
 func (s *site) exportsAndApplies() {
 	export := func() string {
-		d, err := manifest.Observe(s.t.Context(), s.apis[1])
+		d, err := manifest.Observe(s.T.Context(), s.apis[1])
 		s.must(err)
 		m, _ := d.Export()
 		text, err := m.YAML()
@@ -67,46 +67,46 @@ func (s *site) exportsAndApplies() {
 		return string(text)
 	}
 	p, before := s.servers[1], export()
-	s.must(containsAll(before, "across_nodes: true"))
-	file := secretFile(s.t, before)
-	p.framedb("apply -f "+file, 0, "0 changes made")
-	p.framedb("apply --prune --delete-data -f "+secretFile(s.t, "clusters: []"), 0, "remove cluster wide")
-	eventually(s.t, func() error { return p.execute(s.t.Context(), "apply -f "+file, 0, "create cluster wide") }) // once it is gone
+	s.must(agenttest.ContainsAll(before, "across_nodes: true"))
+	file := agenttest.File(s.T, before)
+	p.Framedb("apply -f "+file, 0, "0 changes made")
+	p.Framedb("apply --prune --delete-data -f "+agenttest.File(s.T, "clusters: []"), 0, "remove cluster wide")
+	polltest.Eventually(s.T, func() error { return p.TryFramedb(s.T.Context(), "apply -f "+file, 0, "create cluster wide") }) // once it is gone
 	if after := export(); after != before {
-		s.t.Errorf("the export was\n%s\nand is\n%s", before, after)
+		s.T.Errorf("the export was\n%s\nand is\n%s", before, after)
 	}
-	p.framedb("apply -f "+secretFile(s.t, strings.Replace(before, "across_nodes: true", "across_nodes: false", 1)), 2, "across_nodes", "chosen at creation")
+	p.Framedb("apply -f "+agenttest.File(s.T, strings.Replace(before, "across_nodes: true", "across_nodes: false", 1)), 2, "across_nodes", "chosen at creation")
 	s.ready(1)
 }
 
 func (s *site) reportsSharedServer() {
 	p := s.servers[1]
-	p.framedb("cluster create narrow --node-tag site --replicas 2", 0)
-	p.awaitStatus(0, "all 2 members of cluster narrow share the server", "although 3 servers carry site")
-	p.framedb("cluster remove narrow", 0)
-	if out, _ := p.runStatus(); strings.Contains(out, "share the server") {
-		s.t.Errorf("the notice remains:\n%s", out)
+	p.Framedb("cluster create narrow --node-tag site --replicas 2", 0)
+	p.AwaitStatus(0, "all 2 members of cluster narrow share the server", "although 3 servers carry site")
+	p.Framedb("cluster remove narrow", 0)
+	if out, _ := p.RunStatus(); strings.Contains(out, "share the server") {
+		s.T.Errorf("the notice remains:\n%s", out)
 	}
 }
 
 func (s *site) redisPIDs() (pids []int) {
 	for _, p := range s.servers[1:] {
-		pids = append(pids, p.redisPIDs()...)
+		pids = append(pids, p.PIDs("redis")...)
 	}
 	return pids
 }
 
 // awaitLogin waits until all Redis servers and Sentinels answer a login and a PING with want.
 func (s *site) awaitLogin(password, want string) {
-	s.t.Helper()
-	members, err := s.apis[1].Instances(s.t.Context(), client.InstanceQuery{Cluster: "wide"})
+	s.T.Helper()
+	members, err := s.apis[1].Instances(s.T.Context(), client.InstanceQuery{Cluster: "wide"})
 	s.must(err)
 	for _, m := range members {
 		for _, port := range []int{m.Port, m.SentinelPort} {
-			eventually(s.t, func() error {
-				rdb := s.redis(1, fmt.Sprintf("%s:%d", m.Host, port), password)
+			polltest.Eventually(s.T, func() error {
+				rdb := s.Redis(1, fmt.Sprintf("%s:%d", m.Host, port), password)
 				defer rdb.Close()
-				return containsAll(rdb.Ping(s.t.Context()).String(), want)
+				return agenttest.ContainsAll(rdb.Ping(s.T.Context()).String(), want)
 			})
 		}
 	}
@@ -117,24 +117,24 @@ func (s *site) changesPassword() {
 	before := s.redisPIDs()
 	s.runTrafficDuring(1, func() {
 		for _, p := range s.servers[1:] {
-			replaceFile(s.t, filepath.Join(p.dir, "former"), labPassword)
-			replaceFile(s.t, filepath.Join(p.dir, datadir.PasswordFile), "new")
+			agenttest.WriteLine(s.T, filepath.Join(p.Dir, "former"), agenttest.Password)
+			agenttest.WriteLine(s.T, p.PasswordFile(), "new")
 		}
 		s.awaitLogin("new", "PONG")
 	})
 	for i := 1; i <= 3; i++ {
-		s.runTrafficDuring(i%3+1, func() { s.servers[i].term(); s.powerOn(i); s.ready(i) })
+		s.runTrafficDuring(i%3+1, func() { s.servers[i].MustStop(); s.powerOn(i); s.ready(i) })
 	}
-	s.awaitLogin(labPassword, "PONG")
+	s.awaitLogin(agenttest.Password, "PONG")
 	s.runTrafficDuring(1, func() {
 		for _, p := range s.servers[1:] {
-			s.must(os.Remove(filepath.Join(p.dir, "former")))
+			s.must(os.Remove(filepath.Join(p.Dir, "former")))
 		}
-		s.awaitLogin(labPassword, "WRONGPASS")
+		s.awaitLogin(agenttest.Password, "WRONGPASS")
 	})
 	s.stable(1)
 	if after := s.redisPIDs(); !slices.Equal(before, after) {
-		s.t.Errorf("servers restarted: their process IDs were %v and are %v", before, after)
+		s.T.Errorf("servers restarted: their process IDs were %v and are %v", before, after)
 	}
 }
 
@@ -144,13 +144,13 @@ func (s *site) changesAddress() {
 	_, i := s.ready(1)
 	via, p := i%3+1, s.servers[i]
 	s.runTrafficDuring(via, func() {
-		s.ip("-n %s addr del %s/24 dev eth0", s.netns(i), p.host)
-		s.ip("-n %s addr add %s/24 dev eth0", s.netns(i), address)
-		p.term()
-		p.host = address
+		s.IP("-n %s addr del %s/24 dev eth0", s.Namespace(i), p.Host)
+		s.IP("-n %s addr add %s/24 dev eth0", s.Namespace(i), address)
+		p.MustStop()
+		p.Host = address
 		s.powerOn(i)
-		eventually(s.t, func() error {
-			members, err := s.apis[via].Instances(s.t.Context(), client.InstanceQuery{Cluster: "wide"})
+		polltest.Eventually(s.T, func() error {
+			members, err := s.apis[via].Instances(s.T.Context(), client.InstanceQuery{Cluster: "wide"})
 			if !slices.ContainsFunc(members, func(m wire.Resolved) bool { return m.Host == address }) {
 				return fmt.Errorf("the members are %+v, %v", members, err)
 			}
@@ -168,11 +168,11 @@ func TestAcrossNodesRemoveReplacesMember(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 4, "--down-after 2s --backup")
 	stable := s.stable(4)
-	dead, via := slices.IndexFunc(s.servers, func(p *proc) bool { return p != nil && p.host == stable.Host }), s.servers[4]
+	dead, via := slices.IndexFunc(s.servers, func(p *agenttest.Agent) bool { return p != nil && p.Host == stable.Host }), s.servers[4]
 	s.runTrafficDuring(4, func() {
 		s.powerOff(dead)
-		eventually(t, func() error { return via.execute(t.Context(), "node remove "+string(serverName(dead)), 0) })
-		via.awaitStatus(6, "has no node: give the tag site to another live node")
+		polltest.Eventually(t, func() error { return via.TryFramedb(t.Context(), "node remove "+string(serverName(dead)), 0) })
+		via.AwaitStatus(6, "has no node: give the tag site to another live node")
 		s.stable(4)
 		s.label(4)
 		if c, _ := s.ready(4); slices.Contains(c.Placement, serverName(dead)) || !slices.Contains(c.Placement, serverName(4)) {
@@ -180,12 +180,12 @@ func TestAcrossNodesRemoveReplacesMember(t *testing.T) {
 		}
 	})
 	s.runTrafficDuring(4, func() {
-		via.awaitStatus(0)
+		via.AwaitStatus(0)
 		s.powerOn(dead)
-		eventually(t, func() error { return containsAll(s.servers[dead].log(), "its frames were saved to disk") })
+		polltest.Eventually(t, func() error { return agenttest.ContainsAll(s.servers[dead].Log.All(), "its frames were saved to disk") })
 		s.ready(4)
 	})
-	if pids := append(s.servers[dead].redisPIDs(), s.servers[dead].forwarders()...); len(pids) > 0 {
+	if pids := append(s.servers[dead].PIDs("redis"), s.servers[dead].ForwarderPIDs()...); len(pids) > 0 {
 		t.Errorf("the removed server runs %v", pids)
 	}
 	_, master := s.ready(4)
@@ -195,9 +195,9 @@ func TestAcrossNodesRemoveReplacesMember(t *testing.T) {
 func TestSoakAcrossNodesWithTLS(t *testing.T) {
 	inSoakOnly(t)
 	authority := certstest.New(t)
-	s := newSite(t, 3, "--down-after 2s --tls", func(*proc) []string {
+	s := newSite(t, 3, "--down-after 2s --tls", func(*agenttest.Agent) []string {
 		files := authority.Redis(t.TempDir())
-		return append(tlsEnv(authority.Agent(t.TempDir())), "FRAMEDB_REDIS_TLS_CERT_FILE="+files.Cert, "FRAMEDB_REDIS_TLS_KEY_FILE="+files.Key)
+		return append(agenttest.TLSEnv(authority.Agent(t.TempDir())), "FRAMEDB_REDIS_TLS_CERT_FILE="+files.Cert, "FRAMEDB_REDIS_TLS_KEY_FILE="+files.Key)
 	})
 	c, master := s.ready(1)
 	via := master%3 + 1
@@ -206,9 +206,9 @@ func TestSoakAcrossNodesWithTLS(t *testing.T) {
 	}
 	s.direct(via, func() { s.injectAndRepair(master, "power-off", s.powerOff, s.powerOn) })
 	s.direct(via, func() {
-		s.servers[via].framedb("cluster update wide --tls=false", 0)
+		s.servers[via].Framedb("cluster update wide --tls=false", 0)
 		s.stable(via)
-		s.servers[via].framedb("cluster update wide --tls", 0)
+		s.servers[via].Framedb("cluster update wide --tls", 0)
 	})
 }
 
@@ -220,13 +220,13 @@ func TestSoakAcrossNodesInputsFollowOwner(t *testing.T) {
 	c, _ := s.ready(1)
 	owner := serverOf(c.Status.Owner)
 	via := owner%3 + 1
-	s.ip("-n %s addr add %s/24 dev bridge", s.name, outside)
+	s.IP("-n %s addr add %s/24 dev bridge", s.Name, outside)
 	var camera *videotest.Camera
-	s.must(inNamespace(s.name, func() { camera = videotest.NewCameraAt(t, outside, videotest.Spec{}, "") }))
+	s.must(agenttest.InNamespace(s.Name, func() { camera = videotest.NewCameraAt(t, outside, videotest.Spec{}, "") }))
 	s.mapSource("gate", `{"groups":true}`)
 	s.mapSource("queued", `{"groups":true}`)
-	s.servers[via].framedb("ingestion set gate --fps 5 --camera "+camera.URL(), 0)
-	s.servers[via].framedb("ingestion set queued --queue-cluster wide --queue-key in", 0)
+	s.servers[via].Framedb("ingestion set gate --fps 5 --camera "+camera.URL(), 0)
+	s.servers[via].Framedb("ingestion set queued --queue-cluster wide --queue-key in", 0)
 	members, err := s.apis[via].Instances(t.Context(), client.InstanceQuery{Cluster: "wide"})
 	s.must(err)
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -236,7 +236,7 @@ func TestSoakAcrossNodesInputsFollowOwner(t *testing.T) {
 	defer consumer.Close()
 	awaitBoth := func(when string) {
 		since := time.Now()
-		eventually(t, func() (err error) {
+		polltest.Eventually(t, func() (err error) {
 			for _, m := range members { // only the master accepts it
 				if err = s.command(via, wire.Endpoint{Host: m.Host, Port: m.Port}, "LPUSH", "in", picturetest.JPEG(16, 16)); err == nil {
 					break

@@ -9,49 +9,45 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
 // site is a lab with the cluster "wide" across the first three servers, and the source "cam".
 type site struct {
-	*lab
-	servers []*proc          // from 1
-	apis    []*client.Client // each reaches one server's socket
-	next    uint64           // the number of the next frame
+	*agenttest.Lab
+	servers []*agenttest.Agent // from 1
+	apis    []*client.Client   // each reaches one server's socket
+	next    uint64             // the number of the next frame
 }
 
 // newSite creates the cluster with further flags. env gives an agent further settings.
-func newSite(t *testing.T, size int, flags string, env ...func(*proc) []string) *site {
-	s := &site{lab: newLab(t, size), apis: make([]*client.Client, size+1)}
-	s.env = func(p *proc) []string {
-		all := []string{forwardersEnv + "=1"}
-		for _, more := range env {
-			all = append(all, more(p)...)
-		}
-		return all
-	}
-	s.servers = s.agents()
+func newSite(t *testing.T, size int, flags string, env ...func(*agenttest.Agent) []string) *site {
+	s := &site{Lab: agenttest.NewLab(t, size), apis: make([]*client.Client, size+1)}
+	d := s.Deployment()
+	s.servers = append([]*agenttest.Agent{nil}, d.Agents...)
 	for i := 1; i <= size; i++ {
-		api, err := client.New(client.Config{Addrs: []string{s.servers[i].socket()}, AddrsOnly: true, RetryFor: 2 * time.Minute})
-		s.must(err)
-		t.Cleanup(func() { api.Close() })
-		s.apis[i] = api
+		p := s.servers[i]
+		for _, more := range env {
+			p.Env = append(p.Env, more(p)...)
+		}
+		s.apis[i] = p.Client()
 	}
+	d.StartReady()
 	for i := 1; i <= 3; i++ {
 		s.label(i)
 	}
-	eventually(t, func() error { // until the agent has heard of the others
-		return s.servers[1].execute(t.Context(), "cluster create wide --node-tag site --across-nodes --wait 2m "+flags, 0)
+	polltest.Eventually(t, func() error { // until the agent has heard of the others
+		return s.servers[1].TryFramedb(t.Context(), "cluster create wide --node-tag site --across-nodes --wait 2m "+flags, 0)
 	})
 	s.ready(1)
 	s.mapSource("cam", `{"groups":true}`)
@@ -59,39 +55,39 @@ func newSite(t *testing.T, size int, flags string, env ...func(*proc) []string) 
 }
 
 func (s *site) mapSource(source wire.SourceID, metadata string) {
-	s.t.Helper()
-	_, err := s.apis[1].CreateMapping(s.t.Context(), source, wire.CreateMapping{NodeTag: "site", Cluster: "wide", Metadata: []byte(metadata)})
+	s.T.Helper()
+	_, err := s.apis[1].CreateMapping(s.T.Context(), source, wire.CreateMapping{NodeTag: "site", Cluster: "wide", Metadata: []byte(metadata)})
 	s.must(err)
 }
 
 func (s *site) must(err error) {
-	s.t.Helper()
+	s.T.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
 func serverName(i int) wire.NodeName { return wire.NodeName(fmt.Sprint("node-", i)) }
 
 func (s *site) label(i int) {
-	_, err := s.apis[i].LabelNode(s.t.Context(), serverName(i), "site")
+	_, err := s.apis[i].LabelNode(s.T.Context(), serverName(i), "site")
 	s.must(err)
 }
 
 // ready waits until the owner has found the cluster ready, and returns the master's server.
 func (s *site) ready(via int) (c wire.Cluster, master int) {
-	s.t.Helper()
-	eventually(s.t, func() (err error) {
-		if c, err = s.apis[via].SyncCluster(s.t.Context(), "wide"); err != nil || c.Status.Phase != wire.PhaseReady {
+	s.T.Helper()
+	polltest.Eventually(s.T, func() (err error) {
+		if c, err = s.apis[via].SyncCluster(s.T.Context(), "wide"); err != nil || c.Status.Phase != wire.PhaseReady {
 			return errors.Join(err, fmt.Errorf("%+v", c.Status))
 		}
 		_, ordinal, _ := c.Status.Master.SplitMember()
 		master = serverOf(c.Placement[ordinal])
 		// The status is as old as the owner's last report, and the owner may have been away.
 		p := s.servers[master]
-		rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: filepath.Join(p.dir, "sockets", string(c.Status.Master)+".sock"), Password: p.password(), DialerRetries: 1})
+		rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: p.RedisSocket(string(c.Status.Master)), Password: p.Password(), DialerRetries: 1})
 		defer rdb.Close()
-		return containsAll(rdb.Info(s.t.Context(), "replication").String(), "role:master", "min_slaves_good_slaves:2")
+		return agenttest.ContainsAll(rdb.Info(s.T.Context(), "replication").String(), "role:master", "min_slaves_good_slaves:2")
 	})
 	return c, master
 }
@@ -103,17 +99,13 @@ func serverOf(name wire.NodeName) (i int) {
 
 // powerOff cuts the link first, so that no other server gets a reset.
 func (s *site) powerOff(i int) {
-	s.cut(i, true)
-	s.servers[i].kill()
-	for _, pid := range append(s.servers[i].redisPIDs(), s.servers[i].forwarders()...) {
-		syscall.Kill(pid, syscall.SIGKILL)
-	}
+	s.Cut(i, true)
+	s.servers[i].PowerOff()
 }
 
 func (s *site) powerOn(i int) {
-	s.cut(i, false)
-	s.start(s.servers[i], i)
-	s.servers[i].awaitReady()
+	s.Cut(i, false)
+	s.servers[i].StartReady()
 }
 
 func pictureOf(n uint64) []byte { return bytes.Repeat(fmt.Appendf(nil, "%08d", n), 8<<10) }
@@ -125,11 +117,11 @@ func pictureOf(n uint64) []byte { return bytes.Repeat(fmt.Appendf(nil, "%08d", n
 // The interrupted last write may leave a frame for the next consumer. So only while traffic runs
 // can a test expect a status without problems.
 func (s *site) runTrafficDuring(via int, fault func()) (write, take time.Duration) {
-	s.t.Helper()
-	ctx, cancel := context.WithCancel(s.t.Context())
+	s.T.Helper()
+	ctx, cancel := context.WithCancel(s.T.Context())
 	consumer, err := s.apis[via].Consume(ctx, client.Consume{Sources: []string{"cam"}, Group: "check", KeepLast: 10_000})
 	s.must(err)
-	tr := newTraffic(s.t)
+	tr := newTraffic(s.T)
 	var running sync.WaitGroup
 	writing, stopWriting := context.WithCancel(ctx)
 	defer func() { stopWriting(); cancel(); running.Wait(); consumer.Close() }()
@@ -161,13 +153,13 @@ func (s *site) take(ctx context.Context, consumer *client.Consumer, tr *traffic)
 		frames, err := consumer.Take(ctx, 1)
 		if err != nil {
 			if ctx.Err() == nil {
-				s.t.Errorf("consume: %v", err)
+				s.T.Errorf("consume: %v", err)
 			}
 			return
 		}
 		key, _, _ := wire.ParseDataKey(frames[0].Key)
 		if !bytes.Equal(frames[0].Data, pictureOf(key.Number)) {
-			s.t.Errorf("frame %d has wrong bytes", key.Number)
+			s.T.Errorf("frame %d has wrong bytes", key.Number)
 		}
 		tr.took(key.Number)
 	}
@@ -175,24 +167,24 @@ func (s *site) take(ctx context.Context, consumer *client.Consumer, tr *traffic)
 
 // injectAndRepair injects a fault into a server while traffic runs on another, and then repairs it.
 func (s *site) injectAndRepair(victim int, desc string, begin, end func(int)) {
-	s.t.Helper()
+	s.T.Helper()
 	via := victim%3 + 1
 	write, take := s.runTrafficDuring(via, func() { begin(victim) })
-	s.t.Logf("%s of server %d: writes paused for %v, deliveries for %v", desc, victim, write.Round(time.Millisecond), take.Round(time.Millisecond))
+	s.T.Logf("%s of server %d: writes paused for %v, deliveries for %v", desc, victim, write.Round(time.Millisecond), take.Round(time.Millisecond))
 	s.runTrafficDuring(via, func() { end(victim); s.ready(via) })
 }
 
 // usedSharedMemory reports whether a server's agent has served frames from shared memory.
 func (s *site) usedSharedMemory(i int) bool {
-	served, _ := s.servers[i].sharedReads()
+	served, _ := s.servers[i].SharedReads()
 	return served > 0
 }
 
 // stable waits until server i can write through the published stable address, and returns it.
 func (s *site) stable(i int) (at wire.Endpoint) {
-	s.t.Helper()
-	eventually(s.t, func() error {
-		c, err := s.apis[i].Cluster(s.t.Context(), "wide")
+	s.T.Helper()
+	polltest.Eventually(s.T, func() error {
+		c, err := s.apis[i].Cluster(s.T.Context(), "wide")
 		at = c.Status.StableAddress
 		return errors.Join(err, s.command(i, at, "SET", "probe", "1"))
 	})
@@ -201,9 +193,9 @@ func (s *site) stable(i int) (at wire.Endpoint) {
 
 // command sends a command from server i.
 func (s *site) command(i int, to wire.Endpoint, args ...any) error {
-	rdb := s.redis(i, fmt.Sprintf("%s:%d", to.Host, to.Port), s.servers[i].password())
+	rdb := s.Redis(i, fmt.Sprintf("%s:%d", to.Host, to.Port), s.servers[i].Password())
 	defer rdb.Close()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Second)
+	ctx, cancel := context.WithTimeout(s.T.Context(), 2*time.Second)
 	defer cancel()
 	return rdb.Do(ctx, args...).Err()
 }
@@ -212,14 +204,15 @@ func (s *site) command(i int, to wire.Endpoint, args ...any) error {
 // straight to Redis and consumes it. Only the Go client can wait for a replica, so only its
 // frames must all arrive.
 func (s *site) direct(via int, fault func()) {
-	s.t.Helper()
+	s.T.Helper()
 	s.next++
 	goSource, pythonSource := fmt.Sprint("go-", s.next), fmt.Sprint("python-", s.next)
 	s.mapSource(wire.SourceID(goSource), `{"groups":true}`)
 	s.mapSource(wire.SourceID(pythonSource), `{"groups":true}`)
+	python := agenttest.RepoPath(s.T, "client/python")
 	programs := map[string]*program{
-		"Go":     s.runGo(via, "consume", s.servers[via].socket(), goSource, 1),
-		"Python": s.run(via, []string{"PYTHONPATH=../client/python/src", client.EnvAddr + "=" + s.servers[via].socket()}, "python3", "-B", "../client/python/tests/traffic.py", pythonSource),
+		"Go":     runGo(s.Lab, via, "consume", s.servers[via].SocketAddr(), goSource, 1),
+		"Python": runProgram(s.Lab, via, []string{"PYTHONPATH=" + filepath.Join(python, "src"), client.EnvAddr + "=" + s.servers[via].SocketAddr()}, "python3", "-B", filepath.Join(python, "tests/traffic.py"), pythonSource),
 	}
 	for name, p := range programs {
 		p.awaitTakes("in " + name + " before the fault")
@@ -229,7 +222,7 @@ func (s *site) direct(via int, fault func()) {
 		p.awaitWrites("in " + name + " after the fault")
 		p.awaitTakes("in " + name + " after the fault")
 		write, take := p.pauses()
-		s.t.Logf("direct writes in %s paused for %v, deliveries for %v", name, write, take)
+		s.T.Logf("direct writes in %s paused for %v, deliveries for %v", name, write, take)
 	}
 	programs["Python"].kill()
 	programs["Go"].input.Close()
@@ -251,7 +244,7 @@ func TestAcrossNodesSurvivesCutLink(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, 3, "--down-after 2s")
 	_, master := s.ready(1)
-	s.injectAndRepair(master, "a cut link", func(i int) { s.cut(i, true) }, func(i int) { s.cut(i, false) })
+	s.injectAndRepair(master, "a cut link", func(i int) { s.Cut(i, true) }, func(i int) { s.Cut(i, false) })
 }
 
 func TestAcrossNodesDrainMovesMember(t *testing.T) {
@@ -262,29 +255,29 @@ func TestAcrossNodesDrainMovesMember(t *testing.T) {
 	s.runTrafficDuring(4, func() {
 		_, err := s.apis[4].DrainNode(t.Context(), serverName(drained), true)
 		s.must(err)
-		eventually(t, func() error {
-			if c, _ := s.ready(4); slices.Contains(c.Placement, serverName(drained)) || len(s.servers[drained].redisPIDs()) > 0 || !s.usedSharedMemory(4) {
+		polltest.Eventually(t, func() error {
+			if c, _ := s.ready(4); slices.Contains(c.Placement, serverName(drained)) || len(s.servers[drained].PIDs("redis")) > 0 || !s.usedSharedMemory(4) {
 				return fmt.Errorf("the members are on %v, or no frame was shared", c.Placement)
 			}
 			return nil
 		})
 	})
 	_, master := s.ready(4)
-	eventually(t, func() (err error) {
+	polltest.Eventually(t, func() (err error) {
 		for i := 1; i <= 4; i++ {
-			links, _ := filepath.Glob(filepath.Join(s.servers[i].dir, "*", "site.sock"))
-			top, _ := filepath.Glob(filepath.Join(s.servers[i].dir, "site.sock"))
+			links, _ := filepath.Glob(filepath.Join(s.servers[i].Dir, "*", "site.sock"))
+			top, _ := filepath.Glob(filepath.Join(s.servers[i].Dir, "site.sock"))
 			if has := len(links)+len(top) > 0; has != (i == master) {
 				err = errors.Join(err, fmt.Errorf("the master is on server %d, and server %d has the tag's socket: %v", master, i, has))
 			}
 		}
 		return err
 	})
-	s.servers[4].change("DELETE", "/v1/clusters/wide?wait=0s", "")
-	eventually(t, func() error {
+	s.servers[4].Change("DELETE", "/v1/clusters/wide?wait=0s", "")
+	polltest.Eventually(t, func() error {
 		for _, p := range s.servers[1:] {
-			if _, err := os.Stat(filepath.Join(p.dir, datadir.ProcessDir, "wide")); err == nil || len(p.redisPIDs()) > 0 {
-				return fmt.Errorf("a member is left in %s", p.dir)
+			if _, err := os.Stat(p.ClusterDir("wide")); err == nil || len(p.PIDs("redis")) > 0 {
+				return fmt.Errorf("a member is left in %s", p.Dir)
 			}
 		}
 		return nil
@@ -304,9 +297,9 @@ func TestAcrossNodesChaos(t *testing.T) {
 		case 0:
 			s.injectAndRepair(victim, "power-off", s.powerOff, s.powerOn)
 		case 1:
-			s.injectAndRepair(victim, "a cut link", func(i int) { s.cut(i, true) }, func(i int) { s.cut(i, false) })
+			s.injectAndRepair(victim, "a cut link", func(i int) { s.Cut(i, true) }, func(i int) { s.Cut(i, false) })
 		default:
-			s.injectAndRepair(victim, "a crash of the agent", func(i int) { s.servers[i].kill() }, s.powerOn)
+			s.injectAndRepair(victim, "a crash of the agent", func(i int) { s.servers[i].Kill() }, s.powerOn)
 		}
 	}
 }

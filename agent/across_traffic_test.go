@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // traffic is the record of a writer and a reader. It is safe for concurrent use.
@@ -93,7 +94,7 @@ func (tr *traffic) awaitMore(e *events, desc string) {
 		return e.count
 	}
 	before := count()
-	eventually(tr.t, func() error {
+	polltest.Eventually(tr.t, func() error {
 		if n := count() - before; n < 20 {
 			return fmt.Errorf("only %d %s", n, desc)
 		}
@@ -103,7 +104,7 @@ func (tr *traffic) awaitMore(e *events, desc string) {
 
 func (tr *traffic) awaitDeliveries() {
 	tr.t.Helper()
-	eventually(tr.t, func() error {
+	polltest.Eventually(tr.t, func() error {
 		if missing := tr.missing(); len(missing) > 0 {
 			return fmt.Errorf("these acknowledged frames are not delivered: %v", missing)
 		}
@@ -121,18 +122,18 @@ type program struct {
 	kill  func()
 }
 
-func (l *lab) run(i int, env []string, command ...string) *program {
-	l.t.Helper()
-	line := append(l.on(i), command...)
+func runProgram(l *agenttest.Lab, i int, env []string, command ...string) *program {
+	l.T.Helper()
+	line := append(l.On(i), command...)
 	cmd := exec.Command(line[0], line[1:]...)
 	log := &agenttest.Log{}
 	cmd.Env, cmd.Stderr = append(os.Environ(), env...), log
 	input, errIn := cmd.StdinPipe()
 	output, errOut := cmd.StdoutPipe()
 	if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
-	p := &program{traffic: newTraffic(l.t), input: input, ended: make(chan struct{})}
+	p := &program{traffic: newTraffic(l.T), input: input, ended: make(chan struct{})}
 	go func() {
 		defer close(p.ended)
 		for lines := bufio.NewScanner(output); lines.Scan(); {
@@ -142,7 +143,7 @@ func (l *lab) run(i int, env []string, command ...string) *program {
 			} else if _, err := fmt.Sscanf(lines.Text(), "took %d", &n); err == nil {
 				p.took(n)
 			} else {
-				l.t.Errorf("%v: %s", command, lines.Text())
+				l.T.Errorf("%v: %s", command, lines.Text())
 			}
 		}
 	}()
@@ -150,11 +151,11 @@ func (l *lab) run(i int, env []string, command ...string) *program {
 		cmd.Process.Kill()
 		<-p.ended
 		cmd.Wait()
-		if l.t.Failed() {
-			l.t.Logf("the log of %v:\n%s", command, log)
+		if l.T.Failed() {
+			l.T.Logf("the log of %v:\n%s", command, log)
 		}
 	})
-	l.t.Cleanup(p.kill)
+	l.T.Cleanup(p.kill)
 	return p
 }
 
@@ -162,9 +163,9 @@ func (l *lab) run(i int, env []string, command ...string) *program {
 const programEnv = "FRAMEDB_TEST_PROGRAM"
 
 // runGo runs a program that writes a source directly, and waits for that many replicas.
-func (l *lab) runGo(i int, kind, addr, source string, replicas int) *program {
-	l.t.Helper()
-	return l.run(i, []string{programEnv + "=" + kind, client.EnvAddr + "=" + addr}, os.Args[0], source, fmt.Sprint(replicas))
+func runGo(l *agenttest.Lab, i int, kind, addr, source string, replicas int) *program {
+	l.T.Helper()
+	return runProgram(l, i, []string{programEnv + "=" + kind, client.EnvAddr + "=" + addr}, os.Args[0], source, fmt.Sprint(replicas))
 }
 
 func programChild(ctx context.Context, kind string) int {

@@ -6,13 +6,15 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 // awaitCamera waits until the status of the only camera passes a check, and returns it.
 func awaitCamera(t *testing.T, api *client.Client, want string, check func(wire.CameraStatus) bool) (status wire.CameraStatus) {
 	t.Helper()
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		cameras, err := api.Cameras(t.Context())
 		if err != nil || !check(cameras[0].Status) {
 			return fmt.Errorf("got %+v, %v; want %s", cameras, err, want)
@@ -26,10 +28,10 @@ func awaitCamera(t *testing.T, api *client.Client, want string, check func(wire.
 func TestCameraOnDemandCountsWhatItSkips(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
-	p := withCamera(t)
-	api := p.client()
-	p.framedb("camera add gate --pixels bgr24 --sizes 128x72,64x36 --wait 2m "+server.URL(), 0)
-	p.framedb("camera list -o json", 0, `"on_demand": true`)
+	p := agenttest.StartWithSource(t)
+	api := p.Client()
+	p.Framedb("camera add gate --pixels bgr24 --sizes 128x72,64x36 --wait 2m "+server.URL(), 0)
+	p.Framedb("camera list -o json", 0, `"on_demand": true`)
 
 	awaitSkips := func() {
 		before := awaitCamera(t, api, "direct reads", func(s wire.CameraStatus) bool { return s.PixelPath == "direct" })
@@ -57,7 +59,7 @@ func TestCameraOnDemandCountsWhatItSkips(t *testing.T) {
 	slow := consume(1)
 
 	// A stall can end a membership or fail a write, which is reported in other ways.
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		last, _ := slow()
 		for range 3 {
 			awaitSkips()
@@ -81,10 +83,10 @@ func TestCameraOnDemandCountsWhatItSkips(t *testing.T) {
 func TestCameraSavingsCanBeTurnedOff(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
-	p := withCamera(t, "FRAMEDB_FFMPEG_DIRECT_READ=false")
-	p.framedb("camera add gate --pixels bgr24 --on-demand=false --wait 2m "+server.URL(), 0)
+	p := agenttest.StartWithSource(t, "FRAMEDB_FFMPEG_DIRECT_READ=false")
+	p.Framedb("camera add gate --pixels bgr24 --on-demand=false --wait 2m "+server.URL(), 0)
 
-	got := awaitCamera(t, p.client(), "75 frames", func(s wire.CameraStatus) bool { return s.Frames >= 75 })
+	got := awaitCamera(t, p.Client(), "75 frames", func(s wire.CameraStatus) bool { return s.Frames >= 75 })
 	if got.Skipped != 0 || got.PixelPath != "socket" {
 		t.Errorf("got %+v, want each frame through the socket", got)
 	}

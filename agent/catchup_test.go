@@ -9,25 +9,17 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // A follower learns of a commit only after the leader has acknowledged it.
 func TestNewMappingIsUsableAtEveryAgent(t *testing.T) {
 	t.Parallel()
-	s := newThreeAgents(t)
-	password := "FRAMEDB_PASSWORD_FILE=" + secretFile(t, "the-password-of-all-three")
-	for i := range s.procs {
-		s.start(i, password)
-	}
-	s.awaitAll()
+	s := agenttest.NewDeployment(t, 3)
+	s.StartReady()
 	var clients []*client.Client
-	for _, p := range s.procs {
-		c, err := client.New(client.Config{Addrs: []string{p.socket()}, AddrsOnly: true, RetryFor: time.Minute})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		clients = append(clients, c)
+	for _, p := range s.Agents {
+		clients = append(clients, p.Client())
 	}
 	ctx := t.Context()
 	if _, err := clients[0].CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1}}, time.Minute); err != nil {
@@ -45,7 +37,7 @@ func TestNewMappingIsUsableAtEveryAgent(t *testing.T) {
 		return err
 	}
 	ingest := func(at int, source wire.SourceID) error {
-		res, err := http.Post(fmt.Sprintf("http://%s/v1/ingest/%s?size=8x8", s.procs[at].addr, source), "application/octet-stream", strings.NewReader("frame"))
+		res, err := http.Post(fmt.Sprintf("http://%s/v1/ingest/%s?size=8x8", s.Agents[at].Addr(), source), "application/octet-stream", strings.NewReader("frame"))
 		if err == nil && res.Body.Close() == nil && res.StatusCode == http.StatusNotFound {
 			err = wire.ErrNotFound
 		}
@@ -67,11 +59,11 @@ func TestNewMappingIsUsableAtEveryAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	alone := 0
-	for i, p := range s.procs {
+	for i, p := range s.Agents {
 		if row.Status.Owner == wire.NodeName(fmt.Sprint("n", i+1)) {
 			alone = i
 		} else {
-			p.kill()
+			p.Kill()
 		}
 	}
 	if err := consume(alone, "cam-0"); err != nil {

@@ -24,25 +24,6 @@ func issuedFiles(dir, host string) certs.Files {
 	return certs.Files{Cert: filepath.Join(dir, host+".crt"), Key: filepath.Join(dir, host+".key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
-func TestAgentRunsWithIssuedCertificates(t *testing.T) {
-	t.Parallel()
-	p, dir := newProc(t), t.TempDir()
-	// The second run has to keep the authority.
-	if err := errors.Join(runCerts(dir, p.host, "--days", "1"), runCerts(dir, "b.example")); err != nil {
-		t.Fatal(err)
-	}
-	own := issuedFiles(dir, p.host)
-	p.env = tlsEnv(own)
-	p.startReady()
-	p.awaitStatus(6, "the certificate of agent", " expires at ")
-	p.waitForFinding("https://"+p.addr, "FRAMEDB_CACERT")
-
-	err := config.CheckTLSFiles(&Config{TLSCertFile: own.Cert, TLSKeyFile: issuedFiles(dir, "b.example").Key, TLSCAFile: own.CA})
-	if err == nil || wire.AsError(err).Field != certs.KeyField {
-		t.Errorf("the key of another certificate: %v", err)
-	}
-}
-
 func TestCertsRefusesBadInput(t *testing.T) {
 	dir := t.TempDir()
 	refused := func(files int, args ...string) {
@@ -59,4 +40,17 @@ func TestCertsRefusesBadInput(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(5, "b")
+}
+
+func TestTLSKeyOfAnotherCertificateIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	if err := runCerts(dir, "a.example", "b.example"); err != nil {
+		t.Fatal(err)
+	}
+
+	own, other := issuedFiles(dir, "a.example"), issuedFiles(dir, "b.example")
+	err := config.CheckTLSFiles(&Config{TLSCertFile: own.Cert, TLSKeyFile: other.Key, TLSCAFile: own.CA})
+	if err == nil || wire.AsError(err).Field != certs.KeyField {
+		t.Errorf("got %v, want an error in the field %s", err, certs.KeyField)
+	}
 }

@@ -3,15 +3,16 @@ package agent
 import (
 	"syscall"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 func TestSIGHUPDoesNotKillTheAgent(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	if err := p.process.Signal(syscall.SIGHUP); err != nil {
+	p := agenttest.Start(t)
+	if err := p.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}
-	p.awaitStatus(0)
-	p.term() // fails if a signal ended the process
+	p.AwaitStatus(0)
+	p.MustStop() // fails if a signal ended the process
 }

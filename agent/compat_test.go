@@ -17,45 +17,41 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// forwardersEnv makes an agent of the tests run forwarders, as the real one does.
-const forwardersEnv = "FRAMEDB_TEST_FORWARDERS"
+// withoutForwarders makes an agent give its clusters no stable addresses, like one that is embedded
+// in another program.
+const withoutForwarders = "FRAMEDB_TEST_FORWARDERS=off"
 
-// withForwarders prepares an agent whose clusters get stable addresses.
-func withForwarders(t *testing.T) *proc {
-	p := newProc(t)
-	p.env = []string{forwardersEnv + "=1"}
-	return p
+// removeForwardCommand applies withoutForwarders in the agent's process.
+func removeForwardCommand(root *cobra.Command) {
+	if forward, _, err := root.Find([]string{"forward"}); err == nil && slices.Contains(os.Environ(), withoutForwarders) {
+		root.RemoveCommand(forward)
+	}
 }
 
-func (p *proc) forwarders() []int {
-	return slices.DeleteFunc(p.pidsOf(""), func(pid int) bool {
-		line, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		return !strings.Contains(string(line), "forwarder.conf")
-	})
-}
-
-func (p *proc) killForwarders() {
-	for _, pid := range p.forwarders() {
+func killForwarders(p *agenttest.Agent) {
+	for _, pid := range p.ForwarderPIDs() {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
 // readyCluster creates a cluster on node-1.
-func (p *proc) readyCluster(name string, replicas int) {
-	p.t.Helper()
-	p.post("/cluster/createCluster", fmt.Sprintf(`{"clusterName": %q, "nodeTag": "node-1", "replicas": %d, "quorum": 1, "enableMetrics": false}`, name, replicas))
-	p.awaitReplicas(name, replicas)
+func readyCluster(p *agenttest.Agent, name string, replicas int) {
+	p.T.Helper()
+	p.Post("/cluster/createCluster", fmt.Sprintf(`{"clusterName": %q, "nodeTag": "node-1", "replicas": %d, "quorum": 1, "enableMetrics": false}`, name, replicas))
+	awaitReplicas(p, name, replicas)
 }
 
-func (p *proc) awaitReplicas(name string, n int) {
-	p.t.Helper()
-	eventually(p.t, func() error {
-		info := p.post("/cluster/getClusterInfo", `{"clusterName": "`+name+`"}`).(map[string]any)
+func awaitReplicas(p *agenttest.Agent, name string, n int) {
+	p.T.Helper()
+	polltest.Eventually(p.T, func() error {
+		info := p.Post("/cluster/getClusterInfo", `{"clusterName": "`+name+`"}`).(map[string]any)
 		if info["state"] != "ready" || len(info["clusterPods"].([]any)) != n {
 			return fmt.Errorf("%v", info)
 		}
@@ -64,11 +60,11 @@ func (p *proc) awaitReplicas(name string, n int) {
 }
 
 // nodeEntry is the first entry of getMapping.
-func (p *proc) nodeEntry(source string) (e wire.NodeEntry) {
-	p.t.Helper()
-	text, _ := json.Marshal(p.post("/routing/getMapping", `{"sourceId": "`+source+`"}`).(map[string]any)["framedbNodes"].([]any)[0])
+func nodeEntry(p *agenttest.Agent, source string) (e wire.NodeEntry) {
+	p.T.Helper()
+	text, _ := json.Marshal(p.Post("/routing/getMapping", `{"sourceId": "`+source+`"}`).(map[string]any)["framedbNodes"].([]any)[0])
 	if err := json.Unmarshal(text, &e); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	return e
 }
@@ -77,14 +73,10 @@ func serviceOf(e wire.NodeEntry) string {
 	return net.JoinHostPort(e.ServiceName, strconv.Itoa(e.RedisPort))
 }
 
-func (p *proc) redisSocket(name string) string {
-	return filepath.Join(p.dir, datadir.SocketsDir, name+".sock")
-}
-
-func (p *proc) awaitSocket(name string, ok bool) {
-	p.t.Helper()
-	eventually(p.t, func() error {
-		if _, err := os.Stat(p.redisSocket(name)); (err == nil) != ok {
+func awaitSocket(p *agenttest.Agent, name string, ok bool) {
+	p.T.Helper()
+	polltest.Eventually(p.T, func() error {
+		if _, err := os.Stat(p.RedisSocket(name)); (err == nil) != ok {
 			return fmt.Errorf("%s.sock is present: %v", name, !ok)
 		}
 		return nil
@@ -95,14 +87,14 @@ func (p *proc) awaitSocket(name string, ok bool) {
 // until that breaks, whatever Redis answers. go-redis reconnects after READONLY,
 // which would hide faults.
 type plainClient struct {
-	t              *testing.T
+	t              testing.TB
 	addr, password string
 	conn           net.Conn
 }
 
-func (p *proc) plainClient(addr string) *plainClient {
-	c := &plainClient{t: p.t, addr: addr, password: p.password()}
-	p.t.Cleanup(c.close)
+func newPlainClient(p *agenttest.Agent, addr string) *plainClient {
+	c := &plainClient{t: p.T, addr: addr, password: p.Password()}
+	p.T.Cleanup(c.close)
 	return c
 }
 
@@ -141,7 +133,7 @@ func (c *plainClient) do(command string) (reply string, err error) {
 // retryUntil repeats a command until its reply begins with want.
 func (c *plainClient) retryUntil(command, want string) {
 	c.t.Helper()
-	eventually(c.t, func() error {
+	polltest.Eventually(c.t, func() error {
 		if got, err := c.do(command); !strings.HasPrefix(got, want) {
 			return fmt.Errorf("%s at %s: got %q, %v; want %s", command, c.addr, got, err, want)
 		}
@@ -161,18 +153,17 @@ func (c *plainClient) readFrame(n int) {
 
 func TestClientsWithOneAddressKeepWriting(t *testing.T) {
 	t.Parallel()
-	p := withForwarders(t)
-	p.startReady()
-	p.readyCluster("c", 1)
-	p.post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
-	entry := p.nodeEntry("cam")
-	tcp := p.plainClient(serviceOf(entry))
-	clients := []*plainClient{tcp, p.plainClient(p.redisSocket("node-1")), p.plainClient(p.redisSocket("_c"))}
+	p := agenttest.Start(t)
+	readyCluster(p, "c", 1)
+	p.Post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
+	entry := nodeEntry(p, "cam")
+	tcp := newPlainClient(p, serviceOf(entry))
+	clients := []*plainClient{tcp, newPlainClient(p, p.RedisSocket("node-1")), newPlainClient(p, p.RedisSocket("_c"))}
 	frames := 0
 	allWrite := func(step string, members int) {
 		t.Helper()
 		t.Log(step)
-		p.awaitReplicas("c", members)
+		awaitReplicas(p, "c", members)
 		for _, c := range clients {
 			frames++
 			c.putFrame(frames)
@@ -180,30 +171,30 @@ func TestClientsWithOneAddressKeepWriting(t *testing.T) {
 			c.readFrame(1)
 			tcp.readFrame(frames)
 		}
-		if now := p.nodeEntry("cam"); serviceOf(now) != serviceOf(entry) || now.MasterIP != entry.ServiceName {
+		if now := nodeEntry(p, "cam"); serviceOf(now) != serviceOf(entry) || now.MasterIP != entry.ServiceName {
 			t.Fatalf("the entry was %+v and is %+v", entry, now)
 		}
 	}
 	allWrite("at the start", 1)
-	eventually(t, func() error {
-		_, answer := p.call(http.MethodPost, "/discovery/getMaster", `{"framedb_id": "c"}`)
+	polltest.Eventually(t, func() error {
+		_, answer := p.Call(http.MethodPost, "/discovery/getMaster", `{"framedb_id": "c"}`)
 		if master, _ := answer["result"].(map[string]any); master == nil || master["masterPort"] == float64(entry.RedisPort) {
 			return fmt.Errorf("getMaster does not name the member itself: %v", answer)
 		}
 		return nil
 	})
 
-	p.post("/replication/createReplication", `{"clusterId": "c", "replicas": 2}`)
+	p.Post("/replication/createReplication", `{"clusterId": "c", "replicas": 2}`)
 	allWrite("after growing", 2)
 
 	// A client that has landed on a replica is disconnected when it writes, and not before.
-	first, second := p.plainClient(p.redisSocket("c-redis-node-0")), p.plainClient(p.redisSocket("c-redis-node-1"))
-	stray := p.plainClient(second.addr)
+	first, second := newPlainClient(p, p.RedisSocket("c-redis-node-0")), newPlainClient(p, p.RedisSocket("c-redis-node-1"))
+	stray := newPlainClient(p, second.addr)
 	second.readFrame(1)
 	stray.readFrame(1)
 	stray.addr = tcp.addr
 	stray.do("SET refused 1")
-	p.post("/cluster/synchronizeCluster", `{"clusterName": "c"}`)
+	p.Post("/cluster/synchronizeCluster", `{"clusterName": "c"}`)
 	stray.putFrame(0)
 	if _, err := second.do("PING"); err != nil {
 		t.Errorf("a reader of the replica was disconnected: %v", err)
@@ -213,58 +204,55 @@ func TestClientsWithOneAddressKeepWriting(t *testing.T) {
 	second.putFrame(0)
 	allWrite("after the master died", 2)
 
-	p.post("/replication/createReplication", `{"clusterId": "c", "replicas": 1}`)
+	p.Post("/replication/createReplication", `{"clusterId": "c", "replicas": 1}`)
 	allWrite("after shrinking, for which the master handed over", 1)
 }
 
 func TestStableAddressOutlivesAgentAndForwarder(t *testing.T) {
 	t.Parallel()
-	p := withForwarders(t)
-	env := p.env
-	p.env = nil // the cluster is made without a forwarder, as by an older agent
-	p.startReady()
-	p.readyCluster("c", 2)
-	p.post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
-	direct := p.nodeEntry("cam")
-	updates := p.routingUpdates(serviceOf(direct))
-	p.kill()
-	p.env = env
-	p.startReady()
-	c := p.plainClient(serviceOf(updates(func(e wire.NodeEntry) bool { return e.RedisPort != direct.RedisPort })))
+	p := agenttest.Start(t, withoutForwarders) // the cluster is made without a forwarder, as by an older agent
+	readyCluster(p, "c", 2)
+	p.Post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
+	direct := nodeEntry(p, "cam")
+	updates := routingUpdates(p, serviceOf(direct))
+	p.Kill()
+	p.Env = nil
+	p.StartReady()
+	c := newPlainClient(p, serviceOf(updates(func(e wire.NodeEntry) bool { return e.RedisPort != direct.RedisPort })))
 	c.putFrame(1)
-	pids := p.forwarders()
+	pids := p.ForwarderPIDs()
 
 	t.Log("a failover without an agent")
-	p.kill()
-	sentinel := p.plainClient(net.JoinHostPort(direct.ServiceIP, strconv.Itoa(direct.SentinelPort)))
-	successor := p.plainClient(p.redisSocket("c-redis-node-1"))
+	p.Kill()
+	sentinel := newPlainClient(p, net.JoinHostPort(direct.ServiceIP, strconv.Itoa(direct.SentinelPort)))
+	successor := newPlainClient(p, p.RedisSocket("c-redis-node-1"))
 	sentinel.retryUntil("SENTINEL SET mymaster down-after-milliseconds 2000 failover-timeout 5000", "+OK")
-	p.plainClient(p.redisSocket("c-redis-node-0")).do("SHUTDOWN NOSAVE NOW")
+	newPlainClient(p, p.RedisSocket("c-redis-node-0")).do("SHUTDOWN NOSAVE NOW")
 	successor.putFrame(2)
 	c.readFrame(2)
 	c.putFrame(3)
 
 	t.Log("the next agent adopts the forwarder, even without its pid file")
-	pidFile := filepath.Join(p.dir, datadir.ProcessDir, "c", "forwarder.pid")
+	pidFile := filepath.Join(p.ClusterDir("c"), "forwarder.pid")
 	if err := os.Remove(pidFile); err != nil {
 		t.Fatal(err)
 	}
-	p.startReady()
-	eventually(t, func() error { _, err := os.Stat(pidFile); return err })
-	if now := p.forwarders(); len(now) != 1 || !slices.Equal(now, pids) {
+	p.StartReady()
+	polltest.Eventually(t, func() error { _, err := os.Stat(pidFile); return err })
+	if now := p.ForwarderPIDs(); len(now) != 1 || !slices.Equal(now, pids) {
 		t.Errorf("the forwarders were %v and are %v", pids, now)
 	}
 
 	t.Log("a killed forwarder comes back on its port")
-	p.killForwarders()
+	killForwarders(p)
 	c.close()
-	p.post("/cluster/synchronizeCluster", `{"clusterName": "c"}`)
+	p.Post("/cluster/synchronizeCluster", `{"clusterName": "c"}`)
 	c.putFrame(4)
 
-	p.post("/cluster/removeCluster", `{"clusterName": "c"}`)
-	eventually(t, func() error {
-		links, err := filepath.Glob(p.redisSocket("*"))
-		if left := p.forwarders(); len(left)+len(links) > 0 {
+	p.Post("/cluster/removeCluster", `{"clusterName": "c"}`)
+	polltest.Eventually(t, func() error {
+		links, err := filepath.Glob(p.RedisSocket("*"))
+		if left := p.ForwarderPIDs(); len(left)+len(links) > 0 {
 			err = errors.Join(err, fmt.Errorf("forwarders %v and sockets %v are left", left, links))
 		}
 		return err
@@ -273,19 +261,19 @@ func TestStableAddressOutlivesAgentAndForwarder(t *testing.T) {
 
 // routingUpdates subscribes to the changes of source cam. The function that it
 // returns waits for an entry that matches.
-func (p *proc) routingUpdates(addr string) func(func(wire.NodeEntry) bool) wire.NodeEntry {
-	rdb := redis.NewClient(&redis.Options{Addr: addr, Password: p.password(), ReadTimeout: time.Minute})
-	ctx, cancel := context.WithTimeout(p.t.Context(), 5*time.Minute)
+func routingUpdates(p *agenttest.Agent, addr string) func(func(wire.NodeEntry) bool) wire.NodeEntry {
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Password: p.Password(), ReadTimeout: time.Minute})
+	ctx, cancel := context.WithTimeout(p.T.Context(), 5*time.Minute)
 	sub := rdb.Subscribe(ctx, "cam__routing_updates")
-	p.t.Cleanup(func() { cancel(); sub.Close(); rdb.Close() })
+	p.T.Cleanup(func() { cancel(); sub.Close(); rdb.Close() })
 	if _, err := sub.Receive(ctx); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	return func(matches func(wire.NodeEntry) bool) wire.NodeEntry {
 		for {
 			msg, err := sub.ReceiveMessage(ctx)
 			if err != nil {
-				p.t.Fatal(err)
+				p.T.Fatal(err)
 			}
 			var update struct{ Payload []wire.NodeEntry }
 			if json.Unmarshal([]byte(msg.Payload), &update) == nil && matches(update.Payload[0]) {
@@ -297,36 +285,35 @@ func (p *proc) routingUpdates(addr string) func(func(wire.NodeEntry) bool) wire.
 
 func TestCompatClientsFollowSourceToSecondCluster(t *testing.T) {
 	t.Parallel()
-	p := withForwarders(t)
-	p.startReady()
-	p.readyCluster("cluster-alpha", 1)
-	p.post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
-	established := p.plainClient(p.redisSocket("node-1"))
+	p := agenttest.Start(t)
+	readyCluster(p, "cluster-alpha", 1)
+	p.Post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
+	established := newPlainClient(p, p.RedisSocket("node-1"))
 	established.putFrame(1)
-	updates := p.routingUpdates(serviceOf(p.nodeEntry("cam")))
+	updates := routingUpdates(p, serviceOf(nodeEntry(p, "cam")))
 
 	t.Log("an unused cluster does not take the tag's socket")
-	p.readyCluster("aaa", 1)
-	p.plainClient(p.redisSocket("node-1")).readFrame(1)
+	readyCluster(p, "aaa", 1)
+	newPlainClient(p, p.RedisSocket("node-1")).readFrame(1)
 
 	t.Log("a writer that hears of its move does not find the former cluster at the socket")
-	p.post("/routing/ressignSource", `{"sourceId": "cam", "nodeTag": "node-1", "framedb": "cluster-alpha"}`)
+	p.Post("/routing/ressignSource", `{"sourceId": "cam", "nodeTag": "node-1", "framedb": "cluster-alpha"}`)
 	moved := updates(func(e wire.NodeEntry) bool { return e.Cluster == "aaa" })
-	p.plainClient(p.redisSocket("node-1")).putFrame(2)
-	p.plainClient(serviceOf(moved)).readFrame(2)
-	if now := p.nodeEntry("cam"); serviceOf(now) != serviceOf(moved) {
+	newPlainClient(p, p.RedisSocket("node-1")).putFrame(2)
+	newPlainClient(p, serviceOf(moved)).readFrame(2)
+	if now := nodeEntry(p, "cam"); serviceOf(now) != serviceOf(moved) {
 		t.Errorf("the message says %+v, getMapping %+v", moved, now)
 	}
 
 	t.Log("with two clusters in use, only the clusters have sockets")
-	p.post("/routing/createMapping", `{"sourceId": "other", "nodeTag": "node-1"}`)
-	p.awaitSocket("node-1", false)
-	p.plainClient(p.redisSocket("_cluster-alpha")).readFrame(1)
-	p.plainClient(p.redisSocket("_aaa")).readFrame(2)
+	p.Post("/routing/createMapping", `{"sourceId": "other", "nodeTag": "node-1"}`)
+	awaitSocket(p, "node-1", false)
+	newPlainClient(p, p.RedisSocket("_cluster-alpha")).readFrame(1)
+	newPlainClient(p, p.RedisSocket("_aaa")).readFrame(2)
 	established.readFrame(1)
-	if _, status := p.call(http.MethodGet, "/v1/status", ""); fmt.Sprint(status["shared_tags"]) != "[node-1]" {
+	if _, status := p.Call(http.MethodGet, "/v1/status", ""); fmt.Sprint(status["shared_tags"]) != "[node-1]" {
 		t.Errorf("status: %v", status)
 	}
-	p.post("/routing/removeMapping", `{"sourceId": "other", "nodeTag": "node-1"}`)
-	p.awaitSocket("node-1", true)
+	p.Post("/routing/removeMapping", `{"sourceId": "other", "nodeTag": "node-1"}`)
+	awaitSocket(p, "node-1", true)
 }

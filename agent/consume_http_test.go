@@ -15,17 +15,18 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // A plain HTTP client gets each frame once, with all its metadata.
 func TestPlainHTTPClientGetsEachFrameOnce(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := agenttest.NewPipeline(t)
 	hc := http.Client{Timeout: time.Minute}
 	defer hc.CloseIdleConnections()
 	get := func(query string) *http.Response {
 		t.Helper()
-		res, err := hc.Get("http://" + p.addr + "/v1/consume" + query)
+		res, err := hc.Get("http://" + p.Addr() + "/v1/consume" + query)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,20 +44,20 @@ func TestPlainHTTPClientGetsEachFrameOnce(t *testing.T) {
 		return described
 	}
 
-	p.write(2)
+	p.Write(2)
 	res := get("?source=cam-1&last=1&count=1")
 	check(res.Header, res.Body, 2)
 	res.Body.Close()
 
 	// An existing group collects frames before a consumer connects.
-	p.consume(t.Context(), client.Consume{Group: "web", KeepLast: 10}).Close()
-	p.n++
+	p.Consume(t.Context(), client.Consume{Group: "web", KeepLast: 10}).Close()
+	p.N++
 	taken := time.Now().Add(-time.Minute).Truncate(time.Millisecond)
 	opts := frames.PutOptions{Time: taken, Format: "bgr24", Meta: "{\"n\":3,\n\"label\":\"Käfer 🪲\"}"}
-	if _, err := p.db.Client().WriteFrameTelling(t.Context(), wire.NewFrameKey("cam-1", 0, 0, 3), "8x8", "", 1, []byte("frame 3"), opts); err != nil {
+	if _, err := p.DB.Client().WriteFrameTelling(t.Context(), wire.NewFrameKey("cam-1", 0, 0, 3), "8x8", "", 1, []byte("frame 3"), opts); err != nil {
 		t.Fatal(err)
 	}
-	p.write(3)
+	p.Write(3)
 	res = get("?source=cam-*&group=web&keep_last=10&count=4")
 	defer res.Body.Close()
 	_, params, err := mime.ParseMediaType(res.Header.Get("Content-Type"))

@@ -40,14 +40,11 @@ type panicHandler struct {
 	file string
 }
 
-// withPanics prepares the agent for injected panics if panicEnv is set.
-func withPanics(log *slog.Logger, cfg *Config) *slog.Logger {
-	if os.Getenv(panicEnv) == "" {
-		return log
-	}
-	config.ExtraOf(cfg).Timing = instance.DefaultTiming()
-	config.ExtraOf(cfg).Timing.Sweep = time.Second
-	return slog.New(panicHandler{log.Handler(), filepath.Join(cfg.DataDir, panicFile)})
+// runWithPanics is Run with a panicHandler, and with a sweeper that logs often.
+func runWithPanics(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)) error {
+	config.ExtraOf(&cfg).Timing = instance.DefaultTiming()
+	config.ExtraOf(&cfg).Timing.Sweep = time.Second
+	return Run(ctx, cfg, slog.New(panicHandler{log.Handler(), filepath.Join(cfg.DataDir, panicFile)}), onReady)
 }
 
 func (h panicHandler) Handle(ctx context.Context, r slog.Record) error {
@@ -133,24 +130,16 @@ func (f *feed) receiveAll() {
 // Each part of cluster c1 panics once while frames are ingested into c1 and c2.
 func TestPanicsAreContained(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.env = []string{debugLog, panicEnv + "=1"}
-	p.startReady()
-	open := func() *client.FrameDB {
-		db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.socketAddr()}, AddrsOnly: true, RetryFor: polltest.Timeout})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { db.Close() })
-		return db
-	}
-	db := open()
+	p := agenttest.New(t, agenttest.DebugLog, panicEnv+"=1")
+	p.Binary = os.Args[0] // only this binary has runWithPanics
+	p.StartReady()
+	db := p.Open()
 	hit, spared := newFeed(t, db, "cam-1", "c1", "node-1"), newFeed(t, db, "cam-2", "c2", "node-1")
 	members, err := db.Client().Instances(t.Context(), client.InstanceQuery{Cluster: "c1"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(members[0].Host, strconv.Itoa(members[0].Port)), Password: p.password(), ReadTimeout: polltest.Timeout})
+	rdb := redis.NewClient(&redis.Options{Addr: net.JoinHostPort(members[0].Host, strconv.Itoa(members[0].Port)), Password: p.Password(), ReadTimeout: polltest.Timeout})
 	defer rdb.Close()
 	both := func(step func(*feed)) { step(hit); step(spared) }
 	both((*feed).ingest)
@@ -178,12 +167,12 @@ func TestPanicsAreContained(t *testing.T) {
 		requireReplicas("1")
 		defer requireReplicas("0")
 		polltest.Until(t, "the consumer is renewed", polltest.Holds(func() bool {
-			_, err := os.Stat(filepath.Join(p.dir, panicFile))
+			_, err := os.Stat(filepath.Join(p.Dir, panicFile))
 			return errors.Is(err, os.ErrNotExist)
 		}))
 	}
 	view := func() {
-		reader := open()
+		reader := p.Open()
 		defer reader.Close()
 		if v, err := reader.ViewFrames(t.Context(), "cam-1", []string{wire.NewFrameKey("cam-1", 0, 0, hit.sent).Data("8x8")}, client.ViewOptions{}); err != nil {
 			t.Errorf("a reader does not fall back to Redis: %v", err)
@@ -205,7 +194,7 @@ func TestPanicsAreContained(t *testing.T) {
 		{crashlog.SharedMemory, "framecache.(*Server).serve", view, "a shared-memory connection crashed on node"},
 		{crashlog.Consumer, "groups.(*Consumer)", refuseRenewal, "a consumer's connection crashed on node"},
 	} {
-		file := filepath.Join(p.dir, panicFile)
+		file := filepath.Join(p.Dir, panicFile)
 		if err := os.WriteFile(file, []byte(c.function), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -221,15 +210,15 @@ func TestPanicsAreContained(t *testing.T) {
 		both((*feed).ingest)
 		both((*feed).receiveAll)
 		polltest.Until(t, "the crash is reported", func() error {
-			out, _ := p.runStatus()
-			return errors.Join(containsAll(out, c.status, agenttest.Injected+c.function), containsAll(p.metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
+			out, _ := p.RunStatus()
+			return errors.Join(agenttest.ContainsAll(out, c.status, agenttest.Injected+c.function), agenttest.ContainsAll(p.Metrics(), fmt.Sprintf("framedb_panics_total{part=%q} 1\n", c.part)))
 		})
 		// Every consumer asks all clusters for its group, so either one may be the one that crashes.
 		if c.part != crashlog.Consumer && spared.repeated > 0 {
 			t.Errorf("after the crash of the %s, %d frames of the second cluster came twice", c.part, spared.repeated)
 		}
 	}
-	if restarts := metric(t, p, "framedb_actor_restarts_total"); restarts != "5" {
+	if restarts := p.Metric("framedb_actor_restarts_total"); restarts != "5" {
 		t.Errorf("%s actors were restarted, want 5", restarts)
 	}
 
@@ -242,26 +231,20 @@ func TestPanicsAreContained(t *testing.T) {
 	}
 	hit.receiveAll()
 	polltest.Until(t, "the decrement is applied", polltest.Holds(func() bool { return rdb.Get(t.Context(), other.Count()).Val() == "1" }))
-	p.term()
+	p.MustStop()
 }
 
 func TestIngestedFramesArriveWhileOwnerIsDown(t *testing.T) {
 	t.Parallel()
-	s := newThreeAgents(t)
-	password := "FRAMEDB_PASSWORD_FILE=" + secretFile(t, "shared-password")
-	for i := range s.procs {
-		s.start(i, password, fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1))
+	s := agenttest.NewDeployment(t, 3)
+	for i, p := range s.Agents {
+		p.Env = []string{fmt.Sprintf("FRAMEDB_NODE_TAG=tag-%d", i+1)}
 	}
-	s.awaitAll()
-	db, err := client.Open(t.Context(), client.Config{Addrs: []string{s.procs[1].socketAddr()}, AddrsOnly: true, RetryFor: polltest.Timeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
-	f := newFeed(t, db, "cam-1", "c1", "tag-1")
+	s.StartReady()
+	f := newFeed(t, s.Agents[1].Open(), "cam-1", "c1", "tag-1")
 	f.ingest()
 	f.receiveAll()
-	s.procs[0].kill() // its Redis keeps running, and no other node has the tag
+	s.Agents[0].Kill() // its Redis keeps running, and no other node has the tag
 	for range 20 {
 		f.ingest()
 	}

@@ -9,10 +9,11 @@ import (
 
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/agent/doctor"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // runDoctor runs `framedb doctor` against the agent at addr.
-func runDoctor(t *testing.T, addr string, args ...string) (string, error) {
+func runDoctor(t testing.TB, addr string, args ...string) (string, error) {
 	t.Helper()
 	root := cli.NewRoot("test")
 	root.AddCommand(DoctorCommand())
@@ -26,10 +27,10 @@ func runDoctor(t *testing.T, addr string, args ...string) (string, error) {
 
 func TestDoctorChecksDevAgent(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
+	p := agenttest.New(t)
 	// As on Kubernetes, the socket is in the Redis socket directory, which does not exist yet.
-	p.startReady("--socket", filepath.Join(p.dir, "sockets", "agent.sock"))
-	out, err := runDoctor(t, "http://"+p.addr, "--json")
+	p.StartReady("--socket", filepath.Join(p.Dir, "sockets", "agent.sock"))
+	out, err := runDoctor(t, "http://"+p.Addr(), "--json")
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -42,11 +43,11 @@ func TestDoctorChecksDevAgent(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 	}
-	if out, err := runDoctor(t, "http://"+p.addr); err != nil || len(strings.Split(strings.TrimSpace(out), "\n")) != len(findings) {
+	if out, err := runDoctor(t, "http://"+p.Addr()); err != nil || len(strings.Split(strings.TrimSpace(out), "\n")) != len(findings) {
 		t.Errorf("not one line each: %v\n%s", err, out)
 	}
-	p.kill()
-	out, err = runDoctor(t, "http://"+p.addr)
+	p.Kill()
+	out, err = runDoctor(t, "http://"+p.Addr())
 	if err == nil || !strings.HasPrefix(out, "wrong") {
 		t.Errorf("the agent is gone: %v\n%s", err, out)
 	}

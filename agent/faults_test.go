@@ -1,9 +1,7 @@
 package agent
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
@@ -16,106 +14,101 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 const createC = `{"clusterName": "c", "nodeTag": "node-1", "replicas": 3, "quorum": 2, "enableMetrics": false}`
 
 func TestRestartRecoversState(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	p.post("/cluster/createCluster", createC)
-	p.post("/routing/createMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
-	master := redis.NewClient(&redis.Options{Network: "unix", Addr: p.dir + "/sockets/node-1.sock", Password: p.password()})
+	p := agenttest.New(t)
+	free := net.JoinHostPort(p.Host, "0") // like a user's single agent, it has other ports after each start
+	p.Env = []string{"FRAMEDB_RAFT_BIND=" + free, "FRAMEDB_GOSSIP_BIND=" + free}
+	p.StartReady()
+	p.Post("/cluster/createCluster", createC)
+	p.Post("/routing/createMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
+	master := redis.NewClient(&redis.Options{Network: "unix", Addr: p.RedisSocket("node-1"), Password: p.Password()})
 	defer master.Close()
 	if err := master.Set(context.Background(), "s?0?0__1__1x1", "frame", 0).Err(); err != nil {
 		t.Fatal(err)
 	}
-	pids := p.redisPIDs()
+	pids := p.PIDs("redis")
 	for _, end := range []struct {
 		method string
 		do     func()
-	}{{"SIGTERM", p.term}, {"kill -9", p.kill}} {
+	}{{"SIGTERM", p.MustStop}, {"kill -9", p.Kill}} {
 		end.do()
-		p.startReady()
-		if now := p.redisPIDs(); !slices.Equal(now, pids) {
+		p.StartReady()
+		if now := p.PIDs("redis"); !slices.Equal(now, pids) {
 			t.Errorf("after %s Redis runs as %v, was %v", end.method, now, pids)
 		}
-		m := p.post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)
+		m := p.Post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)
 		if fmt.Sprint(m["nodeTags"]) != "[node-1]" {
 			t.Errorf("after %s the mapping is %v", end.method, m)
 		}
 		if got, err := master.Get(context.Background(), "s?0?0__1__1x1").Result(); got != "frame" {
 			t.Errorf("after %s the frame is %q, %v", end.method, got, err)
 		}
-		p.post("/routing/updateMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
-		eventually(t, func() error { return p.phase("c", "ready") })
+		p.Post("/routing/updateMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
+		polltest.Eventually(t, func() error { return p.CheckPhase("c", "ready") })
 	}
-}
-
-// phase returns nil when the cluster is in this phase.
-func (p *proc) phase(cluster, want string) error {
-	_, answer := p.call(http.MethodGet, "/v1/clusters/"+cluster, "")
-	if s, ok := answer["status"].(map[string]any); !ok || s["phase"] != want {
-		return fmt.Errorf("cluster %s is %v, want %s", cluster, answer, want)
-	}
-	return nil
 }
 
 // TestAgentKillDuringCreateAndRemove kills it at many points of a create and of a
 // remove; afterwards the store and the processes must agree.
 func TestAgentKillDuringCreateAndRemove(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
+	p := agenttest.Start(t)
 	for i := range 6 {
 		after := time.Duration(20+i*i*40) * time.Millisecond
-		p.killDuring(after, "/cluster/createCluster", createC)
-		p.startReady()
-		p.awaitProcessesMatch(t, "create", after)
-		if _, answer := p.call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] == "not_found" {
-			p.post("/cluster/createCluster", createC)
+		killDuring(p, after, "/cluster/createCluster", createC)
+		p.StartReady()
+		awaitProcessesMatch(p, t, "create", after)
+		if _, answer := p.Call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] == "not_found" {
+			p.Post("/cluster/createCluster", createC)
 		}
-		p.killDuring(after/2, "/cluster/removeCluster", `{"clusterName": "c"}`)
-		p.startReady()
-		p.awaitProcessesMatch(t, "remove", after/2)
-		if _, answer := p.call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] != "not_found" {
-			p.post("/cluster/removeCluster", `{"clusterName": "c"}`)
+		killDuring(p, after/2, "/cluster/removeCluster", `{"clusterName": "c"}`)
+		p.StartReady()
+		awaitProcessesMatch(p, t, "remove", after/2)
+		if _, answer := p.Call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] != "not_found" {
+			p.Post("/cluster/removeCluster", `{"clusterName": "c"}`)
 		}
 	}
 }
 
 // killDuring sends a request and kills the agent shortly afterwards. It ignores the
 // response.
-func (p *proc) killDuring(after time.Duration, path, body string) {
-	p.t.Helper()
+func killDuring(p *agenttest.Agent, after time.Duration, path, body string) {
+	p.T.Helper()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		res, err := http.Post("http://"+p.addr+path, "application/json", strings.NewReader(body))
+		res, err := http.Post("http://"+p.Addr()+path, "application/json", strings.NewReader(body))
 		if err == nil {
 			res.Body.Close()
 		}
 	}()
 	<-time.After(after)
-	p.kill()
+	p.Kill()
 	<-done
 }
 
 // awaitProcessesMatch waits until the running processes match the store.
-func (p *proc) awaitProcessesMatch(t *testing.T, phase string, after time.Duration) {
+func awaitProcessesMatch(p *agenttest.Agent, t *testing.T, phase string, after time.Duration) {
 	t.Helper()
-	eventually(t, func() error {
-		status, answer := p.call(http.MethodGet, "/v1/clusters/c", "")
-		pids := p.redisPIDs()
+	polltest.Eventually(t, func() error {
+		status, answer := p.Call(http.MethodGet, "/v1/clusters/c", "")
+		pids := p.PIDs("redis")
 		if status == http.StatusNotFound {
-			left, _ := os.ReadDir(filepath.Join(p.dir, "process"))
+			left, _ := os.ReadDir(filepath.Join(p.Dir, "process"))
 			if len(pids) != 0 || len(left) != 0 {
 				return fmt.Errorf("killed %v into %s: the store has nothing, but %d processes and %v are there", after, phase, len(pids), left)
 			}
 			return nil
 		}
-		if err := p.phase("c", "ready"); err != nil {
+		if err := p.CheckPhase("c", "ready"); err != nil {
 			return fmt.Errorf("killed %v into %s: %v", after, phase, err)
 		}
 		if len(pids) != 6 {
@@ -129,13 +122,12 @@ func (p *proc) awaitProcessesMatch(t *testing.T, phase string, after time.Durati
 // Acknowledged writes survive, and the mapping and the socket move to the new master.
 func TestMasterKillKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	p.post("/cluster/createCluster", createC)
-	p.post("/routing/createMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
-	before := p.post("/discovery/getClusterMaster", `{"clusterName": "c"}`).(map[string]any)
-	socket := p.dir + "/sockets/node-1.sock"
-	writer := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: p.password(), MaxRetries: -1, PoolSize: 1})
+	p := agenttest.Start(t, withoutForwarders) // so the mapping names the master itself
+	p.Post("/cluster/createCluster", createC)
+	p.Post("/routing/createMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
+	before := p.Post("/discovery/getClusterMaster", `{"clusterName": "c"}`).(map[string]any)
+	socket := p.RedisSocket("node-1")
+	writer := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: p.Password(), MaxRetries: -1, PoolSize: 1})
 	defer writer.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()
@@ -159,15 +151,15 @@ func TestMasterKillKeepsAcknowledgedWrites(t *testing.T) {
 		}
 	}
 	var now map[string]any
-	eventually(t, func() error {
-		_, answer := p.call(http.MethodPost, "/discovery/getClusterMaster", `{"clusterName": "c"}`)
+	polltest.Eventually(t, func() error {
+		_, answer := p.Call(http.MethodPost, "/discovery/getClusterMaster", `{"clusterName": "c"}`)
 		if now, _ = answer["result"].(map[string]any); now == nil || now["masterPort"] == before["masterPort"] {
 			return fmt.Errorf("no new master: %v", answer)
 		}
 		return nil
 	})
 	// A fresh client: this one's pool repeats its last dial error for a while.
-	reader := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: p.password()})
+	reader := redis.NewClient(&redis.Options{Network: "unix", Addr: socket, Password: p.Password()})
 	defer reader.Close()
 	for key := range acked {
 		if got, err := reader.Get(ctx, key).Result(); got != key {
@@ -175,12 +167,12 @@ func TestMasterKillKeepsAcknowledgedWrites(t *testing.T) {
 			t.Fatalf("%s was acknowledged and is lost: %q %v; the socket leads to %s, the master is %v", key, got, err, leads, now)
 		}
 	}
-	eventually(t, func() error {
-		m := p.post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)["framedbNodes"].([]any)[0].(map[string]any)
+	polltest.Eventually(t, func() error {
+		m := p.Post("/routing/getMapping", `{"sourceId": "s"}`).(map[string]any)["framedbNodes"].([]any)[0].(map[string]any)
 		if m["redisPort"] != now["masterPort"] {
 			return fmt.Errorf("the mapping says port %v, the master has %v", m["redisPort"], now["masterPort"])
 		}
-		return p.phase("c", "ready")
+		return p.CheckPhase("c", "ready")
 	})
 }
 
@@ -205,101 +197,4 @@ func serverPID(t *testing.T, c *redis.Client) int {
 		fmt.Sscanf(line, "process_id:%d", &pid)
 	}
 	return pid
-}
-
-func TestStartupErrorsNameRemedy(t *testing.T) {
-	t.Parallel()
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	running := newProc(t)
-	running.startReady()
-	cases := []struct {
-		name string
-		args []string
-		env  []string
-		want string
-	}{
-		{"port taken", []string{"--listen", taken.Addr().String()}, nil, "--listen"},
-		{"two agents on one directory", []string{"--data-dir", running.dir}, nil, "another agent runs on"},
-		{"redis-server is missing", nil, []string{"FRAMEDB_REDIS_SERVER=/nonexistent/redis-server"}, "install"},
-		{"directory is a file", []string{"--data-dir", "/dev/null"}, nil, "data_dir"},
-		{"unknown key", nil, []string{"FRAMEDB_LISTN=x"}, "FRAMEDB_LISTN"},
-	}
-	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
-			p := newProc(t)
-			p.env = c.env
-			if reported := p.runFailing(c.args...); !strings.Contains(reported, c.want) {
-				t.Errorf("the agent says\n%s\nwhich lacks %q", reported, c.want)
-			}
-		})
-	}
-	if _, answer := running.call(http.MethodGet, "/healthz", ""); answer["status"] != "ok" {
-		t.Errorf("the first agent is hurt: %v", answer)
-	}
-}
-
-// TestAgentStartsAndStopsInOrder reads the order off the log.
-func TestAgentStartsAndStopsInOrder(t *testing.T) {
-	t.Parallel()
-	p := newProc(t)
-	p.env = []string{debugLog, "FRAMEDB_LOG_FORMAT=json"}
-	p.startReady()
-	p.term()
-	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
-		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip",
-		"connections for placement", "actors", "REST API"}
-	if got := p.loggedComponents("started"); !slices.Equal(got, want) {
-		t.Errorf("started in the order\n%v, want\n%v", got, want)
-	}
-	slices.Reverse(want)
-	if got := p.loggedComponents("stopping"); !slices.Equal(got, want) {
-		t.Errorf("stopped in the order\n%v, want\n%v", got, want)
-	}
-	if _, err := os.Stat(p.dir + "/agent.sock"); !os.IsNotExist(err) {
-		t.Errorf("the socket is left: %v", err)
-	}
-}
-
-// loggedComponents returns the components that were logged with msg, in order.
-func (p *proc) loggedComponents(msg string) []string {
-	var parts []string
-	for line := range bytes.Lines([]byte(p.log())) {
-		var entry struct{ Msg, Part string }
-		if json.Unmarshal(line, &entry) == nil && entry.Msg == msg && entry.Part != "" {
-			parts = append(parts, entry.Part)
-		}
-	}
-	return parts
-}
-
-func TestDevAgentWarnsWhenExposed(t *testing.T) {
-	t.Parallel()
-	for listen, warns := range map[string]bool{"0.0.0.0:0": true, "127.0.0.2:0": false} {
-		p := newProc(t)
-		p.startReady("--listen", listen)
-		p.term()
-		if warned := strings.Contains(p.log(), "without tokens"); warned != warns {
-			t.Errorf("%s: warned %v, want %v", listen, warned, warns)
-		}
-	}
-}
-
-// TestTemporaryAgentLeavesNothing runs `framedb agent --dev` without a data directory.
-func TestTemporaryAgentLeavesNothing(t *testing.T) {
-	t.Parallel()
-	p := newProc(t)
-	p.env = []string{"TMPDIR=" + p.dir}
-	p.startReady("--data-dir", "")
-	p.post("/cluster/createCluster", createC)
-	p.term()
-	if left, _ := os.ReadDir(p.dir); len(left) != 0 {
-		t.Errorf("left: %v", left)
-	}
-	if pids := p.redisPIDs(); len(pids) != 0 {
-		t.Errorf("%d Redis processes are left", len(pids))
-	}
 }

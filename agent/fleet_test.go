@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/testkit/memnet"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
@@ -180,13 +181,13 @@ func TestManyAgentsConverge(t *testing.T) {
 	f := startFleet(t, 20)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	eventually(t, func() error { return f.converged(ctx) })
+	polltest.Eventually(t, func() error { return f.converged(ctx) })
 	last := f.agents[len(f.agents)-1].store
 	if _, err := last.Propose(ctx, "", state.RegisterNode{Node: wire.Node{Name: "x"}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range f.agents {
-		eventually(t, func() error { return a.store.CatchUp(ctx) })
+		polltest.Eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}
@@ -220,11 +221,11 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	eventually(t, func() error { return f.converged(ctx) })
+	polltest.Eventually(t, func() error { return f.converged(ctx) })
 
 	f.gossip.Partition(names[:2], names[2:])
 	f.raft.Partition(names[:2], names[2:])
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		for _, m := range f.agents[size-1].gossip.Members() {
 			if m.Alive == (m.Name == "node-0" || m.Name == "node-1") {
 				return fmt.Errorf("%s is taken for alive: %v", m.Name, m.Alive)
@@ -232,7 +233,7 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 		}
 		return nil
 	})
-	eventually(t, func() error { // until they have another leader
+	polltest.Eventually(t, func() error { // until they have another leader
 		_, err := f.agents[size-1].store.Propose(ctx, "", state.RegisterNode{Node: wire.Node{Name: "x"}})
 		return err
 	})
@@ -242,10 +243,10 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 	f.gossip.Heal()
 	f.raft.Heal()
 	injectFaults()
-	eventually(t, func() error { return f.converged(ctx) })
+	polltest.Eventually(t, func() error { return f.converged(ctx) })
 	for _, a := range f.agents {
 		// Raft recovers without gossip, so gossip needs its own check.
-		eventually(t, func() error {
+		polltest.Eventually(t, func() error {
 			for _, m := range a.gossip.Members() {
 				if !m.Alive {
 					return fmt.Errorf("%s still considers %s dead", a.name, m.Name)
@@ -253,7 +254,7 @@ func TestAgentsConvergeOnABadNetwork(t *testing.T) {
 			}
 			return nil
 		})
-		eventually(t, func() error { return a.store.CatchUp(ctx) })
+		polltest.Eventually(t, func() error { return a.store.CatchUp(ctx) })
 		if _, known := a.store.View().Node("x"); !known {
 			t.Errorf("%s lacks what was acknowledged", a.name)
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 const (
@@ -38,7 +39,7 @@ const (
 // goes to one arbitrary agent and is not retried.
 type history struct {
 	t      *testing.T
-	agents []*proc
+	agents []*agenttest.Agent
 	prefix string
 	cancel context.CancelFunc
 	done   sync.WaitGroup
@@ -74,7 +75,7 @@ var registerModel = porcupine.Model{
 }
 
 // record starts clients that run until finish is called.
-func record(t *testing.T, w *writers, agents []*proc, prefix string) *history {
+func record(t *testing.T, w *writers, agents []*agenttest.Agent, prefix string) *history {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	h := &history{t: t, agents: agents, prefix: prefix, cancel: cancel, start: time.Now()}
@@ -113,7 +114,7 @@ func (h *history) work(ctx context.Context, n int) {
 
 // perform runs an operation. It returns the value read, whether the outcome is known, and
 // whether the operation took effect.
-func (h *history) perform(at *proc, v registerOp) (value int, known, done bool) {
+func (h *history) perform(at *agenttest.Agent, v registerOp) (value int, known, done bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), historyTimeout)
 	defer cancel()
 	method, path, body := http.MethodGet, fmt.Sprintf("/v1/sources/%s?consistent", h.source(v.key)), ""
@@ -126,7 +127,7 @@ func (h *history) perform(at *proc, v registerOp) (value int, known, done bool) 
 		return 0, true, false
 	}
 	req.Header.Set("Content-Type", "application/json")
-	res, err := at.http().Do(req)
+	res, err := at.HTTP().Do(req)
 	if err != nil {
 		return 0, errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOENT), false
 	}
@@ -162,7 +163,7 @@ func (h *history) size() int {
 // loaded waits until the clients are at work: a fault without load proves nothing.
 func (h *history) loaded() {
 	h.t.Helper()
-	eventually(h.t, func() error {
+	polltest.Eventually(h.t, func() error {
 		if n := h.size(); n < historyLoad {
 			return fmt.Errorf("%d operations, want %d", n, historyLoad)
 		}
@@ -211,11 +212,11 @@ type follower struct {
 const lastSource = "z-end"
 
 // follow starts a watch that tries the agents in order.
-func follow(t *testing.T, agents []*proc) *follower {
+func follow(t *testing.T, agents []*agenttest.Agent) *follower {
 	t.Helper()
 	var addrs []string
 	for _, a := range agents {
-		addrs = append(addrs, a.socket())
+		addrs = append(addrs, a.SocketAddr())
 	}
 	f := &follower{rows: map[string]string{}, done: make(chan struct{})}
 	c, err := client.New(client.Config{Addrs: addrs, AddrsOnly: true, Logger: slog.New(slog.NewTextHandler(&f.log, nil))})

@@ -16,10 +16,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/agent/cli"
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // sample is a realistic input and the frames expected from it.
@@ -72,21 +73,15 @@ type ingestPath struct {
 // TestIngestPathsStoreSameFrames ingests each sample in every supported way.
 func TestIngestPathsStoreSameFrames(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.env = []string{"FRAMEDB_INGEST_MEMORY_BYTES=16777216"}
-	p.startReady()
-	c, err := client.New(client.Config{Addrs: []string{"http://" + p.addr}})
+	p := agenttest.Start(t, "FRAMEDB_INGEST_MEMORY_BYTES=16777216")
+	c, err := client.New(client.Config{Addrs: []string{"http://" + p.Addr()}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	p.post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
-	eventually(t, func() error { return p.phase("c", "ready") })
-	password, err := os.ReadFile(filepath.Join(p.dir, datadir.PasswordFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: filepath.Join(p.dir, datadir.SocketsDir, "node-1.sock"), Password: strings.TrimSpace(string(password))})
+	p.Post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
+	polltest.Eventually(t, func() error { return p.CheckPhase("c", "ready") })
+	rdb := redis.NewClient(&redis.Options{Network: "unix", Addr: p.RedisSocket("node-1"), Password: p.Password()})
 	defer rdb.Close()
 
 	all := samples()
@@ -107,7 +102,7 @@ func TestIngestPathsStoreSameFrames(t *testing.T) {
 			}
 			err := errs[n]
 			if in.settled != nil && err == nil {
-				eventually(t, func() error {
+				polltest.Eventually(t, func() error {
 					done := false
 					if done, err = in.settled(source, s); !done || fails && err == nil { // the failure is reported a moment later
 						return fmt.Errorf("%s by %s is not taken yet", s.name, in.name)
@@ -132,12 +127,12 @@ func TestIngestPathsStoreSameFrames(t *testing.T) {
 		part.Write(make([]byte, 2<<20))
 	}
 	form.Close()
-	res, err := http.Post("http://"+p.addr+"/v1/ingest/cam-0-0", form.FormDataContentType(), &body)
+	res, err := http.Post("http://"+p.Addr()+"/v1/ingest/cam-0-0", form.FormDataContentType(), &body)
 	if err != nil {
 		t.Fatal(err)
 	}
 	res.Body.Close()
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		stored, recorded := rdb.Keys(t.Context(), `cam-0-0\?*x8`).Val(), rdb.Keys(t.Context(), "framedb:framesizes:*").Val()
 		if len(stored) != 12 || len(recorded) == 0 {
 			return fmt.Errorf("a large batch: %s, %d frames stored, %d with recorded sizes", res.Status, len(stored), len(recorded))
@@ -166,7 +161,7 @@ func storedSizes(t *testing.T, rdb *redis.Client, source wire.SourceID, s sample
 	return sizes
 }
 
-func ingestPaths(t *testing.T, p *proc, c *client.Client, rdb *redis.Client) []ingestPath {
+func ingestPaths(t *testing.T, p *agenttest.Agent, c *client.Client, rdb *redis.Client) []ingestPath {
 	file := func(s sample) string {
 		path := filepath.Join(t.TempDir(), s.name)
 		if err := os.WriteFile(path, s.data, 0o600); err != nil {
@@ -180,14 +175,14 @@ func ingestPaths(t *testing.T, p *proc, c *client.Client, rdb *redis.Client) []i
 		root.SetIn(bytes.NewReader(stdin))
 		root.SetOut(&out)
 		root.SetErr(&out)
-		root.SetArgs(append([]string{"--addr", "http://" + p.addr}, args...))
+		root.SetArgs(append([]string{"--addr", "http://" + p.Addr()}, args...))
 		if err := root.ExecuteContext(t.Context()); err != nil {
 			return fmt.Errorf("%w: %s", err, out.String())
 		}
 		return nil
 	}
 	post := func(source wire.SourceID, media string, body []byte) error {
-		res, err := http.Post("http://"+p.addr+"/v1/ingest/"+string(source), media, bytes.NewReader(body))
+		res, err := http.Post("http://"+p.Addr()+"/v1/ingest/"+string(source), media, bytes.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,17 +9,17 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestIngestionFillsSharedMemory(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.env = []string{"FRAMEDB_SHARED_MEMORY_BYTES=67108864"}
-	p.startReady()
-	p.post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
-	p.change(http.MethodPost, "/v1/sources/cam-1/mappings", `{"node_tag": "node-1", "metadata": {"groups": true}}`)
-	p.change(http.MethodPost, "/v1/sources/near/mappings", `{"node_tag": "node-1", "metadata": {"groups": true, "local_source": true}}`)
-	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.socketAddr()}})
+	p := agenttest.Start(t, "FRAMEDB_SHARED_MEMORY_BYTES=67108864")
+	p.Post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
+	p.Change(http.MethodPost, "/v1/sources/cam-1/mappings", `{"node_tag": "node-1", "metadata": {"groups": true}}`)
+	p.Change(http.MethodPost, "/v1/sources/near/mappings", `{"node_tag": "node-1", "metadata": {"groups": true, "local_source": true}}`)
+	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.SocketAddr()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestIngestionFillsSharedMemory(t *testing.T) {
 	}
 	defer consumer.Close()
 
-	sender, n := p.client(), 0
+	sender, n := p.Client(), 0
 	next := func(size int) ingest.Frame {
 		n++
 		return ingest.Frame{ID: wire.RequestID(fmt.Sprint("frame-", n)), Sizes: []ingest.Size{{Name: "8x8", Data: bytes.Repeat(fmt.Appendf(nil, "%8d", n), size/8)}}}
@@ -53,12 +53,12 @@ func TestIngestionFillsSharedMemory(t *testing.T) {
 	// shares waits until a frame reaches the consumer without being read from Redis.
 	shares := func(source wire.SourceID, level ingest.Promise) {
 		t.Helper()
-		eventually(t, func() error {
+		polltest.Eventually(t, func() error {
 			f := next(256 << 10)
-			served, filled := p.sharedReads()
+			served, filled := p.SharedReads()
 			send(source, level, f)
 			expect(f)
-			if nowServed, nowFilled := p.sharedReads(); nowServed == served || nowFilled != filled {
+			if nowServed, nowFilled := p.SharedReads(); nowServed == served || nowFilled != filled {
 				return fmt.Errorf("%s was read from Redis", f.ID)
 			}
 			return nil
@@ -85,7 +85,7 @@ func TestIngestionFillsSharedMemory(t *testing.T) {
 	shares("near", ingest.Master)
 	f := next(256 << 10)
 	key := send("near", ingest.Master, f).Frame + "__8x8"
-	if stored, err := p.redis().Exists(t.Context(), key).Result(); stored != 0 || err != nil {
+	if stored, err := masterOf(p).Exists(t.Context(), key).Result(); stored != 0 || err != nil {
 		t.Errorf("Redis has the pixels of a local source: %d, %v", stored, err)
 	}
 	expect(f)

@@ -16,13 +16,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // uniqueJPEG returns a JPEG that is unique to n.
@@ -35,48 +36,27 @@ func uniqueJPEG(n int) []byte {
 	return b.Bytes()
 }
 
-// withCamera starts an agent with source cam-1 mapped to cluster c.
-func withCamera(t *testing.T, env ...string) *proc {
-	t.Helper()
-	p := newProc(t)
-	p.env = env
-	p.startReady()
-	p.post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
-	p.change(http.MethodPost, "/v1/sources/cam-1/mappings", `{"node_tag": "node-1"}`)
-	return p
-}
-
-func (p *proc) client() *client.Client {
-	p.t.Helper()
-	c, err := client.New(client.Config{Addrs: []string{"unix://" + filepath.Join(p.dir, "agent.sock")}, RetryFor: time.Minute})
+// postFrames posts a body for cam-1 and returns what was answered.
+func postFrames(p *agenttest.Agent, media string, body []byte) string {
+	p.T.Helper()
+	res, err := http.Post("http://"+p.Addr()+"/v1/ingest/cam-1", media, bytes.NewReader(body))
 	if err != nil {
-		p.t.Fatal(err)
-	}
-	p.t.Cleanup(func() { c.Close() })
-	return c
-}
-
-// send posts a body for cam-1 and returns what was answered.
-func (p *proc) send(media string, body []byte) string {
-	p.t.Helper()
-	res, err := http.Post("http://"+p.addr+"/v1/ingest/cam-1", media, bytes.NewReader(body))
-	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	if err != nil || res.StatusCode != http.StatusOK {
-		p.t.Fatalf("%s: %d %s %v", media, res.StatusCode, text, err)
+		p.T.Fatalf("%s: %d %s %v", media, res.StatusCode, text, err)
 	}
 	return string(text)
 }
 
-// stored waits until cam-1 has n frames, and returns their data.
-func (p *proc) stored(n int) map[string]string {
-	p.t.Helper()
+// awaitStored waits until cam-1 has n frames, and returns their data.
+func awaitStored(p *agenttest.Agent, n int) map[string]string {
+	p.T.Helper()
 	var page wire.FramePage
-	eventually(p.t, func() error {
-		res, err := http.Get("http://" + p.addr + "/v1/frames/cam-1?limit=10000")
+	polltest.Eventually(p.T, func() error {
+		res, err := http.Get("http://" + p.Addr() + "/v1/frames/cam-1?limit=10000")
 		if err != nil {
 			return err
 		}
@@ -90,9 +70,9 @@ func (p *proc) stored(n int) map[string]string {
 	data := map[string]string{}
 	for _, f := range page.Frames {
 		for size := range f.Sizes {
-			res, err := http.Get("http://" + p.addr + "/v1/frames/cam-1/" + strings.ReplaceAll(f.Frame, "?", "%3F") + "__" + size)
+			res, err := http.Get("http://" + p.Addr() + "/v1/frames/cam-1/" + strings.ReplaceAll(f.Frame, "?", "%3F") + "__" + size)
 			if err != nil {
-				p.t.Fatal(err)
+				p.T.Fatal(err)
 			}
 			b, _ := io.ReadAll(res.Body)
 			res.Body.Close()
@@ -103,118 +83,112 @@ func (p *proc) stored(n int) map[string]string {
 }
 
 // decrement decrements all frames and checks that no keys remain.
-func (p *proc) decrement(frames map[string]string) {
-	p.t.Helper()
+func decrement(p *agenttest.Agent, frames map[string]string) {
+	p.T.Helper()
 	for part := range slices.Chunk(slices.Collect(maps.Keys(frames)), 1000) {
 		in := wire.DecrementFrames{}
 		for _, f := range part {
 			in.Decrements = append(in.Decrements, wire.Decrement{Key: "ref__" + f, By: 1})
 		}
 		body, _ := json.Marshal(in)
-		p.change(http.MethodPost, "/v1/frames/cam-1/decr", string(body))
+		p.Change(http.MethodPost, "/v1/frames/cam-1/decr", string(body))
 	}
-	p.stored(0)
+	awaitStored(p, 0)
 }
 
-// redis is the master of cluster c.
-func (p *proc) redis() *redis.Client {
-	p.t.Helper()
-	_, at := p.call(http.MethodGet, "/v1/instances/c-redis-node-0", "")
-	rdb := redis.NewClient(&redis.Options{Addr: fmt.Sprintf("%v:%v", at["host"], at["port"]), Password: p.password()})
-	p.t.Cleanup(func() { rdb.Close() })
+// masterOf is the master of cluster c.
+func masterOf(p *agenttest.Agent) *redis.Client {
+	p.T.Helper()
+	_, at := p.Call(http.MethodGet, "/v1/instances/c-redis-node-0", "")
+	rdb := redis.NewClient(&redis.Options{Addr: fmt.Sprintf("%v:%v", at["host"], at["port"]), Password: p.Password()})
+	p.T.Cleanup(func() { rdb.Close() })
 	return rdb
 }
 
 // Frames from every input can be read back, and are deleted when their count reaches zero.
 func TestIngestAcceptsEveryInput(t *testing.T) {
 	t.Parallel()
-	p := withCamera(t)
-	in := filepath.Join(p.dir, "in")
+	p := agenttest.StartWithSource(t)
+	in := filepath.Join(p.Dir, "in")
 	if err := os.Mkdir(in, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	node := fmt.Sprint(p.status()["node"])
-	p.change(http.MethodPut, "/v1/ingestions/cam-1", fmt.Sprintf(
-		`{"queue": {"kind": "list", "cluster": "c", "key": "q"}, "directory": {"node": %q, "path": %q, "done": %q}}`, node, in, filepath.Join(p.dir, "done")))
+	node := p.Status("node")
+	p.Change(http.MethodPut, "/v1/ingestions/cam-1", fmt.Sprintf(
+		`{"queue": {"kind": "list", "cluster": "c", "key": "q"}, "directory": {"node": %q, "path": %q, "done": %q}}`, node, in, filepath.Join(p.Dir, "done")))
 
-	p.send("image/jpeg", uniqueJPEG(0))
-	p.send("video/x-motion-jpeg", slices.Concat(uniqueJPEG(1), uniqueJPEG(2)))
+	postFrames(p, "image/jpeg", uniqueJPEG(0))
+	postFrames(p, "video/x-motion-jpeg", slices.Concat(uniqueJPEG(1), uniqueJPEG(2)))
 	var stream bytes.Buffer
 	f := ingest.Frame{ID: "3", Sizes: []ingest.Size{{Name: "19x16", Data: uniqueJPEG(3)}}}
 	if err := f.Write(&stream); err != nil {
 		t.Fatal(err)
 	}
-	p.send(wire.ContentFrames, stream.Bytes())
-	p.send(wire.ContentFrames, stream.Bytes()) // a retry stores nothing
+	postFrames(p, wire.ContentFrames, stream.Bytes())
+	postFrames(p, wire.ContentFrames, stream.Bytes()) // a retry stores nothing
 	f = ingest.Frame{ID: "4", Sizes: []ingest.Size{{Name: "20x16", Data: uniqueJPEG(4)}}}
 	var element bytes.Buffer
 	f.Write(&element)
-	if err := p.redis().LPush(t.Context(), "q", element.Bytes()).Err(); err != nil {
+	if err := masterOf(p).LPush(t.Context(), "q", element.Bytes()).Err(); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(in, "5.jpg"), uniqueJPEG(5), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	results, err := p.client().Ingest(t.Context(), "cam-1", []ingest.Frame{{Sizes: []ingest.Size{{Name: "22x16", Data: uniqueJPEG(6)}}}}, client.IngestOptions{})
+	results, err := p.Client().Ingest(t.Context(), "cam-1", []ingest.Frame{{Sizes: []ingest.Size{{Name: "22x16", Data: uniqueJPEG(6)}}}}, client.IngestOptions{})
 	if err != nil || results[0].Error != nil {
 		t.Fatalf("client: %+v, %v", results, err)
 	}
 
-	data := p.stored(7)
+	data := awaitStored(p, 7)
 	for n := range 7 {
 		if !slices.Contains(slices.Collect(maps.Values(data)), string(uniqueJPEG(n))) {
 			t.Errorf("shot %d is not there", n)
 		}
 	}
-	p.decrement(data)
-	eventually(t, func() error {
-		_, err := os.Stat(filepath.Join(p.dir, "done", "5.jpg"))
+	decrement(p, data)
+	polltest.Eventually(t, func() error {
+		_, err := os.Stat(filepath.Join(p.Dir, "done", "5.jpg"))
 		return err
 	})
-	rdb := p.redis()
-	eventually(t, func() error {
+	rdb := masterOf(p)
+	polltest.Eventually(t, func() error {
 		if n, err := rdb.Exists(t.Context(), "q", "q:taken:"+node, "q:bad").Result(); n != 0 || err != nil {
 			return fmt.Errorf("%d queues are left (%v)", n, err)
 		}
 		return nil
 	})
 	// An unreadable input is reported to the user, not only logged.
-	p.change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q}}`, node, filepath.Join(p.dir, "nowhere")))
-	api := p.client()
-	eventually(t, func() error {
+	p.Change(http.MethodPut, "/v1/ingestions/cam-2", fmt.Sprintf(`{"directory": {"node": %q, "path": %q}}`, node, filepath.Join(p.Dir, "nowhere")))
+	api := p.Client()
+	polltest.Eventually(t, func() error {
 		st, err := api.IngestStatus(t.Context(), "cam-2")
-		if wrong := p.degraded(); err != nil || len(st.Inputs) != 1 || !strings.Contains(st.Inputs[0].Trouble, "no such file") || !strings.Contains(wrong, "source cam-2") {
+		if wrong := p.Status("degraded"); err != nil || len(st.Inputs) != 1 || !strings.Contains(st.Inputs[0].Trouble, "no such file") || !strings.Contains(wrong, "source cam-2") {
 			return fmt.Errorf("inputs %+v, degraded %s, %v", st.Inputs, wrong, err)
 		}
 		return nil
 	})
-	p.change(http.MethodDelete, "/v1/ingestions/cam-2", "")
-	p.change(http.MethodDelete, "/v1/ingestions/cam-1", "") // the inputs end with it
-	eventually(t, func() error {
-		if n := strings.Count(p.log(), "input stopped"); n < 3 {
+	p.Change(http.MethodDelete, "/v1/ingestions/cam-2", "")
+	p.Change(http.MethodDelete, "/v1/ingestions/cam-1", "") // the inputs end with it
+	polltest.Eventually(t, func() error {
+		if n := strings.Count(p.Log.All(), "input stopped"); n < 3 {
 			return fmt.Errorf("%d inputs ended", n)
 		}
 		return nil
 	})
-	p.dashboardIsDrawn()
-	if exposition := p.metrics(); !strings.Contains(exposition, `framedb_refcount_decrements_total{by="http",cluster="c"} 7`) {
+	dashboardIsDrawn(p)
+	if exposition := p.Metrics(); !strings.Contains(exposition, `framedb_refcount_decrements_total{by="http",cluster="c"} 7`) {
 		t.Error("7 decrements over HTTP are not told")
 	}
-	p.term()
-}
-
-func (p *proc) status() map[string]any {
-	p.t.Helper()
-	_, status := p.call(http.MethodGet, "/v1/status", "")
-	return status
+	p.MustStop()
 }
 
 // dashboardIsDrawn checks that the agent exports every metric that deploy/grafana uses.
-func (p *proc) dashboardIsDrawn() {
-	p.t.Helper()
-	text, err := os.ReadFile("../deploy/grafana/framedb.json")
+func dashboardIsDrawn(p *agenttest.Agent) {
+	p.T.Helper()
+	text, err := os.ReadFile(agenttest.RepoPath(p.T, "deploy/grafana/framedb.json"))
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	var board struct {
 		Title  string `json:"title"`
@@ -227,9 +201,9 @@ func (p *proc) dashboardIsDrawn() {
 		} `json:"panels"`
 	}
 	if err := json.Unmarshal(text, &board); err != nil || board.Title == "" || board.UID == "" || len(board.Panels) < 10 {
-		p.t.Fatalf("the dashboard has %d panels: %v", len(board.Panels), err)
+		p.T.Fatalf("the dashboard has %d panels: %v", len(board.Panels), err)
 	}
-	exposition := []byte(p.metrics())
+	exposition := []byte(p.Metrics())
 	name := regexp.MustCompile(`(?:framedb|go|process)_[a-z0-9_]+`)
 	for _, panel := range board.Panels {
 		for _, target := range panel.Targets {
@@ -237,28 +211,11 @@ func (p *proc) dashboardIsDrawn() {
 				base := strings.TrimSuffix(metric, "_bucket")
 				// A counter with labels appears only after its first increment.
 				if !bytes.Contains(exposition, []byte("\n"+metric)) && !bytes.Contains(exposition, []byte("# TYPE "+base+" ")) && !lateMetrics[metric] {
-					p.t.Errorf("panel %q draws %s, which the agent does not tell", panel.Title, metric)
+					p.T.Errorf("panel %q draws %s, which the agent does not tell", panel.Title, metric)
 				}
 			}
 		}
 	}
-}
-
-func (p *proc) metrics() string {
-	p.t.Helper()
-	req, _ := http.NewRequest(http.MethodGet, "http://"+p.addr+"/metrics", nil)
-	req.Header.Set("Accept-Encoding", "identity") // gzip is slow under the race detector
-	req.Close = true
-	res, err := p.http().Do(req)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return string(text)
 }
 
 // lateMetrics appear only after the first failure, retention run, segment or consumed frame.
@@ -276,11 +233,11 @@ var lateMetrics = map[string]bool{
 // Frames that were acknowledged as durable are stored exactly once after a crash.
 func TestDurableFramesSurviveAgentKill(t *testing.T) {
 	t.Parallel()
-	p := withCamera(t)
+	p := agenttest.StartWithSource(t)
 	const frames = 400
 	var mu sync.Mutex
 	acked, failed := 0, 0
-	stream := p.client().IngestStream(t.Context(), "cam-1", client.IngestOptions{Level: ingest.Level{Promise: ingest.Durable}}, func(r ingest.Result) {
+	stream := p.Client().IngestStream(t.Context(), "cam-1", client.IngestOptions{Level: ingest.Level{Promise: ingest.Durable}}, func(r ingest.Result) {
 		mu.Lock()
 		defer mu.Unlock()
 		if acked++; r.Error != nil {
@@ -304,19 +261,19 @@ func TestDurableFramesSurviveAgentKill(t *testing.T) {
 		sent <- stream.Close()
 	}()
 	for _, after := range []int{1, frames / 3} {
-		eventually(t, func() error {
+		polltest.Eventually(t, func() error {
 			if n := count(); n < after {
 				return fmt.Errorf("%d frames are acknowledged", n)
 			}
 			return nil
 		})
-		p.kill()
-		p.startReady()
+		p.Kill()
+		p.StartReady()
 	}
 	if err := <-sent; err != nil || failed > 0 {
 		t.Fatalf("%d frames failed: %v", failed, err)
 	}
-	data := p.stored(frames)
+	data := awaitStored(p, frames)
 	seen := map[string]bool{}
 	for _, d := range data { // compare by data: a retry keeps the name of the first attempt
 		seen[d] = true
@@ -324,5 +281,5 @@ func TestDurableFramesSurviveAgentKill(t *testing.T) {
 	if len(seen) != frames {
 		t.Errorf("%d different frames are there, want %d", len(seen), frames)
 	}
-	p.decrement(data)
+	decrement(p, data)
 }

@@ -15,7 +15,9 @@ import (
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // agentKills is how often the agent is killed during each kind of operation: put, delete
@@ -26,19 +28,18 @@ const agentKills = 8
 // Acknowledged changes survive, and no partial objects or orphaned parts remain.
 func TestObjectsSurviveAgentKill(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	p.change(http.MethodPost, "/v1/clusters", `{"name": "mem", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
-	p.change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk", "node_tag": "node-1"}`)
-	server := p.diskReady("disk", p.password())
+	p := agenttest.Start(t)
+	p.Change(http.MethodPost, "/v1/clusters", `{"name": "mem", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
+	p.Change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk", "node_tag": "node-1"}`)
+	server := p.AwaitDatabase("disk", p.Password())
 	ledger := objecttest.NewLedger(t)
-	p.objects().Prepare(t)
+	restStores(p).Prepare(t)
 	for round := 0; ledger.MinKills() < agentKills && round < 4*agentKills && !t.Failed(); round++ {
-		p.killWhile(p.objects(), ledger)
-		p.startReady()
-		ledger.Check(p.objects(), false)
+		killWhile(p, restStores(p), ledger)
+		p.StartReady()
+		ledger.Check(restStores(p), false)
 	}
-	pair := p.objects()
+	pair := restStores(p)
 	backend, err := sqlstore.OpenServer(t.Context(), server, sqlstore.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -54,29 +55,29 @@ func TestObjectsSurviveAgentKill(t *testing.T) {
 }
 
 // killWhile kills the agent at a random time while the writers run.
-func (p *proc) killWhile(pair objecttest.Pair, ledger *objecttest.Ledger) {
-	p.t.Helper()
+func killWhile(p *agenttest.Agent, pair objecttest.Pair, ledger *objecttest.Ledger) {
+	p.T.Helper()
 	var stop atomic.Bool
 	var work sync.WaitGroup
 	defer work.Wait()
-	work.Go(func() { pair.Write(p.t.Context(), ledger.Next(), &stop, ledger.Record) })
+	work.Go(func() { pair.Write(p.T.Context(), ledger.Next(), &stop, ledger.Record) })
 	<-time.After(20*time.Millisecond + rand.N(300*time.Millisecond)) // a random point, not a wait for something
 	ledger.Killed(false, 0, 1)
-	p.kill()
+	p.Kill()
 	stop.Store(true)
 }
 
-// objects returns REST stores for "disk" and "mem" once the agent can reach both.
-func (p *proc) objects() objecttest.Pair {
-	p.t.Helper()
+// restStores returns REST stores for "disk" and "mem" once the agent can reach both.
+func restStores(p *agenttest.Agent) objecttest.Pair {
+	p.T.Helper()
 	var pair objecttest.Pair
 	var backends [2]*reststore.Backend
 	ids := [2]wire.FrameDBID{"disk", "mem"}
 	for i, id := range ids {
-		backends[i] = reststore.New(reststore.Config{Base: "http://" + p.addr, HTTP: p.http(), ID: id})
+		backends[i] = reststore.New(reststore.Config{Base: "http://" + p.Addr(), HTTP: p.HTTP(), ID: id})
 		pair.Stores[i] = objects.New(backends[i])
-		eventually(p.t, func() error {
-			if _, err := pair.Stores[i].Stat(p.t.Context(), "nothing"); !errors.Is(err, wire.ErrNotFound) || wire.AsError(err).Field == "framedb_id" {
+		polltest.Eventually(p.T, func() error {
+			if _, err := pair.Stores[i].Stat(p.T.Context(), "nothing"); !errors.Is(err, wire.ErrNotFound) || wire.AsError(err).Field == "framedb_id" {
 				return err
 			}
 			return nil

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // recoverIn runs `framedb raft recover` on a data directory.
@@ -23,15 +25,15 @@ func recoverIn(t *testing.T, dir string, args ...string) (string, error) {
 
 func TestRecoverNeedsStoppedAgentAndKeepsState(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady("--node-name", "n1")
-	if status, answer := p.call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "gpu"}`); status != 200 {
+	p := agenttest.New(t)
+	p.StartReady("--node-name", "n1")
+	if status, answer := p.Call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "gpu"}`); status != 200 {
 		t.Fatalf("%d %v", status, answer)
 	}
-	if _, err := recoverIn(t, p.dir, "--voter", "n1=127.0.0.1:5001"); wire.CodeOf(err) != wire.CodeConflict {
+	if _, err := recoverIn(t, p.Dir, "--voter", "n1=127.0.0.1:5001"); wire.CodeOf(err) != wire.CodeConflict {
 		t.Errorf("while the agent runs: %v", err)
 	}
-	p.term()
+	p.MustStop()
 	for _, c := range []struct {
 		args []string
 		code wire.Code
@@ -43,17 +45,17 @@ func TestRecoverNeedsStoppedAgentAndKeepsState(t *testing.T) {
 		{[]string{"--voter", "n1=h:1", "--reader", "UP=h:1"}, wire.CodeInvalidArgument, "reader: "},
 		{[]string{"--voter", "n2=h:1"}, wire.CodeInvalidArgument, "n1"},
 	} {
-		if _, err := recoverIn(t, p.dir, c.args...); wire.CodeOf(err) != c.code || !strings.Contains(err.Error(), c.want) {
+		if _, err := recoverIn(t, p.Dir, c.args...); wire.CodeOf(err) != c.code || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: %v", c.args, err)
 		}
 	}
-	reported, err := recoverIn(t, p.dir, "--voter", "n1=127.0.0.1:5001")
+	reported, err := recoverIn(t, p.Dir, "--voter", "n1=127.0.0.1:5001")
 	if err != nil || !strings.Contains(reported, "now:    n1 at 127.0.0.1:5001 votes") {
 		t.Fatalf("%v\n%s", err, reported)
 	}
-	p.startReady()
-	eventually(t, func() error {
-		_, answer := p.call(http.MethodGet, "/v1/status", "")
+	p.StartReady()
+	polltest.Eventually(t, func() error {
+		_, answer := p.Call(http.MethodGet, "/v1/status", "")
 		if !strings.Contains(fmt.Sprint(answer["members"]), "gpu") {
 			return fmt.Errorf("the label is gone: %v", answer["members"])
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -26,7 +27,7 @@ type groupKind struct {
 
 func TestRunsEndApart(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := agenttest.NewPipeline(t)
 	for kindName, kind := range map[string]groupKind{
 		"named": {}, "permanent": {permanent: true}, "spread": {options: client.Consume{Spread: true}},
 		"both": {true, client.Consume{Spread: true}}, "timed": {options: client.Consume{AckWithin: time.Hour}},
@@ -36,9 +37,9 @@ func TestRunsEndApart(t *testing.T) {
 		} {
 			t.Run(name+"-"+kindName, func(t *testing.T) {
 				t.Parallel()
-				fx := p.runFixture(t)
+				fx := newRunFixture(p, t)
 				if kind.permanent {
-					_, err := fx.db.Client().CreateGroup(t.Context(), wire.CreateGroup{Name: fx.group("g"), Sources: []string{string(fx.source)}, Spread: kind.options.Spread})
+					_, err := fx.DB.Client().CreateGroup(t.Context(), wire.CreateGroup{Name: fx.group("g"), Sources: []string{string(fx.source)}, Spread: kind.options.Spread})
 					fx.must(err)
 				}
 				test(fx, kind.options)
@@ -51,7 +52,7 @@ func TestRunsEndApart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(p.runFixture(t))
+			test(newRunFixture(p, t))
 		})
 	}
 }
@@ -60,7 +61,7 @@ func TestRunsEndApart(t *testing.T) {
 func (fx *runFixture) sibling(suffix string, cluster wire.ClusterName) *runFixture {
 	other := *fx
 	other.source += wire.SourceID("-" + suffix)
-	_, err := fx.db.Client().CreateMapping(fx.t.Context(), other.source, wire.CreateMapping{NodeTag: "node-1", Cluster: cluster, Metadata: []byte(`{"groups":true,"ref_count":1}`)})
+	_, err := fx.DB.Client().CreateMapping(fx.t.Context(), other.source, wire.CreateMapping{NodeTag: "node-1", Cluster: cluster, Metadata: []byte(`{"groups":true,"ref_count":1}`)})
 	fx.must(err)
 	return &other
 }
@@ -69,7 +70,7 @@ func (fx *runFixture) sibling(suffix string, cluster wire.ClusterName) *runFixtu
 func (fx *runFixture) store(first, end int, groups ...wire.GroupName) *client.Run {
 	fx.t.Helper()
 	var stored atomic.Int64
-	run, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: groups, Each: func(ingest.Result) { stored.Add(1) }})
+	run, err := fx.DB.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: groups, Each: func(ingest.Result) { stored.Add(1) }})
 	fx.must(err)
 	fx.t.Cleanup(func() { run.Abort(nil) })
 	for n := first; n < end; n++ {
@@ -136,7 +137,7 @@ func runsRepeatedAtOnce(fx *runFixture, in client.Consume) {
 func runFollowedByCamera(fx *runFixture, in client.Consume) {
 	c := fx.join("g", in)
 	fx.store(0, 5).Abort(errors.New("stopped"))
-	_, err := fx.db.Client().Ingest(fx.t.Context(), fx.source, []ingest.Frame{numbered(5), numbered(6), numbered(7)}, client.IngestOptions{})
+	_, err := fx.DB.Client().Ingest(fx.t.Context(), fx.source, []ingest.Frame{numbered(5), numbered(6), numbered(7)}, client.IngestOptions{})
 	fx.must(err)
 	first, err := c.Take(fx.t.Context(), 1)
 	fx.must(err)
@@ -228,12 +229,12 @@ func runIsNotBlamedForEarlierFrame(fx *runFixture) {
 func runWaitsForConsumerOfItsSource(fx *runFixture) {
 	other := fx.sibling("2", "c1")
 	fx.leave(fx.join("g", client.Consume{Spread: true}))
-	c, err := fx.db.Consume(fx.t.Context(), client.Consume{Sources: []string{string(other.source)}, Group: fx.group("g"), Spread: true})
+	c, err := fx.DB.Consume(fx.t.Context(), client.Consume{Sources: []string{string(other.source)}, Group: fx.group("g"), Spread: true})
 	fx.must(err)
 	defer c.Close()
 	ctx, cancel := context.WithCancel(fx.t.Context())
 	defer cancel()
-	_, err = fx.db.Run(ctx, fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("g")}, Waiting: func([]wire.GroupName) { cancel() }})
+	_, err = fx.DB.Run(ctx, fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("g")}, Waiting: func([]wire.GroupName) { cancel() }})
 	fx.expectError(err, context.Canceled)
 }
 
@@ -242,7 +243,7 @@ func runWaitsForConsumerOfItsSource(fx *runFixture) {
 func runsShareMemory(fx *runFixture) {
 	const files, count = 6, 12
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1, MaxMemory: 16 << 20}
-	_, err := fx.db.Client().CreateCluster(fx.t.Context(), wire.CreateCluster{Name: "small", ClusterSpec: spec}, polltest.Timeout)
+	_, err := fx.DB.Client().CreateCluster(fx.t.Context(), wire.CreateCluster{Name: "small", ClusterSpec: spec}, polltest.Timeout)
 	fx.must(err)
 	picture := ingest.Frame{Sizes: []ingest.Size{{Name: "8x8", Data: make([]byte, 380<<10)}}}
 	var all errgroup.Group
@@ -263,7 +264,7 @@ func runsShareMemory(fx *runFixture) {
 		all.Go(func() error { return forEach(counter, count, func() error { return nil }) })
 		detectors = append(detectors, func() error {
 			stored := make(chan struct{}, 1)
-			out, err := fx.db.Run(fx.t.Context(), result.source, client.RunOptions{Each: func(ingest.Result) { stored <- struct{}{} }})
+			out, err := fx.DB.Run(fx.t.Context(), result.source, client.RunOptions{Each: func(ingest.Result) { stored <- struct{}{} }})
 			if err != nil {
 				return err
 			}
@@ -305,9 +306,9 @@ func forEach(c *client.Consumer, count int, f func() error) error {
 }
 
 func consumeWarnsOfDrops(fx *runFixture) {
-	_, err := fx.db.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("g"), Sources: []string{string(fx.source)}, KeepLast: 2})
+	_, err := fx.DB.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("g"), Sources: []string{string(fx.source)}, KeepLast: 2})
 	fx.must(err)
-	_, err = fx.db.Client().Ingest(fx.t.Context(), fx.source, []ingest.Frame{numbered(0), numbered(1), numbered(2)}, client.IngestOptions{})
+	_, err = fx.DB.Client().Ingest(fx.t.Context(), fx.source, []ingest.Frame{numbered(0), numbered(1), numbered(2)}, client.IngestOptions{})
 	fx.must(err)
 	fx.command("consume SOURCE --group SOURCE-g --count 1", 0, "frames dropped before")()
 }

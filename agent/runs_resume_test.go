@@ -37,7 +37,7 @@ func resumeBehindStageAfterKill(a archive, short, long []byte) {
 	a.put("b.mp4", long)
 	last, first := a.stage("b", "a", false), a.stage("a", "", true)
 	args := fmt.Sprintf("--objects %s --wait-for %s --resume %s/progress.json", a.prefix, a.group("b"), a.t.TempDir())
-	writer := exec.Command(os.Args[0], append([]string{"ingest", "--addr", a.socketAddr(), "--source", string(a.source)}, strings.Fields(args)...)...)
+	writer := exec.Command(os.Args[0], append([]string{"ingest", "--addr", a.SocketAddr(), "--source", string(a.source)}, strings.Fields(args)...)...)
 	a.must(writer.Start())
 	a.t.Cleanup(func() { writer.Process.Kill() })
 	for n := range 30 + 10 + 100 {

@@ -14,13 +14,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 func TestRunsCoverStages(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
+	p := agenttest.NewPipeline(t)
 	for name, test := range map[string]func(*runFixture){
 		"Paced": runIsPacedByLastStage, "Nothing": runEndsWithoutForwardedFrames, "Default": runAwaitsChainByDefault, "Before": runAwaitsEarlierStages,
 		"Repeated": runsEndApartBehindStage, "Poison": runFailsBehindStage, "Late": runEndPassesLateStage, "Shell": runThroughShellStage,
@@ -28,7 +29,7 @@ func TestRunsCoverStages(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(p.runFixture(t))
+			test(newRunFixture(p, t))
 		})
 	}
 }
@@ -83,7 +84,7 @@ func runIsPacedByLastStage(fx *runFixture) {
 	if fx.must(err); ends[fx.behind("b")].Before(ends[fx.source]) {
 		fx.t.Errorf("the stage's source has not ended: %v", ends)
 	}
-	_, err = fx.db.Run(fx.t.Context(), fx.behind("a"), client.RunOptions{})
+	_, err = fx.DB.Run(fx.t.Context(), fx.behind("a"), client.RunOptions{})
 	fx.expectError(err, wire.ErrConflict, "write the run to paced")
 }
 
@@ -100,7 +101,7 @@ func runAwaitsChainByDefault(fx *runFixture) {
 	last := fx.stage("b", "a", false)
 	var writing errgroup.Group
 	writing.Go(func() error {
-		run, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{})
+		run, err := fx.DB.Run(fx.t.Context(), fx.source, client.RunOptions{})
 		if err != nil {
 			return err
 		}
@@ -114,13 +115,13 @@ func runAwaitsChainByDefault(fx *runFixture) {
 }
 
 func runAwaitsEarlierStages(fx *runFixture) {
-	_, err := fx.db.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("a"), Sources: []string{string(fx.source)}, Forward: true})
+	_, err := fx.DB.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("a"), Sources: []string{string(fx.source)}, Forward: true})
 	fx.must(err)
 	last := fx.stage("b", "a", false)
 	missing := make(chan []wire.GroupName, 9)
 	var writing errgroup.Group
 	writing.Go(func() error {
-		run, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("b")}, Waiting: func(m []wire.GroupName) { missing <- m }})
+		run, err := fx.DB.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("b")}, Waiting: func(m []wire.GroupName) { missing <- m }})
 		if err != nil {
 			close(missing)
 			return err
@@ -208,6 +209,6 @@ func runFailsIfStageSkipsBranch(fx *runFixture) {
 	both := []string{string(fx.group("a")) + ".*", string(fx.group("b")) + ".*"}
 	fx.consume(client.Consume{Sources: both, Group: fx.group("c"), Forward: true})
 
-	_, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("c")}})
+	_, err := fx.DB.Run(fx.t.Context(), fx.source, client.RunOptions{WaitFor: []wire.GroupName{fx.group("c")}})
 	fx.expectError(err, client.ErrRunFailed, "the stage branches-c skips branches-", "narrow its patterns")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
@@ -25,12 +26,12 @@ type archive struct {
 
 func TestIngestTakesStoredVideos(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
-	cluster, err := p.db.Client().Cluster(t.Context(), "c1")
+	p := agenttest.NewPipeline(t)
+	cluster, err := p.DB.Client().Cluster(t.Context(), "c1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	store, err := p.db.Client().Objects(t.Context(), cluster.Status.Master)
+	store, err := p.DB.Client().Objects(t.Context(), cluster.Status.Master)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +47,7 @@ func TestIngestTakesStoredVideos(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			fx := p.runFixture(t)
+			fx := newRunFixture(p, t)
 			test(archive{fx, store, fmt.Sprintf("%s/%s/", cluster.Status.Master, fx.source)}, short, long)
 		})
 	}

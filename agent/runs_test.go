@@ -25,20 +25,21 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 // runFixture is a source of its own in a pipeline.
 type runFixture struct {
-	*pipeline
+	*agenttest.Pipeline
 	t      *testing.T
 	source wire.SourceID
 }
 
-func (p *pipeline) runFixture(t *testing.T) *runFixture {
+func newRunFixture(p *agenttest.Pipeline, t *testing.T) *runFixture {
 	fx := &runFixture{p, t, wire.SourceID(strings.ToLower(filepath.Base(t.Name())))}
-	_, err := p.db.Client().CreateMapping(t.Context(), fx.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true,"ref_count":1}`)})
+	_, err := p.DB.Client().CreateMapping(t.Context(), fx.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true,"ref_count":1}`)})
 	fx.must(err)
 	return fx
 }
@@ -53,7 +54,7 @@ func (fx *runFixture) must(err error) {
 // expectError checks an error's kind and words.
 func (fx *runFixture) expectError(err, kind error, words ...string) {
 	fx.t.Helper()
-	if !errors.Is(err, kind) || containsAll(err.Error(), words...) != nil {
+	if !errors.Is(err, kind) || agenttest.ContainsAll(err.Error(), words...) != nil {
 		fx.t.Fatalf("got %v, want %v with %q", err, kind, words)
 	}
 }
@@ -75,7 +76,7 @@ func (fx *runFixture) consume(in client.Consume) *client.Consumer {
 	fx.t.Helper()
 	ctx, cancel := context.WithTimeout(fx.t.Context(), 3*polltest.Timeout)
 	fx.t.Cleanup(cancel)
-	c, err := fx.db.Consume(ctx, in)
+	c, err := fx.DB.Consume(ctx, in)
 	fx.must(err)
 	fx.t.Cleanup(func() { c.Close() })
 	return c
@@ -87,7 +88,7 @@ func (fx *runFixture) start(groups ...string) *client.Run {
 	for _, g := range groups {
 		opts.WaitFor = append(opts.WaitFor, fx.group(g))
 	}
-	run, err := fx.db.Run(fx.t.Context(), fx.source, opts)
+	run, err := fx.DB.Run(fx.t.Context(), fx.source, opts)
 	fx.must(err)
 	fx.t.Cleanup(func() { run.Abort(nil) })
 	return run
@@ -135,7 +136,7 @@ func (fx *runFixture) wantAll(c *client.Consumer, first, n int) {
 }
 
 func (fx *runFixture) cluster() *frames.Cluster {
-	c, _, err := fx.db.Cluster(fx.t.Context(), fx.source)
+	c, _, err := fx.DB.Cluster(fx.t.Context(), fx.source)
 	fx.must(err)
 	return c
 }
@@ -175,7 +176,7 @@ func (fx *runFixture) age(field string) {
 func (fx *runFixture) command(line string, code int, words ...string) (wait func()) {
 	line = strings.NewReplacer("SOURCE", string(fx.source)).Replace(line)
 	var running errgroup.Group
-	running.Go(func() error { return fx.execute(fx.t.Context(), line, code, words...) })
+	running.Go(func() error { return fx.TryFramedb(fx.t.Context(), line, code, words...) })
 	return func() {
 		fx.t.Helper()
 		fx.must(running.Wait())
@@ -184,8 +185,8 @@ func (fx *runFixture) command(line string, code int, words ...string) (wait func
 
 func TestVideoRunsDeliverEveryFrameOrReportFailure(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t)
-	_, err := p.db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: "c2", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1, MaxMemory: 16 << 20}}, time.Minute)
+	p := agenttest.NewPipeline(t)
+	_, err := p.DB.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: "c2", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1, MaxMemory: 16 << 20}}, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -196,18 +197,18 @@ func TestVideoRunsDeliverEveryFrameOrReportFailure(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(p.runFixture(t))
+			test(newRunFixture(p, t))
 		})
 	}
 }
 
 func runPauses(fx *runFixture) {
-	_, err := fx.db.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("slow"), Sources: []string{string(fx.source)}, KeepLast: 10})
+	_, err := fx.DB.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("slow"), Sources: []string{string(fx.source)}, KeepLast: 10})
 	fx.must(err)
 	slow, viewer := fx.join("slow", client.Consume{}), fx.join("", client.Consume{})
 	written, wait := putAll(fx.start("slow"), 200)
 	fx.awaitWaiting("slow", wire.RunWindow)
-	_, err = fx.db.Client().UpdateGroup(fx.t.Context(), fx.group("slow"), wire.UpdateGroup{KeepLast: new(1)})
+	_, err = fx.DB.Client().UpdateGroup(fx.t.Context(), fx.group("slow"), wire.UpdateGroup{KeepLast: new(1)})
 	fx.must(err)
 	first, err := slow.Take(fx.t.Context(), 1)
 	fx.must(err)
@@ -225,19 +226,19 @@ func runPauses(fx *runFixture) {
 		fx.t.Errorf("Take after the end: %v", err)
 	}
 	polltest.Until(fx.t, "the source has ended", func() error {
-		res, err := http.Get("http://" + fx.addr + "/v1/newest?source=" + string(fx.source))
+		res, err := http.Get("http://" + fx.Addr() + "/v1/newest?source=" + string(fx.source))
 		if err != nil {
 			return err
 		}
 		defer res.Body.Close()
 		body, _ := io.ReadAll(res.Body)
-		return containsAll(string(body), `"ended":true`)
+		return agenttest.ContainsAll(string(body), `"ended":true`)
 	})
 	fx.command("group list", 0, "ended")()
 }
 
 func runAwaitsDefaults(fx *runFixture) {
-	_, err := fx.db.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("declared"), Sources: []string{string(fx.source)}})
+	_, err := fx.DB.Client().CreateGroup(fx.t.Context(), wire.CreateGroup{Name: fx.group("declared"), Sources: []string{string(fx.source)}})
 	fx.must(err)
 	fx.join("gone", client.Consume{}).Close()
 	polltest.Until(fx.t, "the consumer has left", polltest.Holds(func() bool {
@@ -248,7 +249,7 @@ func runAwaitsDefaults(fx *runFixture) {
 	named, missing := fx.join("named", client.Consume{}), make(chan []wire.GroupName, 9)
 	var writing errgroup.Group
 	writing.Go(func() error {
-		run, err := fx.db.Run(fx.t.Context(), fx.source, client.RunOptions{Waiting: func(m []wire.GroupName) { missing <- m }})
+		run, err := fx.DB.Run(fx.t.Context(), fx.source, client.RunOptions{Waiting: func(m []wire.GroupName) { missing <- m }})
 		if err != nil {
 			return err
 		}
@@ -269,11 +270,11 @@ func runAwaitsDefaults(fx *runFixture) {
 
 func runRefusals(fx *runFixture) {
 	start := func(source wire.SourceID) error {
-		_, err := fx.db.Run(fx.t.Context(), source, client.RunOptions{})
+		_, err := fx.DB.Run(fx.t.Context(), source, client.RunOptions{})
 		return err
 	}
 	fx.expectError(start("unknown"), wire.ErrNotFound, "framedb source map unknown --groups")
-	_, err := fx.db.Client().CreateMapping(fx.t.Context(), "plain", wire.CreateMapping{NodeTag: "node-1", Cluster: "c1"})
+	_, err := fx.DB.Client().CreateMapping(fx.t.Context(), "plain", wire.CreateMapping{NodeTag: "node-1", Cluster: "c1"})
 	fx.must(err)
 	fx.expectError(start("plain"), wire.ErrConflict, "--groups")
 	c := fx.join("g", client.Consume{})
@@ -305,7 +306,7 @@ func runEndIsNotForLateConsumers(fx *runFixture) {
 func runsOfSeveralSources(fx *runFixture) {
 	other := *fx
 	other.source += "-2"
-	_, err := fx.db.Client().CreateMapping(fx.t.Context(), other.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true}`)})
+	_, err := fx.DB.Client().CreateMapping(fx.t.Context(), other.source, wire.CreateMapping{NodeTag: "node-1", Cluster: "c1", Metadata: []byte(`{"groups":true}`)})
 	fx.must(err)
 	c := fx.join("g", client.Consume{Sources: []string{"sources*"}})
 	fx.must(fx.start().Finish(nil))
@@ -353,7 +354,7 @@ func runOfUnmappedSource(fx *runFixture) {
 	polltest.Until(fx.t, "the consumer knows the run", polltest.Holds(func() bool {
 		return len(fx.redis().Keys(fx.t.Context(), "framedb:witnesses:unmapped:*").Val()) > 0
 	}))
-	_, err = fx.db.Client().RemoveMapping(fx.t.Context(), fx.source, "node-1")
+	_, err = fx.DB.Client().RemoveMapping(fx.t.Context(), fx.source, "node-1")
 	fx.must(err)
 	fx.expectError(run.Finish(nil), client.ErrRunFailed, "unmapped")
 	_, err = drain(c, 1)
@@ -366,7 +367,7 @@ func runWithForeignWriter(fx *runFixture) {
 	for i := range batch {
 		batch[i] = numbered(i)
 	}
-	_, err := fx.db.Client().Ingest(fx.t.Context(), fx.source, batch, client.IngestOptions{})
+	_, err := fx.DB.Client().Ingest(fx.t.Context(), fx.source, batch, client.IngestOptions{})
 	fx.must(err)
 	fx.expectError(run.Finish(nil), client.ErrRunFailed, "another program writes")
 }
@@ -472,7 +473,7 @@ func runOfLargeVideo(fx *runFixture) {
 
 func runOfKilledWriter(fx *runFixture) {
 	c := fx.join("g", client.Consume{})
-	writer := exec.Command(os.Args[0], "ingest", "--addr", fx.socketAddr(), "--source", string(fx.source), videotest.File(fx.t, videotest.Spec{Frames: 200}))
+	writer := exec.Command(os.Args[0], "ingest", "--addr", fx.SocketAddr(), "--source", string(fx.source), videotest.File(fx.t, videotest.Spec{Frames: 200}))
 	var out bytes.Buffer
 	writer.Stderr = &out
 	fx.must(writer.Start())
@@ -493,12 +494,12 @@ func runOfKilledWriter(fx *runFixture) {
 
 func TestRunSurvivesAgentLossButNotRedisLoss(t *testing.T) {
 	t.Parallel()
-	fx := newPipeline(t).runFixture(t)
+	fx := newRunFixture(agenttest.NewPipeline(t), t)
 	c := fx.join("g", client.Consume{})
 	_, wait := putAll(fx.start(), 150)
 	fx.awaitWaiting("g", wire.RunWindow)
-	fx.term()
-	fx.startReady()
+	fx.MustStop()
+	fx.StartReady()
 	fx.wantAll(c, 0, 150)
 	fx.must(wait())
 	c.Close()
@@ -508,7 +509,7 @@ func TestRunSurvivesAgentLossButNotRedisLoss(t *testing.T) {
 	run := fx.start()
 	fx.must(fx.redis().ConfigSet(t.Context(), "maxmemory", "1").Err())
 	_, wait = putAll(run, 3)
-	polltest.Until(t, "Redis has refused a frame", func() error { return containsAll(fx.redis().Info(t.Context(), "errorstats").Val(), "OOM") })
+	polltest.Until(t, "Redis has refused a frame", func() error { return agenttest.ContainsAll(fx.redis().Info(t.Context(), "errorstats").Val(), "OOM") })
 	fx.must(fx.redis().ConfigSet(t.Context(), "maxmemory", "1gb").Err())
 	fx.wantAll(c, 0, 3)
 	fx.must(wait())

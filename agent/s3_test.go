@@ -21,34 +21,35 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 const s3Token = "the-token-of-the-s3-test"
 
-func (p *proc) s3Address() string { return net.JoinHostPort(p.host, "5003") }
+func s3AddressOf(p *agenttest.Agent) string { return net.JoinHostPort(p.Host, "5003") }
 
-// s3 returns a client of the agent's endpoint, once the agent knows the buckets.
-func (p *proc) s3(ca string, buckets []string) *minio.Core {
-	p.t.Helper()
+// s3Client returns a client of the agent's endpoint, once the agent knows the buckets.
+func s3Client(p *agenttest.Agent, ca string, buckets []string) *minio.Core {
+	p.T.Helper()
 	authority, err := os.ReadFile(ca)
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: certs.Name}}
-	p.t.Cleanup(transport.CloseIdleConnections)
-	core, err := minio.NewCore(p.s3Address(), &minio.Options{
+	p.T.Cleanup(transport.CloseIdleConnections)
+	core, err := minio.NewCore(s3AddressOf(p), &minio.Options{
 		Creds: credentials.NewStaticV4("ada", s3Token, ""), Secure: true, Transport: transport, TrailingHeaders: true, MaxRetries: 1,
 	})
 	if err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 	for _, bucket := range buckets {
-		polltest.Until(p.t, "the agent serves "+bucket, func() error {
-			_, err := core.Client.PutObject(p.t.Context(), bucket, "probe", strings.NewReader("x"), 1, minio.PutObjectOptions{})
+		polltest.Until(p.T, "the agent serves "+bucket, func() error {
+			_, err := core.Client.PutObject(p.T.Context(), bucket, "probe", strings.NewReader("x"), 1, minio.PutObjectOptions{})
 			return err
 		})
 	}
@@ -58,14 +59,14 @@ func (p *proc) s3(ca string, buckets []string) *minio.Core {
 // Three agents with TLS and tokens serve a persistent instance and a cluster of the first.
 func TestS3IsServedByEveryAgent(t *testing.T) {
 	t.Parallel()
-	s, authority, buckets := newThreeAgents(t), certstest.New(t), []string{"archive", "hot"}
+	s, authority, buckets := agenttest.NewDeployment(t, 3), certstest.New(t), []string{"archive", "hot"}
 	ca := authority.File(t.TempDir())
-	shared := []string{"FRAMEDB_API_TOKENS_FILE=" + secretFile(t, "ada writer "+s3Token), "FRAMEDB_PASSWORD_FILE=" + secretFile(t, "the-password-of-all-agents")}
-	for i, p := range s.procs {
-		s.start(i, append(append(tlsEnv(authority.Agent(t.TempDir())), shared...), "FRAMEDB_S3_LISTEN="+p.s3Address(), fmt.Sprint("FRAMEDB_NODE_TAG=tag-", i))...)
+	s.Env = []string{"FRAMEDB_API_TOKENS_FILE=" + agenttest.File(t, "ada writer "+s3Token)}
+	for i, p := range s.Agents {
+		p.Env = append(agenttest.TLSEnv(authority.Agent(t.TempDir())), "FRAMEDB_S3_LISTEN="+s3AddressOf(p), fmt.Sprint("FRAMEDB_NODE_TAG=tag-", i))
 	}
-	s.awaitAll()
-	own, err := client.New(client.Config{Addrs: []string{"unix://" + s.procs[0].dir + "/agent.sock"}, CAFile: ca})
+	s.StartReady()
+	own, err := client.New(client.Config{Addrs: []string{s.Agents[0].SocketAddr()}, CAFile: ca})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,11 +77,11 @@ func TestS3IsServedByEveryAgent(t *testing.T) {
 	if _, err := own.CreateCluster(t.Context(), wire.CreateCluster{Name: "hot", ClusterSpec: wire.ClusterSpec{NodeTag: "tag-0", Replicas: 1, Quorum: 1}}, 2*time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	second, third := s.procs[1].s3(ca, buckets), s.procs[2].s3(ca, buckets)
+	second, third := s3Client(s.Agents[1], ca, buckets), s3Client(s.Agents[2], ca, buckets)
 	for _, bucket := range buckets {
 		checkOneCreatorWins(t, bucket, second, third)
 	}
-	checkPlaintextIsRefused(t, s.procs[1].s3Address())
+	checkPlaintextIsRefused(t, s3AddressOf(s.Agents[1]))
 
 	data := make([]byte, 6<<20)
 	rand.Read(data)
@@ -91,7 +92,7 @@ func TestS3IsServedByEveryAgent(t *testing.T) {
 		}
 		putPart(t, second, bucket, ids[bucket], 1, data[:5<<20])
 	}
-	s.procs[1].kill()
+	s.Agents[1].Kill()
 	for _, bucket := range buckets {
 		putPart(t, third, bucket, ids[bucket], 2, data[5<<20:])
 		completeListedParts(t, third, bucket, ids[bucket])
@@ -182,13 +183,5 @@ func checkPlaintextIsRefused(t *testing.T, addr string) {
 	defer res.Body.Close()
 	if text, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusBadRequest || !bytes.Contains(text, []byte("<Message>this agent speaks TLS")) {
 		t.Errorf("%s: %s", res.Status, text)
-	}
-}
-
-func TestS3WithoutTokensRaisesNotice(t *testing.T) {
-	for listen, want := range map[string]int{"[::]:5003": 1, "127.0.0.1:5003": 0, "": 0} {
-		if got := (&agent{cfg: Config{Listen: "127.0.0.1:5000", S3Listen: listen}}).securityFindings(); len(got) != want {
-			t.Errorf("%s: %+v", listen, got)
-		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -24,20 +24,20 @@ import (
 func TestMembersFollowNewAddress(t *testing.T) {
 	t.Parallel()
 	const before, after = "10.88.0.1", "10.88.0.2"
-	l, p := newLab(t, 1), newProc(t)
-	p.process.Prefix, p.host = []string{"ip", "netns", "exec", l.netns(1)}, before
-	p.startReady()
-	p.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 2, "quorum": 1}`)
-	p.change(http.MethodPost, "/v1/sources/cam/mappings", `{"node_tag": "node-1"}`)
-	p.change(http.MethodPut, "/v1/frames/cam/cam%3F0%3F0__1/8x8", "pixels")
+	l, p := agenttest.NewLab(t, 1), agenttest.New(t)
+	p.Prefix, p.Host, p.ViaSocket = l.On(1), before, true
+	p.StartReady()
+	p.Change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 2, "quorum": 1}`)
+	p.Change(http.MethodPost, "/v1/sources/cam/mappings", `{"node_tag": "node-1"}`)
+	p.Change(http.MethodPut, "/v1/frames/cam/cam%3F0%3F0__1/8x8", "pixels")
 
-	l.ip("-n %s addr del %s/24 dev eth0", l.netns(1), before)
-	l.ip("-n %s addr add %s/24 dev eth0", l.netns(1), after)
-	p.awaitStatus(6, "no longer has its address "+before)
-	p.term()
-	p.host = after
-	p.startReady()
-	api, key := p.client(), wire.NewFrameKey("cam", 0, 0, 1).Data("8x8")
+	l.IP("-n %s addr del %s/24 dev eth0", l.Namespace(1), before)
+	l.IP("-n %s addr add %s/24 dev eth0", l.Namespace(1), after)
+	p.AwaitStatus(6, "no longer has its address "+before)
+	p.MustStop()
+	p.Host = after
+	p.StartReady()
+	api, key := p.Client(), wire.NewFrameKey("cam", 0, 0, 1).Data("8x8")
 	polltest.Until(t, "the cluster is ready at the new address", func() error {
 		c, err := api.Cluster(t.Context(), "c")
 		members, errMembers := api.Instances(t.Context(), client.InstanceQuery{Cluster: "c"})
@@ -53,18 +53,16 @@ func TestMembersFollowNewAddress(t *testing.T) {
 
 func TestFrozenForwarderIsReplaced(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.env = []string{forwardersEnv + "=1"}
-	p.startReady()
-	p.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
+	p := agenttest.Start(t)
+	p.Change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
 	forwarder := func() (pid int) {
-		text, _ := os.ReadFile(filepath.Join(p.dir, datadir.ProcessDir, "c", "forwarder.pid"))
+		text, _ := os.ReadFile(filepath.Join(p.ClusterDir("c"), "forwarder.pid"))
 		fmt.Sscan(string(regexp.MustCompile(`\d+`).Find(text)), &pid)
 		return pid
 	}
 	awaitForwarder := func(former int) (pid int) {
 		polltest.Until(t, "a new forwarder", polltest.Holds(func() bool {
-			p.call(http.MethodPost, "/v1/clusters/c/sync", "")
+			p.Call(http.MethodPost, "/v1/clusters/c/sync", "")
 			pid = forwarder()
 			return pid != 0 && pid != former
 		}))
@@ -87,11 +85,11 @@ func TestServersRunUnderSystemdSandbox(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mount namespaces need root")
 	}
-	p := newProc(t)
-	p.process.Attr = syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, AmbientCaps: []uintptr{unix.CAP_LEASE}}
-	p.startReady()
-	p.change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
-	servers := p.redisPIDs()
+	p := agenttest.New(t)
+	p.Attr = syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, AmbientCaps: []uintptr{unix.CAP_LEASE}}
+	p.StartReady()
+	p.Change(http.MethodPost, "/v1/clusters?wait=120s", `{"name": "c", "node_tag": "node-1", "replicas": 1, "quorum": 1}`)
+	servers := p.PIDs("redis")
 	if len(servers) != 2 {
 		t.Fatalf("the servers are %v", servers)
 	}
@@ -100,15 +98,15 @@ func TestServersRunUnderSystemdSandbox(t *testing.T) {
 			t.Errorf("process %d has inherited a capability: %s, %v", pid, regexp.MustCompile(`CapAmb.*`).Find(status), err)
 		}
 	}
-	p.term()
-	pidFiles, _ := filepath.Glob(filepath.Join(p.dir, datadir.ProcessDir, "c", "0", "*.pid"))
+	p.MustStop()
+	pidFiles, _ := filepath.Glob(filepath.Join(p.ClusterDir("c"), "0", "*.pid"))
 	for _, file := range pidFiles { // the agent has to find the servers in the process table
 		os.Remove(file)
 	}
-	p.startReady()
-	p.change(http.MethodPost, "/v1/clusters/c/sync", "")
-	p.awaitStatus(0, " ready ")
-	if now := p.redisPIDs(); len(pidFiles) != 2 || !slices.Equal(now, servers) {
+	p.StartReady()
+	p.Change(http.MethodPost, "/v1/clusters/c/sync", "")
+	p.AwaitStatus(0, " ready ")
+	if now := p.PIDs("redis"); len(pidFiles) != 2 || !slices.Equal(now, servers) {
 		t.Errorf("without the files %v, the servers %v have become %v", pidFiles, servers, now)
 	}
 }

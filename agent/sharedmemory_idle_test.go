@@ -8,16 +8,18 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/sharedmem"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
 // The agent has 256 file descriptors, and programs open twice as many connections.
 func TestSharedMemoryConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.process.Prefix = []string{"sh", "-c", `ulimit -n 256 && exec "$@"`, "sh"}
-	p.startReady()
+	p := agenttest.New(t)
+	p.Prefix = []string{"sh", "-c", `ulimit -n 256 && exec "$@"`, "sh"}
+	p.ViaSocket = true
+	p.StartReady()
 	dial := func() net.Conn {
-		conn, err := net.Dial("unixpacket", sharedmem.SocketPath(filepath.Join(p.dir, "agent.sock")))
+		conn, err := net.Dial("unixpacket", sharedmem.SocketPath(filepath.Join(p.Dir, "agent.sock")))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +52,7 @@ func TestSharedMemoryConnectionsAreBounded(t *testing.T) {
 	if !answers(program, new(sharedmem.Request).Append(nil)) {
 		t.Error("the first program has lost its connection")
 	}
-	if status, answer := p.call(http.MethodGet, "/readyz", ""); status != http.StatusOK {
+	if status, answer := p.Call(http.MethodGet, "/readyz", ""); status != http.StatusOK {
 		t.Errorf("%d %v", status, answer)
 	}
 }

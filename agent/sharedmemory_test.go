@@ -3,24 +3,23 @@ package agent
 import (
 	"bytes"
 	"fmt"
-	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // A program reads its frames from shared memory, even after the agent is killed and
 // restarted.
 func TestSharedMemorySurvivesAgentRestart(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	p.post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
-	p.post("/routing/createMapping", `{"sourceId": "camera-001", "nodeTag": "node-1"}`)
-	db, err := client.Open(t.Context(), client.Config{Addrs: []string{"unix://" + p.dir + "/agent.sock"}})
+	p := agenttest.Start(t)
+	p.Post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 1, "quorum": 1, "enableMetrics": false}`)
+	p.Post("/routing/createMapping", `{"sourceId": "camera-001", "nodeTag": "node-1"}`)
+	db, err := client.Open(t.Context(), client.Config{Addrs: []string{p.SocketAddr()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,49 +42,23 @@ func TestSharedMemorySurvivesAgentRestart(t *testing.T) {
 		}
 		return nil
 	}
-	eventually(t, func() error { return check(1) })
-	if served := metric(t, p, `framedb_shared_memory_reads_total{result="served"}`); served == "0" || served == "" {
+	polltest.Eventually(t, func() error { return check(1) })
+	if served := p.Metric(`framedb_shared_memory_reads_total{result="served"}`); served == "0" || served == "" {
 		t.Errorf("the metrics tell of %q reads", served)
 	}
-	p.kill()
+	p.Kill()
 	if err := check(0); err != nil {
 		t.Errorf("without the agent: %v", err)
 	}
-	p.startReady()
-	eventually(t, func() error { return check(1) })
+	p.StartReady()
+	polltest.Eventually(t, func() error { return check(1) })
 }
 
 // Without shared memory, an agent still starts and responds like an older version.
 func TestAgentRunsWithoutSharedMemory(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.env = []string{"FRAMEDB_SHARED_MEMORY_BYTES=0"}
-	p.startReady()
-	if limit := metric(t, p, "framedb_shared_memory_limit_bytes"); limit != "" {
+	p := agenttest.Start(t, "FRAMEDB_SHARED_MEMORY_BYTES=0")
+	if limit := p.Metric("framedb_shared_memory_limit_bytes"); limit != "" {
 		t.Errorf("it may take %s bytes", limit)
 	}
-}
-
-// metric is the value of a metric, "" if there is none.
-func metric(t *testing.T, p *proc, name string) string {
-	t.Helper()
-	return valueIn(p.metrics(), name)
-}
-
-// sharedReads returns how often shared memory has served a frame, and has read one from Redis.
-func (p *proc) sharedReads() (served, filled int) {
-	p.t.Helper()
-	exposition := p.metrics()
-	served, _ = strconv.Atoi(valueIn(exposition, `framedb_shared_memory_reads_total{result="served"}`))
-	filled, _ = strconv.Atoi(valueIn(exposition, "framedb_shared_memory_filled_total"))
-	return served, filled
-}
-
-func valueIn(exposition, name string) string {
-	for line := range strings.Lines(exposition) {
-		if value, found := strings.CutPrefix(line, name+" "); found {
-			return strings.TrimSpace(value)
-		}
-	}
-	return ""
 }

@@ -5,16 +5,18 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	p.framedb("storage create disk", 0)
-	p.framedb("object put disk/key -", 0)
+	p := agenttest.Start(t)
+	p.Framedb("storage create disk", 0)
+	p.Framedb("object put disk/key -", 0)
 
-	db, err := sql.Open("mysql", p.diskReady("disk", p.password()).DSN())
+	db, err := sql.Open("mysql", p.AwaitDatabase("disk", p.Password()).DSN())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +38,7 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	}
 	awaitConnections := func(least, most int) {
 		t.Helper()
-		eventually(t, func() error {
+		polltest.Eventually(t, func() error {
 			if n := number("SELECT COUNT(*) - 1 FROM information_schema.processlist WHERE db = 'framedb'"); n < least || n > most {
 				return fmt.Errorf("the agent has %d connections, want %d to %d", n, least, most)
 			}
@@ -49,7 +51,7 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	burst := func() {
 		execute("LOCK TABLES data_table WRITE")
 		for range 8 {
-			requests.Go(func() { _ = p.execute(t.Context(), "object stat disk/key", 0) })
+			requests.Go(func() { _ = p.TryFramedb(t.Context(), "object stat disk/key", 0) })
 		}
 	}
 	release := func() {
@@ -67,7 +69,7 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	awaitConnections(0, 3)
 
 	// Other programs take all connections.
-	others, err := sql.Open("mysql", p.diskReady("disk", p.password()).DSN())
+	others, err := sql.Open("mysql", p.AwaitDatabase("disk", p.Password()).DSN())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +85,7 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 
 	burst()
 	defer release()
-	eventually(t, func() error {
-		return p.execute(t.Context(), "status", 0, "persistent instance disk has recently refused node", "max_connections")
+	polltest.Eventually(t, func() error {
+		return p.TryFramedb(t.Context(), "status", 0, "persistent instance disk has recently refused node", "max_connections")
 	})
 }

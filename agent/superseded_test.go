@@ -2,18 +2,19 @@ package agent
 
 import (
 	"errors"
-	"net"
 	"net/http"
-	"os"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // waitForFinding waits until `framedb doctor` reports a problem that contains all the words.
-func (p *proc) waitForFinding(addr string, words ...string) {
-	p.t.Helper()
-	eventually(p.t, func() error {
-		out, err := runDoctor(p.t, addr)
+func waitForFinding(p *agenttest.Agent, addr string, words ...string) {
+	p.T.Helper()
+	polltest.Eventually(p.T, func() error {
+		out, err := runDoctor(p.T, addr)
 		if err == nil {
 			return errors.New("all is well: " + out)
 		}
@@ -29,21 +30,19 @@ func (p *proc) waitForFinding(addr string, words ...string) {
 // TestDuplicateNodeNameIsRejected: the second one never becomes ready, and both say why.
 func TestDuplicateNodeNameIsRejected(t *testing.T) {
 	t.Parallel()
-	first, second := newProc(t), newProc(t)
-	first.env = []string{"FRAMEDB_RAFT_BIND=" + net.JoinHostPort(first.host, "5001"), "FRAMEDB_GOSSIP_BIND=" + net.JoinHostPort(first.host, "5002")}
-	first.startReady("--node-name", "worker")
-	listen := net.JoinHostPort(second.host, "5000")
-	second.start("--node-name", "worker", "--join", net.JoinHostPort(first.host, "5002"), "--listen", listen)
-	eventually(t, func() error { // /readyz is the only request that the first one gets before that
-		if status, _ := first.call(http.MethodGet, "/readyz", ""); status == http.StatusOK {
+	first, second := agenttest.New(t), agenttest.New(t)
+	first.StartReady("--node-name", "worker")
+	agenttest.Must(t, second.Start("--node-name", "worker", "--join", first.Gossip()))
+	polltest.Eventually(t, func() error { // /readyz is the only request that the first one gets before that
+		if status, _ := first.Call(http.MethodGet, "/readyz", ""); status == http.StatusOK {
 			return errors.New("the first one has not noticed the second")
 		}
 		return nil
 	})
-	for _, addr := range []string{"http://" + first.addr, "http://" + listen} {
-		first.waitForFinding(addr, "two agents are named worker", first.host, second.host, "--node-name")
+	for _, addr := range []string{"http://" + first.Addr(), "http://" + second.Addr()} {
+		waitForFinding(first, addr, "two agents are named worker", first.Host, second.Host, "--node-name")
 	}
-	if status, answer := first.call(http.MethodPut, "/v1/nodes/worker/label", `{"label": "gpu"}`); status != 200 {
+	if status, answer := first.Call(http.MethodPut, "/v1/nodes/worker/label", `{"label": "gpu"}`); status != 200 {
 		t.Errorf("the first one takes no changes: %d %v", status, answer)
 	}
 }
@@ -52,32 +51,28 @@ func TestDuplicateNodeNameIsRejected(t *testing.T) {
 // directories.
 func TestRecoverRejectsReturningVoters(t *testing.T) {
 	t.Parallel()
-	s := newThreeAgents(t)
-	s.startReady(0, 1, 2)
-	s.label(1, "before")
-	for _, p := range s.procs {
-		p.term()
+	s := agenttest.NewDeployment(t, 3)
+	s.StartReady()
+	setLabel(s, 1, "before")
+	for _, p := range s.Agents {
+		p.MustStop()
 	}
-	n1 := s.procs[0]
-	if reported, err := recoverIn(t, n1.dir, "--voter", "n1="+net.JoinHostPort(n1.host, "5001"), "--lost"); err != nil {
+	n1 := s.Agents[0]
+	if reported, err := recoverIn(t, n1.Dir, "--voter", "n1="+n1.Raft(), "--lost"); err != nil {
 		t.Fatalf("%v\n%s", err, reported)
 	}
-	s.startReady(0)
-	s.start(1)
-	s.start(2)
-	lost := "http://" + net.JoinHostPort(s.procs[1].host, "5000")
-	n1.waitForFinding(lost, "declared lost", "empty")
-	n1.waitForFinding("http://"+n1.addr, "agent n2", "agent n3", "declared lost", "empty")
-	s.procs[1].addr = net.JoinHostPort(s.procs[1].host, "5000")
-	if status, answer := s.procs[1].call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "after"}`); status < 400 {
+	n1.StartReady()
+	agenttest.Must(t, s.Agents[1].Start())
+	agenttest.Must(t, s.Agents[2].Start())
+	lost := "http://" + s.Agents[1].Addr()
+	waitForFinding(n1, lost, "declared lost", "empty")
+	waitForFinding(n1, "http://"+n1.Addr(), "agent n2", "agent n3", "declared lost", "empty")
+	if status, answer := s.Agents[1].Call(http.MethodPut, "/v1/nodes/n1/label", `{"label": "after"}`); status < 400 {
 		t.Errorf("a lost agent acknowledged a change: %d %v", status, answer)
 	}
-	for _, p := range s.procs[1:] {
-		p.kill()
-		if err := errors.Join(os.RemoveAll(p.dir), os.Mkdir(p.dir, 0o700)); err != nil {
-			t.Fatal(err)
-		}
+	for _, p := range s.Agents[1:] {
+		p.LoseDisk()
 	}
-	s.startReady(1, 2)
-	s.awaitLabel("before", 0, 1, 2)
+	s.StartReady()
+	awaitLabel(s, "before", 0, 1, 2)
 }

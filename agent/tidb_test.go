@@ -6,6 +6,9 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // TestAgentRunsRealTiDB manages an instance by the routes of the first FrameDB. Its use must be
@@ -15,18 +18,16 @@ func TestAgentRunsRealTiDB(t *testing.T) {
 	if program == "" {
 		t.Skip("run make test-tidb")
 	}
-	p := newProc(t)
-	p.env = []string{"FRAMEDB_TIDB_SERVER=" + program}
-	p.startReady()
+	p := agenttest.Start(t, "FRAMEDB_TIDB_SERVER="+program)
 	const routes = "/framedb/persistent-instances"
-	p.change(http.MethodPost, routes, `{"framedb_id": "disk", "node_selector": {"framedb": "node-1"}, "storage_size": "4Mi"}`)
-	eventually(t, func() error {
-		_, answer := p.call(http.MethodGet, routes+"/disk", "")
-		return containsAll(fmt.Sprint(answer), "engine:tidb", "url:mysql://")
+	p.Change(http.MethodPost, routes, `{"framedb_id": "disk", "node_selector": {"framedb": "node-1"}, "storage_size": "4Mi"}`)
+	polltest.Eventually(t, func() error {
+		_, answer := p.Call(http.MethodGet, routes+"/disk", "")
+		return agenttest.ContainsAll(fmt.Sprint(answer), "engine:tidb", "url:mysql://")
 	})
 	for i := range 4 {
-		eventually(t, func() error {
-			if status, text := p.put(fmt.Sprint("/v1/framedbs/disk/objects/", i), strings.Repeat("x", 1<<20)); status >= 300 {
+		polltest.Eventually(t, func() error {
+			if status, text := putText(p, fmt.Sprint("/v1/framedbs/disk/objects/", i), strings.Repeat("x", 1<<20)); status >= 300 {
 				return fmt.Errorf("put: %s", text)
 			}
 			return nil
@@ -34,19 +35,19 @@ func TestAgentRunsRealTiDB(t *testing.T) {
 	}
 	awaitWarning := func(want bool) {
 		t.Helper()
-		eventually(t, func() error {
-			if out, _ := p.runStatus("--check", "--addr", "http://"+p.addr); strings.Contains(out, "persistent instance disk uses") != want {
+		polltest.Eventually(t, func() error {
+			if out, _ := p.RunStatus("--check", "--addr", "http://"+p.Addr()); strings.Contains(out, "persistent instance disk uses") != want {
 				return fmt.Errorf("status says:\n%s", out)
 			}
 			return nil
 		})
 	}
 	awaitWarning(true)
-	p.change(http.MethodPost, routes+"/disk/update", `{"storageSize": "1Gi"}`)
+	p.Change(http.MethodPost, routes+"/disk/update", `{"storageSize": "1Gi"}`)
 	awaitWarning(false)
-	p.change(http.MethodDelete, routes+"/disk", "")
-	p.diskGone("disk")
-	if pids := p.pidsOf("tidb"); len(pids) > 0 {
+	p.Change(http.MethodDelete, routes+"/disk", "")
+	p.AwaitStorageGone("disk")
+	if pids := p.PIDs("tidb"); len(pids) > 0 {
 		t.Errorf("processes %v are left", pids)
 	}
 }

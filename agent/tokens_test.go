@@ -12,6 +12,8 @@ import (
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // Programs and the command line authenticate with a token, which is rotated without a
@@ -26,14 +28,12 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 		}
 		return path
 	}
-	p := newProc(t)
-	p.env = []string{debugLog, "FRAMEDB_API_TOKENS_FILE=" + write("tokens", "rita reader reader-0123456789\nada admin "+former)}
-	p.startReady()
+	p := agenttest.Start(t, agenttest.DebugLog, "FRAMEDB_API_TOKENS_FILE="+write("tokens", "rita reader reader-0123456789\nada admin "+former))
 
 	framedb := func(args ...string) (code int, reported string) {
 		var out bytes.Buffer
 		root := cli.NewRoot("test")
-		root.SetArgs(append(args, "--addr", p.addr))
+		root.SetArgs(append(args, "--addr", p.Addr()))
 		root.SetOut(&out)
 		root.SetErr(&out)
 		return cli.Execute(t.Context(), root), out.String()
@@ -51,7 +51,7 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 	}
 
 	own := write("own", former)
-	c, err := client.New(client.Config{Addrs: []string{p.addr}, TokenFile: own})
+	c, err := client.New(client.Config{Addrs: []string{p.Addr()}, TokenFile: own})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 		t.Errorf("an admin's change: %v", err)
 	}
 	write("tokens", "ada admin "+next)
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		if err := check(); !errors.Is(err, wire.ErrUnauthorized) {
 			return fmt.Errorf("the former token is good still: %w", err)
 		}
@@ -78,7 +78,7 @@ func TestTokenAuthenticatesAndRotatesWithoutRestart(t *testing.T) {
 		t.Errorf("the token that was replaced: %v", err)
 	}
 	for _, secret := range []string{former, next} {
-		if strings.Contains(p.log(), secret) {
+		if strings.Contains(p.Log.All(), secret) {
 			t.Errorf("%s is in the log", secret)
 		}
 	}

@@ -5,20 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
-
-func tlsEnv(f certs.Files) []string {
-	return []string{"FRAMEDB_TLS_CERT_FILE=" + f.Cert, "FRAMEDB_TLS_KEY_FILE=" + f.Key, "FRAMEDB_TLS_CA_FILE=" + f.CA}
-}
 
 func TestWaitingAgentReportsReason(t *testing.T) {
 	t.Parallel()
 	key := func(letter string) []string {
-		return []string{"FRAMEDB_GOSSIP_KEY_FILE=" + secretFile(t, base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))}
+		return []string{"FRAMEDB_GOSSIP_KEY_FILE=" + agenttest.File(t, base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))}
 	}
-	ownAuthority := func() []string { return tlsEnv(certstest.New(t).Agent(t.TempDir())) }
+	ownAuthority := func() []string { return agenttest.TLSEnv(certstest.New(t).Agent(t.TempDir())) }
 	for _, c := range []struct {
 		name string
 		env  [2][]string
@@ -31,19 +28,21 @@ func TestWaitingAgentReportsReason(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			s := newThreeAgents(t)
-			s.start(0, c.env[0]...)
-			s.start(1, c.env[1]...)
-			for i, p := range s.procs[:2] {
-				p.waitForFinding(p.socketAddr(), c.want[i], "the agent runs")
-				eventually(t, func() error { return containsAll(p.log(), c.want[i]) })
+			s := agenttest.NewDeployment(t, 3)
+			for i, p := range s.Agents[:2] {
+				p.Env = c.env[i]
+				agenttest.Must(t, p.Start())
+			}
+			for i, p := range s.Agents[:2] {
+				waitForFinding(p, p.SocketAddr(), c.want[i], "the agent runs")
+				polltest.Eventually(t, func() error { return agenttest.ContainsAll(p.Log.All(), c.want[i]) })
 			}
 		})
 	}
 	t.Run("no join", func(t *testing.T) {
 		t.Parallel()
-		p := newProc(t)
-		p.start("--expect", "3")
-		p.waitForFinding(p.socketAddr(), "join is not set")
+		p := agenttest.New(t)
+		agenttest.Must(t, p.Start("--expect", "3"))
+		waitForFinding(p, p.SocketAddr(), "join is not set")
 	})
 }

@@ -2,9 +2,12 @@ package agent
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"net"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
@@ -20,12 +24,12 @@ import (
 func TestObjectWritersAgree(t *testing.T) {
 	t.Parallel()
 	s3Address := net.JoinHostPort(proctest.Loopback(), "5003")
-	p, ctx := newPipeline(t, "FRAMEDB_S3_LISTEN="+s3Address), t.Context()
+	p, ctx := agenttest.NewPipeline(t, "FRAMEDB_S3_LISTEN="+s3Address), t.Context()
 	hot := wire.CreateCluster{Name: "hot", ClusterSpec: wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1}} // "c1" is too short for a bucket
-	if _, err := p.db.Client().CreateCluster(ctx, hot, polltest.Timeout); err != nil {
+	if _, err := p.DB.Client().CreateCluster(ctx, hot, polltest.Timeout); err != nil {
 		t.Fatal(err)
 	}
-	store, err := p.db.Client().Objects(ctx, "hot")
+	store, err := p.DB.Client().Objects(ctx, "hot")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,14 +38,18 @@ func TestObjectWritersAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	data := bytes.Repeat([]byte("\x00\r\n\xff pixels"), 30_000)
-	file, user := fileWith(t, "shot.png", data), map[string]string{"camera": "gate 7"}
+	file, user := filepath.Join(t.TempDir(), "shot.png"), map[string]string{"camera": "gate 7"}
+	agenttest.Must(t, os.WriteFile(file, data, 0o600))
 	// Writers that open the file take the content type from its name. The others are told it.
 	writers := map[string]func(key string) error{
 		"command": func(key string) error {
-			return p.command(t, "object", "put", "hot/"+key, file, "--meta", "camera=gate 7")
+			if out, code := p.Execute(ctx, "object", "put", "hot/"+key, file, "--meta", "camera=gate 7"); code != 0 {
+				return errors.New(out)
+			}
+			return nil
 		},
 		"REST": func(key string) error {
-			_, _, err := p.request(http.MethodPut, "/v1/framedbs/hot/objects/"+key, http.Header{"Content-Type": {"image/png"}, "X-Framedb-Meta-Camera": {"gate 7"}}, data)
+			_, _, err := p.Request(http.MethodPut, "/v1/framedbs/hot/objects/"+key, http.Header{"Content-Type": {"image/png"}, "X-Framedb-Meta-Camera": {"gate 7"}}, bytes.NewReader(data))
 			return err
 		},
 		"S3": func(key string) error {
@@ -53,7 +61,7 @@ func TestObjectWritersAgree(t *testing.T) {
 			return err
 		},
 		"Python": func(key string) error {
-			_, err := p.python(t, `db.objects("hot").put(args[0], pathlib.Path(args[1]), meta={"camera": "gate 7"})`, key, file)
+			_, err := agenttest.Output(p.Python(ctx, `db.objects("hot").put(args[0], pathlib.Path(args[1]), meta={"camera": "gate 7"})`, key, file))
 			return err
 		},
 	}

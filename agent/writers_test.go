@@ -5,18 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
@@ -25,10 +22,16 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
+// writerPipeline is a pipeline with the Python program that writes to it.
+type writerPipeline struct {
+	*agenttest.Pipeline
+	pythonWriter *pythonWriter // nil until it is needed
+}
+
 // A frameWriter stores a frame in its own way, and returns the frame's key.
 type frameWriter struct {
 	name  string
-	write func(p *pipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error)
+	write func(p *writerPipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error)
 	// oneSize is true if the writer can give a frame only one size.
 	oneSize bool
 	// inRedis is true if the writer keeps the pixels of a local source in Redis.
@@ -36,22 +39,22 @@ type frameWriter struct {
 }
 
 var frameWriters = []frameWriter{
-	{name: "ingestion", write: (*pipeline).byIngestion},
-	{name: "python", write: (*pipeline).byPython},
-	{name: "PutFrame", write: (*pipeline).byPutFrame},
-	{name: "PUT", write: (*pipeline).byPUT, oneSize: true},
-	{name: "command", write: (*pipeline).byCommand},
-	{name: "StoreOnce", write: (*pipeline).byStoreOnce, inRedis: true},
+	{name: "ingestion", write: byIngestion},
+	{name: "python", write: byPython},
+	{name: "PutFrame", write: byPutFrame},
+	{name: "PUT", write: byPUT, oneSize: true},
+	{name: "command", write: byCommand},
+	{name: "StoreOnce", write: byStoreOnce, inRedis: true},
 }
 
 func TestWritersAgree(t *testing.T) {
 	t.Parallel()
-	p := newPipeline(t, "FRAMEDB_SHARED_MEMORY_BYTES=67108864")
+	p := &writerPipeline{Pipeline: agenttest.NewPipeline(t, "FRAMEDB_SHARED_MEMORY_BYTES=67108864")}
 	for _, w := range frameWriters {
 		for kind, metadata := range map[string]string{"plain": `{}`, "grouped": `{"groups":true}`, "local": `{"groups":true,"local_source":true}`} {
 			t.Run(w.name+"/"+kind, func(t *testing.T) {
-				s := &writtenSource{pipeline: p, t: t, writer: w, id: wire.SourceID(strings.ToLower(w.name) + "-" + kind)}
-				_, err := p.db.Client().CreateMapping(t.Context(), s.id, wire.CreateMapping{NodeTag: "node-1", Metadata: []byte(metadata)})
+				s := &writtenSource{writerPipeline: p, t: t, writer: w, id: wire.SourceID(strings.ToLower(w.name) + "-" + kind)}
+				_, err := p.DB.Client().CreateMapping(t.Context(), s.id, wire.CreateMapping{NodeTag: "node-1", Metadata: []byte(metadata)})
 				s.must(err)
 				if kind == "plain" {
 					s.checkPlain()
@@ -65,7 +68,7 @@ func TestWritersAgree(t *testing.T) {
 
 // writtenSource is a source that only one writer uses, so that it cannot profit from another.
 type writtenSource struct {
-	*pipeline
+	*writerPipeline
 	t      *testing.T
 	writer frameWriter
 	id     wire.SourceID
@@ -80,15 +83,15 @@ func (s *writtenSource) must(err error) {
 
 // write stores a new frame of rgb24 pixels.
 func (s *writtenSource) write(meta string) (f ingest.Frame, err error) {
-	s.n++
+	s.N++
 	f = ingest.Frame{
-		Key: wire.NewFrameKey(s.id, 0, 0, s.n), Time: time.Unix(1_700_000_000+int64(s.n), 0), Format: "rgb24", Meta: meta,
-		Sizes: []ingest.Size{{Name: "256x256", Data: bytes.Repeat([]byte{byte(s.n), 2, 3}, 256*256)}},
+		Key: wire.NewFrameKey(s.id, 0, 0, s.N), Time: time.Unix(1_700_000_000+int64(s.N), 0), Format: "rgb24", Meta: meta,
+		Sizes: []ingest.Size{{Name: "256x256", Data: bytes.Repeat([]byte{byte(s.N), 2, 3}, 256*256)}},
 	}
 	if !s.writer.oneSize {
-		f.Sizes = append(f.Sizes, ingest.Size{Name: "8x8", Data: bytes.Repeat([]byte{byte(s.n), 4, 5}, 8*8)})
+		f.Sizes = append(f.Sizes, ingest.Size{Name: "8x8", Data: bytes.Repeat([]byte{byte(s.N), 4, 5}, 8*8)})
 	}
-	f.Key, err = s.writer.write(s.pipeline, s.t, f)
+	f.Key, err = s.writer.write(s.writerPipeline, s.t, f)
 	return f, err
 }
 
@@ -104,21 +107,21 @@ func (s *writtenSource) checkPlain() {
 
 // checkGrouped checks what a consumer gets, and that it gets it without a read from Redis.
 func (s *writtenSource) checkGrouped(local bool) {
-	consumer, err := s.db.Consume(s.t.Context(), client.Consume{Sources: []string{string(s.id)}, Group: wire.GroupName(s.id), Size: "256x256"})
+	consumer, err := s.DB.Consume(s.t.Context(), client.Consume{Sources: []string{string(s.id)}, Group: wire.GroupName(s.id), Size: "256x256"})
 	s.must(err)
 	defer consumer.Close()
 	var f ingest.Frame
 	// Writers learn of a consumer late, and a busy agent may decline an offer.
 	s.must(polltest.TryEvery(100*time.Millisecond, polltest.Timeout, func() error {
-		served, filled := s.sharedReads()
-		f, err = s.write(fmt.Sprintf(`{"after":%d}`, s.n))
+		served, filled := s.SharedReads()
+		f, err = s.write(fmt.Sprintf(`{"after":%d}`, s.N))
 		s.must(err)
 		got, err := consumer.Take(s.t.Context(), 1)
 		s.must(err)
 		if g := got[0]; g.Key != f.Key.Data("256x256") || !g.Time.Equal(f.Time) || g.Format != f.Format || string(g.Meta) != f.Meta || !bytes.Equal(g.Data, f.Sizes[0].Data) {
 			s.t.Fatalf("the consumer gets %+v, want %s with time %v, format %s and meta %s", g.ConsumedFrame, f.Key, f.Time, f.Format, f.Meta)
 		}
-		if nowServed, nowFilled := s.sharedReads(); nowServed == served || nowFilled != filled {
+		if nowServed, nowFilled := s.SharedReads(); nowServed == served || nowFilled != filled {
 			return errors.New("the consumer's frame was read from Redis")
 		}
 		if inRedis := slices.Contains(s.keysOf(f), f.Key.Data("256x256")); inRedis == local {
@@ -132,7 +135,7 @@ func (s *writtenSource) checkGrouped(local bool) {
 
 func (s *writtenSource) checkByKey(f ingest.Frame) {
 	for _, size := range f.Sizes {
-		res, data, err := s.request(http.MethodGet, "/v1/frames/"+string(s.id)+"/"+url.PathEscape(f.Key.Data(size.Name)), nil, nil)
+		res, data, err := s.Request(http.MethodGet, "/v1/frames/"+string(s.id)+"/"+url.PathEscape(f.Key.Data(size.Name)), nil, nil)
 		s.must(err)
 		if format := res.Header.Get("X-Framedb-Format"); format != f.Format || !bytes.Equal(data, size.Data) {
 			s.t.Errorf("a reader of %s gets %d bytes with the format %q", size.Name, len(data), format)
@@ -142,7 +145,7 @@ func (s *writtenSource) checkByKey(f ingest.Frame) {
 
 // checkRelease lowers the count to zero without naming sizes.
 func (s *writtenSource) checkRelease(f ingest.Frame) {
-	_, err := s.db.DecrBatchKeys(s.t.Context(), s.id, []wire.Decrement{{Key: f.Key.Count(), By: 10}})
+	_, err := s.DB.DecrBatchKeys(s.t.Context(), s.id, []wire.Decrement{{Key: f.Key.Count(), By: 10}})
 	s.must(err)
 	if left := s.keysOf(f); len(left) > 0 {
 		s.t.Errorf("keys are left at zero: %q", left)
@@ -151,7 +154,7 @@ func (s *writtenSource) checkRelease(f ingest.Frame) {
 
 // keysOf returns those of the frame's count and data keys that Redis has.
 func (s *writtenSource) keysOf(f ingest.Frame) []string {
-	cluster, _, err := s.db.Cluster(s.t.Context(), s.id)
+	cluster, _, err := s.DB.Cluster(s.t.Context(), s.id)
 	s.must(err)
 	keys := []string{f.Key.Count()}
 	for _, size := range f.Sizes {
@@ -164,13 +167,13 @@ func (s *writtenSource) keysOf(f ingest.Frame) []string {
 	})
 }
 
-func (p *pipeline) byIngestion(t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
-	results, err := p.db.Client().Ingest(t.Context(), f.Key.Source(), []ingest.Frame{f}, client.IngestOptions{})
+func byIngestion(p *writerPipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
+	results, err := p.DB.Client().Ingest(t.Context(), f.Key.Source(), []ingest.Frame{f}, client.IngestOptions{})
 	return f.Key, errorOfResult(results, err)
 }
 
-func (p *pipeline) byStoreOnce(t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
-	results, err := p.db.StoreOnce(t.Context(), f.Key.Source(), []ingest.Frame{f}, frames.PutOptions{})
+func byStoreOnce(p *writerPipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
+	results, err := p.DB.StoreOnce(t.Context(), f.Key.Source(), []ingest.Frame{f}, frames.PutOptions{})
 	return f.Key, errorOfResult(results, err)
 }
 
@@ -181,31 +184,34 @@ func errorOfResult(results []ingest.Result, err error) error {
 	return err
 }
 
-func (p *pipeline) byPutFrame(t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
+func byPutFrame(p *writerPipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
 	sizes := map[string][]byte{}
 	for _, size := range f.Sizes {
 		sizes[size.Name] = size.Data
 	}
-	_, err := p.db.PutFrame(t.Context(), f.Key, sizes, frames.PutOptions{Time: f.Time, Format: f.Format, Meta: f.Meta})
+	_, err := p.DB.PutFrame(t.Context(), f.Key, sizes, frames.PutOptions{Time: f.Time, Format: f.Format, Meta: f.Meta})
 	return f.Key, err
 }
 
-func (p *pipeline) byPUT(_ *testing.T, f ingest.Frame) (wire.FrameKey, error) {
+func byPUT(p *writerPipeline, _ *testing.T, f ingest.Frame) (wire.FrameKey, error) {
 	query := url.Values{"time": {f.Time.Format(time.RFC3339)}, "format": {f.Format}}
 	path := fmt.Sprintf("/v1/frames/%s/%s/%s?%s", f.Key.Source(), url.PathEscape(f.Key.String()), f.Sizes[0].Name, query.Encode())
-	_, _, err := p.request(http.MethodPut, path, http.Header{wire.HeaderFrameMeta: {f.Meta}}, f.Sizes[0].Data)
+	_, _, err := p.Request(http.MethodPut, path, http.Header{wire.HeaderFrameMeta: {f.Meta}}, bytes.NewReader(f.Sizes[0].Data))
 	return f.Key, err
 }
 
-func (p *pipeline) byCommand(t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
-	args := []string{"frame", "put", string(f.Key.Source()), "--together", "--frame", fmt.Sprint(p.n), "--time", f.Time.Format(time.RFC3339), "--format", f.Format}
+func byCommand(p *writerPipeline, t *testing.T, f ingest.Frame) (wire.FrameKey, error) {
+	args := []string{"frame", "put", string(f.Key.Source()), "--together", "--frame", fmt.Sprint(p.N), "--time", f.Time.Format(time.RFC3339), "--format", f.Format}
 	for _, size := range f.Sizes {
 		args = append(args, "--size", size.Name, fileWith(t, size.Name, size.Data))
 	}
 	if f.Meta != "" {
 		args = append(args, "--meta", fileWith(t, "meta", []byte(f.Meta)))
 	}
-	return f.Key, p.command(t, args...)
+	if out, code := p.Execute(t.Context(), args...); code != 0 {
+		return f.Key, errors.New(out)
+	}
+	return f.Key, nil
 }
 
 // pythonWriter is a Python program that puts one frame for each line of its input. It outlives a write,
@@ -224,8 +230,8 @@ const pythonWriterScript = `for line in sys.stdin:
         answer = {"error": str(error)}
     print(json.dumps(answer), flush=True)`
 
-func (p *pipeline) startPythonWriter(t *testing.T) {
-	cmd := p.pythonCommand(t, pythonWriterScript)
+func startPythonWriter(p *writerPipeline, t *testing.T) {
+	cmd := p.Python(t.Context(), pythonWriterScript)
 	cmd.Stderr = t.Output()
 	stdin, stdinErr := cmd.StdinPipe()
 	stdout, stdoutErr := cmd.StdoutPipe()
@@ -240,9 +246,9 @@ func (p *pipeline) startPythonWriter(t *testing.T) {
 	})
 }
 
-func (p *pipeline) byPython(t *testing.T, f ingest.Frame) (key wire.FrameKey, err error) {
+func byPython(p *writerPipeline, t *testing.T, f ingest.Frame) (key wire.FrameKey, err error) {
 	if p.pythonWriter == nil {
-		p.startPythonWriter(t)
+		startPythonWriter(p, t)
 	}
 
 	args := []string{string(f.Key.Source()), fmt.Sprint(f.Time.Unix()), f.Format, f.Meta}
@@ -270,54 +276,4 @@ func fileWith(t *testing.T, name string, data []byte) string {
 		t.Fatal(err)
 	}
 	return path
-}
-
-// request returns an error unless the status reports success.
-func (p *pipeline) request(method, path string, header http.Header, body []byte) (*http.Response, []byte, error) {
-	req, err := http.NewRequest(method, "http://"+p.addr+path, bytes.NewReader(body))
-	if err != nil {
-		return nil, nil, err
-	}
-	req.Header, req.Close = header, true
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, nil, err
-	}
-	defer res.Body.Close()
-	data, err := io.ReadAll(res.Body)
-	if err == nil && res.StatusCode >= 300 {
-		err = fmt.Errorf("%s: %s", res.Status, data)
-	}
-	return res, data, err
-}
-
-// command runs the command line in this process.
-func (p *pipeline) command(t *testing.T, args ...string) error {
-	root, out := cli.NewRoot("test"), new(agenttest.Log)
-	root.SetOut(out)
-	root.SetErr(out)
-	root.SetArgs(append([]string{"--addr", p.socketAddr()}, args...))
-	if cli.Execute(t.Context(), root) != 0 {
-		return errors.New(out.String())
-	}
-	return nil
-}
-
-// pythonCommand prepares a script that has the variables args and db.
-func (p *pipeline) pythonCommand(t *testing.T, script string, args ...string) *exec.Cmd {
-	const start = "import framedb, json, pathlib, sys\nargs, db = sys.argv[1:], framedb.connect(retry_for=120)\n"
-	cmd := exec.CommandContext(t.Context(), "python3", append([]string{"-c", start + script}, args...)...)
-	cmd.Env = append(os.Environ(), "PYTHONPATH=../client/python/src", client.EnvAddr+"="+p.socketAddr())
-	return cmd
-}
-
-// python runs such a script, and returns its output.
-func (p *pipeline) python(t *testing.T, script string, args ...string) (string, error) {
-	cmd, stderr := p.pythonCommand(t, script, args...), new(strings.Builder)
-	cmd.Stderr = stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%w: %s", err, stderr)
-	}
-	return string(out), err
 }

@@ -65,17 +65,15 @@ func (d *deployment) await(f func() error) {
 func deploy(t *testing.T, agents int, spec wire.ClusterSpec) *deployment {
 	d := &deployment{T: t, signer: certstest.New(t), redisDir: t.TempDir()}
 	own, redis := d.signer.Agent(t.TempDir()), d.signer.Redis(d.redisDir)
-	for i := range agents {
-		a := agenttest.New(t, "FRAMEDB_TLS_CERT_FILE="+own.Cert, "FRAMEDB_TLS_KEY_FILE="+own.Key, "FRAMEDB_TLS_CA_FILE="+own.CA,
-			"FRAMEDB_REDIS_TLS_CERT_FILE="+redis.Cert, "FRAMEDB_REDIS_TLS_KEY_FILE="+redis.Key, "FRAMEDB_NODE_NAME=n"+strconv.Itoa(i))
-		if i > 0 {
-			a.Env = append(a.Env, "FRAMEDB_JOIN="+d.agents[0].Gossip(), "FRAMEDB_PASSWORD_FILE="+d.agents[0].Dir+"/password")
-		}
-		d.check(a.Start())
-		d.check(a.WaitReady())
-		d.agents = append(d.agents, a)
+	env := append(agenttest.TLSEnv(own), agenttest.QuickSpill, "FRAMEDB_REDIS_TLS_CERT_FILE="+redis.Cert, "FRAMEDB_REDIS_TLS_KEY_FILE="+redis.Key)
+	all := agenttest.NewDeployment(t, 1, env...)
+	for i := 1; i < agents; i++ {
+		all.Add(wire.NodeName(fmt.Sprint("n", i+1)))
 	}
-	d.Client = must(client.New(client.Config{Addrs: []string{"unix://" + d.agents[0].Socket()}, CAFile: own.CA}))
+	all.StartReady()
+	d.agents = all.Agents
+
+	d.Client = must(client.New(client.Config{Addrs: []string{d.agents[0].SocketAddr()}, CAFile: own.CA}))
 	t.Cleanup(d.Close)
 	d.authority = redisdial.NewAuthority(time.Hour, func(ctx context.Context) (string, error) {
 		status, err := d.Status(ctx)
@@ -230,8 +228,7 @@ func TestTLSSwitchKeepsWritesAcrossOwnerRestart(t *testing.T) {
 	_, _, err := unconnected.Master(t.Context()) // no agent can tell it of the switch
 	d.check(err)
 	w.verify()
-	d.check(owner.Start())
-	d.check(owner.WaitReady())
+	owner.StartReady()
 	d.awaitState(wire.TLSOn)
 	w.verify()
 

@@ -51,14 +51,7 @@ type deployment struct {
 }
 
 func start(t *testing.T) deployment {
-	a := agenttest.New(t, "FRAMEDB_NODE_TAG=010")
-	if err := a.Start(); err != nil {
-		t.Fatal(err)
-	}
-	if err := a.WaitReady(); err != nil {
-		t.Fatal(err)
-	}
-	d := deployment{t, a}
+	d := deployment{t, agenttest.Start(t, "FRAMEDB_NODE_TAG=010")}
 	polltest.Until(t, "the node has its tag", polltest.Holds(func() bool { return strings.Contains(d.run(0, "", "node", "list", "-o", "json"), `"010"`) }))
 	return d
 }
@@ -68,7 +61,7 @@ func (d deployment) run(code int, want string, args ...string) string {
 	d.Helper()
 	var stdout, stderr strings.Builder
 	root := cli.NewRoot("test")
-	root.SetArgs(append(args, "--addr", "unix://"+d.agent.Socket()))
+	root.SetArgs(append(args, "--addr", d.agent.SocketAddr()))
 	root.SetOut(&stdout)
 	root.SetErr(&stderr)
 	if got := cli.Execute(d.Context(), root); got != code || !strings.Contains(stdout.String()+stderr.String(), want) {
@@ -147,7 +140,7 @@ groups: [{group: slow, sources: [gate], keep_last: 500}]
 		}
 		d.run(code, want, append([]string{"apply", "-f", file}, flags...)...)
 	}
-	c, err := client.New(client.Config{Addrs: []string{"unix://" + d.agent.Socket()}})
+	c, err := client.New(client.Config{Addrs: []string{d.agent.SocketAddr()}})
 	if err != nil {
 		t.Fatal(err)
 	}

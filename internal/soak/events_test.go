@@ -150,7 +150,7 @@ func (fx *fixture) together(ctx context.Context) error {
 		return err
 	}
 	row, err := fx.api.Cluster(ctx, "c")
-	if err == nil && (row.Status.Owner != fx.name || row.Status.OwnerEpoch != 1) {
+	if err == nil && (row.Status.Owner != fx.Name || row.Status.OwnerEpoch != 1) {
 		err = fmt.Errorf("VIOLATION: %s took the cluster over from a healthy agent (epoch %d)", row.Status.Owner, row.Status.OwnerEpoch)
 	}
 	return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -52,7 +51,6 @@ type fixture struct {
 	api     *client.Client
 	db      *client.FrameDB
 	cluster *frames.Cluster
-	name    wire.NodeName
 
 	// era counts kills of the master, and life kills of the agent. Each is incremented both
 	// before and after a kill.
@@ -85,7 +83,10 @@ func newFixture(t *testing.T) *fixture {
 			t.Fatal(err)
 		}
 	}
-	fx := &fixture{t: t, Agent: startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[0]), gossip: g}
+	d := agenttest.NewDeployment(t, 1, agenttest.QuickSpill)
+	fx := &fixture{t: t, Agent: d.Agents[0], gossip: g}
+	fx.Env = []string{"FRAMEDB_GOSSIP_KEY_FILE=" + g.files[0]}
+	d.StartReady()
 	ctx := t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -97,16 +98,12 @@ func newFixture(t *testing.T) *fixture {
 	fx.api, fx.db, err = fx.open()
 	must(err)
 	t.Cleanup(func() { fx.db.Close() })
-	status, err := fx.api.Status(ctx)
-	must(err)
-	fx.name = status.Node
 	spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 3, Quorum: 2}
 	_, err = fx.api.CreateCluster(ctx, wire.CreateCluster{Name: "c", ClusterSpec: spec}, waitTimeout)
 	must(err)
 	// Start the second agent only after the cluster has an owner.
-	other := startAgent(t, "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1], "FRAMEDB_NODE_NAME=zz-other", "FRAMEDB_EXPECT=0",
-		"FRAMEDB_JOIN="+fx.Gossip(), "FRAMEDB_PASSWORD_FILE="+filepath.Join(fx.Dir, "password"))
-	g.nodes = []*agenttest.Agent{fx.Agent, other}
+	d.Add("zz-other", "FRAMEDB_GOSSIP_KEY_FILE="+g.files[1]).StartReady()
+	g.nodes = d.Agents
 	for _, s := range sources {
 		_, err = fx.api.CreateMapping(ctx, s, wire.CreateMapping{NodeTag: "node-1"})
 		must(err)
@@ -123,15 +120,6 @@ func newFixture(t *testing.T) *fixture {
 	must(fx.ready(ctx))
 	must(fx.registerSizes(ctx))
 	return fx
-}
-
-func startAgent(t *testing.T, env ...string) *agenttest.Agent {
-	t.Helper()
-	a := agenttest.New(t, env...)
-	if err := startReady(a); err != nil {
-		t.Fatal(err)
-	}
-	return a
 }
 
 // startReady starts an agent and waits until it is ready.
@@ -152,7 +140,7 @@ func eventually(desc string, timeout time.Duration, f func() error) error {
 
 // open creates new clients.
 func (fx *fixture) open() (*client.Client, *client.FrameDB, error) {
-	db, err := client.Open(fx.t.Context(), client.Config{Addrs: []string{"unix://" + fx.Socket()}, AddrsOnly: true, RetryFor: waitTimeout})
+	db, err := client.Open(fx.t.Context(), client.Config{Addrs: []string{fx.SocketAddr()}, AddrsOnly: true, RetryFor: waitTimeout})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -247,7 +235,7 @@ func (fx *fixture) idle(ctx context.Context) error {
 		}
 	}
 	waiting := map[string]int64{"leases": int64(len(leases))}
-	for _, list := range []string{frameList, frameList + ":taken:" + string(fx.name), decrList} {
+	for _, list := range []string{frameList, frameList + ":taken:" + string(fx.Name), decrList} {
 		n, err := rdb.LLen(ctx, list).Result()
 		if err != nil {
 			return err

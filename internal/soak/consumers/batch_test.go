@@ -61,7 +61,7 @@ func (b *batch) start(line string, more ...string) *program {
 	must(b.t, err)
 	defer log.Close()
 
-	connection := []string{"--addr", "unix://" + b.agents[0].Socket(), "--timeout", polltest.Timeout.String()}
+	connection := []string{"--addr", b.agents[0].SocketAddr(), "--timeout", polltest.Timeout.String()}
 	cmd := exec.Command(b.binary, slices.Concat(strings.Fields(line), more, connection)...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = b.dir, agenttest.Environ(), log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

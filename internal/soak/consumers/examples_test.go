@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // TestClientExamplesRun runs the Example functions of package client against an agent that is
@@ -24,16 +23,8 @@ func TestClientExamplesRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	program, names := buildExamples(t, string(source))
-	agent := agenttest.New(t)
-	if err := agent.Start(); err != nil {
-		t.Fatal(err)
-	}
-	polltest.Until(t, "the agent is ready", agent.WaitReady)
-	command := func(name string, args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+agent.Socket())
-		return cmd
-	}
+	agent := agenttest.Start(t)
+	command := func(name string, args ...string) *exec.Cmd { return agent.Command(t.Context(), name, args...) }
 	run := func(name string, args ...string) string {
 		out, err := command(name, args...).CombinedOutput()
 		if err != nil {

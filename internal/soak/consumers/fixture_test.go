@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/agent"
@@ -31,31 +28,16 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, agents int, binary string) *fixture {
-	fx := &fixture{}
-	password := filepath.Join(t.TempDir(), "password")
-	must(t, os.WriteFile(password, []byte("consumers"), 0o600))
-	var peers []string
-	for i := range agents {
-		a := agenttest.New(t, fmt.Sprint("FRAMEDB_NODE_NAME=node-", i), fmt.Sprint("FRAMEDB_NODE_TAG=any,tag-", i),
-			fmt.Sprint("FRAMEDB_EXPECT=", agents), "FRAMEDB_PASSWORD_FILE="+password)
-		a.Binary = binary
-		fx.agents, peers = append(fx.agents, a), append(peers, a.Gossip())
+	d := agenttest.NewDeployment(t, agents, agenttest.QuickSpill)
+	for i, a := range d.Agents {
+		a.Name, a.Binary = wire.NodeName(fmt.Sprint("node-", i)), binary
+		a.Env = []string{fmt.Sprint("FRAMEDB_NODE_TAG=any,tag-", i)}
 	}
-	for _, a := range fx.agents {
-		if agents > 1 {
-			a.Env = append(a.Env, "FRAMEDB_JOIN="+strings.Join(peers, ","))
-		}
-		must(t, a.Start())
-	}
-	for _, a := range fx.agents {
-		must(t, a.WaitReady())
-	}
-	var err error
-	fx.db, err = client.Open(t.Context(), client.Config{Addrs: []string{"unix://" + fx.agents[0].Socket()}, AddrsOnly: true, RetryFor: polltest.Timeout})
-	must(t, err)
-	t.Cleanup(func() { fx.db.Close() })
+	d.StartReady()
+
+	fx := &fixture{agents: d.Agents, db: d.Agents[0].Open()}
 	spec := wire.ClusterSpec{NodeTag: "tag-0", Replicas: 1, Quorum: 1}
-	_, err = fx.db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: "c", ClusterSpec: spec}, polltest.Timeout)
+	_, err := fx.db.Client().CreateCluster(t.Context(), wire.CreateCluster{Name: "c", ClusterSpec: spec}, polltest.Timeout)
 	must(t, err)
 	return fx
 }

@@ -35,7 +35,7 @@ func at(node wire.NodeName) func(wire.Group) bool {
 func TestConsumerChangesAgents(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 3, agenttest.Binary())
-	addrs := []string{"unix://" + fx.agents[0].Socket(), "node-1:80", "node-2:80"}
+	addrs := []string{fx.agents[0].SocketAddr(), "node-1:80", "node-2:80"}
 	remote := fx.connect(t, addrs[1:]...)
 	t.Run("rolling restart", func(t *testing.T) { rollingRestartMissesNothing(t, fx.camera(t, "rolling"), fx.connect(t, addrs...)) })
 

@@ -85,9 +85,7 @@ func canceledContextCostsNoFrame(t *testing.T, cam *camera) {
 func sigtermCostsNoFrame(t *testing.T, cam *camera) {
 	cam.write(1, 2)
 	command := func(args ...string) *exec.Cmd {
-		cmd := exec.CommandContext(t.Context(), agenttest.Binary(), append([]string{"consume", cam.name, "--group", cam.name, "--keep-last", "100000"}, args...)...)
-		cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+cam.agents[0].Socket())
-		return cmd
+		return cam.agents[0].Command(t.Context(), agenttest.Binary(), append([]string{"consume", cam.name, "--group", cam.name, "--keep-last", "100000"}, args...)...)
 	}
 	for range 3 {
 		cmd := command("--exec", "cat; echo; exec sleep 600")

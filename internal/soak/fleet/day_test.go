@@ -47,18 +47,18 @@ func TestFleetKeepsItsBooksForADay(t *testing.T) {
 // left there is missing from the books.
 func (f *fleet) drainAndReturn() {
 	n := f.nodes[1]
-	f.framedb("node drain %s", n.name)
+	f.framedb("node drain %s", n.Name)
 	if left := f.camerasOn(n); len(left) > 0 {
 		f.t.Fatalf("got the cameras %v on the drained node, want none", left)
 	}
 
 	n.stopPrograms()
 	f.must(n.Stop())
-	n.powerOff()
+	n.PowerOff()
 	f.awaitFrames(f.cameras, 2)
 
 	f.start(n)
-	f.framedb("node drain %s --undo", n.name)
+	f.framedb("node drain %s --undo", n.Name)
 	f.awaitClusters()
 	if back := f.camerasOn(n); len(back) > 0 {
 		f.t.Fatalf("got the cameras %v on the returned node, want none before a balance", back)
@@ -74,7 +74,7 @@ func (f *fleet) balance() {
 func (f *fleet) loseServer() {
 	n := f.nodes[2]
 	displaced := f.camerasOn(n)
-	n.powerOff()
+	n.PowerOff()
 	died := time.Now()
 	f.books.excuse(displaced, died)
 	n.stopPrograms()
@@ -115,9 +115,9 @@ func (f *fleet) awaitEvenAndLocal() {
 	for _, n := range f.nodes {
 		cameras := f.camerasOn(n)
 		if len(cameras) != 1 {
-			f.t.Fatalf("got the cameras %v on %s, want one", cameras, n.name)
+			f.t.Fatalf("got the cameras %v on %s, want one", cameras, n.Name)
 		}
-		f.until("a camera is read on its node", func() error { return f.books.checkReadOn(n.name, cameras[0]) })
+		f.until("a camera is read on its node", func() error { return f.books.checkReadOn(n.Name, cameras[0]) })
 	}
 }
 

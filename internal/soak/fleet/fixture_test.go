@@ -3,13 +3,8 @@ package fleet
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,7 +12,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -49,7 +43,6 @@ type fleet struct {
 
 type node struct {
 	*agenttest.Agent
-	name         wire.NodeName
 	api          *client.Client
 	stopPrograms func()
 }
@@ -57,17 +50,12 @@ type node struct {
 func startFleet(t *testing.T) *fleet {
 	f := &fleet{t: t, books: &books{byID: map[string]*frame{}, died: map[wire.SourceID]time.Time{}}}
 	url := videotest.NewCamera(t, videotest.Spec{Frames: 60 * fps, FPS: fps}, "").URL()
-	password := filepath.Join(t.TempDir(), "password")
-	f.must(os.WriteFile(password, []byte("the-password-of-the-fleet"), 0o600))
 
-	for i := range nodes {
-		a := agenttest.New(t, "FRAMEDB_PASSWORD_FILE="+password, fmt.Sprint("FRAMEDB_MAX_VOTERS=", voters))
-		api, err := client.New(client.Config{Addrs: []string{"unix://" + a.Socket()}, AddrsOnly: true})
-		f.must(err)
-		t.Cleanup(func() { api.Close() })
-		f.nodes = append(f.nodes, &node{Agent: a, name: wire.NodeName(fmt.Sprint("n", i+1)), api: api})
+	d := agenttest.NewDeployment(t, nodes, agenttest.QuickSpill, "FRAMEDB_NODE_TAG="+tag, fmt.Sprint("FRAMEDB_MAX_VOTERS=", voters))
+	for _, a := range d.Agents {
+		f.nodes = append(f.nodes, &node{Agent: a, api: a.Client()})
 	}
-	f.startAgents(f.nodes)
+	d.StartReady()
 	f.awaitVoters()
 	f.framedb("cluster create cameras --node-tag %s --each-node", tag)
 
@@ -87,18 +75,14 @@ func startFleet(t *testing.T) *fleet {
 
 // start starts the agents of nodes again, and then their programs.
 func (f *fleet) start(list ...*node) {
-	f.startAgents(list)
 	for _, n := range list {
-		f.startPrograms(n)
-	}
-}
-
-func (f *fleet) startAgents(list []*node) {
-	for _, n := range list {
-		f.must(n.Start("--node-name", string(n.name), "--node-tag", tag, "--listen", n.Host+":5000", "--expect", fmt.Sprint(nodes), "--join", f.nodes[0].Gossip()))
+		f.must(n.Start())
 	}
 	for _, n := range list {
 		f.must(n.WaitReady())
+	}
+	for _, n := range list {
+		f.startPrograms(n)
 	}
 }
 
@@ -115,7 +99,7 @@ func (f *fleet) startPrograms(n *node) {
 	for _, g := range groups {
 		running.Go(func() {
 			if err := f.consume(ctx, n, g); ctx.Err() == nil {
-				f.t.Errorf("the program of %s on %s has ended: %v", g.Name, n.name, err)
+				f.t.Errorf("the program of %s on %s has ended: %v", g.Name, n.Name, err)
 			}
 		})
 	}
@@ -132,8 +116,8 @@ func (f *fleet) consume(ctx context.Context, n *node, g wire.CreateGroup) error 
 		if err != nil {
 			return err
 		}
-		if err := f.books.record(g.Name, n.name, got); err != nil {
-			f.t.Errorf("%s on %s: %v", g.Name, n.name, err)
+		if err := f.books.record(g.Name, n.Name, got); err != nil {
+			f.t.Errorf("%s on %s: %v", g.Name, n.Name, err)
 		}
 
 		if g.Forward {
@@ -145,26 +129,12 @@ func (f *fleet) consume(ctx context.Context, n *node, g wire.CreateGroup) error 
 	return nil
 }
 
-// powerOff ends the agent and the servers of a node without warning.
-func (n *node) powerOff() {
-	n.Kill()
-	for _, pid := range proctest.Below(n.Dir, "") {
-		syscall.Kill(pid, syscall.SIGKILL)
-	}
-}
-
 func (f *fleet) api() *client.Client { return f.nodes[0].api }
 
 // framedb runs a command, which must succeed.
 func (f *fleet) framedb(format string, args ...any) {
 	f.t.Helper()
-	line := fmt.Sprintf(format, args...)
-	cmd := exec.Command(agenttest.Binary(), strings.Fields(line)...)
-	cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+f.nodes[0].Socket())
-
-	if out, err := cmd.CombinedOutput(); err != nil {
-		f.t.Fatalf("framedb %s: %v\n%s", line, err, out)
-	}
+	f.nodes[0].Framedb(fmt.Sprintf(format, args...), 0)
 }
 
 // camerasOn returns the cameras that are mapped to a node's cluster.
@@ -172,7 +142,7 @@ func (f *fleet) camerasOn(n *node) (cameras []wire.SourceID) {
 	for _, camera := range f.cameras {
 		source, err := f.api().Source(f.t.Context(), camera)
 		f.must(err)
-		if source.Routes[0].Mapping.Cluster == "cameras-"+wire.ClusterName(n.name) {
+		if source.Routes[0].Mapping.Cluster == "cameras-"+wire.ClusterName(n.Name) {
 			cameras = append(cameras, camera)
 		}
 	}
@@ -198,7 +168,7 @@ func (f *fleet) awaitVoters() (list []*node) {
 			return fmt.Errorf("got the members %+v", status.Members)
 		}
 
-		list = slices.DeleteFunc(slices.Clone(f.nodes[1:]), func(n *node) bool { return !slices.Contains(voting, n.name) })
+		list = slices.DeleteFunc(slices.Clone(f.nodes[1:]), func(n *node) bool { return !slices.Contains(voting, n.Name) })
 		return nil
 	})
 	return list

@@ -109,7 +109,7 @@ func (s *scenario) connectInChain(l *link) {
 // resumeInChain connects a consumer again, with the frames that it holds.
 func (s *scenario) resumeInChain(l *link, at *node) {
 	s.t.Helper()
-	s.logf("%v moves to %s", l, at.name)
+	s.logf("%v moves to %s", l, at.Name)
 	l.held = nil
 	for _, h := range l.owed {
 		if h.id != "" {
@@ -359,7 +359,7 @@ func (s *scenario) checkSharedMemory() {
 		}
 	}
 	polltest.Until(s.t, "no shared memory is left", func() error {
-		res, err := s.nodes[0].web().Get("http://localhost/metrics")
+		res, err := s.nodes[0].SocketHTTP().Get("http://localhost/metrics")
 		if err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (s *scenario) startConsumer(g *group, patterns []string) {
 		Explicit: []string{"keep_last"}, Client: "model \x1b[2J",
 	}}
 	at := pick(s, s.running()...)
-	s.logf("%v joins at %s: %v, keep_last %d, spread %v, size %q", c, at.name, patterns, g.keepLast, g.spread, g.size)
+	s.logf("%v joins at %s: %v, keep_last %d, spread %v, size %q", c, at.Name, patterns, g.keepLast, g.spread, g.size)
 	s.must(c.connect(at))
 	g.consumers = append(g.consumers, c)
 	for _, p := range patterns {
@@ -181,7 +181,7 @@ func (s *scenario) loseAnswer(c *consumer) bool {
 func (s *scenario) changeAgent(c *consumer) bool {
 	to, ok := pickIf(s, s.running(), func(n *node) bool { return n != c.node })
 	if ok {
-		s.logf("%v moves to %s", c, to.name)
+		s.logf("%v moves to %s", c, to.Name)
 		s.must(c.connect(to))
 	}
 	return ok

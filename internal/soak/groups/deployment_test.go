@@ -4,11 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"net/http"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,29 +38,21 @@ var clusterSpecs = map[wire.ClusterName]wire.ClusterSpec{
 // node is an agent with a client that uses no other agent.
 type node struct {
 	*agenttest.Agent
-	name wire.NodeName
-	api  *client.Client
-}
-
-// web returns a client of the agent's socket.
-func (n *node) web() *http.Client {
-	return &http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", n.Socket())
-	}}}
+	api *client.Client
 }
 
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
 // tag, the second that of the far tag, and the third none, unless the clusters are pinned.
 type deployment struct {
-	t            *testing.T
-	nodes        []*node
-	passwordFile string
-	clusters     map[wire.ClusterName]*frames.Cluster
-	pinned       map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
-	release      string                             // the binary of the latest release
-	format3      string                             // the binary of the last release without stages
-	format1      string                             // the binary of the last release of data format 1
-	cleanup      func(func())                       // of the test that started the deployment; t may be a subtest
+	t        *testing.T
+	nodes    []*node
+	agents   *agenttest.Deployment
+	clusters map[wire.ClusterName]*frames.Cluster
+	pinned   map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
+	release  string                             // the binary of the latest release
+	format3  string                             // the binary of the last release without stages
+	format1  string                             // the binary of the last release of data format 1
+	cleanup  func(func())                       // of the test that started the deployment; t may be a subtest
 }
 
 // newDeployment starts agents of the given binary, with further settings.
@@ -77,34 +65,19 @@ func newDeployment(t *testing.T, binary string, env ...string) *deployment {
 // start starts an agent for each tag, and the clusters.
 func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env ...string) {
 	d.t, d.cleanup = t, t.Cleanup
-	d.passwordFile = filepath.Join(t.TempDir(), "password")
 	d.clusters = map[wire.ClusterName]*frames.Cluster{}
 	_, d.release = agenttest.Release(t)
 	_, d.format3 = agenttest.Format3Release(t)
 	_, d.format1 = agenttest.Format1Release(t)
-	d.must(os.WriteFile(d.passwordFile, []byte("model-password"), 0o600))
-	for i, tag := range tags {
-		n := &node{name: wire.NodeName(fmt.Sprint("node-", i))}
-		n.Agent = agenttest.New(t, "FRAMEDB_NODE_NAME="+string(n.name), "FRAMEDB_NODE_TAG="+string(tag), "FRAMEDB_EXPECT=3",
-			"FRAMEDB_PASSWORD_FILE="+d.passwordFile)
-		n.Binary, n.Env = binary, append(n.Env, env...)
-		d.nodes = append(d.nodes, n)
-	}
-	for _, n := range d.nodes {
-		n.Env = append(n.Env, "FRAMEDB_JOIN="+d.nodes[0].Gossip()+","+d.nodes[1].Gossip()+","+d.nodes[2].Gossip())
-		var err error
-		n.api, err = client.New(d.config(n))
-		d.must(err)
-		t.Cleanup(n.api.Close)
+
+	d.agents = agenttest.NewDeployment(t, len(tags), append(env, agenttest.QuickSpill)...)
+	for i, a := range d.agents.Agents {
+		a.Name, a.Binary = wire.NodeName(fmt.Sprint("node-", i)), binary
+		a.Env = []string{"FRAMEDB_NODE_TAG=" + string(tags[i])}
+		d.nodes = append(d.nodes, &node{Agent: a, api: a.Client()})
 	}
 	d.startAll()
-	polltest.Until(t, "the first agent sees all others", func() error {
-		members, err := d.api().Agents(t.Context())
-		if err == nil && slices.ContainsFunc(members, func(m wire.Member) bool { return !m.Alive }) {
-			err = fmt.Errorf("it sees %+v", members)
-		}
-		return err
-	})
+
 	for name := range clusterSpecs {
 		d.createCluster(name)
 	}
@@ -120,14 +93,6 @@ func (d *deployment) must(err error) {
 	}
 }
 
-func (d *deployment) config(nodes ...*node) client.Config {
-	cfg := client.Config{AddrsOnly: true, RetryFor: polltest.Timeout}
-	for _, n := range nodes {
-		cfg.Addrs = append(cfg.Addrs, "unix://"+n.Socket())
-	}
-	return cfg
-}
-
 func (d *deployment) running() []*node {
 	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return !n.Running() })
 }
@@ -137,32 +102,13 @@ func (d *deployment) api() *client.Client { return d.running()[0].api }
 // startAll starts the agents that are down, and waits until all have the same configuration.
 func (d *deployment) startAll() {
 	d.t.Helper()
-	for _, n := range d.nodes {
-		if !n.Running() {
-			d.must(n.Start())
-		}
-	}
-	for _, n := range d.nodes {
-		d.must(n.WaitReady())
-	}
-	d.catchUp()
+	d.must(d.agents.Start())
 }
 
 // catchUp waits until each running agent has all changes that any of them has.
 func (d *deployment) catchUp() {
 	d.t.Helper()
-	index := func(n *node) uint64 {
-		status, err := n.api.Status(d.t.Context())
-		d.must(err)
-		return status.Index
-	}
-	var newest uint64
-	for _, n := range d.running() {
-		newest = max(newest, index(n))
-	}
-	for _, n := range d.running() {
-		polltest.Until(d.t, string(n.name)+" catches up", polltest.Holds(func() bool { return index(n) >= newest }))
-	}
+	d.must(d.agents.CatchUp())
 }
 
 func (d *deployment) createCluster(name wire.ClusterName) {
@@ -181,7 +127,7 @@ func (d *deployment) connect(name wire.ClusterName) {
 	_, err := d.api().CreateMapping(d.t.Context(), anchor(name), wire.CreateMapping{NodeTag: clusterSpecs[name].NodeTag, Cluster: name})
 	d.must(err)
 	d.catchUp()
-	db, err := client.Open(d.t.Context(), d.config(d.nodes...))
+	db, err := client.Open(d.t.Context(), agenttest.Config(d.agents.Agents...))
 	d.must(err)
 	d.cleanup(func() { db.Close() })
 	d.clusters[name], _, err = db.Cluster(d.t.Context(), anchor(name))
@@ -245,7 +191,5 @@ func (d *deployment) masterPID(name wire.ClusterName) (pid int) {
 func (d *deployment) command(n *node, program string, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(d.t.Context(), polltest.Timeout)
 	d.t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+n.Socket())
-	return cmd
+	return n.Command(ctx, program, args...)
 }

@@ -36,7 +36,7 @@ func (s *scenario) storeRun(at *node, src *source, g *group) storedRun {
 	s.must(err)
 	s.t.Cleanup(func() { run.Abort(nil) })
 	for range n {
-		s.must(run.Put(s.nextIngested(src, "in a run through "+string(at.name))))
+		s.must(run.Put(s.nextIngested(src, "in a run through "+string(at.Name))))
 	}
 	polltest.Until(s.t, "the run's frames are stored", polltest.Holds(func() bool { return len(stored) == n }))
 	return storedRun{run, src, len(src.frames) - n, len(src.frames)}
@@ -180,7 +180,7 @@ func (s *scenario) runSeveral() {
 // updateRun speaks the protocol of a run's writer, at a random agent.
 func (s *scenario) updateRun(src *source, in *wire.UpdateRun) (run wire.Run) {
 	s.t.Helper()
-	web := pick(s, s.nodes...).web()
+	web := pick(s, s.nodes...).SocketHTTP()
 	body, _ := json.Marshal(in)
 	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodPut, "http://localhost/v1/runs/"+string(src.id), bytes.NewReader(body))
 	s.must(err)
@@ -214,7 +214,7 @@ func (s *scenario) stallAgents() {
 		}
 		s.evacuateChain(n, func() bool { return false })
 		run := s.storeRun(n, src, g)
-		s.logf("%s stalls", n.name)
+		s.logf("%s stalls", n.Name)
 		s.must(n.Signal(syscall.SIGSTOP))
 		s.passSilence(src)
 		s.must(n.Signal(syscall.SIGCONT))

@@ -56,7 +56,7 @@ const resumeTimeout = 6 * time.Second
 // stopAgent stops or kills an agent, and connects its consumers to others.
 func (s *scenario) stopAgent(n *node, kill bool) {
 	s.t.Helper()
-	s.logf("%s stops; killed: %v", n.name, kill)
+	s.logf("%s stops; killed: %v", n.Name, kill)
 	start := time.Now()
 	if kill {
 		n.Kill()

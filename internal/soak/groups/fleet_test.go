@@ -80,7 +80,7 @@ func (s *scenario) moved(src *source, to wire.ClusterName) {
 
 // drainAndBalance moves the sources away from a node and back. The model gets no cause for a drop or a restart.
 func (s *scenario) drainAndBalance() {
-	name := s.nodes[2].name
+	name := s.nodes[2].Name
 	s.gatherOnThirdNode(true)
 
 	s.logf("drain %s", name)

@@ -85,8 +85,8 @@ func checkUpgrade(t *testing.T, tree, release string) {
 func (s *scenario) checkGroupIsRefused(at, old *node) {
 	s.t.Helper()
 	_, err := at.api.CreateGroup(s.t.Context(), wire.CreateGroup{Name: "early", Sources: []string{"up-*"}})
-	if err == nil || at.Binary != s.format1 && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(old.name))) {
-		s.t.Fatalf("creating a group while %s is not upgraded: got %v, want a conflict that names it", old.name, err)
+	if err == nil || at.Binary != s.format1 && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(old.Name))) {
+		s.t.Fatalf("creating a group while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -25,7 +26,7 @@ func (s *scenario) writeRun(midway func()) {
 	g.keepLast, g.size = 1, ""
 	s.startConsumer(g, []string{src.pattern()})
 	s.check()
-	writer, err := client.New(s.config(s.nodes...))
+	writer, err := client.New(agenttest.Config(s.agents.Agents...))
 	s.must(err)
 	defer writer.Close()
 	run, err := writer.Run(s.t.Context(), src.id, client.RunOptions{WaitFor: []wire.GroupName{g.name}})
@@ -93,8 +94,8 @@ func (s *scenario) runWithFault() {
 func (s *scenario) checkRunIsRefused(at, old *node) {
 	s.t.Helper()
 	_, err := at.api.Run(s.t.Context(), s.sources[0].id, client.RunOptions{})
-	if wire.CodeOf(err) != wire.CodeConflict || at.Binary != s.format1 && !strings.Contains(err.Error(), string(old.name)) {
-		s.t.Fatalf("a run while %s is not upgraded: got %v, want a conflict that names it", old.name, err)
+	if wire.CodeOf(err) != wire.CodeConflict || at.Binary != s.format1 && !strings.Contains(err.Error(), string(old.Name)) {
+		s.t.Fatalf("a run while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
 	}
 }
 

@@ -228,7 +228,7 @@ func (s *scenario) ingest(src *source, at *node, promise ingest.Promise) {
 	s.t.Helper()
 	var batch []ingest.Frame
 	for range 1 + s.rand.IntN(3) {
-		batch = append(batch, s.nextIngested(src, fmt.Sprintf("through %s, level %s", at.name, promise)))
+		batch = append(batch, s.nextIngested(src, fmt.Sprintf("through %s, level %s", at.Name, promise)))
 	}
 	s.must(retryTransient(func() error { // ingestion stores a repeated frame once
 		results, err := at.api.Ingest(s.t.Context(), src.id, batch, client.IngestOptions{Level: ingest.Level{Promise: promise}})

@@ -3,13 +3,8 @@ package localsources
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/agent"
@@ -37,24 +32,25 @@ const (
 // name of its first cluster.
 type node struct {
 	*agenttest.Agent
-	name string
-	db   *client.FrameDB
+	deployment *agenttest.Deployment
+	name       string
+	db         *client.FrameDB
 }
 
 // newNode starts a deployment, or joins that of first as an agent that does not vote.
 func newNode(t *testing.T, name string, first *node, env ...string) *node {
-	password := filepath.Join(t.TempDir(), "password")
-	must(t, os.WriteFile(password, []byte("local-sources"), 0o600))
-	n := &node{name: name, Agent: agenttest.New(t, append(env, "FRAMEDB_NODE_NAME="+name, "FRAMEDB_NODE_TAG="+name,
-		"FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_MAX_VOTERS=1", fmt.Sprint("FRAMEDB_SHARED_MEMORY_BYTES=", memory))...)}
-	if first != nil {
-		n.Env = append(n.Env, "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+first.Gossip())
+	n := &node{name: name}
+	if first == nil {
+		n.deployment = agenttest.NewDeployment(t, 1, agenttest.QuickSpill, "FRAMEDB_MAX_VOTERS=1", fmt.Sprint("FRAMEDB_SHARED_MEMORY_BYTES=", memory))
+		n.Agent = n.deployment.Agents[0]
+	} else {
+		n.deployment = first.deployment
+		n.Agent = n.deployment.Add("")
 	}
-	n.start(t)
-	var err error
-	n.db, err = client.Open(t.Context(), client.Config{Addrs: []string{"unix://" + n.Socket()}, AddrsOnly: true, RetryFor: polltest.Timeout})
-	must(t, err)
-	t.Cleanup(func() { n.db.Close() })
+	n.Name, n.Env = wire.NodeName(name), append(env, "FRAMEDB_NODE_TAG="+name)
+	n.deployment.StartReady()
+
+	n.db = n.Open()
 	n.createCluster(t, wire.ClusterName(name), 1)
 	return n
 }
@@ -99,32 +95,10 @@ func (n *node) catchUp(t *testing.T, with *node) {
 	}))
 }
 
-// address returns the host and port of the REST API.
-func (n *node) address(t *testing.T) string {
-	t.Helper()
-	nodes, err := n.db.Client().Nodes(t.Context())
-	must(t, err)
-	for _, other := range nodes {
-		if string(other.Name) == n.name {
-			return other.Address
-		}
-	}
-	t.Fatalf("%s is not among %+v", n.name, nodes)
-	return ""
-}
-
 // metric returns the value of framedb_shared_memory_<name>.
 func (n *node) metric(t *testing.T, name string) int {
 	t.Helper()
-	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	res, err := web.Get("http://" + n.address(t) + "/metrics")
-	must(t, err)
-	defer res.Body.Close()
-	text, err := io.ReadAll(res.Body)
-	must(t, err)
-	_, rest, _ := strings.Cut(string(text), "\nframedb_shared_memory_"+name+" ")
-	line, _, _ := strings.Cut(rest, "\n")
-	value, err := strconv.ParseFloat(line, 64)
+	value, err := strconv.ParseFloat(n.Metric("framedb_shared_memory_"+name), 64)
 	must(t, err)
 	return int(value)
 }
@@ -142,13 +116,9 @@ func (n *node) awaitUse(t *testing.T, metric string, limit int) {
 
 // run runs a program that uses the node's agent, and returns its output.
 func (n *node) run(t *testing.T, env string, line ...string) ([]byte, error) {
-	cmd, stderr := exec.CommandContext(patient(t), line[0], line[1:]...), new(strings.Builder)
-	cmd.Env, cmd.Stderr = append(agenttest.Environ(), "FRAMEDB_ADDR=unix://"+n.Socket(), env), stderr
-	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%w: %s", err, stderr)
-	}
-	return out, err
+	cmd := n.Command(patient(t), line[0], line[1:]...)
+	cmd.Env = append(cmd.Env, env)
+	return agenttest.Output(cmd)
 }
 
 // clients are the programs of one version.

@@ -238,7 +238,7 @@ func TestLocalSourceLosesItsAgent(t *testing.T) {
 
 	p.home.Kill()
 	c.loseLocal()
-	impatient, err := client.New(client.Config{Addrs: []string{"unix://" + p.other.Socket()}, AddrsOnly: true, RetryFor: -1})
+	impatient, err := client.New(client.Config{Addrs: []string{p.other.SocketAddr()}, AddrsOnly: true, RetryFor: -1})
 	must(t, err)
 	defer impatient.Close()
 	polltest.Until(t, "the node counts as dead", func() error {

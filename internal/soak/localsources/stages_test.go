@@ -327,14 +327,10 @@ func TestStageWaitsForAllAgents(t *testing.T) {
 	home := newNode(t, "home", nil)
 	c := home.origin(t, "home", notLocal)
 	_, release := agenttest.Format3Release(t)
-	password := filepath.Join(t.TempDir(), "password")
-	must(t, os.WriteFile(password, []byte("local-sources"), 0o600))
-	old := agenttest.New(t, "FRAMEDB_NODE_NAME=older", "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_MAX_VOTERS=1", "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+home.Gossip())
+	old := home.deployment.Add("older")
 	old.Binary = release
-	must(t, errors.Join(old.Start(), old.WaitReady()))
-	atOld, err := client.New(client.Config{Addrs: []string{"unix://" + old.Socket()}, AddrsOnly: true})
-	must(t, err)
-	defer atOld.Close()
+	old.StartReady()
+	atOld := old.Client()
 	in := client.Consume{Sources: []string{string(c.source)}, Group: "d", Forward: true}
 	_, consuming := home.db.Consume(t.Context(), in)
 	_, creating := home.db.Client().CreateGroup(t.Context(), wire.CreateGroup{Name: "d", Sources: in.Sources, Forward: true})
@@ -351,7 +347,7 @@ func TestStageWaitsForAllAgents(t *testing.T) {
 	}
 	must(t, old.Stop())
 	old.Binary = agenttest.Binary()
-	must(t, errors.Join(old.Start(), old.WaitReady()))
+	old.StartReady()
 	var stage *client.Consumer
 	polltest.Until(t, "the stage begins", func() (err error) {
 		stage, err = home.db.Consume(t.Context(), in)

@@ -38,7 +38,7 @@ func TestTokensDoNotBreakOrdinaryOperation(t *testing.T) {
 		t.Errorf("findings: %+v", found)
 	}
 
-	api, err := client.New(client.Config{Addrs: []string{"unix://" + home.Socket()}, RetryFor: time.Second}) // it discovers the other agent
+	api, err := client.New(client.Config{Addrs: []string{home.SocketAddr()}, RetryFor: time.Second}) // it discovers the other agent
 	must(t, err)
 	defer api.Close()
 	var consumer *client.Consumer

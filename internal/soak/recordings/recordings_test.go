@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,19 +40,18 @@ func check(t *testing.T, err error) {
 // fixture is an agent with the sources "gate" and "again", and the persistent instance "archive".
 type fixture struct {
 	*testing.T
-	agent    *agenttest.Agent
-	database *mysqltest.Server
-	client   *client.Client
+	deployment *agenttest.Deployment
+	agent      *agenttest.Agent
+	database   *mysqltest.Server
+	client     *client.Client
 }
 
-func newFixture(t *testing.T, env ...string) *fixture {
-	fx := &fixture{T: t, agent: agenttest.New(t, env...), database: mysqltest.Start(t)}
-	check(t, fx.agent.Start())
-	check(t, fx.agent.WaitReady())
-	var err error
-	fx.client, err = client.New(client.Config{Addrs: []string{"unix://" + fx.agent.Socket()}, AddrsOnly: true, RetryFor: polltest.Timeout})
-	check(t, err)
-	t.Cleanup(func() { fx.client.Close() })
+func newFixture(t *testing.T) *fixture {
+	d := agenttest.NewDeployment(t, 1, agenttest.QuickSpill)
+	fx := &fixture{T: t, deployment: d, agent: d.Agents[0], database: mysqltest.Start(t)}
+	d.StartReady()
+
+	fx.client = fx.agent.Client()
 	fx.must("cluster create c --node-tag node-1 --replicas 1 --quorum 1")
 	fx.must("source map gate --groups")
 	fx.must("source map again --groups")
@@ -65,8 +63,7 @@ func newFixture(t *testing.T, env ...string) *fixture {
 func (fx *fixture) framedb(line string) (string, int) {
 	ctx, cancel := context.WithTimeout(fx.Context(), polltest.Timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, fx.agent.Binary, strings.Fields(line)...)
-	cmd.Env = append(agenttest.Environ(), client.EnvAddr+"=unix://"+fx.agent.Socket())
+	cmd := fx.agent.Command(ctx, fx.agent.Binary, strings.Fields(line)...)
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.ExitCode()
 }
@@ -170,8 +167,7 @@ func TestCameraIsRecordedAcrossAnOutageAndAKill(t *testing.T) {
 	fx.expectOutput(5, "recording list gate", "not all persistent instances have answered")
 	fx.agent.Kill()
 	fx.database.Restart()
-	check(t, fx.agent.Start())
-	check(t, fx.agent.WaitReady())
+	fx.agent.StartReady()
 	first, last := live[5], live[60]
 	fx.awaitRecorded(last.time)
 
@@ -211,8 +207,7 @@ func TestFramesAreRecordedByAGroup(t *testing.T) {
 	fx.must("ingestion set gate --record archive")
 	fx.must("ingest --source gate --start 2026-01-31T10:00:00Z " + videotest.File(t, videotest.Spec{Frames: 300}))
 	fx.agent.Kill() // the last frames are acknowledged, and their segment is open
-	check(t, fx.agent.Start())
-	check(t, fx.agent.WaitReady())
+	fx.agent.StartReady()
 	start := time.Date(2026, 1, 31, 10, 0, 0, 0, time.UTC)
 	fx.awaitRecorded(start.Add(11900 * time.Millisecond))
 
@@ -252,12 +247,9 @@ func TestFramesAreRecordedByAGroup(t *testing.T) {
 // The source moves to a cluster that another agent owns.
 func TestRecordingFollowsTheOwner(t *testing.T) {
 	t.Parallel()
-	password := filepath.Join(t.TempDir(), "password")
-	check(t, os.WriteFile(password, []byte("recordings"), 0o600))
-	fx := newFixture(t, "FRAMEDB_PASSWORD_FILE="+password)
-	other := agenttest.New(t, "FRAMEDB_PASSWORD_FILE="+password, "FRAMEDB_NODE_NAME=other", "FRAMEDB_NODE_TAG=node-2", "FRAMEDB_EXPECT=0", "FRAMEDB_JOIN="+fx.agent.Gossip())
-	check(t, other.Start())
-	check(t, other.WaitReady())
+	fx := newFixture(t)
+	other := fx.deployment.Add("other", "FRAMEDB_NODE_TAG=node-2")
+	fx.deployment.StartReady()
 	fx.must("cluster create d --node-tag node-2 --replicas 1 --quorum 1")
 	fx.must("ingestion set gate --record archive")
 	fx.must("ingest --source gate --wait-for recording-gate --start 2026-01-31T10:00:00Z " + videotest.File(t, videotest.Spec{}))

@@ -153,8 +153,7 @@ func TestRecordedFileIsReadWhole(t *testing.T) {
 	fx.must(send)
 
 	fx.agent.Kill()
-	check(t, fx.agent.Start())
-	check(t, fx.agent.WaitReady())
+	fx.agent.StartReady()
 	fx.awaitRecorded(last.time)
 
 	period := wire.Period{From: start, To: start.Add(time.Hour)}

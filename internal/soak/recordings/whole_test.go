@@ -202,8 +202,7 @@ func TestFramesAreRecordedOrReportedUnderFaults(t *testing.T) {
 	l.send(500, durable)
 	l.agent.Kill()
 	l.database.Restart()
-	check(t, l.agent.Start())
-	check(t, l.agent.WaitReady())
+	l.agent.StartReady()
 	if missing := l.check(0); missing > 0 {
 		t.Errorf("%d frames are missing after an outage of the instance and a kill", missing)
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // Log keeps what an agent or a command prints. It is safe for concurrent use.
@@ -74,4 +75,23 @@ func (l *Log) crash() string {
 		rest = rest[len(line):]
 	}
 	return ""
+}
+
+// readyWatch passes the output of one start to the log, and notices the line that says "ready".
+type readyWatch struct {
+	log     *Log
+	partial []byte // the last line, while it is incomplete
+	seen    atomic.Bool
+}
+
+func (w *readyWatch) Write(p []byte) (int, error) {
+	w.log.Write(p)
+	if w.seen.Load() {
+		return len(p), nil
+	}
+
+	text := append(w.partial, p...)
+	w.partial = text[bytes.LastIndexByte(text, '\n')+1:]
+	w.seen.Store(bytes.Contains(text, []byte(" msg=ready ")) || bytes.Contains(text, []byte(`"msg":"ready"`)))
+	return len(p), nil
 }

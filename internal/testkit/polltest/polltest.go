@@ -55,3 +55,17 @@ func Holds(condition func() bool) func() error {
 		return nil
 	}
 }
+
+// Eventually is [Until] for a check that asks an agent. That is expensive under the race detector,
+// so the pause grows with the duration of the check.
+func Eventually(t testing.TB, check func() error) {
+	t.Helper()
+	Until(t, "waiting", func() error {
+		began := time.Now()
+		err := check()
+		if err != nil {
+			<-time.After(min(20*time.Since(began), 250*time.Millisecond))
+		}
+		return err
+	})
+}

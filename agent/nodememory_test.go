@@ -7,14 +7,15 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // An agent registers its node's memory, which determines a cluster's default memory limit.
 func TestAgentRegistersNodeMemory(t *testing.T) {
 	t.Parallel()
-	p := newProc(t)
-	p.startReady()
-	c, err := client.New(client.Config{Addrs: []string{"http://" + p.addr}})
+	p := agenttest.Start(t)
+	c, err := client.New(client.Config{Addrs: []string{"http://" + p.Addr()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,14 +34,14 @@ func TestAgentRegistersNodeMemory(t *testing.T) {
 // others.
 func TestAllAgentsRegisterNodeMemory(t *testing.T) {
 	t.Parallel()
-	s := newThreeAgents(t)
-	s.startReady(0, 1, 2)
-	c, err := client.New(client.Config{Addrs: []string{"http://" + s.procs[0].addr}})
+	s := agenttest.NewDeployment(t, 3)
+	s.StartReady()
+	c, err := client.New(client.Config{Addrs: []string{"http://" + s.Agents[0].Addr()}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	eventually(t, func() error {
+	polltest.Eventually(t, func() error {
 		nodes, err := c.Nodes(t.Context())
 		if err != nil || len(nodes) != 3 || slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.Memory == 0 }) {
 			return fmt.Errorf("%+v, %w", nodes, err)
