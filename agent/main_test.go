@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"context"
 	"os"
 	"testing"
 
@@ -12,14 +11,10 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if kind := os.Getenv(programEnv); kind != "" {
-		os.Exit(programChild(context.Background(), kind))
-	}
 	agenttest.RunCommand(Version(), func(root *cobra.Command) {
-		AddCommands(root)
-		removeForwardCommand(root)
-		if os.Getenv(panicEnv) != "" {
-			root.ResetCommands()
+		if os.Getenv(panicEnv) == "" {
+			AddCommands(root)
+		} else {
 			root.AddCommand(commands.Agent(runWithPanics))
 		}
 	})

@@ -156,7 +156,7 @@ func checkAPI(t *testing.T, file, folder, path string) {
 
 func checkRestricted(t *testing.T, file, folder, path string) {
 	for _, k := range restrictedImports {
-		alsoAllowed := k.library == "github.com/spf13/cobra" && (folder == "agent" || folder == "agent/internal/commands") || isBelow(folder, "internal/testkit")
+		alsoAllowed := k.library == "github.com/spf13/cobra" && (folder == "agent" || folder == "agent/internal/commands" || isBelow(folder, "internal/systemtest")) || isBelow(folder, "internal/testkit")
 		if k.library == "github.com/minio/minio-go" && (strings.HasSuffix(file, "_test.go") || folder == "internal/bench") {
 			continue
 		}

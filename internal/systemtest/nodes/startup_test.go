@@ -1,0 +1,109 @@
+package nodes
+
+import (
+	"bytes"
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+)
+
+func TestStartupErrorsNameRemedy(t *testing.T) {
+	t.Parallel()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	running := agenttest.New(t)
+	running.StartReady()
+	cases := []struct {
+		name string
+		args []string
+		env  []string
+		want string
+	}{
+		{"port taken", []string{"--listen", taken.Addr().String()}, nil, "--listen"},
+		{"two agents on one directory", []string{"--data-dir", running.Dir}, nil, "another agent runs on"},
+		{"redis-server is missing", nil, []string{"FRAMEDB_REDIS_SERVER=/nonexistent/redis-server"}, "install"},
+		{"directory is a file", []string{"--data-dir", "/dev/null"}, nil, "data_dir"},
+		{"unknown key", nil, []string{"FRAMEDB_LISTN=x"}, "FRAMEDB_LISTN"},
+	}
+	for _, c := range cases {
+		t.Run(c.name, func(t *testing.T) {
+			p := agenttest.New(t)
+			p.Env = c.env
+			if reported := p.RunFailing(c.args...); !strings.Contains(reported, c.want) {
+				t.Errorf("the agent says\n%s\nwhich lacks %q", reported, c.want)
+			}
+		})
+	}
+	if _, answer := running.Call(http.MethodGet, "/healthz", ""); answer["status"] != "ok" {
+		t.Errorf("the first agent is hurt: %v", answer)
+	}
+}
+
+// TestAgentStartsAndStopsInOrder reads the order off the log.
+func TestAgentStartsAndStopsInOrder(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, agenttest.DebugLog, "FRAMEDB_LOG_FORMAT=json")
+	p.MustStop()
+	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
+		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip",
+		"connections for placement", "actors", "REST API"}
+	if got := loggedComponents(p, "started"); !slices.Equal(got, want) {
+		t.Errorf("started in the order\n%v, want\n%v", got, want)
+	}
+	slices.Reverse(want)
+	if got := loggedComponents(p, "stopping"); !slices.Equal(got, want) {
+		t.Errorf("stopped in the order\n%v, want\n%v", got, want)
+	}
+	if _, err := os.Stat(p.Dir + "/agent.sock"); !os.IsNotExist(err) {
+		t.Errorf("the socket is left: %v", err)
+	}
+}
+
+// loggedComponents returns the components that were logged with msg, in order.
+func loggedComponents(p *agenttest.Agent, msg string) []string {
+	var parts []string
+	for line := range bytes.Lines([]byte(p.Log.All())) {
+		var entry struct{ Msg, Part string }
+		if json.Unmarshal(line, &entry) == nil && entry.Msg == msg && entry.Part != "" {
+			parts = append(parts, entry.Part)
+		}
+	}
+	return parts
+}
+
+func TestDevAgentWarnsWhenExposed(t *testing.T) {
+	t.Parallel()
+	for listen, warns := range map[string]bool{"0.0.0.0:0": true, "127.0.0.2:0": false} {
+		p := agenttest.New(t)
+		p.StartReady("--listen", listen)
+		p.MustStop()
+		if warned := strings.Contains(p.Log.All(), "without tokens"); warned != warns {
+			t.Errorf("%s: warned %v, want %v", listen, warned, warns)
+		}
+	}
+}
+
+// TestTemporaryAgentLeavesNothing runs `framedb agent --dev` without a data directory.
+func TestTemporaryAgentLeavesNothing(t *testing.T) {
+	t.Parallel()
+	p := agenttest.New(t)
+	p.Env = []string{"TMPDIR=" + p.Dir}
+	p.StartReady("--data-dir", "")
+	p.Post("/cluster/createCluster", `{"clusterName": "c", "nodeTag": "node-1", "replicas": 3, "quorum": 2, "enableMetrics": false}`)
+	p.MustStop()
+	if left, _ := os.ReadDir(p.Dir); len(left) != 0 {
+		t.Errorf("left: %v", left)
+	}
+	if pids := p.PIDs("redis"); len(pids) != 0 {
+		t.Errorf("%d Redis processes are left", len(pids))
+	}
+}

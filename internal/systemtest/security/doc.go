@@ -1,0 +1,2 @@
+// Package security tests tokens, passwords, TLS, gossip keys and the audit log against agent processes.
+package security
