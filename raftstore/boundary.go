@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -26,8 +27,8 @@ type boundaryLog struct {
 
 // attach connects the log to the Raft that has started on it. With a version of Raft that has
 // other fields, the log stays detached and corrects nothing.
-func (b *boundaryLog) attach(r *raft.Raft) {
-	last, ok := findLastEntries(r)
+func (b *boundaryLog) attach(r *raft.Raft, log hclog.Logger) {
+	last, ok := findLastEntries(r, log)
 	b.raft, b.last = r, last
 	b.attached.Store(ok)
 }

@@ -2,8 +2,10 @@ package raftstore
 
 import (
 	"errors"
+	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -59,7 +61,7 @@ func TestFollowerCatchesUpAfterSnapshotShorterThanItsLog(t *testing.T) {
 	if err := leader.logs.DeleteRange(1, covered.Index); err != nil {
 		t.Fatal(err)
 	}
-	c.until("the follower deletes its log", func() bool { return follower.store().logs.log.First() != 1 })
+	c.until("the follower acknowledges the snapshot", func() bool { return c.messages.snapshots.Load() > 0 })
 	c.messages.set(messageFaults{})
 
 	propose(t, c.ctx, leader, "", mapping("later"))
@@ -96,7 +98,7 @@ func TestBoundaryLogHasPlaceholdersOnlyAtAFollowersSnapshot(t *testing.T) {
 	} {
 		snapshotNow(t, s)
 		log := &boundaryLog{logStore: s.logs}
-		log.attach(s.raft)
+		log.attach(s.raft, s.log)
 
 		got := map[uint64]uint64{}
 		for index := range last + 3 {
@@ -119,7 +121,7 @@ func TestBoundaryLogResetsLastEntryOnlyWhenEmpty(t *testing.T) {
 
 	idle := new(raft.Raft)
 	log := &boundaryLog{logStore: s.logs}
-	log.attach(idle)
+	log.attach(idle, s.log)
 	*log.last.logIndex, *log.last.logTerm = last, 2
 	*log.last.snapshotIndex, *log.last.snapshotTerm = 1, 3
 
@@ -143,9 +145,22 @@ func TestBoundaryLogDoesNotResetToAnOutdatedSnapshot(t *testing.T) {
 	waitFor(t, "Raft counts the entry as applied", func() bool { return s.raft.AppliedIndex() == applied })
 
 	log := &boundaryLog{logStore: s.logs}
-	log.attach(s.raft)
+	log.attach(s.raft, s.log)
 	if err := log.DeleteRange(1, applied); err != nil || s.raft.LastIndex() != applied {
 		t.Errorf("got the last index %d and %v, want %d", s.raft.LastIndex(), err, applied)
+	}
+}
+
+func TestLastEntriesWarnOfAnUnknownRaft(t *testing.T) {
+	t.Parallel()
+	var written strings.Builder
+	log := &raftLogger{log: slog.New(slog.NewTextHandler(&written, nil))}
+
+	if _, ok := findLastEntries(new(raft.Raft), log); !ok || written.Len() > 0 {
+		t.Errorf("got %v and %q for this Raft, want its fields and no message", ok, &written)
+	}
+	if _, ok := findLastEntries(new(struct{}), log); ok || !strings.Contains(written.String(), "raft/issues/697") {
+		t.Errorf("got %v and %q for another Raft, want a warning that names the issue", ok, &written)
 	}
 }
 

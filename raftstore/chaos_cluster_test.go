@@ -295,6 +295,7 @@ func (n *node) start() {
 	cfg.hooks = hooks{
 		now:  func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		call: c.messages.call,
+		fsm:  func(f raft.BatchingFSM) raft.BatchingFSM { return restoreTap{f.(fsm), n.name, c.messages.tap} },
 		transport: func(t *raft.NetworkTransport) fullTransport {
 			return &transport{NetworkTransport: t, name: n.name, messages: c.messages}
 		},

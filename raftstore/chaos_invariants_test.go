@@ -158,7 +158,8 @@ func (c *chaos) check(requests []request, watches ...*watch) {
 	for _, w := range c.past {
 		h.checkWatch(c.t, w, false)
 	}
-	c.t.Logf("%d entries, %d changes, %d requests, %d terms with a leader", last, len(h.events), len(requests), c.messages.tap.terms())
+	c.t.Logf("%d entries, %d changes, %d requests, %d terms with a leader, %d snapshots sent",
+		last, len(h.events), len(requests), c.messages.tap.terms(), c.messages.snapshots.Load())
 }
 
 // converged waits until all nodes have applied the same, and returns the index.

@@ -17,7 +17,7 @@ func TestStoreSurvivesRandomFaults(t *testing.T) {
 	c := newChaos(t, 5, true)
 	w, roving := c.work(linearizableClients), c.rovingWatch()
 	w.loaded()
-	faults := messageFaults{dropCall: 0.01, dropAnswer: 0.02, duplicate: 0.05, delay: 0.05}
+	faults := messageFaults{dropCall: 0.01, dropAnswer: 0.02, duplicate: 0.05, delay: 0.05, lateSnapshot: 0.8}
 	for end := time.Now().Add(max(randomRun, soak())); time.Now().Before(end) && !t.Failed(); {
 		c.messages.set(faults)
 		c.injectRandomFault()

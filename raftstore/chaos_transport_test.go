@@ -3,6 +3,7 @@ package raftstore
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -23,6 +24,9 @@ type messageFaults struct {
 	dropAnswer float64 // it is carried out, and the caller does not hear of it
 	duplicate  float64 // it arrives once more, up to maxLate later
 	delay      float64 // it arrives up to maxLate later
+
+	// lateSnapshot replaces duplicate and delay for snapshots, which are too rare for those.
+	lateSnapshot float64
 }
 
 // maxLate is above one heartbeat, and below what ends leadership.
@@ -39,6 +43,8 @@ type messages struct {
 	ended   bool
 	working sync.WaitGroup // duplicates under way; added to under mu
 	late    atomic.Int64   // how many those are
+
+	snapshots atomic.Int64 // how many were acknowledged
 }
 
 func newMessages(r *rand.Rand) *messages {
@@ -78,9 +84,13 @@ func (m *messages) draw(method string) callFaults {
 		}
 		return 1 + time.Duration(m.rand.Int64N(int64(maxLate)))
 	}
+	duplicate, delay := m.faults.duplicate, m.faults.delay
+	if method == "InstallSnapshot" {
+		duplicate, delay = m.faults.lateSnapshot, m.faults.lateSnapshot
+	}
 	return callFaults{
 		m.rand.Float64() < m.faults.dropCall, m.rand.Float64() < m.faults.dropAnswer,
-		lateness(m.faults.duplicate), lateness(m.faults.delay),
+		lateness(duplicate), lateness(delay),
 	}
 }
 
@@ -149,6 +159,26 @@ func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args 
 		func() { _ = t.NetworkTransport.AppendEntries(id, to, &copied, new(raft.AppendEntriesResponse)) })
 }
 
+func (t *transport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	body, err := io.ReadAll(data)
+	if err != nil {
+		return err
+	}
+
+	copied := *args
+	send := func(resp *raft.InstallSnapshotResponse) error {
+		err := t.NetworkTransport.InstallSnapshot(id, to, &copied, resp, bytes.NewReader(body))
+		if err == nil && resp.Success {
+			t.messages.snapshots.Add(1)
+		}
+		return err
+	}
+
+	return t.messages.pass("InstallSnapshot",
+		func() error { return send(resp) },
+		func() { _ = send(new(raft.InstallSnapshotResponse)) })
+}
+
 func (t *transport) RequestVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	copied := *args
 	return t.messages.pass("RequestVote",
@@ -204,6 +234,26 @@ func (tp *tap) appends(from wire.NodeName, args *raft.AppendEntriesRequest) {
 		tp.addLocked(from, entry{*l, before})
 		before = l.Term
 	}
+}
+
+// restoreTap is a node's state machine. It reports a snapshot that takes the state back.
+type restoreTap struct {
+	fsm
+	name wire.NodeName
+	tap  *tap
+}
+
+func (f restoreTap) Restore(r io.ReadCloser) error {
+	before := f.View().Index()
+	err := f.fsm.Restore(r)
+
+	if after := f.View().Index(); after < before {
+		f.tap.mu.Lock()
+		defer f.tap.mu.Unlock()
+		f.tap.broken = append(f.tap.broken, fmt.Sprintf("a snapshot took %s back from index %d to %d", f.name, before, after))
+	}
+
+	return err
 }
 
 // recordEntry notes an entry that is in a node's log.

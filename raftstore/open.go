@@ -231,10 +231,13 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	}()
 
 	entries := &boundaryLog{logStore: logs}
-	if r, err = raft.NewRaft(conf, f, entries, logs, snaps, boundaryTransport{trans}); err != nil {
+	rpcs := newInbox(boundaryTransport{trans})
+	if r, err = raft.NewRaft(conf, f, entries, logs, snaps, rpcs); err != nil {
 		return nil, damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", err))
 	}
-	entries.attach(r)
+
+	entries.attach(r, conf.Logger)
+	rpcs.start(localHistory{r, logs, snaps}.compacted)
 	return r, nil
 }
 

@@ -1,0 +1,174 @@
+package raftstore
+
+import (
+	"io"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// inbox stands between the transport and Raft's main goroutine, and keeps a late snapshot from taking
+// this node back. Raft would install any snapshot of the current term and then delete its log,
+// with entries that it has acknowledged (see raftIssue).
+type inbox struct {
+	fullTransport
+	// compacted returns an index up to which this node's snapshot agrees with the leader of a term.
+	// It returns 0 unless that index is at least from.
+	compacted func(term, from uint64) uint64
+
+	toRaft  chan raft.RPC
+	closed  chan struct{}
+	once    sync.Once      // closes closed
+	working sync.WaitGroup // waits for run, and for the snapshots that are being discarded
+}
+
+func newInbox(transport fullTransport) *inbox {
+	return &inbox{fullTransport: transport, toRaft: make(chan raft.RPC), closed: make(chan struct{})}
+}
+
+// start begins to pass on RPCs. Close ends that.
+func (in *inbox) start(compacted func(term, from uint64) uint64) {
+	in.compacted = compacted
+	in.working.Go(in.run)
+}
+
+// Consumer returns the RPCs for Raft.
+func (in *inbox) Consumer() <-chan raft.RPC { return in.toRaft }
+
+// Close closes the transport with its connections, and waits for the inbox's goroutines. Raft calls
+// it after it has stopped.
+func (in *inbox) Close() error {
+	in.once.Do(func() { close(in.closed) })
+	err := in.fullTransport.Close()
+	in.working.Wait()
+
+	return err
+}
+
+// run handles one RPC at a time, so no entries reach Raft between the check of a snapshot and its
+// installation. Heartbeats take another path, but they do not change the log.
+func (in *inbox) run() {
+	for {
+		select {
+		case rpc := <-in.fullTransport.Consumer():
+			in.handle(rpc)
+		case <-in.closed:
+			return
+		}
+	}
+}
+
+func (in *inbox) handle(rpc raft.RPC) {
+	switch request := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		rpc.Command = in.withoutCompacted(*request)
+	case *raft.InstallSnapshotRequest:
+		if in.has(request) {
+			in.working.Go(func() { discardSnapshot(rpc, request.Term) })
+			return
+		}
+	}
+
+	in.pass(rpc)
+}
+
+// pass gives an RPC to Raft. After Close, the transport ends the RPC itself.
+func (in *inbox) pass(rpc raft.RPC) {
+	select {
+	case in.toRaft <- rpc:
+	case <-in.closed:
+	}
+}
+
+// has reports whether this node has a snapshot's last entry, and with it all earlier ones. It returns
+// false for an outdated leader, which Raft then refuses.
+func (in *inbox) has(snapshot *raft.InstallSnapshotRequest) bool {
+	// Raft answers this question after all earlier RPCs. It also checks and stores the term, follows
+	// the sender, and counts the message as contact, as it would for the snapshot.
+	question := &raft.AppendEntriesRequest{
+		RPCHeader: snapshot.RPCHeader, Term: snapshot.Term,
+		PrevLogEntry: snapshot.LastLogIndex, PrevLogTerm: snapshot.LastLogTerm,
+	}
+	answers := make(chan raft.RPCResponse, 1)
+	in.pass(raft.RPC{Command: question, RespChan: answers})
+
+	select {
+	case answer := <-answers:
+		reply, ok := answer.Response.(*raft.AppendEntriesResponse)
+		if !ok || reply.Term > snapshot.Term {
+			return false
+		}
+		return reply.Success || in.compacted(snapshot.Term, snapshot.LastLogIndex) > 0
+	case <-in.closed:
+		return false
+	}
+}
+
+// discardSnapshot acknowledges a snapshot without installing it. The leader reads the answer only
+// after it has sent the whole snapshot.
+func discardSnapshot(rpc raft.RPC, term uint64) {
+	_, err := io.Copy(io.Discard, rpc.Reader)
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: term, Success: err == nil}, err)
+}
+
+// withoutCompacted returns the request without the entries that this node's snapshot contains. The
+// leader continues behind a snapshot that was discarded. Raft would reject the entries there if it has
+// compacted them, and the leader would send that snapshot again and again.
+func (in *inbox) withoutCompacted(request raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	compacted := in.compacted(request.Term, request.PrevLogEntry+1)
+	rest := skipEntries(request, compacted)
+	if rest.PrevLogEntry < compacted { // no entry is left, and none needs a check
+		rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
+	}
+
+	// Raft would commit up to the end of its log. But a discarded snapshot leaves the log in place,
+	// so entries beyond this request may be those of a former leader.
+	rest.LeaderCommitIndex = min(rest.LeaderCommitIndex, rest.PrevLogEntry+uint64(len(rest.Entries)))
+
+	return rest
+}
+
+// localHistory tells an inbox what this node has compacted.
+type localHistory struct {
+	raft  *raft.Raft
+	logs  *logStore
+	snaps *snapshots
+}
+
+// compacted is inbox.compacted. A snapshot holds committed entries, which every later leader has too.
+func (h localHistory) compacted(term, from uint64) uint64 {
+	applied := h.raft.AppliedIndex()
+	if applied < from { // the usual case, which must not read the disk
+		return 0
+	}
+
+	all, err := h.snaps.List()
+	if err != nil || len(all) == 0 {
+		return 0
+	}
+	newest := all[0]
+
+	// Raft has applied less if the newest snapshot is damaged, or is still being installed.
+	index := min(newest.Index, applied)
+	if index < from || h.mayBeUncommitted(newest, term) || h.logContradicts(newest) {
+		return 0
+	}
+
+	return index
+}
+
+// mayBeUncommitted reports whether a snapshot may come from Recover, which includes entries that the
+// leader of term may lack. Recover gives its configuration the index 1. Once Raft has learned of a
+// commit, it has matched its history with a leader's.
+func (h localHistory) mayBeUncommitted(snapshot *raft.SnapshotMeta, term uint64) bool {
+	return snapshot.ConfigurationIndex == 1 && snapshot.Term < term && h.raft.CommitIndex() == 0
+}
+
+// logContradicts reports whether Raft has installed a snapshot, but has not deleted the log that it
+// replaces. The leader must then be free to overwrite that log, or to send a snapshot again.
+func (h localHistory) logContradicts(snapshot *raft.SnapshotMeta) bool {
+	var entry raft.Log
+	err := h.logs.GetLog(snapshot.Index, &entry)
+
+	return err == nil && entry.Term != snapshot.Term
+}
