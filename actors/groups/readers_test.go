@@ -197,18 +197,3 @@ func TestGapFollowsAMoveThroughStages(t *testing.T) {
 		})
 	}
 }
-
-func TestReconcilerWithOldViewDoesNotRestoreARemovedReader(t *testing.T) {
-	t.Parallel()
-	fx, _ := newStageFixture(t, 100)
-	fx.put("cam-1", 1)
-	fx.moveToOtherTag()
-	fx.create(100, "d.*")
-	reconcile, before := fx.newLateReconciler(), fx.state.View()
-
-	fx.do(state.RemoveGroup{Name: "g"})
-	reconcile(before)
-	if fx.rdb.Exists(t.Context(), "framedb:group:g").Val() != 0 {
-		t.Error("the former cluster has the removed group")
-	}
-}

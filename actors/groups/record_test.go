@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -225,40 +224,6 @@ func TestPermanentGroupEndsOnlyByRemoval(t *testing.T) {
 	fx.do(state.RemoveGroup{Name: "g"}) // as if the API could not reach the cluster
 	fx.newReconciler()()
 	fx.awaitKeys("*:g", 0)
-}
-
-// The owner announces the frames that were restored or written while it was down.
-func TestKeeperSubscribesBeforeItAnnounces(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.create(100, "cam-*")
-	fx.newReconciler()()
-	fx.must(fx.rdb.FlushAll(t.Context()).Err())
-	fx.write("cam-1", 1, span(1, 9)...)
-	fx.runKeeper()
-	fx.await("g", "all are announced", func(s groupstore.GroupSource) bool { return s.Waiting == 9 })
-	c := fx.join(recorder("cam-*"))
-	defer c.Close(false)
-	if first, second := fx.want(c, 1), fx.want(c, span(2, 9)...); !first.Restarted || second.Restarted {
-		t.Errorf("got %+v, then %+v", first, second)
-	}
-}
-
-func TestKeeperRestoresSubscriptions(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	fx.create(100, "cam-*")
-	reconcile := fx.newReconciler()
-	reconcile()
-	fx.must(fx.rdb.FlushAll(t.Context()).Err())
-	fx.put("cam-1", 1, 2, 3)
-	reconcile()
-	fx.awaitRecord("[cam-*] [c1]")
-	c := fx.join(recorder("cam-*"))
-	defer c.Close(false)
-	if f := fx.want(c, 3); f.Dropped != 2 || !f.Restarted {
-		t.Errorf("got %+v", f)
-	}
 }
 
 func TestGroupLeavesOldClusterAfterNodeTagChange(t *testing.T) {

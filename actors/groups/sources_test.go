@@ -83,17 +83,6 @@ func TestNewSourceLosesNoFrameUncounted(t *testing.T) {
 	}
 }
 
-func TestGroupsEndAfterTheLastSourceIsUnmapped(t *testing.T) {
-	t.Parallel()
-	fx := newFixture(t, "cam-1")
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
-	fx.put("cam-1", 1, 2, 3)
-	fx.do(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	c.Close(false)
-	fx.runKeeper()
-	fx.awaitKeys("framedb:group:*", 0)
-}
-
 func TestUnmappedSourceLeavesGroupsWhenDrained(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")

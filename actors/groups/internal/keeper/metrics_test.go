@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -9,7 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestMetricsAreSummedByGroup(t *testing.T) {
@@ -45,5 +48,78 @@ func TestMetricsAreSummedByGroup(t *testing.T) {
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, "cam-1")
+	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
+	defer c.Close(false)
+	name := fx.cluster.Name()
+	wantSeries := func(want int) {
+		t.Helper()
+		for _, summed := range []bool{false, true} {
+			owner := keeper.NewStepper(fx.cluster, fx.state, summed)
+			v := fx.state.View()
+			fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, name))))
+			registry, got := prometheus.NewPedanticRegistry(), 0
+			registry.MustRegister(owner.Metrics())
+			families, err := registry.Gather()
+			fx.must(err)
+			for _, family := range families {
+				if strings.HasSuffix(family.GetName(), "_last_frame_seconds") {
+					got += len(family.GetMetric())
+				}
+			}
+			if got != want {
+				t.Errorf("summed %v: %d series, want %d", summed, got, want)
+			}
+		}
+	}
+	_, err := clusterpool.Groups(fx.cluster).UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Begin: true})
+	fx.must(err)
+	fx.put("cam-1", 1)
+	wantSeries(2)
+	_, err = clusterpool.Groups(fx.cluster).UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Frames: 1, Close: true})
+	fx.must(err)
+	wantSeries(0)
+	polltest.Until(t, "a frame after the run", func() error { // times count in milliseconds
+		fx.put("cam-1", 2)
+		ends, err := clusterpool.Groups(fx.cluster).RunEnds(t.Context())
+		fx.must(err)
+		states, err := clusterpool.Groups(fx.cluster).SourceStates(t.Context())
+		if err == nil && ends.Ended("cam-1", states[0].Newest) {
+			err = fmt.Errorf("it is of %v, like the end", states[0].Newest)
+		}
+		return err
+	})
+	wantSeries(2)
+}
+
+func TestMetricsCountSourcesThatAreReadOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 2, 3)
+	defer f[0].joinAs("a").Close(false)
+
+	for i, want := range []float64{0, 3} {
+		fx := f[i]
+		owner := keeper.NewStepper(fx.cluster, fx.state, false)
+		v := fx.state.View()
+		fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, fx.cluster.Name()))))
+		registry := prometheus.NewPedanticRegistry()
+		registry.MustRegister(owner.Metrics())
+		families, err := registry.Gather()
+		fx.must(err)
+
+		got := -1.0
+		for _, family := range families {
+			if family.GetName() == "framedb_group_remote_sources" {
+				got = family.GetMetric()[0].GetGauge().GetValue()
+			}
+		}
+		if got != want {
+			t.Errorf("cluster %s: got %v, want %v", fx.cluster.Name(), got, want)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package groups
+package keeper
 
 import (
 	"testing"
@@ -60,5 +60,20 @@ func TestOldPlanDoesNotCloseNewerSubscription(t *testing.T) {
 	fx.put("cam-1", 1)
 	if n := fx.rdb.LLen(t.Context(), "framedb:waiting:g:cam-1").Val(); n != 1 {
 		t.Errorf("%d frames wait for the group, want 1", n)
+	}
+}
+
+func TestReconcilerWithOldViewDoesNotRestoreARemovedReader(t *testing.T) {
+	t.Parallel()
+	fx, _ := newStageFixture(t, 100)
+	fx.put("cam-1", 1)
+	fx.moveToOtherTag()
+	fx.create(100, "d.*")
+	reconcile, before := fx.newLateReconciler(), fx.state.View()
+
+	fx.do(state.RemoveGroup{Name: "g"})
+	reconcile(before)
+	if fx.rdb.Exists(t.Context(), "framedb:group:g").Val() != 0 {
+		t.Error("the former cluster has the removed group")
 	}
 }
