@@ -14,7 +14,7 @@ import (
 // largeCluster is a cluster with 640 sources, which each of its groups reads with one consumer.
 type largeCluster struct {
 	*fixture
-	owner           *keeper.Stepper
+	owner           *keeper.Subscriber
 	groups, sources int
 }
 
@@ -27,8 +27,8 @@ func newLargeCluster(t testing.TB, groups int) *largeCluster {
 		consumer := c.join(wire.Consume{Sources: []string{"cam-*"}, Group: wire.GroupName(fmt.Sprint("g", i))})
 		t.Cleanup(func() { consumer.Close(false) })
 	}
-	c.owner = keeper.NewStepper(c.cluster, c.state, false)
-	c.must(c.owner.Subscribe(t.Context()))
+	c.owner = keeper.NewSubscriber(c.cluster, c.state, c.cfg.Logger)
+	c.must(c.owner.Apply(t.Context()))
 	return c
 }
 
@@ -37,7 +37,7 @@ func (c *largeCluster) grow() {
 	source := wire.SourceID(fmt.Sprint("cam-", c.sources))
 	c.sources++
 	c.request(state.CreateMapping{Source: source, NodeTag: "t1", Metadata: []byte(withGroups)})
-	c.must(c.owner.Subscribe(c.t.Context()))
+	c.must(c.owner.Apply(c.t.Context()))
 	for i := range c.groups {
 		polltest.Until(c.t, "the source has a consumer", func() error {
 			return c.rdb.HGet(c.t.Context(), fmt.Sprint("framedb:group:g", i), "o"+string(source)).Err()

@@ -3,6 +3,7 @@ package groups
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -20,23 +21,17 @@ import (
 // newReconciler returns a function that reconciles the sources at once, as if unmapped sources had been
 // gone for long, and stores its reports.
 func (fx *fixture) newReconciler() (reconcile func()) {
-	reconcileAsOf := fx.newLateReconciler()
+	subscriber := keeper.NewSubscriber(fx.cluster, fx.state, slog.New(slog.DiscardHandler))
+	reconciler := keeper.NewReconciler(subscriber, false, 0)
+
 	return func() {
 		fx.t.Helper()
-		reconcileAsOf(fx.state.View())
-	}
-}
-
-// newLateReconciler is like newReconciler, for a round that has read its view earlier.
-func (fx *fixture) newLateReconciler() (reconcile func(*state.View)) {
-	name := fx.cluster.Name()
-	owner := keeper.NewStepper(fx.cluster, fx.state, false)
-	return func(v *state.View) {
-		fx.t.Helper()
-		owner.ExpireStrays("cam-1", "cam-2", "d.cam-1")
+		v := fx.state.View()
 		tracker := SourceTracker{index: v.Index()} // it has seen all moves long ago
-		fx.must(owner.Reconcile(fx.t.Context(), v, keeperSources(tracker.Read(v, name))))
-		fx.do(state.ReportGroups{Cluster: name, Reports: owner.TakeReports()})
+		fx.must(reconciler.Reconcile(fx.t.Context(), v, keeperSources(tracker.Read(v, fx.cluster.Name()))))
+
+		_, err := subscriber.Report(fx.t.Context())
+		fx.must(err)
 	}
 }
 

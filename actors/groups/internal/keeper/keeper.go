@@ -49,24 +49,26 @@ type Keeper struct {
 // in Run.
 func (k *Keeper) Run(ctx context.Context) {
 	log := k.Logger.With("cluster", k.Cluster.Name())
-	metrics := newGroupMetrics(k.Cluster.Name(), k.SumMetrics)
 	store := k.Store
 	if store == nil {
 		store = records.ReadOnly(state.New().View)
 	}
-	subscriber := &subscriber{cluster: k.Cluster, store: store, reporter: newReporter(k.Cluster.Name(), store, log), log: log}
-	announcer := &announcer{cluster: k.Cluster, sources: k.Sources, subscribe: subscriber.apply, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
+
+	subscriber := NewSubscriber(k.Cluster, store, log)
+	reconciler := NewReconciler(subscriber, k.SumMetrics, strayTTL)
+	metrics := reconciler.metrics
+	announcer := &announcer{cluster: k.Cluster, sources: k.Sources, subscribe: subscriber.Apply, log: log, count: func(n int) { metrics.announced.Add(int64(n)) }}
 	if k.Registerer != nil {
 		if err := k.Registerer.Register(metrics); err != nil {
 			log.Warn("cannot register consumer group metrics", "err", err)
 		}
 		defer k.Registerer.Unregister(metrics)
 	}
-	reconciler := &sourceReconciler{cluster: k.Cluster, subscriber: subscriber, log: log, metrics: metrics, logged: time.Now().UnixMilli()}
-	job.Run(ctx, subscriber.run, subscriber.reporter.run, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, reconciler) })
+
+	job.Run(ctx, subscriber.run, subscriber.runReports, announcer.run, func(ctx context.Context) { k.maintain(ctx, store, log, reconciler) })
 }
 
-func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Logger, reconciler *sourceReconciler) {
+func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Logger, reconciler *Reconciler) {
 	reached := time.Now() // when the master last became reachable, or the agent's stall ended
 	previous, listened := reached, false
 	for failed, inUse := false, true; retry.Sleep(ctx, retry.NextTick(maintenanceInterval)); {
@@ -97,7 +99,7 @@ func (k *Keeper) maintain(ctx context.Context, store records.Store, log *slog.Lo
 		}
 		err = errors.Join(err, reconciler.forget(ctx, v, now))
 		if ended || time.Since(reconciler.lastRun) >= ObserveInterval {
-			err = errors.Join(err, reconciler.reconcile(ctx, v, now))
+			err = errors.Join(err, reconciler.Reconcile(ctx, v, now))
 		}
 		if err != nil && !failed && ctx.Err() == nil {
 			log.Warn("cannot maintain consumer groups; retrying", "err", err)

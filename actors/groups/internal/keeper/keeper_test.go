@@ -1,25 +1,63 @@
 package keeper
 
 import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/redismaster"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
+
+// newLane returns a frame as ingestion passes it to StoreOnce.
+func newLane(source wire.SourceID, announce bool, ttl time.Duration, n int) frames.Lane {
+	f := frame(source, n)
+	one := frames.LaneFrame{
+		Seq: frames.LaneSeq{N: uint64(n)}, Frame: f.String(), TTL: ttl, Announce: announce,
+		Pairs: []frames.Pair{{Key: f.Count(), Value: []byte("1")}, {Key: f.Data("8x8"), Value: []byte("data")}},
+	}
+	copy(one.Token[:], fmt.Sprint(n, source))
+
+	return frames.Lane{ID: string(source), Frames: []frames.LaneFrame{one}}
+}
+
+func (fx *fixture) storeOnce(lanes ...frames.Lane) {
+	fx.t.Helper()
+	_, err := framewrite.StoreLanes(fx.t.Context(), (*redismaster.Client)(fx.cluster), lanes, framewrite.Options{Once: true})
+	fx.must(err)
+}
+
+// calls returns how often the master has run a command, also from Lua.
+func (fx *fixture) calls(command string) int {
+	fx.t.Helper()
+	stats, err := fx.rdb.Info(fx.t.Context(), "commandstats").Result()
+	fx.must(err)
+	match := regexp.MustCompile(`cmdstat_` + command + `:calls=(\d+)`).FindStringSubmatch(stats)
+	if match == nil {
+		return 0
+	}
+	n, _ := strconv.Atoi(match[1])
+	return n
+}
 
 // Announcing begins with one PEXPIRETIME for each frame, so these count the attempts.
 func TestKeeperSkipsAnnouncedFrames(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1", "cam-2")
 	fx.runKeeper()
-	c := fx.join(wire.Consume{Sources: []string{"cam-2"}, KeepLast: 100})
-	fx.write("cam-2", 1, 1)
+	c := fx.join("~own", "cam-2")
+	fx.write("cam-2", 1)
 	fx.want(c, 1) // the Keeper follows both sources
-	c.Close(false)
-	fx.awaitKeys("framedb:group:*", 0)                                        // releasing the group's frames would count as well
+	fx.leave(c)
+	fx.awaitNoGroups()                                                        // releasing the group's frames would count as well
 	fx.must(fx.rdb.HSet(t.Context(), "framedb:groups:cam-1", "", 1000).Err()) // a history that drops nothing
 	fx.must(fx.rdb.HSet(t.Context(), "framedb:groups:cam-2", "", 1000).Err())
 	const batches = 20
@@ -43,8 +81,7 @@ func TestKeeperSkipsAnnouncedFrames(t *testing.T) {
 func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
-	defer c.Close(false)
+	c := fx.join("~own", "cam-1")
 	count := func(n int) { fx.must(fx.rdb.Set(t.Context(), frame("cam-1", n).Count(), 1, 0).Err()) }
 	data := func(n int) {
 		f := frame("cam-1", n)
@@ -52,10 +89,10 @@ func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
 	}
 	count(1) // only the Keeper's scan sees this one
 	fx.runKeeper()
-	fx.write("cam-1", 1, 2)
+	fx.write("cam-1", 2)
 	fx.want(c, 2)
 	count(3)
-	fx.write("cam-1", 1, 4)
+	fx.write("cam-1", 4)
 	fx.want(c, 4)
 	data(1)
 	data(3)
@@ -64,34 +101,33 @@ func TestKeeperAnnouncesCountThatPrecedesData(t *testing.T) {
 
 // Frames that were written while notifications were disabled are still found.
 func TestAssemblerFindsFramesAfterDisabledNotifications(t *testing.T) {
+	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	fx.runKeeper()
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 10})
-	defer c.Close(false)
-	fx.write("cam-1", 1, 1)
-	fx.take(c, 1)
+	c := fx.join("~own", "cam-1")
+	fx.write("cam-1", 1)
+	fx.want(c, 1)
 	if err := fx.rdb.ConfigSet(t.Context(), "notify-keyspace-events", "").Err(); err != nil {
 		t.Fatal(err)
 	}
-	fx.write("cam-1", 1, 2)
-	if numbers, _ := fx.take(c, 1); numbers[0] != 2 {
-		t.Errorf("got frame %d", numbers[0])
-	}
+	fx.write("cam-1", 2)
+	fx.want(c, 2)
 }
 
 // The owner announces the frames that were restored or written while it was down.
 func TestKeeperSubscribesBeforeItAnnounces(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.create(100, "cam-*")
-	fx.newReconciler()()
+	fx.request(permanentGroup("cam-*"))
+	fx.reconcile(fx.newReconciler(false), fx.state.View())
 	fx.must(fx.rdb.FlushAll(t.Context()).Err())
-	fx.write("cam-1", 1, span(1, 9)...)
+	fx.write("cam-1", 1, 2, 3, 4, 5, 6, 7, 8, 9)
 	fx.runKeeper()
-	fx.await("g", "all are announced", func(s groupstore.GroupSource) bool { return s.Waiting == 9 })
-	c := fx.join(recorder("cam-*"))
-	defer c.Close(false)
-	if first, second := fx.want(c, 1), fx.want(c, span(2, 9)...); !first.Restarted || second.Restarted {
+	polltest.Until(t, "all are announced", polltest.Holds(func() bool {
+		return fx.rdb.LLen(t.Context(), groupstore.WaitingKey("g", "cam-1")).Val() == 9
+	}))
+	c := fx.join("g")
+	if first, second := fx.want(c, 1), fx.want(c, 2, 3, 4, 5, 6, 7, 8, 9); !first.Restarted || second.Restarted {
 		t.Errorf("got %+v, then %+v", first, second)
 	}
 }
@@ -99,15 +135,17 @@ func TestKeeperSubscribesBeforeItAnnounces(t *testing.T) {
 func TestKeeperRestoresSubscriptions(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.create(100, "cam-*")
-	reconcile := fx.newReconciler()
-	reconcile()
+	fx.request(permanentGroup("cam-*"))
+	owner := fx.newReconciler(false)
+	fx.reconcile(owner, fx.state.View())
 	fx.must(fx.rdb.FlushAll(t.Context()).Err())
 	fx.put("cam-1", 1, 2, 3)
-	reconcile()
-	fx.awaitRecord("[cam-*] [c1]")
-	c := fx.join(recorder("cam-*"))
-	defer c.Close(false)
+	fx.reconcile(owner, fx.state.View())
+	if g, _ := fx.state.View().Group("g"); len(g.Patterns) != 1 || !slices.Equal(g.Clusters, []wire.ClusterName{"c1"}) {
+		t.Fatalf("got the record %+v, want its pattern and the cluster c1", g)
+	}
+
+	c := fx.join("g")
 	if f := fx.want(c, 3); f.Dropped != 2 || !f.Restarted {
 		t.Errorf("got %+v", f)
 	}
@@ -116,10 +154,10 @@ func TestKeeperRestoresSubscriptions(t *testing.T) {
 func TestGroupsEndAfterTheLastSourceIsUnmapped(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, KeepLast: 100})
+	c := fx.join("~own", "cam-1")
 	fx.put("cam-1", 1, 2, 3)
 	fx.do(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	c.Close(false)
+	fx.leave(c)
 	fx.runKeeper()
-	fx.awaitKeys("framedb:group:*", 0)
+	fx.awaitNoGroups()
 }

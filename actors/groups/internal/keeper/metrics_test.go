@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestMetricsAreSummedByGroup(t *testing.T) {
@@ -54,17 +54,14 @@ func TestMetricsAreSummedByGroup(t *testing.T) {
 func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
-	defer c.Close(false)
-	name := fx.cluster.Name()
+	fx.join("g", "cam-1")
 	wantSeries := func(want int) {
 		t.Helper()
 		for _, summed := range []bool{false, true} {
-			owner := keeper.NewStepper(fx.cluster, fx.state, summed)
-			v := fx.state.View()
-			fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, name))))
+			owner := fx.newReconciler(summed)
+			fx.reconcile(owner, fx.state.View())
 			registry, got := prometheus.NewPedanticRegistry(), 0
-			registry.MustRegister(owner.Metrics())
+			registry.MustRegister(owner.metrics)
 			families, err := registry.Gather()
 			fx.must(err)
 			for _, family := range families {
@@ -77,18 +74,18 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 			}
 		}
 	}
-	_, err := clusterpool.Groups(fx.cluster).UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Begin: true})
+	_, err := fx.groups.UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Begin: true})
 	fx.must(err)
 	fx.put("cam-1", 1)
 	wantSeries(2)
-	_, err = clusterpool.Groups(fx.cluster).UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Frames: 1, Close: true})
+	_, err = fx.groups.UpdateRun(t.Context(), "cam-1", groupstore.RunUpdate{ID: "r", Frames: 1, Close: true})
 	fx.must(err)
 	wantSeries(0)
 	polltest.Until(t, "a frame after the run", func() error { // times count in milliseconds
 		fx.put("cam-1", 2)
-		ends, err := clusterpool.Groups(fx.cluster).RunEnds(t.Context())
+		ends, err := fx.groups.RunEnds(t.Context())
 		fx.must(err)
-		states, err := clusterpool.Groups(fx.cluster).SourceStates(t.Context())
+		states, err := fx.groups.SourceStates(t.Context())
 		if err == nil && ends.Ended("cam-1", states[0].Newest) {
 			err = fmt.Errorf("it is of %v, like the end", states[0].Newest)
 		}
@@ -99,16 +96,24 @@ func TestMetricsHaveNoAgeForAnEndedRun(t *testing.T) {
 
 func TestMetricsCountSourcesThatAreReadOnAnotherNode(t *testing.T) {
 	t.Parallel()
-	f := newFleet(t, 2, 3)
-	defer f[0].joinAs("a").Close(false)
+	local := newFixture(t)
+	local.do(state.RecordFeatureLevel{Level: state.FleetLevel}, state.RegisterNode{Node: wire.Node{Name: "n2", Tags: []wire.NodeTag{"t1"}}})
+	remote := local.addCluster("c2", "t1")
+	local.do(state.AssignOwner{Item: state.Item{Cluster: "c1"}, Owner: "n1"}, state.AssignOwner{Item: state.Item{Cluster: "c2"}, Owner: "n2"})
 
-	for i, want := range []float64{0, 3} {
-		fx := f[i]
-		owner := keeper.NewStepper(fx.cluster, fx.state, false)
-		v := fx.state.View()
-		fx.must(owner.Reconcile(t.Context(), v, keeperSources(new(SourceTracker).Read(v, fx.cluster.Name()))))
+	for fx, want := range map[*fixture]float64{local: 0, remote: 3} {
+		var sources []wire.SourceID
+		for i := range 3 {
+			source := wire.SourceID(fmt.Sprint("cam-", fx.cluster.Name(), "-", i))
+			fx.do(mapping(source, "t1", fx.cluster.Name()))
+			sources = append(sources, source)
+		}
+		fx.join("g", sources...)
+
+		owner := fx.newReconciler(false)
+		fx.reconcile(owner, fx.state.View())
 		registry := prometheus.NewPedanticRegistry()
-		registry.MustRegister(owner.Metrics())
+		registry.MustRegister(owner.metrics)
 		families, err := registry.Gather()
 		fx.must(err)
 

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"context"
-	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -10,27 +9,23 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// reporter stores what a Keeper did in Redis, whenever there is a leader. Its queue holds
+// reporter queues what a Keeper did in Redis, until there is a leader to store it. Its queue holds
 // each kind of report once for a subscription. If the queue is lost, the next Keeper finds
 // the same again, or else reports a restart.
 type reporter struct {
-	cluster wire.ClusterName
-	store   records.Store
-	log     *slog.Logger
-	added   chan struct{}
+	added chan struct{}
 
 	mu     sync.Mutex
 	queue  []state.GroupReport        // guarded by mu
 	queued map[state.GroupReport]bool // guarded by mu; by subject
 }
 
-func newReporter(cluster wire.ClusterName, store records.Store, log *slog.Logger) *reporter {
-	return &reporter{cluster: cluster, store: store, log: log, added: make(chan struct{}, 1), queued: map[state.GroupReport]bool{}}
+func newReporter() *reporter {
+	return &reporter{added: make(chan struct{}, 1), queued: map[state.GroupReport]bool{}}
 }
 
 func reportKey(r state.GroupReport) state.GroupReport {
@@ -48,25 +43,40 @@ func (r *reporter) add(report state.GroupReport) {
 	}
 }
 
-func (r *reporter) run(ctx context.Context) {
+// runReports stores the reports until ctx ends.
+func (s *Subscriber) runReports(ctx context.Context) {
 	pause := retry.NewBackoff(timing.MinMappingInterval, 2*time.Second)
 	for ctx.Err() == nil {
-		batch := r.next(0)
-		if len(batch) == 0 {
+		stored, err := s.Report(ctx)
+		switch {
+		case err != nil:
+			s.log.Debug("cannot update the records of consumer groups; retrying", "err", err)
+			pause.Sleep(ctx)
+		case stored > 0:
+			pause.Reset()
+		default:
 			select {
-			case <-r.added:
+			case <-s.reporter.added:
 			case <-ctx.Done():
 			}
-			continue
 		}
-		if err := records.Propose(ctx, r.store, state.ReportGroups{Cluster: r.cluster, Reports: batch}); err != nil {
-			r.log.Debug("cannot update the records of consumer groups; retrying", "err", err)
-			pause.Sleep(ctx)
-			continue
-		}
-		pause.Reset()
-		r.next(len(batch))
 	}
+}
+
+// Report stores the next batch of reports, also those of the Reconciler, and returns their number. After
+// an error, they stay in the queue. Only one goroutine may call it.
+func (s *Subscriber) Report(ctx context.Context) (stored int, err error) {
+	batch := s.reporter.next(0)
+	if len(batch) == 0 {
+		return 0, nil
+	}
+
+	if err := records.Propose(ctx, s.store, state.ReportGroups{Cluster: s.cluster.Name(), Reports: batch}); err != nil {
+		return 0, err
+	}
+	s.reporter.next(len(batch))
+
+	return len(batch), nil
 }
 
 // next removes the first done reports, and returns those to send next.

@@ -18,13 +18,14 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// sourceReconciler compares what a cluster holds with the store. It removes what is no longer wanted,
-// reports what has ended, updates the metrics and logs failed frames.
-type sourceReconciler struct {
+// Reconciler compares what a cluster holds with the store. It removes what is no longer wanted,
+// reports what has ended, updates the metrics and logs failed frames. It is not safe for concurrent use.
+type Reconciler struct {
 	cluster    *frames.Cluster
-	subscriber *subscriber
+	subscriber *Subscriber
 	log        *slog.Logger
 	metrics    *groupMetrics
+	strayTTL   time.Duration
 
 	drain   drainTracker
 	lastRun time.Time
@@ -38,8 +39,21 @@ type sourceReconciler struct {
 // a new mapping before this one does.
 const strayTTL = 8 * time.Second
 
+// NewReconciler returns a Reconciler for the cluster of a Subscriber. A source without a mapping stays in
+// Redis for strayTTL. See [Keeper] for sumMetrics.
+func NewReconciler(s *Subscriber, sumMetrics bool, strayTTL time.Duration) *Reconciler {
+	return &Reconciler{
+		cluster:    s.cluster,
+		subscriber: s,
+		log:        s.log,
+		metrics:    newGroupMetrics(s.cluster.Name(), sumMetrics),
+		strayTTL:   strayTTL,
+		logged:     time.Now().UnixMilli(),
+	}
+}
+
 // forget releases the histories of the sources that have left since the last call. sources must be of v or of a later view.
-func (sr *sourceReconciler) forget(ctx context.Context, v *state.View, sources Sources) error {
+func (sr *Reconciler) forget(ctx context.Context, v *state.View, sources Sources) error {
 	if sr.sources == nil { // the first call
 		sr.sources = sources
 		return nil
@@ -56,8 +70,8 @@ func (sr *sourceReconciler) forget(ctx context.Context, v *state.View, sources S
 	return nil
 }
 
-// reconcile runs one round. sources must be of v or of a later view.
-func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, sources Sources) error {
+// Reconcile runs one round. sources must be of v or of a later view.
+func (sr *Reconciler) Reconcile(ctx context.Context, v *state.View, sources Sources) error {
 	expected, err := sr.subscriber.expect(ctx)
 	if err != nil {
 		return err
@@ -85,7 +99,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 		if strays[source] = sr.strays[source]; strays[source].IsZero() {
 			strays[source] = time.Now()
 		}
-		return time.Since(strays[source]) >= strayTTL
+		return time.Since(strays[source]) >= sr.strayTTL
 	}
 	drained := sr.drain.settled(v, sr.cluster.Name(), fed, time.Now())
 	err = sr.setHistories(ctx, v, sources, states, isGone)
@@ -104,7 +118,7 @@ func (sr *sourceReconciler) reconcile(ctx context.Context, v *state.View, source
 
 // groups returns the groups in Redis. It first removes those that were permanent until their
 // record was removed, and updates the settings of permanent and revised ones.
-func (sr *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire.GroupName]groupstore.GroupState, error) {
+func (sr *Reconciler) groups(ctx context.Context, v *state.View) (map[wire.GroupName]groupstore.GroupState, error) {
 	ends, err := clusterpool.Groups(sr.cluster).Groups(ctx)
 	groups := map[wire.GroupName]groupstore.GroupState{}
 	for _, end := range ends {
@@ -133,7 +147,7 @@ func (sr *sourceReconciler) groups(ctx context.Context, v *state.View) (map[wire
 	return groups, err
 }
 
-func (sr *sourceReconciler) setHistories(ctx context.Context, v *state.View, sources Sources, states []groupstore.SourceState, isGone func(wire.SourceID) bool) error {
+func (sr *Reconciler) setHistories(ctx context.Context, v *state.View, sources Sources, states []groupstore.SourceState, isGone func(wire.SourceID) bool) error {
 	counts := map[wire.SourceID]int{}
 	for _, s := range states {
 		counts[s.Source] = s.History
@@ -155,7 +169,7 @@ func (sr *sourceReconciler) setHistories(ctx context.Context, v *state.View, sou
 
 // retire removes the drained subscriptions to sources that have left the cluster, and to
 // copies that their group has given up. It ends the cluster's handovers.
-func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState, fed map[wire.SourceID]bool, isGone func(wire.SourceID) bool) error {
+func (sr *Reconciler) retire(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState, fed map[wire.SourceID]bool, isGone func(wire.SourceID) bool) error {
 	type subscription struct {
 		group  wire.GroupName
 		source wire.SourceID
@@ -196,7 +210,7 @@ func (sr *sourceReconciler) retire(ctx context.Context, v *state.View, groups ma
 
 // handleMissing handles a handover without a subscription. A group that has begun to read a stage after
 // the move has had none yet. Any other subscription is gone, and nobody knows with how many frames.
-func (sr *sourceReconciler) handleMissing(ctx context.Context, v *state.View, h *state.Handover, fed map[wire.SourceID]bool) error {
+func (sr *Reconciler) handleMissing(ctx context.Context, v *state.View, h *state.Handover, fed map[wire.SourceID]bool) error {
 	for source := h.Source; plan.IsFed(v, source, h.Cluster); source = v.MappingsOf(source)[0].Stage.Parent {
 		if fed[source] { // the stages in between may be new, too
 			now := sr.subscriber.store.View() // the group may have been removed during this round
@@ -226,13 +240,13 @@ func fedSources(v *state.View, groups map[wire.GroupName]groupstore.GroupState) 
 	return fed
 }
 
-func (sr *sourceReconciler) endHandover(h *state.Handover, r groupstore.Report) {
+func (sr *Reconciler) endHandover(h *state.Handover, r groupstore.Report) {
 	sr.subscriber.reporter.add(state.GroupReport{Kind: state.SourceRetired, Group: h.Group, Source: h.Source, Index: h.Index, Dropped: r.Dropped, DroppedBefore: r.DroppedBefore, Restarted: r.Restarted})
 }
 
 // displaced returns a function that reports whether a source is mapped to this cluster,
 // although the group reads another copy of it.
-func (sr *sourceReconciler) displaced(v *state.View, name wire.GroupName, g groupstore.GroupState) func(wire.SourceID) bool {
+func (sr *Reconciler) displaced(v *state.View, name wire.GroupName, g groupstore.GroupState) func(wire.SourceID) bool {
 	record, recorded := v.Group(name)
 	return func(source wire.SourceID) bool {
 		if !recorded || len(v.MappingsOf(source)) < 2 {
@@ -261,7 +275,7 @@ func descriptions(g groupstore.GroupState) (all []assign.Description) {
 }
 
 // expireUnused lets the subscriptions expire that neither a consumer nor a permanent group asks for.
-func (sr *sourceReconciler) expireUnused(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState) error {
+func (sr *Reconciler) expireUnused(ctx context.Context, v *state.View, groups map[wire.GroupName]groupstore.GroupState) error {
 	served := map[wire.GroupName]bool{}
 	for name, g := range groups {
 		var patterns []string
@@ -292,7 +306,7 @@ func (sr *sourceReconciler) expireUnused(ctx context.Context, v *state.View, gro
 	return nil
 }
 
-func (sr *sourceReconciler) logFailures(ctx context.Context) error {
+func (sr *Reconciler) logFailures(ctx context.Context) error {
 	events, err := clusterpool.Groups(sr.cluster).GroupEvents(ctx)
 	since := sr.logged
 	for _, e := range events {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -18,12 +17,12 @@ func TestReconcilerWithOldViewSparesNewCopy(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fx := newFixture(t, "cam-1")
-			remote := fx.addCluster("c2", "t2", 1)
-			fx.do(state.CreateMapping{Source: "cam-1", NodeTag: "t2", Metadata: []byte(withGroups)})
-			fx.create(100, "cam-1")
-			reconcile, before := remote.newLateReconciler(), fx.state.View()
+			remote := fx.addCluster("c2", "t2")
+			fx.do(mapping("cam-1", "t2", "c2"))
+			fx.request(permanentGroup("cam-1"))
+			before := fx.state.View()
 			fx.request(change)
-			reconcile(before)
+			remote.reconcile(remote.newReconciler(false), before)
 			remote.put("cam-1", 1)
 			if n := remote.rdb.LLen(t.Context(), "framedb:waiting:g:cam-1").Val(); n != 1 {
 				t.Errorf("%d frames wait for the group, want 1", n)
@@ -35,12 +34,12 @@ func TestReconcilerWithOldViewSparesNewCopy(t *testing.T) {
 func TestReconcilerWithOldViewSparesSourceThatIsBack(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.create(100, "cam-1")
+	fx.request(permanentGroup("cam-1"))
 	fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	reconcile, unmapped := fx.newLateReconciler(), fx.state.View()
-	fx.request(state.CreateMapping{Source: "cam-1", NodeTag: "t1", Metadata: []byte(withGroups)})
+	unmapped := fx.state.View()
+	fx.request(mapping("cam-1", "t1", "c1"))
 	fx.put("cam-1", 1)
-	reconcile(unmapped)
+	fx.reconcile(fx.newReconciler(false), unmapped)
 	if n := fx.rdb.LLen(t.Context(), "framedb:waiting::cam-1").Val(); n != 1 {
 		t.Errorf("the history has %d frames, want 1", n)
 	}
@@ -49,14 +48,14 @@ func TestReconcilerWithOldViewSparesSourceThatIsBack(t *testing.T) {
 func TestOldPlanDoesNotCloseNewerSubscription(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
-	fx.addCluster("c2", "t2", 1)
-	fx.do(state.CreateMapping{Source: "cam-1", NodeTag: "t2", Metadata: []byte(withGroups)})
-	fx.create(100, "cam-1")
+	fx.addCluster("c2", "t2")
+	fx.do(mapping("cam-1", "t2", "c2"))
+	fx.request(permanentGroup("cam-1"))
 	fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
-	fx.request(state.CreateMapping{Source: "cam-1", NodeTag: "t1", Metadata: []byte(withGroups)})
+	fx.request(mapping("cam-1", "t1", "c1"))
 	closing := plan.Sources(fx.state.View(), "cam-1")["c1"]
 	fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t2"})
-	fx.must(clusterpool.Groups(fx.cluster).Subscribe(t.Context(), closing))
+	fx.must(fx.groups.Subscribe(t.Context(), closing))
 	fx.put("cam-1", 1)
 	if n := fx.rdb.LLen(t.Context(), "framedb:waiting:g:cam-1").Val(); n != 1 {
 		t.Errorf("%d frames wait for the group, want 1", n)
@@ -65,14 +64,19 @@ func TestOldPlanDoesNotCloseNewerSubscription(t *testing.T) {
 
 func TestReconcilerWithOldViewDoesNotRestoreARemovedReader(t *testing.T) {
 	t.Parallel()
-	fx, _ := newStageFixture(t, 100)
+	fx := newFixture(t, "cam-1")
+	fx.do(state.RecordFeatureLevel{Level: state.FleetLevel})
+	fx.request(state.JoinGroup{Name: "d", Sources: []string{"cam-*"}, KeepLast: 100, Forward: true})
 	fx.put("cam-1", 1)
-	fx.moveToOtherTag()
-	fx.create(100, "d.*")
-	reconcile, before := fx.newLateReconciler(), fx.state.View()
+
+	fx.addCluster("c2", "t2")
+	fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"})
+	fx.request(mapping("cam-1", "t2", "c2"))
+	fx.request(permanentGroup("d.*"))
+	before := fx.state.View()
 
 	fx.do(state.RemoveGroup{Name: "g"})
-	reconcile(before)
+	fx.reconcile(fx.newReconciler(false), before)
 	if fx.rdb.Exists(t.Context(), "framedb:group:g").Val() != 0 {
 		t.Error("the former cluster has the removed group")
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// subscriber keeps the subscriptions of recorded groups on one cluster in line with the
+// Subscriber keeps the subscriptions of recorded groups on one cluster in line with the
 // store. It sends Redis only what has changed, and everything after Redis has lost data.
-type subscriber struct {
+type Subscriber struct {
 	cluster  *frames.Cluster
 	store    records.Store
 	reporter *reporter
@@ -31,11 +31,16 @@ type subscriber struct {
 	failed  bool          // guarded by mu: the last attempt failed
 }
 
-func (s *subscriber) run(ctx context.Context) {
+// NewSubscriber returns a Subscriber whose first plan is complete.
+func NewSubscriber(cluster *frames.Cluster, store records.Store, log *slog.Logger) *Subscriber {
+	return &Subscriber{cluster: cluster, store: store, reporter: newReporter(), log: log}
+}
+
+func (s *Subscriber) run(ctx context.Context) {
 	for logged := false; ctx.Err() == nil; {
 		v := s.store.View()
 		recorded := v.HasGroups()
-		err := s.apply(ctx)
+		err := s.Apply(ctx)
 		if err != nil && !logged && ctx.Err() == nil {
 			s.log.Warn("cannot subscribe consumer groups; retrying", "err", err)
 		}
@@ -50,14 +55,14 @@ func (s *subscriber) run(ctx context.Context) {
 	}
 }
 
-// apply returns when Redis has the subscriptions of the current view.
-func (s *subscriber) apply(ctx context.Context) error {
+// Apply returns when Redis has the subscriptions of the current view.
+func (s *Subscriber) Apply(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.applyLocked(ctx)
 }
 
-func (s *subscriber) applyLocked(ctx context.Context) (err error) {
+func (s *Subscriber) applyLocked(ctx context.Context) (err error) {
 	defer func() { s.failed = err != nil }()
 	if s.failed || s.tracker != nil && !s.tracker.Idle() {
 		applied, err := clusterpool.Groups(s.cluster).Applied(ctx)
@@ -85,7 +90,7 @@ func (s *subscriber) applyLocked(ctx context.Context) (err error) {
 }
 
 // reportLocked tells the store that a plan has been applied.
-func (s *subscriber) reportLocked(v *state.View, p groupstore.Plan) {
+func (s *Subscriber) reportLocked(v *state.View, p groupstore.Plan) {
 	for _, g := range v.Groups() {
 		if s.tracker.Has(g.Name) && !slices.Contains(g.Clusters, s.cluster.Name()) {
 			s.reporter.add(state.GroupReport{Kind: state.GroupStarted, Group: g.Name})
@@ -106,7 +111,7 @@ type expectation struct {
 	sources map[wire.GroupName]map[wire.SourceID]uint64 // see plan.Tracker.Planned
 }
 
-func (s *subscriber) expect(ctx context.Context) (expectation, error) {
+func (s *Subscriber) expect(ctx context.Context) (expectation, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.applyLocked(ctx); err != nil {
@@ -117,7 +122,7 @@ func (s *subscriber) expect(ctx context.Context) (expectation, error) {
 
 // compare takes the groups that Redis had after e was made. A subscription that is missing
 // although Redis has lost nothing has ended, so the record gives up its patterns.
-func (s *subscriber) compare(ctx context.Context, e expectation, groups map[wire.GroupName]groupstore.GroupState) error {
+func (s *Subscriber) compare(ctx context.Context, e expectation, groups map[wire.GroupName]groupstore.GroupState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.applyLocked(ctx); err != nil || s.tracker != e.tracker {
