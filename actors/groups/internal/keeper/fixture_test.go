@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/metadata"
 	"github.com/framedb/framedb/internal/redismaster"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -32,12 +33,12 @@ import (
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
 
-// testSources are Sources with the default settings.
-type testSources map[wire.SourceID]struct{}
+// testSources are Sources whose only setting is the history.
+type testSources map[wire.SourceID]struct{ history int }
 
 func (s testSources) Len() int                     { return len(s) }
 func (s testSources) All() iter.Seq[wire.SourceID] { return maps.Keys(s) }
-func (testSources) History(wire.SourceID) int      { return 1 }
+func (s testSources) History(id wire.SourceID) int { return s[id].history }
 func (testSources) MinRefCount(wire.SourceID) int  { return 0 }
 
 func (s testSources) Has(id wire.SourceID) bool {
@@ -128,7 +129,7 @@ func (fx *fixture) request(cmd state.Command) {
 func (fx *fixture) sourcesIn(v *state.View) Sources {
 	sources := testSources{}
 	for _, m := range v.MappingsTo(fx.cluster.Name()) {
-		sources[m.Source] = struct{}{}
+		sources[m.Source] = struct{ history int }{metadata.Parse(m.Metadata).History}
 	}
 
 	return sources

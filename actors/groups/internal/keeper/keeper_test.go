@@ -51,15 +51,22 @@ func (fx *fixture) calls(command string) int {
 // Announcing begins with one PEXPIRETIME for each frame, so these count the attempts.
 func TestKeeperSkipsAnnouncedFrames(t *testing.T) {
 	t.Parallel()
-	fx := newFixture(t, "cam-1", "cam-2")
+	fx := newFixture(t)
+	for _, source := range []wire.SourceID{"cam-1", "cam-2"} { // with a history that drops nothing
+		fx.do(state.CreateMapping{Source: source, NodeTag: "t1", Metadata: []byte(`{"groups":true,"ref_count":1,"history":1000}`)})
+	}
 	fx.runKeeper()
 	c := fx.join("~own", "cam-2")
 	fx.write("cam-2", 1)
 	fx.want(c, 1) // the Keeper follows both sources
 	fx.leave(c)
-	fx.awaitNoGroups()                                                        // releasing the group's frames would count as well
-	fx.must(fx.rdb.HSet(t.Context(), "framedb:groups:cam-1", "", 1000).Err()) // a history that drops nothing
-	fx.must(fx.rdb.HSet(t.Context(), "framedb:groups:cam-2", "", 1000).Err())
+	fx.awaitNoGroups() // releasing the group's frames would count as well
+	for _, source := range []wire.SourceID{"cam-1", "cam-2"} {
+		polltest.Until(t, "the Keeper has set the history", polltest.Holds(func() bool {
+			return fx.rdb.HGet(t.Context(), groupstore.GroupsKey(source), "").Val() == "1000"
+		}))
+	}
+
 	const batches = 20
 	before := fx.calls("pexpiretime")
 	for n := 2; n < 2+batches; n++ {
