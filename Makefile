@@ -76,7 +76,7 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 
 .PHONY: test-changed test-short
 test-changed: test-tools ## Run the Go tests of the packages that differ from the last landed commit, and of their importers (BASE=COMMIT)
-	@packages=$$(deploy/dev/changed.py); deploy/dev/test-go.sh $$packages | deploy/dev/summarize.py
+	@packages=$$(deploy/dev/tiers.py); deploy/dev/test-go.sh $$packages | deploy/dev/summarize.py
 test-short: test-changed
 
 .PHONY: test

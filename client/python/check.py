@@ -166,7 +166,7 @@ def lint():
     python = environment(*newest, HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
     mypy += ["--python-executable", environment(*newest)]  # for the types of numpy, OpenCV and Pillow
-    script = str(ROOT / "deploy" / "dev" / "changed.py")
+    script = str(ROOT / "deploy" / "dev" / "tiers.py")
     ruff = ["-q", "--config", "pyproject.toml"]
     commands = (
         ["ruff", "check", *ruff],
