@@ -76,20 +76,20 @@ cluster: setup build ## Run N=5 agents on this machine as one FrameDB, in the fo
 
 .PHONY: test-changed test-short
 test-changed: test-tools ## Run the Go tests of the packages that differ from the last landed commit, and of their importers (BASE=COMMIT)
-	@packages=$$(deploy/dev/tiers.py); deploy/dev/test-go.sh $$packages | deploy/dev/summarize.py
+	@deploy/dev/test-go.sh changed | deploy/dev/summarize.py
 test-short: test-changed
 
 .PHONY: test
-test: test-tools ## Set up, run all Go tests and those of Python with its newest version, and print where the time went
+test: test-tools ## Set up, and run the tests of all Go packages, a short system test of each subject, and Python's (RACE=1: with the race detector)
 	@deploy/dev/parts.sh python-agent test-go+python-newest
 
 .PHONY: test-go
-test-go: test-tools ## Run the Go tests alone
-	@deploy/dev/test-go.sh | deploy/dev/summarize.py
+test-go: test-tools ## Run the Go tests of `make test` alone
+	@deploy/dev/test-go.sh test | deploy/dev/summarize.py
 
-.PHONY: test-race
-test-race: test-tools ## Run the Go tests with the race detector
-	@deploy/dev/test-go.sh -race | deploy/dev/summarize.py
+.PHONY: test-system
+test-system: test-tools ## Run the other system tests, and the models (RACE=1)
+	@deploy/dev/test-go.sh system | deploy/dev/summarize.py
 
 .PHONY: test-tools
 test-tools: setup
@@ -184,7 +184,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (10s)
 soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the groups' model as long; their other faults for SOAK_GROUPS (5m)
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/soak
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/soak/groups
-	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./agent
+	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./internal/systemtest/consumers ./internal/systemtest/clusters
 
 .PHONY: clean
 clean: ## Remove what was built

@@ -15,7 +15,7 @@ from collections import Counter, defaultdict
 from typing import Any
 
 MODULE = "github.com/framedb/framedb/"
-SLOWEST = 20
+SLOWEST = 10
 FAILURE_LINES = 40  # enough for the output of `framedb status`, whose findings come last
 CRASH = re.compile(r"panic:|fatal error:|SIGQUIT:|ThreadSanitizer|WARNING: DATA RACE")
 MESSAGE = re.compile(r"\s+\S+\.go:\d+: ")

@@ -15,5 +15,5 @@ run internal/backup 'RoundTrips|TrailingSpace|DatabaseKill'
 run internal/recording .
 run actors/recorder .
 run deploy/process 'TestStorage.*TiDB'
-run agent RealTiDB
+run internal/systemtest/storage RealTiDB
 exit $failed

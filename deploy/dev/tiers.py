@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Print the Go packages whose tests concern what differs from the last landed commit, one on each line.
+"""tiers.py changed | test | system prints the Go packages of one tier of tests, one on each line.
 
-These are the packages that differ, and their direct importers. The environment variable BASE names another commit to
-compare with. What was chosen and what was left out goes to the standard error.
+A package's folder decides its tier: "system" has the folders of system tests and models, and "test" all others.
+"changed" has the packages that differ from the last landed commit, and their direct importers in the tier "test".
+The environment variable BASE names another commit to compare with. What was left out goes to the standard error.
 """
 
 import json
@@ -15,6 +16,8 @@ from pathlib import PurePosixPath
 # It checks the import rules, the exported symbols and the manual's links, so each change concerns it.
 RULES = "internal/archtest"
 PYTHON = "client/python/"
+SYSTEM_FOLDERS = ("internal/soak", "internal/systemtest")
+SMOKE = "internal/systemtest/smoke"
 
 
 @dataclass
@@ -90,36 +93,50 @@ def importers(names: set[str], packages: dict[str, Package]) -> set[str]:
     return found
 
 
-def is_slow(name: str) -> bool:
-    """Report whether the tests of a package take minutes, and so run only if that package differs."""
-    return name == "agent" or any(PurePosixPath(name).is_relative_to(tree) for tree in ("internal/soak", "deploy"))
+def tier_of(name: str) -> str:
+    """Return the tier that runs all tests of a package."""
+    in_system_folder = any(PurePosixPath(name).is_relative_to(folder) for folder in SYSTEM_FOLDERS)
+    return "system" if in_system_folder and name != SMOKE else "test"
 
 
 def choose(files: list[str], packages: dict[str, Package]) -> tuple[set[str], set[str]]:
-    """Return the packages to test after these files have changed, and the slow ones that are left out."""
+    """Return the packages to test after these files have changed, and the system tests that are left out."""
     owners = {file: name for file in files if (name := owner(file, packages))}
     differing = set(owners.values())
 
     # No other package sees a test or its data.
     imported = {name for file, name in owners.items() if not file.endswith("_test.go") and "/testdata/" not in file}
     affected = set(packages) if "go.mod" in files else importers(imported, packages)
-    left_out = {name for name in affected - differing if is_slow(name)}
+    left_out = {name for name in affected - differing if tier_of(name) == "system"}
 
     tested = {name for name, package in packages.items() if package.has_tests}
     return ((differing | affected | {RULES}) - left_out) & tested, left_out & tested
 
 
-def main() -> None:
-    """Print the packages."""
+def changed(packages: dict[str, Package]) -> set[str]:
+    """Return the packages of the tier "changed", and say what it leaves out."""
     base = landed_commit()
     files = changed_files(base)
-    chosen, left_out = choose(files, list_packages())
+    chosen, left_out = choose(files, packages)
 
     print(f"Files that differ from {base[:8]}: {len(files)}. Packages to test: {len(chosen)}", file=sys.stderr)
     if left_out:
-        print(f"Left to `make test`: {' '.join(sorted(left_out))}", file=sys.stderr)
+        print(f"Left to `make test-system`: {' '.join(sorted(left_out))}", file=sys.stderr)
     if any(file.startswith(PYTHON) for file in files):
         print("The Python package differs: `make python` tests it", file=sys.stderr)
+    return chosen
+
+
+def main() -> None:
+    """Print the packages."""
+    if sys.argv[1:] not in (["changed"], ["test"], ["system"]):
+        sys.exit("usage: tiers.py changed | test | system")
+    tier, packages = sys.argv[1], list_packages()
+
+    if tier == "changed":
+        chosen = changed(packages)
+    else:
+        chosen = {name for name, package in packages.items() if package.has_tests and tier_of(name) == tier}
     for name in sorted(chosen):
         print(f"./{name}")
 
