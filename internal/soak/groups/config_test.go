@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -40,7 +41,7 @@ func afterUpgrade(change func(*scenario) bool) func(*scenario) bool {
 func (s *scenario) hasLeader() bool { return 2*len(s.running()) > len(s.nodes) }
 
 func (s *scenario) hasFormat1() bool {
-	return slices.ContainsFunc(s.nodes, func(n *node) bool { return n.Binary == s.format1 })
+	return slices.ContainsFunc(s.nodes, func(n *node) bool { return agenttest.IsFormat1Release(n.Binary) })
 }
 
 // remapped records that a source's mappings change.

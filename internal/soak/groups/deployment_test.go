@@ -49,9 +49,6 @@ type deployment struct {
 	agents   *agenttest.Deployment
 	clusters map[wire.ClusterName]*frames.Cluster
 	pinned   map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
-	release  string                             // the binary of the latest release
-	format3  string                             // the binary of the last release without stages
-	format1  string                             // the binary of the last release of data format 1
 	cleanup  func(func())                       // of the test that started the deployment; t may be a subtest
 }
 
@@ -66,9 +63,6 @@ func newDeployment(t *testing.T, binary string, env ...string) *deployment {
 func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env ...string) {
 	d.t, d.cleanup = t, t.Cleanup
 	d.clusters = map[wire.ClusterName]*frames.Cluster{}
-	_, d.release = agenttest.Release(t)
-	_, d.format3 = agenttest.Format3Release(t)
-	_, d.format1 = agenttest.Format1Release(t)
 
 	d.agents = agenttest.NewDeployment(t, len(tags), append(env, agenttest.QuickSpill)...)
 	for i, a := range d.agents.Agents {

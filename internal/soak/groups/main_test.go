@@ -31,7 +31,7 @@ func runScenarios(t *testing.T, d *deployment, faults []fault) {
 			seed := seeds.Uint64() // also for the scenarios that -run leaves out
 			ok := t.Run(f.name, func(t *testing.T) {
 				s := newScenario(t, d, scenarioSeed(t, seed), fmt.Sprintf("s%d-", scenarios))
-				if agenttest.Binary() != d.format3 {
+				if !agenttest.IsFormat3Release(agenttest.Binary()) {
 					s.startChain()
 				}
 				s.run(50, plainWrites, oddWrites, plainConsumerSteps, consumerChanges, configChanges, chainSteps, chainChanges, redeploys)

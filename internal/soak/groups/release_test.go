@@ -16,25 +16,34 @@ import (
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 )
 
+// released is a version whose agents and clients must work with those under test.
+type released struct {
+	name   string
+	format int
+	build  func(testing.TB) (tree, binary string)
+}
+
+var releases = []released{
+	{"Latest", 5, agenttest.Release},
+	{"Format4", 4, agenttest.Format4Release},
+	{"Format3", 3, agenttest.Format3Release},
+	{"Format1", 1, agenttest.Format1Release},
+}
+
 // TestUpgradeDeliversOrCounts upgrades three agents of a release one by one, while frames wait and
 // consumers hold some.
 func TestUpgradeDeliversOrCounts(t *testing.T) {
 	t.Parallel()
-	releases := map[string]func(testing.TB) (string, string){
-		"Latest":  agenttest.Release,
-		"Format3": agenttest.Format3Release,
-		"Format1": agenttest.Format1Release,
-	}
-	for name, release := range releases {
-		t.Run(name, func(t *testing.T) {
+	for _, r := range releases {
+		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
-			tree, binary := release(t)
-			checkUpgrade(t, tree, binary)
+			checkUpgrade(t, r)
 		})
 	}
 }
 
-func checkUpgrade(t *testing.T, tree, release string) {
+func checkUpgrade(t *testing.T, from released) {
+	tree, release := from.build(t)
 	d := newDeployment(t, release)
 	t.Run("ClientsAtOldAgents", func(t *testing.T) { checkClients(t, d, "old", tree, release) })
 
@@ -48,13 +57,15 @@ func checkUpgrade(t *testing.T, tree, release string) {
 		g.keepLast, g.size = keepLast, "" // data format 1 does not report frames without the size
 		s.startConsumer(g, []string{"up-*"})
 	}
-	if release == s.release {
+	if from.format == 4 {
 		t.Run("DataAtOldAgents", func(t *testing.T) { checkDataAtOldAgents(t, d) })
+	}
+	if from.format >= 4 {
 		s.startChain()
-		s.chain.withoutData = true
+		s.chain.withoutData = from.format == 4
 	}
 	for _, i := range s.rand.Perm(len(s.nodes)) {
-		if at, old := s.nodes[(i+1)%len(s.nodes)], s.nodes[i]; release == s.format1 {
+		if at, old := s.nodes[(i+1)%len(s.nodes)], s.nodes[i]; from.format == 1 {
 			s.run(25, plainWrites, plainConsumerSteps)
 			s.checkGroupIsRefused(at, old)
 			s.checkRunIsRefused(at, old)
@@ -85,7 +96,7 @@ func checkUpgrade(t *testing.T, tree, release string) {
 func (s *scenario) checkGroupIsRefused(at, old *node) {
 	s.t.Helper()
 	_, err := at.api.CreateGroup(s.t.Context(), wire.CreateGroup{Name: "early", Sources: []string{"up-*"}})
-	if err == nil || at.Binary != s.format1 && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(old.Name))) {
+	if err == nil || !agenttest.IsFormat1Release(at.Binary) && !(errors.Is(err, wire.ErrConflict) && strings.Contains(err.Error(), string(old.Name))) {
 		s.t.Fatalf("creating a group while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
 	}
 }

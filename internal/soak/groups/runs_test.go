@@ -94,7 +94,7 @@ func (s *scenario) runWithFault() {
 func (s *scenario) checkRunIsRefused(at, old *node) {
 	s.t.Helper()
 	_, err := at.api.Run(s.t.Context(), s.sources[0].id, client.RunOptions{})
-	if wire.CodeOf(err) != wire.CodeConflict || at.Binary != s.format1 && !strings.Contains(err.Error(), string(old.Name)) {
+	if wire.CodeOf(err) != wire.CodeConflict || !agenttest.IsFormat1Release(at.Binary) && !strings.Contains(err.Error(), string(old.Name)) {
 		s.t.Fatalf("a run while %s is not upgraded: got %v, want a conflict that names it", old.Name, err)
 	}
 }

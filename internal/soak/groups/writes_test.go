@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -119,7 +120,7 @@ func (s *scenario) writeAsRelease(src *source) bool {
 		s.must(os.WriteFile(file, data, 0o600))
 		args = append(args, "--size", size, file)
 	}
-	release := []string{s.release, s.format3, s.format1}[f.key.Number%3]
+	_, release := releases[f.key.Number%uint64(len(releases))].build(s.t)
 	for tag := range src.on {
 		if out, err := s.command(pick(s, s.running()...), release, append(args, "--node-tag", string(tag))...).CombinedOutput(); err != nil {
 			s.t.Fatalf("framedb %v: %v: %s", args, err, out)
@@ -239,7 +240,7 @@ func (s *scenario) ingest(src *source, at *node, promise ingest.Promise) {
 		}
 		return err
 	}))
-	if promise == ingest.Master && at.Binary == s.format1 {
+	if promise == ingest.Master && agenttest.IsFormat1Release(at.Binary) {
 		s.waitAnnounced(src, src.frames[len(src.frames)-1])
 	}
 }

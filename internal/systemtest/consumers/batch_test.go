@@ -151,7 +151,8 @@ func TestBatchSendsWhatIsNotDone(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t, 1, agenttest.Binary())
 	for name, test := range map[string]func(*batch){
-		"files": batchOfFiles, "local": batchWithoutResume, "objects": batchOfObjects, "released": batchOfReleasedWriter,
+		"files": batchOfFiles, "local": batchWithoutResume, "objects": batchOfObjects,
+		"released": batchOfWriter(agenttest.Release), "format4": batchOfWriter(agenttest.Format4Release),
 	} {
 		t.Run(name, func(t *testing.T) { test(fx.batch(t, name, name == "local")) })
 	}
@@ -198,22 +199,25 @@ func batchOfObjects(b *batch) {
 	b.deliver(args, put(contents{"a.txt": "two", "b.txt": "bad", "new.txt": "new"}), 1, "1 of 4 files finished")
 }
 
-func batchOfReleasedWriter(b *batch) {
-	const args = "--resume progress.json corpus"
-	picture := string(picturetest.JPEG(8, 8))
-	b.write(contents{"a.jpg": picture})
-	_, b.binary = agenttest.Release(b.t)
-	b.deliver(args, contents{"a.jpg": picture}, 0)
+// batchOfWriter resumes from the progress file of a release.
+func batchOfWriter(release func(testing.TB) (tree, binary string)) func(*batch) {
+	return func(b *batch) {
+		const args = "--resume progress.json corpus"
+		picture := string(picturetest.JPEG(8, 8))
+		b.write(contents{"a.jpg": picture})
+		_, b.binary = release(b.t)
+		b.deliver(args, contents{"a.jpg": picture}, 0)
 
-	b.binary = agenttest.Binary()
-	b.deliver(args, nil, 0, "all files are finished")
-	b.write(contents{"b.jpg": picture})
-	b.deliver(args, contents{"b.jpg": picture}, 0)
+		b.binary = agenttest.Binary()
+		b.deliver(args, nil, 0, "all files are finished")
+		b.write(contents{"b.jpg": picture})
+		b.deliver(args, contents{"b.jpg": picture}, 0)
+	}
 }
 
 func TestBatchResumesAtAReleasedAgent(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format4Release(t)
 	b := newFixture(t, 1, released).batch(t, "docs", false)
 
 	for _, files := range []contents{{"b": "one", "c": "two"}, {"a": "new"}} {

@@ -10,7 +10,8 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "e7f8fc0e"
+	latestRelease  = "75797e62"
+	format4Release = "e7f8fc0e" // the last one without named data and placed mappings
 	format3Release = "f0b1a576" // the last one without stages
 	format1Release = "97f293b"  // the last one without recorded groups, runs and local sources
 )
@@ -29,6 +30,12 @@ func Release(t testing.TB) (tree, binary string) {
 	return built(t, latestRelease)
 }
 
+// Format4Release is like [Release], for the last release of data format 4.
+func Format4Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format4Release)
+}
+
 // Format3Release is like [Release], for the last release of data format 3.
 func Format3Release(t testing.TB) (tree, binary string) {
 	t.Helper()
@@ -41,13 +48,26 @@ func Format1Release(t testing.TB) (tree, binary string) {
 	return built(t, format1Release)
 }
 
+// IsFormat3Release reports whether this is the command of [Format3Release]. It builds nothing.
+func IsFormat3Release(binary string) bool { return isBuiltFrom(binary, format3Release) }
+
+// IsFormat1Release reports whether this is the command of [Format1Release]. It builds nothing.
+func IsFormat1Release(binary string) bool { return isBuiltFrom(binary, format1Release) }
+
+func isBuiltFrom(binary, commit string) bool {
+	return filepath.Base(filepath.Dir(binary)) == treePrefix+commit
+}
+
+// treePrefix and a commit name the directory of a release.
+const treePrefix = "framedb-release-"
+
 func built(t testing.TB, commit string) (tree, binary string) {
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	tree = filepath.Join(cache, "framedb-release-"+commit)
+	tree = filepath.Join(cache, treePrefix+commit)
 	binary = filepath.Join(tree, "framedb")
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		t.Fatal(err)
