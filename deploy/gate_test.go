@@ -104,37 +104,27 @@ func TestPartition(t *testing.T) { t.Log("starting"); t.Skip("namespaces need ro
 	wantOutput(t, summary, false, `== Skipped\nm/p TestPartition: namespaces need root\nm/p TestRuns/part: no reason is given\n1 passed, 0 failed, 2 skipped\n$`)
 }
 
-func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
-	path := "PATH=" + pathWith(t, map[string]string{"go": `echo "cgo=$CGO_ENABLED $*"; exit "$STATUS"`}) + ":" + os.Getenv("PATH")
-	script := func(status string, args ...string) *exec.Cmd {
-		cmd := exec.Command("dev/test-go.sh", args...)
-		cmd.Env = append(os.Environ(), path, "STATUS="+status, "CGO_ENABLED=0", "PACKAGES_AT_ONCE=3")
-		return cmd
+// gate returns the gate's command, with a make that only prints its target.
+func gate(t *testing.T) *exec.Cmd {
+	t.Helper()
+	for _, file := range []string{"../.ci/run", "../Makefile"} {
+		if _, err := os.Stat(file); err != nil { // so go test's cache notices a change
+			t.Fatal(err)
+		}
 	}
 
-	wantOutput(t, script("0"), false, `^cgo=0 test .* -p 3 \./agent .* \./\.\.\.\n$`)
-	wantOutput(t, script("0", "./a", "./b"), false, `^cgo=0 test .* -p 3 \./a \./b\n$`)
-	wantOutput(t, script("0", "-race"), false, `^cgo=1 test .* -race .* \./\.\.\.\n$`)
-	wantOutput(t, script("1"), true)
-	wantOutput(t, script("1", "-race"), true)
+	cmd := exec.Command("bash", "../.ci/run")
+	cmd.Env = append(os.Environ(), "RACE=", "PATH="+pathWith(t, map[string]string{"make": `echo "$2 has RACE=$RACE"`})+":"+os.Getenv("PATH"))
+	return cmd
 }
 
 func TestGateRunsEachTier(t *testing.T) {
-	if _, err := os.Stat("../.ci/run"); err != nil { // so go test's cache notices a changed script
-		t.Fatal(err)
-	}
-
-	gate := exec.Command("bash", "../.ci/run")
-	gate.Env = append(os.Environ(), "PATH="+pathWith(t, map[string]string{"make": ""})+":"+os.Getenv("PATH"))
-	wantOutput(t, gate, false, `make test: ok`, `make test-race: ok`, `make python-oldest: ok`, `make test-ffmpeg: ok`, `make e2e: ok`, `make lint: ok`)
+	wantOutput(t, gate(t), false, `make test: ok`, `make test-system: ok`, `make python-oldest: ok`, `make test-ffmpeg: ok`, `make e2e: ok`, `make lint: ok`)
+	wantOutput(t, exec.Command("make", "-n", "-C", "..", "test-go", "test-system"), false, `test-go\.sh test `, `test-go\.sh system `)
 }
 
-func TestRaceTargetAsksForTheRaceDetector(t *testing.T) {
-	if _, err := os.Stat("../Makefile"); err != nil { // so go test's cache notices a change
-		t.Fatal(err)
-	}
-
-	wantOutput(t, exec.Command("make", "-n", "-C", "..", "test-race"), false, `test-go\.sh -race`)
+func TestGateAsksForTheRaceDetector(t *testing.T) {
+	wantOutput(t, gate(t), false, `^test has RACE=1\n`, `\ntest-system has RACE=1\n`)
 }
 
 func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {

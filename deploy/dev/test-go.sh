@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
 # test-go.sh changed | test | system runs the Go tests of one tier, each once, and prints their events.
-# RACE=1 runs them with the race detector. The Makefile installs what they need and sets GOFLAGS.
+# RACE=1 runs them with the race detector. The Makefile calls it in the module's root, installs what they need and sets GOFLAGS.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
-listed=$(deploy/dev/tiers.py "$@")
+listed=$("$(dirname "$0")/tiers.py" "$@")
 mapfile -t packages <<<"$listed"
 
 # Many tests wait for elections and failovers, so more run at once than there are cores.

@@ -1,0 +1,183 @@
+package deploy_test
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// checkout is a git repository with a small module whose packages have the names that tiers.py knows.
+type checkout struct {
+	t   *testing.T
+	dir string
+}
+
+func newCheckout(t *testing.T) checkout {
+	t.Helper()
+	c := checkout{t, t.TempDir()}
+	c.write("go.mod", "module m\n")
+
+	// Each package imports the one that is named beside it.
+	for name, imported := range map[string]string{
+		"store": "", "other": "", "client": "", "internal/archtest": "",
+		"groups": "store", "handlers": "groups", "api": "handlers", "page": "api",
+		"agent": "groups", "internal/soak/model": "groups",
+		"internal/systemtest/cameras": "groups", "internal/systemtest/smoke": "agent",
+	} {
+		source := "package p\n"
+		if imported != "" {
+			source += "import _ \"m/" + imported + "\"\n"
+		}
+		c.write(name+"/p.go", source)
+		if name != "handlers" {
+			c.write(name+"/p_test.go", "package p\n")
+		}
+	}
+	c.write("other/uses_test.go", "package p_test\nimport _ \"m/store\"\n")
+	c.write("store/queue.lua", "return 1\n")
+
+	c.git("init", "--initial-branch", "main")
+	c.commit()
+	return c
+}
+
+func (c checkout) write(name, content string) {
+	c.t.Helper()
+	path := filepath.Join(c.dir, name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		c.t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// command returns a command in the checkout, without the user's settings for git and for tiers.py.
+func (c checkout) command(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	cmd.Dir = c.dir
+	cmd.Env = append(os.Environ(), "BASE=", "GIT_CONFIG_GLOBAL="+os.DevNull, "GIT_CONFIG_NOSYSTEM=1")
+	return cmd
+}
+
+func (c checkout) git(args ...string) {
+	c.t.Helper()
+	args = append([]string{"-c", "user.name=test", "-c", "user.email=test@example.com"}, args...)
+	if out, err := c.command("git", args...).CombinedOutput(); err != nil {
+		c.t.Fatalf("git %v: %v: %s", args, err, out)
+	}
+}
+
+func (c checkout) commit() {
+	c.t.Helper()
+	c.git("add", "--all")
+	c.git("commit", "--message", "change")
+}
+
+// script returns a command that runs a script of the folder dev for a tier.
+func (c checkout) script(name, tier string, env ...string) *exec.Cmd {
+	c.t.Helper()
+	script, err := filepath.Abs("dev/" + name)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if _, err := os.Stat(script); err != nil { // so go test's cache notices a changed script
+		c.t.Fatal(err)
+	}
+	cmd := c.command(script, tier)
+	cmd.Env = append(cmd.Env, env...)
+	return cmd
+}
+
+func (c checkout) wantPackages(tier, want string, env ...string) {
+	c.t.Helper()
+	out, err := c.script("tiers.py", tier, env...).Output()
+	if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != want {
+		c.t.Errorf("got %q and %v, want %q", got, err, want)
+	}
+}
+
+func TestChangedChoosesPackagesAndTheirImporters(t *testing.T) {
+	t.Parallel()
+	for file, want := range map[string]string{
+		"groups/new.go":              "./agent ./api ./groups ./internal/archtest", // handlers has no tests, and two importers are system tests
+		"store/queue.lua":            "./groups ./internal/archtest ./other ./store",
+		"store/new_test.go":          "./internal/archtest ./store",
+		"store/testdata/ü 1.json":    "./internal/archtest ./store",
+		"agent/new.go":               "./agent ./internal/archtest ./internal/systemtest/smoke",
+		"internal/soak/model/new.go": "./internal/archtest ./internal/soak/model",
+		"store/DESIGN.md":            "./internal/archtest",
+		"client/python/src/init.py":  "./internal/archtest",
+	} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			c := newCheckout(t)
+			c.write(file, "package p\n")
+			c.wantPackages("changed", want)
+		})
+	}
+}
+
+func TestChangedNamesWhatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.write("go.mod", "module m\n// changed\n")
+	c.write("client/python/src/init.py", "")
+	wantOutput(t, c.script("tiers.py", "changed"), false, "`make test-system`: internal/soak/model internal/systemtest/cameras\n", "`make python`", `\./page\n`)
+}
+
+func TestChangedComparesWithTheLandedCommit(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.write("page/new.go", "package p\n")
+	c.commit()
+	c.git("mv", "other/uses_test.go", "client/uses_test.go")
+	c.commit()
+
+	c.wantPackages("changed", "./client ./internal/archtest ./other ./page")
+	c.git("update-ref", "refs/remotes/origin/main", "HEAD~1")
+	c.wantPackages("changed", "./client ./internal/archtest ./other")
+	c.wantPackages("changed", "./internal/archtest", "BASE=HEAD")
+	wantOutput(t, c.script("tiers.py", "changed", "BASE=yesterday"), true, `^BASE: 'yesterday' is not a commit`)
+}
+
+func TestTiersHaveEachPackageOnce(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+
+	c.wantPackages("test", "./agent ./api ./client ./groups ./internal/archtest ./internal/systemtest/smoke ./other ./page ./store")
+	c.wantPackages("system", "./internal/soak/model ./internal/systemtest/cameras")
+	wantOutput(t, c.script("tiers.py", "all"), true, `^usage: `)
+}
+
+func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.write("store/memory_test.go", "//go:build !race\n\npackage p\n\nfunc TestMemory() {}\nfunc helper() {}\nfunc FuzzSize() {}\n")
+
+	// This go prints its test command, which fails with the value of CGO_ENABLED that FAILS names.
+	realGo, err := exec.LookPath("go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	fake := `[ "$1" = test ] || exec "$REAL_GO" "$@"; echo "cgo=$CGO_ENABLED $*"; [ "$CGO_ENABLED" != "$FAILS" ]`
+	path := "PATH=" + pathWith(t, map[string]string{"go": fake}) + ":" + os.Getenv("PATH")
+	script := func(tier, race, fails string) *exec.Cmd {
+		return c.script("test-go.sh", tier, path, "REAL_GO="+realGo, "CGO_ENABLED=0", "PACKAGES_AT_ONCE=3", "RACE="+race, "FAILS="+fails)
+	}
+
+	const system = `\./internal/soak/model \./internal/systemtest/cameras\n$`
+	wantOutput(t, script("system", "", ""), false, `^cgo=0 test [^\n]* -p 3 `+system)
+	wantOutput(t, script("system", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* `+system)
+	wantOutput(t, script("test", "", ""), false, `^cgo=0 test [^\n]* -p 3 \./agent [^\n]* \./store\n$`)
+
+	const withoutDetector = `\ncgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store\n$`
+	wantOutput(t, script("test", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* \./agent [^\n]* \./store`+withoutDetector)
+
+	wantOutput(t, script("test", "", "0"), true)
+	wantOutput(t, script("test", "1", "0"), true)
+	wantOutput(t, script("test", "1", "1"), true, withoutDetector)
+	wantOutput(t, script("all", "", ""), true, `^usage: [^\n]*\n$`)
+}
