@@ -1,3 +1,3 @@
-// Package runs tests the runs that need agent processes, because an agent is killed or the
-// command is used. The client and internal/runs test the others.
+// Package runs tests the runs whose agent or writer is stopped. The packages client, internal/runs
+// and agent/cli test the others.
 package runs

@@ -32,7 +32,7 @@ type Agent struct {
 	DB *client.FrameDB
 	// Addr is its unix socket, in the form of --addr.
 	Addr string
-	// URL is its TCP address.
+	// URL is its TCP address; optional.
 	URL string
 }
 
