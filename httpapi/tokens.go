@@ -12,7 +12,7 @@ import (
 type Tokens struct{ file *web.Tokens }
 
 // OpenTokens reads a file with one NAME ROLE TOKEN per line. If file is empty it returns
-// nil, which disables authentication.
+// nil, which disables authentication. A nil log is silent.
 //
 // Errors: ErrInvalidArgument with the file and line number, but never the line's content.
 func OpenTokens(file string, log *slog.Logger) (*Tokens, error) {

@@ -71,7 +71,7 @@ type material struct {
 }
 
 // Open loads the files. If they are later replaced by invalid files, the returned Certs
-// logs an error and keeps the previous contents.
+// logs an error and keeps the previous contents. A nil log is silent.
 //
 // Open returns an ErrInvalidArgument with the file's configuration key if a file is
 // unreadable, or if the certificate is not signed by the authority, has expired, lacks
@@ -79,6 +79,10 @@ type material struct {
 func Open(files Files, log *slog.Logger) (*Certs, error) { return open(files, log, files.read) }
 
 func open(files Files, log *slog.Logger, load func(time.Time) (*material, error)) (*Certs, error) {
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+
 	c := &Certs{files: files, log: log, now: time.Now, load: load}
 	var err error
 	c.fingerprint, c.checked = files.fingerprint(), c.now()

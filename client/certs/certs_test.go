@@ -218,6 +218,23 @@ func TestReplacedFilesAreReloaded(t *testing.T) {
 	}
 }
 
+func TestInvalidReplacementNeedsNoLogger(t *testing.T) {
+	files := certstest.New(t).Agent(t.TempDir())
+	agent, err := certs.Open(files, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := agent.Expires()
+
+	if err := os.WriteFile(files.Cert, []byte("half of it"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	agent.ForceCheck()
+	if got := agent.Expires(); !got.Equal(want) {
+		t.Errorf("got the expiry %v, want %v", got, want)
+	}
+}
+
 // A certificate that is not valid yet is loaded later. The signer's clock may be ahead.
 func TestCertificateIsLoadedOnceValid(t *testing.T) {
 	authority := certstest.New(t)

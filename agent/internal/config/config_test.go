@@ -181,3 +181,16 @@ func TestTLSFilesAreGivenTogether(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigAcceptsTokensThatGetAWarning(t *testing.T) {
+	wide, narrow := filepath.Join(t.TempDir(), "wide"), filepath.Join(t.TempDir(), "narrow")
+	for file, text := range map[string]string{wide: `ada admin "0123456789abcdef"`, narrow: `bob reader fedcba9876543210 sources="gate-*"`} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if _, err := load(t, nil, []string{"FRAMEDB_API_TOKENS_FILE=" + wide, "FRAMEDB_NARROW_TOKENS_FILE=" + narrow}, ""); err != nil {
+		t.Errorf("got %v, want a valid configuration", err)
+	}
+}

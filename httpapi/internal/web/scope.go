@@ -49,6 +49,35 @@ func badPattern(pattern string) bool {
 	return err != nil || pattern == "" || strings.ContainsAny(pattern, `/\=`)
 }
 
+// wildcard matches the parts of a valid pattern that stand for other characters.
+var wildcard = regexp.MustCompile(`[*?]|\[[^]]*]`)
+
+// exampleOf returns a text that a pattern matches. It is a valid name if the pattern matches any.
+func exampleOf(pattern string) string {
+	// The characters that more names allow in more places come first.
+	const characters = "abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ-.@:_"
+
+	return wildcard.ReplaceAllStringFunc(pattern, func(part string) string {
+		for _, c := range characters {
+			if matches, _ := path.Match(part, string(c)); matches {
+				return string(c)
+			}
+		}
+		return " " // no name has a space
+	})
+}
+
+func isSourceName(name string) bool { return wire.SourceID(name).Validate() == nil }
+
+func isGroupName(name string) bool { return wire.GroupName(name).Validate() == nil }
+
+// isInstanceName is false for a member, which Scope.Instance checks as its cluster.
+func isInstanceName(name string) bool {
+	id := wire.FrameDBID(name)
+	_, _, member := id.SplitMember()
+	return !member && id.Validate() == nil
+}
+
 func (s *Scope) equal(other *Scope) bool {
 	if s == nil || other == nil {
 		return s == other

@@ -92,12 +92,16 @@ func OpenTokens(file, narrowFile string, log *slog.Logger) (*Tokens, error) {
 	if file == "" {
 		return nil, nil
 	}
+	if log == nil {
+		log = slog.New(slog.DiscardHandler)
+	}
+
 	t := &Tokens{file: file, narrowFile: narrowFile, log: log}
 	lines, err := t.read()
 	if err != nil {
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
-	t.warnOfQuotes(lines)
+	t.warnOfMistakes(lines)
 	t.now.Store(&callers{known: grantsOf(lines, nil), offered: offersOf(lines)})
 	return t, nil
 }
@@ -123,7 +127,7 @@ func (t *Tokens) Reload() {
 	}
 	if !maps.EqualFunc(now.known, before.known, func(a, b *grant) bool { return a.Name == b.Name && a.Role == b.Role && a.Scope.equal(b.Scope) }) {
 		t.log.Info("API tokens changed", "tokens", len(now.known))
-		t.warnOfQuotes(lines)
+		t.warnOfMistakes(lines)
 	}
 	t.now.Store(now)
 	for hash, g := range before.known {

@@ -2,6 +2,7 @@ package web
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 
 	"github.com/framedb/framedb/internal/textfile"
@@ -79,11 +80,27 @@ func checkToken(words []string, narrow bool, seen map[string]string) string {
 	return ""
 }
 
-// warnOfQuotes does not refuse such tokens, because programs may send them with their quotes.
-func (t *Tokens) warnOfQuotes(lines []tokenLine) {
+// warnOfMistakes logs what is probably a mistake. Such lines are not refused, because released
+// versions accept them, and programs may send a token with its quotes.
+func (t *Tokens) warnOfMistakes(lines []tokenLine) {
 	for _, l := range lines {
 		if isQuoted(l.token) {
 			t.log.Warn("a token is in quotes, which are a part of it; remove them unless its programs send them too", "token", l.Name)
+		}
+		if l.Scope != nil {
+			warnOfUnmatchable(t.log, l.Name, "sources=", l.Scope.sources, isSourceName)
+			warnOfUnmatchable(t.log, l.Name, "instances=", l.Scope.instances, isInstanceName)
+			warnOfUnmatchable(t.log, l.Name, "groups=", l.Scope.groups, isGroupName)
+		}
+	}
+}
+
+// warnOfUnmatchable names a pattern by its position, because it may be a misplaced token.
+func warnOfUnmatchable(log *slog.Logger, token, list string, patterns []string, isName func(string) bool) {
+	for i, pattern := range patterns {
+		if !isName(exampleOf(pattern)) {
+			log.Warn("a pattern of a narrow token matches no valid name, so it allows nothing; remove quotes and other characters that names cannot have",
+				"token", token, "list", list, "position", i+1)
 		}
 	}
 }
