@@ -34,6 +34,8 @@ type agent struct {
 	http       *http.Client
 	// needsNoToken is agents.needsNoToken for a TCP address, and nil for a socket.
 	needsNoToken *atomic.Bool
+	// anyFound is agents.anyFound.
+	anyFound *atomic.Bool
 
 	// The lock of agents guards the remaining fields.
 
@@ -64,12 +66,18 @@ func (a *agents) parse(addr string) (*agent, error) {
 		return nil, wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument,
 			"%q is not a valid agent address: give http://host:port or unix:///path", addr))
 	}
-	return &agent{addr: full, base: strings.TrimSuffix(full, "/"), local: isLocal(u.Hostname()), http: a.http, needsNoToken: &a.needsNoToken}, nil
+	return &agent{
+		addr: full, base: strings.TrimSuffix(full, "/"), local: isLocal(u.Hostname()), http: a.http,
+		needsNoToken: &a.needsNoToken, anyFound: &a.anyFound,
+	}, nil
 }
 
 func (a *agents) socketAgent(path string) *agent {
 	transport := newTransport(func(ctx context.Context, _, _ string) (net.Conn, error) { return dialSocket(ctx, path) })
-	return &agent{addr: "unix://" + path, base: "http://agent", socket: path, http: a.token.Client(&http.Client{Transport: transport})}
+	return &agent{
+		addr: "unix://" + path, base: "http://agent", socket: path, http: a.token.Client(&http.Client{Transport: transport}),
+		anyFound: &a.anyFound,
+	}
 }
 
 func newTransport(dial func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Transport {
@@ -97,12 +105,13 @@ func isLocal(host string) bool {
 	})
 }
 
-var errNoToken = errors.New("it requires a token, so this program waits for the unix socket of its own agent")
+var (
+	errNoToken   = errors.New("it requires a token, so this program waits for the unix socket of its own agent")
+	errSpeaksTLS = errors.New("it speaks TLS, which needs its CA file in " + EnvCACert)
+)
 
 // ready probes the agent. Any error other than a transportError means that the agent is
-// running but not ready. A 4xx from an unidentified address counts as ready, so that the
-// real request reports the problem. A 4xx from a known agent's address means that the
-// address leads to a different server on the client's network.
+// running but not ready.
 //
 // An agent that would refuse the client for lack of a token counts as unreachable.
 func (ag *agent) ready(ctx context.Context) error {
@@ -121,10 +130,34 @@ func (ag *agent) ready(ctx context.Context) error {
 	switch {
 	case res.StatusCode >= http.StatusInternalServerError:
 		return errorOfResponse(ag, res)
-	case res.StatusCode >= http.StatusBadRequest && ag.node != "":
-		return &transportError{addr: ag.addr, err: fmt.Errorf("unexpected status %s; the server is not an agent", res.Status)}
+	case res.StatusCode >= http.StatusBadRequest:
+		return ag.judgeRefusal(ctx, res)
 	}
+	ag.anyFound.Store(true)
 	io.Copy(io.Discard, io.LimitReader(res.Body, maxErrorBody)) // allows reuse of the connection
+	return nil
+}
+
+// judgeRefusal returns the result of a probe that got a 4xx. A known agent's address then leads
+// to a different server on the client's network.
+//
+// An unidentified address counts as ready until the client has found an agent, so that the real
+// request reports the problem. Afterwards it must serve the status, as a proxy without /readyz does.
+func (ag *agent) judgeRefusal(ctx context.Context, res *http.Response) error {
+	if refusal, _ := responseError(res); refusal.Code == wire.CodeInvalidArgument && refusal.Field == "addr" {
+		return &transportError{addr: ag.addr, err: errSpeaksTLS}
+	}
+
+	notAnAgent := &transportError{addr: ag.addr, err: fmt.Errorf("unexpected status %s; the server is not an agent", res.Status)}
+	if ag.node != "" {
+		return notAnAgent
+	}
+	if !ag.anyFound.Load() {
+		return nil
+	}
+	if _, err := ag.status(ctx); err != nil {
+		return notAnAgent
+	}
 	return nil
 }
 

@@ -43,6 +43,9 @@ type agents struct {
 	// needsNoToken is set once a unix socket has served the client without a token. Other
 	// addresses may still require one.
 	needsNoToken atomic.Bool
+	// anyFound is set once an agent has been ready. From then on, the client waits for an agent
+	// instead of reporting the refusal of some other address.
+	anyFound atomic.Bool
 
 	// mu guards the remaining fields. It is a channel because a probe may hold it for a
 	// second, and waiting callers must be able to cancel.

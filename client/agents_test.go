@@ -3,17 +3,21 @@ package client_test
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 // listenToo adds a unix socket that serves the password, and announces it in the status.
@@ -170,5 +174,57 @@ func TestClientSkipsOtherDeployment(t *testing.T) {
 		if now != "ours" && !errors.Is(err, wire.ErrUnavailable) || now == "another" && len(second.got()) > 0 {
 			t.Errorf("%q was asked %v: %v", now, second.got(), err)
 		}
+	}
+}
+
+// refusePlaintext answers as an agent with TLS answers a request without it.
+func refusePlaintext(w http.ResponseWriter, _ *http.Request) {
+	w.WriteHeader(http.StatusBadRequest)
+	io.WriteString(w, `{"success":false,"code":"invalid_argument","field":"addr","message":"this agent speaks TLS"}`)
+}
+
+func TestClientWaitsForTheAgentThatItHasFound(t *testing.T) {
+	t.Parallel()
+	for name, other := range map[string]http.HandlerFunc{"a port with TLS": refusePlaintext, "another server": http.NotFound} {
+		own := newFakeAgent(t, ok([]wire.Cluster{}))
+		var found atomic.Bool
+		second := proctest.Serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if found.Load() {
+				other(w, r)
+			} else {
+				drop(w, r) // or a stall could make it the first choice
+			}
+		}))
+		c := newClient(t, client.Config{Addrs: []string{own.URL, second.URL}, RetryFor: -1})
+		polltest.Until(t, "the client finds its agent", func() error {
+			_, err := c.Clusters(t.Context())
+			return err
+		})
+
+		found.Store(true)
+		own.Close()
+		if _, err := c.Clusters(t.Context()); !errors.Is(err, wire.ErrUnavailable) {
+			t.Errorf("beside %s: got %v, want ErrUnavailable", name, err)
+		}
+	}
+}
+
+func TestStartingAgentIsPreferredToAPortWithTLS(t *testing.T) {
+	t.Parallel()
+	own := newFakeAgent(t, ok([]wire.Cluster{}))
+	own.unready = refuse(wire.CodeNoLeader, 0)
+	c := newClient(t, client.Config{Addrs: []string{proctest.Serve(t, http.HandlerFunc(refusePlaintext)).URL}}, own)
+
+	if _, err := c.Clusters(t.Context()); err != nil {
+		t.Errorf("got %v, want the answer of the starting agent", err)
+	}
+}
+
+func TestPortWithTLSIsReportedIfNoAgentWasFound(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, client.Config{Addrs: []string{deadAddr(t), proctest.Serve(t, http.HandlerFunc(refusePlaintext)).URL}})
+
+	if _, err := c.Clusters(t.Context()); !errors.Is(err, wire.ErrInvalidArgument) || !strings.Contains(err.Error(), "speaks TLS") {
+		t.Errorf("got %v, want the agent's refusal", err)
 	}
 }

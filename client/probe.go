@@ -28,7 +28,9 @@ const (
 var errSilent = errors.New("the agent is unresponsive; switching to another one")
 
 // probeLocked returns the first candidate that is ready. If none is, it returns the
-// first error, and the first candidate that responded at all, if any.
+// first error, and the first candidate that responded at all, if any. A candidate that refuses
+// plain HTTP is the last choice of a client that has never found an agent, so that its call fails
+// at once with the remedy.
 //
 // It probes the candidates in order and moves on immediately after a failure. The number
 // of probes doubles after each stagger interval, so 60 dead candidates cost less than a
@@ -68,6 +70,13 @@ func (a *agents) probeLocked(parent context.Context, candidates []*agent) (found
 		case <-tick:
 			wanted = 2 * started
 		case <-ctx.Done():
+		}
+	}
+
+	// Unless ctx has ended, all probes have finished.
+	if found == nil && ctx.Err() == nil && !a.anyFound.Load() {
+		if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, errSpeaksTLS) }); i >= 0 {
+			return candidates[i], errs[i]
 		}
 	}
 	return found, cmp.Or[error](err, &transportError{addr: candidates[0].addr, err: ctx.Err()})

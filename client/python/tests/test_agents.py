@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -105,6 +106,39 @@ def test_client_without_token_waits_for_its_own_agent(secured_agent: tuple[Agent
 
 
 @pytest.mark.usefixtures("long_timeouts")
+def test_client_waits_beside_addresses_that_refuse_it(secured_agent: tuple[Agent, Path]) -> None:
+    status = json.dumps({"node": "own"}).encode()
+    with serving({}) as stranger:
+        with serving({"/readyz": b"{}", "/v1/status": status, "/v1/clusters": b"[]"}) as own:
+            db = framedb.connect([own, secured_agent[0].tcp, stranger], retry_for=0)
+            assert not db.clusters()
+
+        for _ in range(2):  # the first call notices that the agent is gone
+            with pytest.raises(framedb.UnavailableError):
+                db.clusters()
+        with pytest.raises(framedb.UnavailableError):
+            db.consume("camera")
+
+
+def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, Path]) -> None:
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as starting:
+        starting.bind(f"{folder}/s")
+        starting.listen()  # and does not answer yet
+        db = framedb.connect([f"unix://{folder}/s", secured_agent[0].tcp], retry_for=0)
+        with pytest.raises(framedb.UnavailableError):
+            db.clusters()
+
+
+@pytest.mark.usefixtures("long_timeouts")
+def test_port_with_tls_is_reported_if_no_agent_was_found(secured_agent: tuple[Agent, Path]) -> None:
+    with framedb.connect(["unix:///nowhere/agent.sock", secured_agent[0].tcp]) as db:
+        with pytest.raises(framedb.InvalidArgumentError, match="FRAMEDB_CACERT"):
+            db.clusters()
+        with pytest.raises(framedb.InvalidArgumentError, match="FRAMEDB_CACERT"):
+            db.consume("camera")
+
+
+@pytest.mark.usefixtures("long_timeouts")
 def test_agent_with_untrusted_certificate_is_refused(secured_agent: tuple[Agent, Path], tmp_path: Path) -> None:
     agent, _ = secured_agent
     trustme.CA().cert_pem.write_to_path(str(tmp_path / "ca"))
@@ -143,9 +177,11 @@ def serving(responses: dict[str, bytes]) -> Iterator[str]:
     with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
         thread = threading.Thread(target=server.serve_forever)
         thread.start()
-        yield f"http://127.0.0.1:{server.server_port}"
-        server.shutdown()
-        thread.join()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+            thread.join()
 
 
 @pytest.mark.usefixtures("long_timeouts")

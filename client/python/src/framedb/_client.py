@@ -63,6 +63,7 @@ class Client:
         self._active: Agent | None = None
         self._refresh_at = 0.0
         self._needs_no_token = False  # a unix socket has served this client without one; other addresses may not
+        self._found = False  # an agent was there, so this client waits for one instead of reporting other addresses
         self._lock = threading.RLock()
         self._index = 0  # Raft index of this client's latest change; reads must include it
         self.status: dict[str, Any] = {}  # of the current agent, from when it was chosen
@@ -166,8 +167,12 @@ class Client:
         return sorted(candidates, key=lambda a: a.failed_at if now - a.failed_at < _REFRESH_INTERVAL else 0.0)
 
     def _choose(self) -> None:
-        """Choose the best ready agent, or else any that answers and can explain why it is not ready."""
+        """Choose the best ready agent, or else any that answers and can explain why it is not ready.
+
+        An address that refuses the probe is the last choice, and only until an agent has been found.
+        """
         alive: Agent | None = None
+        refusing: Agent | None = None
         first_error: NoResponseError | None = None
         for agent in self.agents():
             try:
@@ -175,12 +180,21 @@ class Client:
             except NoResponseError as e:
                 agent.failed_at = time.monotonic()
                 first_error = e if e.denied else first_error or e
+                self._found |= bool(agent.address.socket) and e.sent  # a starting agent listens before it answers
                 continue
-            except Error:
-                alive = alive or agent
+            except Error as e:
+                if is_transient(e) or e.code == "unavailable" or (self._found and _serves_status(agent)):
+                    alive = alive or agent
+                else:
+                    refusing = refusing or agent
+                    first_error = first_error or NoResponseError(agent, e, sent=False)
                 continue
             alive = agent
             break
+
+        self._found |= alive is not None
+        if not self._found:
+            alive = refusing
         if alive is None:
             assert first_error is not None
             others = ", ".join(str(a.address) for a in self.agents() if a is not first_error.agent)
@@ -247,6 +261,15 @@ class Client:
         self._lock = threading.RLock()
         for agent in self.agents():
             agent.after_fork()
+
+
+def _serves_status(agent: Agent) -> bool:
+    """Report whether an address leads to an agent that serves this client, as a proxy without /readyz may."""
+    try:
+        agent.request("GET", "/v1/status?brief=true", timeout=_PROBE_TIMEOUT)
+    except Error:
+        return False
+    return True
 
 
 def is_transient(error: Error) -> bool:

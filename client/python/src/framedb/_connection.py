@@ -26,6 +26,7 @@ _log = logging.getLogger("framedb")
 Request: TypeAlias = dict[str, Any]
 Delivered: TypeAlias = list[tuple[dict[str, Any], memoryview]]  # the description and data of each frame
 
+_MAX_ERROR = 64 << 10  # bytes that are read of a refusal
 _PROTOCOL = "framedb-consume"
 _TIMEOUT_MARGIN = 15.0  # seconds beyond the time that the agent was asked to wait
 _DIAL_TIMEOUT = 5.0  # seconds
@@ -117,7 +118,9 @@ class ConsumerConnection:
         status = self._in.readline(1024).split()
         response_headers = http.client.parse_headers(self._in)
         if len(status) < 2 or status[1] != b"101":
-            body = self._in.read(min(int(response_headers.get("Content-Length") or 0), 64 << 10))
+            ends_by_closing = response_headers.get("Connection") == "close"  # as the refusal of plain HTTP does
+            length = int(response_headers.get("Content-Length") or (_MAX_ERROR if ends_by_closing else 0))
+            body = self._in.read(min(length, _MAX_ERROR))
             code = int(status[1]) if len(status) > 1 and status[1].isdigit() else 500
             error = self.agent.decode_error(max(code, 400), response_headers, body)
             if getattr(error, "field", "") == "source":  # the agent took the request for one of plain HTTP
