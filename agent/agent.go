@@ -26,6 +26,7 @@ import (
 	"github.com/framedb/framedb/actors/recorder"
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/objects/pool"
@@ -89,6 +90,7 @@ type agent struct {
 	storage   deploy.StorageDriver
 	sentinels *sentinel.Client
 	objects   *pool.Pool
+	damaged   damage.Objects
 	space     *spaceMonitor
 	backups   *backups
 	ingest    ingestAdapter

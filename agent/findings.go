@@ -34,7 +34,7 @@ const (
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
-	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings())
+	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, a.mover.Findings()...)

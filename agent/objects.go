@@ -2,20 +2,45 @@ package agent
 
 import (
 	"context"
+	"errors"
 
 	"github.com/framedb/framedb/actors/sweep"
+	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/client/objects/pool"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 )
+
+// observingLocator lets the pool tell the agent of damaged objects.
+type observingLocator struct {
+	httpapi.Locator
+	*damage.Objects
+}
 
 // openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
 	a.objects = pool.New(pool.Config{
-		Locator:   httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View},
+		Locator:   observingLocator{httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}, &a.damaged},
 		Sentinels: a.sentinels, Logger: a.log,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,
 	})
-	a.lifecycle.started("objects", func(context.Context) error { return a.objects.Close() })
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("damaged objects", func() error {
+		a.damaged.Follow(ctx, a.objects.Store)
+		return nil
+	})
+	a.lifecycle.started("objects", func(stop context.Context) error {
+		cancel()
+		return errors.Join(wait(stop, done), a.objects.Close())
+	})
 	return nil
+}
+
+func (a *agent) damageFindings() []wire.Finding {
+	return a.damaged.Findings(func(id wire.FrameDBID) bool {
+		_, exists := a.store.View().Persistent(id)
+		return exists
+	})
 }

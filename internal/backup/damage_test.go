@@ -2,12 +2,14 @@ package backup_test
 
 import (
 	"bytes"
+	"database/sql"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
 // Bytes that S3 returns damaged are never restored, and the error names the object.
@@ -148,6 +150,33 @@ func TestBackupFailsOnDamagedSource(t *testing.T) {
 	if err != nil || report.Objects != 1 || report.Skipped != 1 || report.FirstSkipped[0].Key != "bad" {
 		t.Errorf("%+v, %v", report, err)
 	}
+}
+
+func TestBackupTakesNoRowThatIsCutOff(t *testing.T) {
+	t.Parallel()
+	repo, dsn := open(t, target(startS3(t))), mysqltest.Start(t).Database()
+	store, whole := sqlAt(t, dsn), content("row", 50_000)
+	put(t, store, "row", whole, objects.PutOptions{})
+	mustBackUp(t, repo, store, "before")
+
+	db, err := sql.Open("mysql", dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Exec("UPDATE data_table SET data = LEFT(data, 16330)"); err != nil {
+		t.Fatal(err)
+	}
+
+	_, err = repo.Backup(t.Context(), source, store, backup.Options{Name: "failed"})
+	wantCode(t, "a row that is cut off", err, wire.CodeCorrupt, "")
+	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "after", SkipDamaged: true})
+	if err != nil || report.Objects != 0 || report.SkippedDamaged != 1 {
+		t.Errorf("got %+v, %v; want one damaged object skipped", report, err)
+	}
+
+	restore(t, repo, "before", store, backup.RestoreOptions{Overwrite: true})
+	expect(t, store, "row", whole)
 }
 
 func TestBackupSkipsAnObjectWithDamagedMetadata(t *testing.T) {

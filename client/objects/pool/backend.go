@@ -78,6 +78,19 @@ func (b *backend) invalidate(err error) {
 	}
 }
 
+// objectObserver is an optional part of a Locator, with which the agent learns of damaged objects.
+type objectObserver interface {
+	// ObserveObject gets the result of each Open, Stat and Delete of a visible object, and of each
+	// successful Put. It is called concurrently, and must not block.
+	ObserveObject(id wire.FrameDBID, key objects.Key, err error)
+}
+
+func (b *backend) observe(key objects.Key, err error) {
+	if observer, ok := b.pool.cfg.Locator.(objectObserver); ok && !b.hidden {
+		observer.ObserveObject(b.id, key, err)
+	}
+}
+
 // enterSpace is like enter, and also returns the backend of b's key space.
 func (b *backend) enterSpace(ctx context.Context) (*instance, database, error) {
 	o, err := b.enter(ctx)
@@ -110,15 +123,19 @@ func (b *backend) Hidden(context.Context) (objects.Backend, error) {
 }
 
 func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	return call(ctx, b, func(db database) (objects.Info, error) { return db.Put(ctx, key, src, opts) })
+	info, err := call(ctx, b, func(db database) (objects.Info, error) { return db.Put(ctx, key, src, opts) })
+	if err == nil {
+		b.observe(key, nil)
+	}
+	return info, err
 }
 
 func (b *backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
-	return b.open(ctx, func(db database) (objects.Object, error) { return db.Open(ctx, key) })
+	return b.open(ctx, key, func(db database) (objects.Object, error) { return db.Open(ctx, key) })
 }
 
 func (b *backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
-	return b.open(ctx, func(db database) (objects.Object, error) {
+	return b.open(ctx, key, func(db database) (objects.Object, error) {
 		if opener, ok := db.(objects.RangeOpener); ok {
 			return opener.OpenRange(ctx, key, r)
 		}
@@ -127,12 +144,13 @@ func (b *backend) OpenRange(ctx context.Context, key objects.Key, r objects.Rang
 }
 
 // open keeps the instance open until the object is closed.
-func (b *backend) open(ctx context.Context, f func(database) (objects.Object, error)) (objects.Object, error) {
+func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (objects.Object, error)) (objects.Object, error) {
 	o, db, err := b.enterSpace(ctx)
 	if err != nil {
 		return nil, err
 	}
 	obj, err := f(db)
+	b.observe(key, err)
 	if err != nil {
 		b.leave(o, err)
 		return nil, err
@@ -141,7 +159,9 @@ func (b *backend) open(ctx context.Context, f func(database) (objects.Object, er
 }
 
 func (b *backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
-	return call(ctx, b, func(db database) (objects.Info, error) { return db.Stat(ctx, key) })
+	info, err := call(ctx, b, func(db database) (objects.Info, error) { return db.Stat(ctx, key) })
+	b.observe(key, err)
+	return info, err
 }
 
 func (b *backend) List(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
@@ -154,6 +174,7 @@ func (b *backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 
 func (b *backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
 	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, db.Delete(ctx, key, cond) })
+	b.observe(key, err)
 	return err
 }
 

@@ -118,7 +118,7 @@ func (h *lockedKey) retireParts(ctx context.Context) error {
 }
 
 // check evaluates cond. It also locks the data row, because other programs ignore the
-// metadata lock.
+// metadata lock. An object that is cut off exists, with the checksum that it was stored with.
 func (h *lockedKey) check(ctx context.Context, cond objects.Condition) error {
 	if cond.Always() {
 		return nil

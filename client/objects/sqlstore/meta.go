@@ -77,13 +77,28 @@ const (
 	stateForeign       // the row, as another program wrote it
 	stateParts         // chunks
 	stateBroken        // an object whose metadata is damaged
+	stateCutOff        // an object whose row is damaged; see isCutOff
 )
+
+const (
+	// pagePayload is how many bytes of a long value fit into one InnoDB page of 16 KiB.
+	pagePayload = 16330
+	// maxInline is a size up to which InnoDB keeps a value beside its key, whatever the key's length.
+	maxInline = 7000
+)
+
+// isCutOff reports whether a row of this size is what a damaged page leaves of the object.
+// MariaDB returns the pages before the damaged one without an error. That is nothing if the
+// first page is damaged. A short value has no pages of its own, so another program has emptied it.
+func (m *meta) isCutOff(size int64) bool {
+	return m.exists() && m.chunks == 0 && m.size > maxInline && size < m.size && size%pagePayload == 0
+}
 
 // resolve determines the state of a key. Other programs change only data_table, so that
 // table takes precedence over the metadata. If a key has both a row and parts, the row is
 // newer, because a Put of parts deletes the row. A missing row was deleted, and a row with
-// another size or CRC-32 was overwritten. A padded row (see isPadded) belongs to another
-// key, but may still hold the object if an earlier version of FrameDB wrote it there.
+// another size or CRC-32 was overwritten, unless it is cut off. A padded row (see isPadded)
+// belongs to another key, but may still hold the object if an earlier version of FrameDB wrote it there.
 func resolve(m *meta, r row, now int64) state {
 	switch {
 	case m.damaged && m.expired(now):
@@ -95,6 +110,11 @@ func resolve(m *meta, r row, now int64) state {
 			return stateAbsent
 		}
 		return stateRow
+	case r.present && !r.padded && m.isCutOff(r.size):
+		if m.expired(now) {
+			return stateAbsent
+		}
+		return stateCutOff
 	case r.present && !r.padded:
 		return stateForeign
 	case m.exists() && m.chunks > 0 && !m.expired(now):

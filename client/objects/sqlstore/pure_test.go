@@ -14,6 +14,7 @@ func TestResolve(t *testing.T) {
 	expires := func(m meta) meta { m.expires = 100; return m }
 	same, other, shorter := row{present: true, size: 5, crc: 7}, row{present: true, size: 5, crc: 8}, row{present: true, size: 4, crc: 7}
 	padded := func(r row) row { r.padded = true; return r }
+	long, stump := meta{version: version{1}, size: 20_000}, row{present: true, size: pagePayload}
 	for _, c := range []struct {
 		name string
 		meta meta
@@ -29,6 +30,9 @@ func TestResolve(t *testing.T) {
 		{"overwritten", inRow, other, 0, stateForeign},
 		{"overwritten by less", inRow, shorter, 0, stateForeign},
 		{"overwritten, and its time is over", expires(inRow), other, 100, stateForeign},
+		{"cut off", long, stump, 0, stateCutOff},
+		{"cut off, and its time is over", expires(long), stump, 100, stateAbsent},
+		{"another key's row with the length of a page", long, padded(stump), 0, stateAbsent},
 		{"removed by an old client", inRow, row{}, 0, stateAbsent},
 		{"parts", inParts, row{}, 0, stateParts},
 		{"parts whose time is over", expires(inParts), row{}, 100, stateAbsent},

@@ -108,6 +108,8 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 	switch resolve(&f.meta, f.row, f.now) {
 	case stateRow, stateParts:
 		return f.meta.info(key), nil
+	case stateCutOff:
+		return objects.Info{}, errCutOff(key, f.row.size, f.meta.size)
 	case stateForeign:
 		obj, err := b.Open(ctx, key)
 		if err != nil {
@@ -120,6 +122,10 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 
 func notFound(key objects.Key) error {
 	return wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
+}
+
+func errCutOff(key objects.Key, got, want int64) error {
+	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: the database returns only %d of its %d bytes; restore, replace or delete it", key, got, want)
 }
 
 // rereads limits the repeated reads after a checksum mismatch.
@@ -150,6 +156,12 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 				return nil, notFound(key)
 			}
 			return &rowObject{b: b, buf: f.buf, info: f.meta.info(key), data: f.data}, nil
+		case f.meta.isCutOff(int64(len(f.data))):
+			b.bufs.Put(f.buf)
+			if f.meta.expired(f.now) {
+				return nil, notFound(key)
+			}
+			return nil, errCutOff(key, int64(len(f.data)), f.meta.size)
 		case !claimed, try > 0 && sum == last && !b.exclusive:
 			info := objects.Info{Key: key, Size: int64(len(f.data)), Sum: sum, Foreign: true}
 			return &rowObject{b: b, buf: f.buf, info: info, data: f.data}, nil
