@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // localSources implements framecache.LocalSources.
@@ -53,9 +53,17 @@ func (o *olderAgents) exist(gossip memberList) bool {
 
 func (l localSources) Node() wire.NodeName { return l.agent.node }
 
-// Keeps also checks the cluster, because a concurrent change can get past the API's checks.
 func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
-	view := l.agent.store.View()
+	if !isLocalOn(l.agent.store.View(), l.agent.node, name, source) {
+		return false
+	}
+	gossip := l.agent.peers.known()
+	return gossip != nil && !l.older.exist(gossip)
+}
+
+// isLocalOn reports whether a source that writes to a cluster is local on a node. It also checks
+// the cluster, because a concurrent change can get past the API's checks.
+func isLocalOn(view *state.View, on wire.NodeName, name wire.ClusterName, source wire.SourceID) bool {
 	c, found := view.Cluster(name)
 	if !found {
 		return false
@@ -64,11 +72,8 @@ func (l localSources) Keeps(name wire.ClusterName, source wire.SourceID) bool {
 	if !mapped || m.Cluster != name || !metadata.IsLocal(m.Metadata) {
 		return false
 	}
-	if gossip := l.agent.peers.known(); gossip == nil || l.older.exist(gossip) {
-		return false
-	}
-	node, registered := view.Node(l.agent.node)
-	return registered && slices.Contains(node.Tags, c.NodeTag) && metadata.CheckLocal(source, name, &c.ClusterSpec) == nil
+	node, registered := view.Node(on)
+	return registered && node.Carries(c.NodeTag) && metadata.CheckLocal(source, name, &c.ClusterSpec) == nil
 }
 
 func (l localSources) Cluster(name wire.ClusterName) (*frames.Cluster, error) {

@@ -4,9 +4,11 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -53,13 +55,52 @@ func TestDrainMovesCamerasOffANode(t *testing.T) {
 	s.awaitOnlyNotices("cameras-node2", "restarted empty")
 	s.run("source balance --node-tag site")
 	s.awaitCameras(map[wire.NodeName]int{"node1": 2, "node2": 2, "node3": 2})
+
+	s.checkRawPixels()
 }
+
+// checkRawPixels adds a camera on node3, whose tag is a label. Its raw pixels must stay in that
+// node's shared memory, and reach a consumer on node1.
+func (s *site) checkRawPixels() {
+	const rawBytes = 128 * 72 * 3
+	s.run("camera add yard " + s.url + " --cluster cameras-node3 --wait 2m")
+	defer s.run("camera remove yard")
+
+	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
+	defer cancel()
+	consumer, err := s.agents[0].Consume(ctx, client.Consume{Sources: []string{"yard"}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer consumer.Close()
+
+	// A busy agent may send a frame through Redis.
+	eventually(s.t, time.Minute, "a held frame is in shared memory", func() error {
+		taken, err := consumer.Take(ctx, 1)
+		if err != nil {
+			return err
+		}
+		defer taken[0].Ack(ctx)
+
+		if got := len(taken[0].Data); got != rawBytes {
+			return fmt.Errorf("got a frame of %d bytes, want %d of raw pixels", got, rawBytes)
+		}
+		metrics, err := request(nodeIPs()[2], "GET", "/metrics", "", "")
+		if err == nil && !hasLocalFrames.Match(metrics) {
+			err = errors.New("got no local frames on node3, want some")
+		}
+		return err
+	})
+}
+
+var hasLocalFrames = regexp.MustCompile(`(?m)^framedb_shared_memory_local_bytes [1-9]`)
 
 // site is a tag with a cluster on each node, six placed cameras, and a consumer of them.
 type site struct {
 	t       *testing.T
 	agents  []*client.Client
 	cameras []wire.SourceID
+	url     string // of each camera
 
 	mu     sync.Mutex
 	newest map[wire.SourceID]time.Time // when the consumer's newest frames were captured
@@ -83,11 +124,11 @@ func startSite(t *testing.T) *site {
 	s.run("cluster create cameras --node-tag site --each-node")
 	s.awaitClusters()
 
-	url := videotest.NewCameraAt(t, os.Getenv("KUBELAB_HOST_IP"), videotest.Spec{Frames: 50, FPS: 5}, "").URL()
+	s.url = videotest.NewCameraAt(t, os.Getenv("KUBELAB_HOST_IP"), videotest.Spec{Frames: 50, FPS: 5}, "").URL()
 	for i := range 6 {
 		camera := fmt.Sprint("gate-", i+1)
 		s.run("source map " + camera + " --node-tag site --groups --placed")
-		s.run("ingestion set " + camera + " --camera " + url)
+		s.run("ingestion set " + camera + " --camera " + s.url)
 		t.Cleanup(func() {
 			mustAPI(t, "DELETE", "/v1/ingestions/"+camera, "")
 			mustAPI(t, "DELETE", "/v1/sources/"+camera+"/mappings/site", "")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
@@ -130,7 +129,7 @@ func localObstacle(v *state.View, camera *wire.Camera) string {
 	if !found || metadata.CheckLocal(camera.Source, cluster.Name, &cluster.ClusterSpec) != nil {
 		return fmt.Sprintf("cluster %s has backup or across_nodes, which a local source cannot use", camera.Cluster)
 	}
-	if node, found := v.Node(camera.Status.Node); found && !slices.Contains(node.Tags, cluster.NodeTag) {
+	if node, found := v.Node(camera.Status.Node); found && !node.Carries(cluster.NodeTag) {
 		return fmt.Sprintf("node %s lacks the tag of cluster %s", node.Name, cluster.Name)
 	}
 	return ""
