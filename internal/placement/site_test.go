@@ -15,7 +15,7 @@ import (
 )
 
 // site has the nodes n1 to n3 with the clusters c1 to c3, in the real state without Raft. No Redis
-// answers. The tests of package agent move sources between real servers.
+// answers. The tests in internal/systemtest/fleet move sources between real servers.
 type site struct {
 	*storetest.Store
 	t     *testing.T

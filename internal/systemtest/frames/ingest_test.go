@@ -227,7 +227,7 @@ var lateMetrics = map[string]bool{
 	"framedb_group_frames_total": true, "framedb_group_redelivered_total": true, "framedb_group_lag_seconds": true,
 	"framedb_group_out_of_order_total": true, "framedb_group_pending_seconds": true, "framedb_group_source_last_frame_seconds": true,
 	"framedb_consumer_work_seconds_bucket": true, "framedb_consumer_frame_age_seconds_bucket": true,
-	"framedb_group_lag_frames": true, "framedb_group_remote_sources": true, "framedb_group_pending_frames": true, // see consume_test.go
+	"framedb_group_lag_frames": true, "framedb_group_remote_sources": true, "framedb_group_pending_frames": true, // see the package consumers
 }
 
 // Frames that were acknowledged as durable are stored exactly once after a crash.

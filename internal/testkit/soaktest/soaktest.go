@@ -1,4 +1,4 @@
-// Package soaktest lets one test be a quick seeded run in make test and a long run in make soak.
+// Package soaktest lets one test be a quick seeded run among the ordinary tests and a long run in make soak.
 package soaktest
 
 import (
