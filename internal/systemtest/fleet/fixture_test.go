@@ -52,6 +52,7 @@ func startFleet(t *testing.T) *fleet {
 	url := videotest.NewCamera(t, videotest.Spec{Frames: 60 * fps, FPS: fps}, "").URL()
 
 	d := agenttest.NewDeployment(t, nodes, agenttest.QuickSpill, "FRAMEDB_NODE_TAG="+tag, fmt.Sprint("FRAMEDB_MAX_VOTERS=", voters))
+	d.Env = append(d.Env, "FRAMEDB_JOIN="+d.Agents[0].Gossip()) // they learn of the others by gossip
 	for _, a := range d.Agents {
 		f.nodes = append(f.nodes, &node{Agent: a, api: a.Client()})
 	}

@@ -66,10 +66,11 @@ func (l *Lab) remove() {
 }
 
 // Deployment prepares an agent on each server, without starting them. That of server 1 has the
-// name and the tag node-1, and so on.
+// name and the tag node-1, and so on. All join through the first two, and learn of the others by gossip.
 func (l *Lab) Deployment(env ...string) *Deployment {
 	l.T.Helper()
-	d := NewDeployment(l.T, l.Size, env...)
+	join := fmt.Sprintf("FRAMEDB_JOIN=%s:5002,%s:5002", LabAddr(1), LabAddr(2))
+	d := NewDeployment(l.T, l.Size, append([]string{join}, env...)...)
 	for _, a := range d.Agents {
 		l.dirs = append(l.dirs, a.Dir)
 	}
