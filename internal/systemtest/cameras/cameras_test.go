@@ -5,10 +5,10 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,13 +140,18 @@ func TestCameraDecodingErrorsAreCounted(t *testing.T) {
 	p := agenttest.StartWithSource(t)
 	p.Framedb("source map gate --groups", 0)
 	p.Framedb("ingestion set gate --camera "+server.URL(), 0)
+
+	api := p.Client()
 	polltest.Eventually(t, func() error {
-		st, err := p.Client().IngestStatus(t.Context(), "gate")
+		st, err := api.IngestStatus(t.Context(), "gate")
 		if err != nil || len(st.Inputs) != 1 || st.Inputs[0].Camera.DecodeErrors == 0 || st.Inputs[0].Camera.Dropped == 0 {
 			return fmt.Errorf("%+v, %v", st.Inputs, err)
 		}
-		if _, list, err := p.Request(http.MethodGet, "/v1/findings", nil, nil); strings.Count(string(list), "decoding errors") != 1 {
-			return fmt.Errorf("the findings are %s, %v", list, err)
+
+		list, err := api.Findings(t.Context())
+		list = slices.DeleteFunc(list, func(f wire.Finding) bool { return !strings.HasPrefix(f.What, "the camera of source gate ") })
+		if len(list) != 1 || !strings.Contains(list[0].What, "decoding errors") {
+			return fmt.Errorf("got the camera's findings %+v, %v; want one about decoding errors", list, err)
 		}
 		return nil
 	})

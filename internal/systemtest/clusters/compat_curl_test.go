@@ -56,7 +56,7 @@ func TestCompatCurlExamplesWork(t *testing.T) {
 		t.Errorf("removeClusters: %v", removed)
 	}
 	p.Post("/cluster/removeCluster", `{"clusterName": "cluster-alpha"}`)
-	if pids := p.PIDs("redis"); len(pids) != 0 {
-		t.Errorf("%d Redis processes are left", len(pids))
+	if pids := append(p.PIDs("redis"), p.ForwarderPIDs()...); len(pids) != 0 {
+		t.Errorf("got the processes %v, want none left", pids)
 	}
 }

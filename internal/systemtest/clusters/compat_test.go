@@ -198,7 +198,7 @@ func TestClientsWithOneAddressKeepWriting(t *testing.T) {
 
 func TestStableAddressOutlivesAgentAndForwarder(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, withoutForwarders) // the cluster is made without a forwarder, as by an older agent
+	p := startWithoutForwarders(t) // the cluster is made without a forwarder, as by an older agent
 	readyCluster(p, "c", 2)
 	p.Post("/routing/createMapping", `{"sourceId": "cam", "nodeTag": "node-1"}`)
 	direct := nodeEntry(p, "cam")

@@ -65,13 +65,13 @@ func TestAgentKillDuringCreateAndRemove(t *testing.T) {
 		after := time.Duration(20+i*i*40) * time.Millisecond
 		killDuring(p, after, "/cluster/createCluster", createC)
 		p.StartReady()
-		awaitProcessesMatch(p, t, "create", after)
+		awaitProcessesMatch(t, p, "create", after)
 		if _, answer := p.Call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] == "not_found" {
 			p.Post("/cluster/createCluster", createC)
 		}
 		killDuring(p, after/2, "/cluster/removeCluster", `{"clusterName": "c"}`)
 		p.StartReady()
-		awaitProcessesMatch(p, t, "remove", after/2)
+		awaitProcessesMatch(t, p, "remove", after/2)
 		if _, answer := p.Call(http.MethodGet, "/v1/clusters/c", ""); answer["code"] != "not_found" {
 			p.Post("/cluster/removeCluster", `{"clusterName": "c"}`)
 		}
@@ -96,12 +96,13 @@ func killDuring(p *agenttest.Agent, after time.Duration, path, body string) {
 }
 
 // awaitProcessesMatch waits until the running processes match the store.
-func awaitProcessesMatch(p *agenttest.Agent, t *testing.T, phase string, after time.Duration) {
+func awaitProcessesMatch(t *testing.T, p *agenttest.Agent, phase string, after time.Duration) {
 	t.Helper()
 	polltest.Eventually(t, func() error {
 		status, answer := p.Call(http.MethodGet, "/v1/clusters/c", "")
 		pids := p.PIDs("redis")
 		if status == http.StatusNotFound {
+			pids = append(pids, p.ForwarderPIDs()...)
 			left, _ := os.ReadDir(filepath.Join(p.Dir, "process"))
 			if len(pids) != 0 || len(left) != 0 {
 				return fmt.Errorf("killed %v into %s: the store has nothing, but %d processes and %v are there", after, phase, len(pids), left)
@@ -122,7 +123,7 @@ func awaitProcessesMatch(p *agenttest.Agent, t *testing.T, phase string, after t
 // Acknowledged writes survive, and the mapping and the socket move to the new master.
 func TestMasterKillKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	p := agenttest.Start(t, withoutForwarders) // so the mapping names the master itself
+	p := startWithoutForwarders(t) // so the mapping names the master itself
 	p.Post("/cluster/createCluster", createC)
 	p.Post("/routing/createMapping", `{"sourceId": "s", "nodeTag": "node-1"}`)
 	before := p.Post("/discovery/getClusterMaster", `{"clusterName": "c"}`).(map[string]any)

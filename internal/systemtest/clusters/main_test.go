@@ -28,6 +28,15 @@ func TestMain(m *testing.M) {
 // in another program.
 const withoutForwarders = "FRAMEDB_TEST_FORWARDERS=off"
 
+// startWithoutForwarders returns a single agent with that setting.
+func startWithoutForwarders(t *testing.T) *agenttest.Agent {
+	t.Helper()
+	p := agenttest.New(t, withoutForwarders)
+	p.Binary = os.Args[0] // only this binary has removeForwardCommand
+	p.StartReady()
+	return p
+}
+
 // removeForwardCommand applies withoutForwarders in the agent's process.
 func removeForwardCommand(root *cobra.Command) {
 	if forward, _, err := root.Find([]string{"forward"}); err == nil && slices.Contains(os.Environ(), withoutForwarders) {

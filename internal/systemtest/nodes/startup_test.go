@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
@@ -103,7 +104,26 @@ func TestTemporaryAgentLeavesNothing(t *testing.T) {
 	if left, _ := os.ReadDir(p.Dir); len(left) != 0 {
 		t.Errorf("left: %v", left)
 	}
-	if pids := p.PIDs("redis"); len(pids) != 0 {
-		t.Errorf("%d Redis processes are left", len(pids))
+	if pids := p.PIDs(""); len(pids) != 0 {
+		t.Errorf("got the processes %v, want none left", pids)
+	}
+}
+
+// With the port 0, other agents and clients need the port that the system has chosen.
+func TestAgentRegistersTheFreePortOfItsAPI(t *testing.T) {
+	t.Parallel()
+	p := agenttest.New(t)
+	p.StartReady("--listen", p.Host+":0")
+
+	nodes, err := p.Client().Nodes(t.Context())
+	if err != nil || len(nodes) != 1 {
+		t.Fatalf("got the nodes %+v, %v; want one", nodes, err)
+	}
+
+	api, err := client.New(client.Config{Addrs: []string{nodes[0].Address}, AddrsOnly: true, RetryFor: -1})
+	agenttest.Must(t, err)
+	defer api.Close()
+	if err := api.Ping(t.Context()); err != nil {
+		t.Errorf("got %v at the registered address, want an answer", err)
 	}
 }

@@ -118,14 +118,14 @@ func TestBackupSurvivesAgentKill(t *testing.T) {
 	}
 
 	p.Change(http.MethodPatch, "/v1/storage/disk", `{"backup": {"schedule": "@daily", "target": "s3", "keep": 3}}`)
-	awaitScheduledBackup(p, t, "disk")
+	awaitScheduledBackup(t, p, "disk")
 	p.Kill()
 	p.StartReady()
-	awaitScheduledBackup(p, t, "disk")
+	awaitScheduledBackup(t, p, "disk")
 }
 
 // awaitScheduledBackup waits for a scheduled backup and checks that there is only one.
-func awaitScheduledBackup(p *agenttest.Agent, t *testing.T, id string) {
+func awaitScheduledBackup(t *testing.T, p *agenttest.Agent, id string) {
 	t.Helper()
 	polltest.Eventually(t, func() error {
 		status, _ := p.Storage(id)["status"].(map[string]any)
