@@ -199,7 +199,7 @@ func TestAgentRunsWithIssuedCertificates(t *testing.T) {
 	p.StartReady()
 	p.AwaitStatus(6, "the certificate of agent", " expires at ")
 
-	if out, err := framedb("--addr", "https://"+p.Addr(), "doctor"); err == nil || !strings.Contains(string(out), "FRAMEDB_CACERT") {
+	if out, err := framedb("doctor", "--addr", "https://"+p.Addr()); err == nil || !strings.Contains(string(out), "FRAMEDB_CACERT") {
 		t.Errorf("got %v and %s, want a problem that names FRAMEDB_CACERT", err, out)
 	}
 }
