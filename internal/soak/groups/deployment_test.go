@@ -44,17 +44,18 @@ type node struct {
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
 // tag, the second that of the far tag, and the third none, unless the clusters are pinned.
 type deployment struct {
-	t        *testing.T
-	nodes    []*node
-	agents   *agenttest.Deployment
-	clusters map[wire.ClusterName]*frames.Cluster
-	pinned   map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
-	cleanup  func(func())                       // of the test that started the deployment; t may be a subtest
+	t          *testing.T
+	nodes      []*node
+	agents     *agenttest.Deployment
+	clusters   map[wire.ClusterName]*frames.Cluster
+	pinned     map[wire.ClusterName]wire.NodeName // the nodes of clusters, if a tag has several
+	cleanup    func(func())                       // of the test that started the deployment; t may be a subtest
+	oldWriters []string                           // the commands of releases that write frames too
 }
 
 // newDeployment starts agents of the given binary, with further settings.
-func newDeployment(t *testing.T, binary string, env ...string) *deployment {
-	d := &deployment{}
+func newDeployment(t *testing.T, binary string, oldWriters []string, env ...string) *deployment {
+	d := &deployment{oldWriters: oldWriters}
 	d.start(t, binary, []wire.NodeTag{near, far, "spare"}, env...)
 	return d
 }

@@ -23,11 +23,22 @@ type released struct {
 	build  func(testing.TB) (tree, binary string)
 }
 
+// releases begins with the latest.
 var releases = []released{
 	{"Latest", 5, agenttest.Release},
 	{"Format4", 4, agenttest.Format4Release},
 	{"Format3", 3, agenttest.Format3Release},
 	{"Format1", 1, agenttest.Format1Release},
+}
+
+// commandsOf builds releases. Call it before a scenario begins, in which groups would expire meanwhile.
+func commandsOf(t *testing.T, list ...released) (binaries []string) {
+	t.Helper()
+	for _, r := range list {
+		_, binary := r.build(t)
+		binaries = append(binaries, binary)
+	}
+	return binaries
 }
 
 // TestUpgradeDeliversOrCounts upgrades three agents of a release one by one, while frames wait and
@@ -44,7 +55,7 @@ func TestUpgradeDeliversOrCounts(t *testing.T) {
 
 func checkUpgrade(t *testing.T, from released) {
 	tree, release := from.build(t)
-	d := newDeployment(t, release)
+	d := newDeployment(t, release, []string{release})
 	t.Run("ClientsAtOldAgents", func(t *testing.T) { checkClients(t, d, "old", tree, release) })
 
 	s := newScenario(t, d, soaktest.Random(t).Uint64(), "up-")

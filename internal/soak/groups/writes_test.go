@@ -120,7 +120,7 @@ func (s *scenario) writeAsRelease(src *source) bool {
 		s.must(os.WriteFile(file, data, 0o600))
 		args = append(args, "--size", size, file)
 	}
-	_, release := releases[f.key.Number%uint64(len(releases))].build(s.t)
+	release := s.oldWriters[f.key.Number%uint64(len(s.oldWriters))]
 	for tag := range src.on {
 		if out, err := s.command(pick(s, s.running()...), release, append(args, "--node-tag", string(tag))...).CombinedOutput(); err != nil {
 			s.t.Fatalf("framedb %v: %v: %s", args, err, out)

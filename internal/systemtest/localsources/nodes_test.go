@@ -66,8 +66,9 @@ func (p pair) testReaders(t *testing.T) {
 
 // The clients of data format 1 know no descriptors.
 func (p pair) testRelease(t *testing.T) {
-	c, old := p.home.camera(t, isLocal, small), clients{}
+	var old clients
 	old.tree, old.binary = agenttest.Format1Release(t)
+	c := p.home.camera(t, isLocal, small)
 	source := string(c.source)
 	for _, at := range []*node{p.home, p.other} {
 		at.catchUp(t, p.home)

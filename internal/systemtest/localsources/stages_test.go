@@ -324,9 +324,9 @@ func TestStageNeedsAWritersTokenForItsSources(t *testing.T) {
 
 func TestStageWaitsForAllAgents(t *testing.T) {
 	t.Parallel()
+	_, release := agenttest.Format3Release(t)
 	home := newNode(t, "home", nil)
 	c := home.origin(t, "home", notLocal)
-	_, release := agenttest.Format3Release(t)
 	old := home.deployment.Add("older")
 	old.Binary = release
 	old.StartReady()

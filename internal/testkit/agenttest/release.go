@@ -69,10 +69,16 @@ func built(t testing.TB, commit string) (tree, binary string) {
 	}
 	tree = filepath.Join(cache, treePrefix+commit)
 	binary = filepath.Join(tree, "framedb")
+	if _, err := os.Stat(binary); err == nil {
+		return tree, binary
+	}
+
 	if err := os.MkdirAll(cache, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	lock, err := os.Create(tree + ".lock") // tests of several packages ask at once
+	// Tests of several packages ask at once. The releases are built in turn, so that the dependencies
+	// that they share are compiled once.
+	lock, err := os.Create(filepath.Join(cache, "framedb-building.lock"))
 	if err != nil {
 		t.Fatal(err)
 	}
