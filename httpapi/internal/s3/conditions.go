@@ -2,10 +2,12 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 )
 
 // matches reports whether a list of ETags contains etag or is "*". Like S3, it accepts
@@ -52,16 +54,20 @@ func writeCondition(ctx context.Context, store *objects.Store, key objects.Key, 
 	case ifNoneMatch != "" && (ifNoneMatch != "*" || ifMatch != ""):
 		return objects.Condition{}, notImplemented.errorf("a write supports either If-Match or If-None-Match: *")
 	}
+
+	// A damaged object exists, but its ETag is unknown.
 	info, err := store.Stat(ctx, key)
+	exists := err == nil || errors.Is(err, wire.ErrCorrupt)
+
 	switch {
 	case ifNoneMatch != "" && isMissing(err):
 		return objects.Condition{IfAbsent: true}, nil
+	case ifNoneMatch != "" && exists:
+		return objects.Condition{}, preconditionFailed.errorf("there is an object under this key")
+	case ifMatch == "*" && exists:
+		return objects.Condition{IfPresent: true}, nil
 	case err != nil:
 		return objects.Condition{}, err
-	case ifNoneMatch != "":
-		return objects.Condition{}, preconditionFailed.errorf("there is an object under this key")
-	case ifMatch == "*":
-		return objects.Condition{IfPresent: true}, nil
 	case !matches(ifMatch, digestsOf(&info).etag):
 		return objects.Condition{}, preconditionFailed.errorf("the object's ETag is not in If-Match")
 	}

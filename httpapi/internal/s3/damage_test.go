@@ -45,6 +45,8 @@ func TestObjectWithAChangedBitOnDiskIsNotServed(t *testing.T) {
 		}
 	}
 
+	u.expect("PreconditionFailed", "PUT", "start", "mended", "If-None-Match: *")
+	u.expect("200", "PUT", "start", "mended", "If-Match: *")
 	u.expect("200", "PUT", "middle", "mended")
 	u.expectObject("middle", []byte("mended"))
 	u.expect("204", "DELETE", "end", "")
