@@ -175,6 +175,16 @@ func TestBackupTakesNoRowThatIsCutOff(t *testing.T) {
 		t.Errorf("got %+v, %v; want one damaged object skipped", report, err)
 	}
 
+	byKey := backup.Options{Name: "by-key", Selection: backup.Selection{Keys: []objects.Key{"row"}}}
+	_, err = repo.Backup(t.Context(), source, store, byKey)
+	wantCode(t, "a row that is cut off, by its key", err, wire.CodeCorrupt, "")
+
+	byKey.SkipDamaged = true
+	report, err = repo.Backup(t.Context(), source, store, byKey)
+	if err != nil || report.Objects != 0 || report.SkippedDamaged != 1 {
+		t.Errorf("by its key: got %+v, %v; want one damaged object skipped", report, err)
+	}
+
 	restore(t, repo, "before", store, backup.RestoreOptions{Overwrite: true})
 	expect(t, store, "row", whole)
 }

@@ -19,7 +19,9 @@ type item struct {
 func (br *backupRun) list(ctx context.Context, f func(item) error) error {
 	for _, k := range br.opts.Selection.Keys {
 		info, err := br.store.Stat(ctx, k)
-		if err != nil {
+		if wire.CodeOf(err) == wire.CodeCorrupt && br.opts.SkipDamaged {
+			info = objects.Info{Key: k, Damaged: true} // transfer reads it again, and skips it
+		} else if err != nil {
 			return objectError(k, err)
 		}
 		if err := f(item{info: info, named: true}); err != nil {
