@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.server
 import json
+import pickle
 import signal
 import socket
 import subprocess
@@ -118,6 +119,8 @@ def test_client_waits_beside_addresses_that_refuse_it(secured_agent: tuple[Agent
                 db.clusters()
         with pytest.raises(framedb.UnavailableError):
             db.consume("camera")
+        with pytest.raises(framedb.UnavailableError):
+            pickle.loads(pickle.dumps(db.objects("alpha"))).get("key")  # as a worker process does for each task
 
 
 def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, Path]) -> None:

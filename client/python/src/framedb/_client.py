@@ -71,7 +71,8 @@ class Client:
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the settings without the Redis password. The copy connects anew, and reads this client's changes."""
-        return Client, (dataclasses.replace(self.settings, password=""),), {"_index": self._index}
+        state = {"_index": self._index, "_found": self._found}
+        return Client, (dataclasses.replace(self.settings, password=""),), state
 
     def request(
         self,
