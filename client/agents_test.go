@@ -209,6 +209,30 @@ func TestClientWaitsForTheAgentThatItHasFound(t *testing.T) {
 	}
 }
 
+func TestClientFailsOverToAProxyWithoutReadyz(t *testing.T) {
+	t.Parallel()
+	own, behindProxy := newFakeAgent(t, ok([]wire.Cluster{})), newFakeAgent(t, ok([]wire.Cluster{}))
+	var found atomic.Bool
+	behindProxy.unready = func(w http.ResponseWriter, r *http.Request) {
+		if found.Load() {
+			http.NotFound(w, r)
+		} else {
+			drop(w, r) // or a stall could make it the first choice
+		}
+	}
+
+	c := newClient(t, client.Config{Addrs: []string{own.URL, behindProxy.URL}, RetryFor: -1})
+	list := func() error {
+		_, err := c.Clusters(t.Context())
+		return err
+	}
+	polltest.Until(t, "the client finds its agent", list)
+
+	found.Store(true)
+	own.Close()
+	polltest.Until(t, "the client uses the proxy", list)
+}
+
 func TestStartingAgentIsPreferredToAPortWithTLS(t *testing.T) {
 	t.Parallel()
 	own := newFakeAgent(t, ok([]wire.Cluster{}))

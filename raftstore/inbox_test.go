@@ -311,3 +311,34 @@ func TestInboxSkipsCompactedEntriesAndCommitsOnlyCheckedOnes(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalHistoryTrustsOnlyWhatRaftHasApplied(t *testing.T) {
+	t.Parallel()
+	ctx := testContext(t)
+	s := opened(t, ctx, testConfig(t.TempDir()))
+	propose(t, ctx, s, "", create("a"))
+	snapshotNow(t, s)
+
+	snaps, err := openSnapshots(s.logs, newTestLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	history := localHistory{s.raft, s.logs, snaps}
+	applied, term := s.raft.AppliedIndex(), s.raft.CurrentTerm()
+
+	// The founder's configuration has the index 1, like that of Recover.
+	if got := history.compacted(term+1, 1); got != applied {
+		t.Errorf("for a later leader: got %d, want %d", got, applied)
+	}
+
+	unapplied, err := snaps.Create(raft.SnapshotVersionMax, applied+100, term, raft.Configuration{}, 1, s.transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := unapplied.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if got := history.compacted(term, 1); got != applied {
+		t.Errorf("beside a snapshot that Raft has not applied: got %d, want %d", got, applied)
+	}
+}

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // TestObjectWithAChangedBitOnDiskIsNotServed, in httpapi/internal/s3, damages real pages.
@@ -64,5 +66,24 @@ func TestRowThatEndsWithAPageIsDamage(t *testing.T) {
 				t.Errorf("put with the object's checksum: %v", err)
 			}
 		})
+	}
+}
+
+func TestRowThatIsCutOffExpires(t *testing.T) {
+	ctx, dsn := t.Context(), mysqltest.Start(t).Database()
+	store := objects.New(open(t, dsn, sqlstore.Config{}))
+	if _, err := store.Put(ctx, "short-lived", bytes.NewReader(make([]byte, 20_000)), objects.PutOptions{TTL: time.Millisecond}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := plain(t, dsn).Exec("UPDATE data_table SET data = LEFT(data, 16330)"); err != nil {
+		t.Fatal(err)
+	}
+
+	polltest.Until(t, "the object expires", polltest.Holds(func() bool {
+		_, err := store.Stat(ctx, "short-lived")
+		return errors.Is(err, wire.ErrNotFound)
+	}))
+	if _, _, err := store.ReadAll(ctx, "short-lived", objects.MaxSize); !errors.Is(err, wire.ErrNotFound) {
+		t.Errorf("got %v, want ErrNotFound", err)
 	}
 }
