@@ -34,8 +34,13 @@ const (
 // Below returns the agents in a scope that may lack a level. The level may be used if there are none.
 func (a Agents) Below(level Level, scope Scope) (names []wire.NodeName) {
 	if scope&Registered != 0 {
+		members := make(map[wire.NodeName]Member, len(a.Members))
+		for _, m := range a.Members {
+			members[m.Name] = m
+		}
+
 		for _, node := range a.Nodes {
-			if !a.supports(node, level) {
+			if !a.supports(node, members[node.Name], level) {
 				names = append(names, node.Name)
 			}
 		}
@@ -53,10 +58,8 @@ func (a Agents) Below(level Level, scope Scope) (names []wire.NodeName) {
 }
 
 // supports reports whether a registered agent is known to have a level. One that gossip has not seen
-// may have any version.
-func (a Agents) supports(node *wire.Node, level Level) bool {
-	member := a.member(node.Name)
-
+// has the zero Member, and may have any version.
+func (a Agents) supports(node *wire.Node, member Member, level Level) bool {
 	switch {
 	case node.Name == a.Self || member.Level >= level:
 		return true
@@ -68,15 +71,4 @@ func (a Agents) supports(node *wire.Node, level Level) bool {
 
 	// All agents once had the recorded level, so one that is down does not count as old.
 	return a.Recorded >= level && !member.Alive
-}
-
-// member returns the zero Member if gossip has not seen the agent.
-func (a Agents) member(name wire.NodeName) Member {
-	for _, m := range a.Members {
-		if m.Name == name {
-			return m
-		}
-	}
-
-	return Member{}
 }
