@@ -19,6 +19,7 @@ const (
 	Video                         // data format 3: cameras, recordings, runs and local sources
 	Stages                        // data format 4: stages, and further settings of cameras
 	Fleet                         // data format 5: placed sources and named data; the store records the level
+	Buckets                       // data format 6: buckets, and several addresses of an external database
 
 	end
 )
