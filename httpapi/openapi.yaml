@@ -3086,6 +3086,7 @@ components:
       description: a server that exists already, which FrameDB uses and never starts or stops
       properties:
         address: {type: string, description: 'host:port'}
+        fallbacks: {type: string, description: 'up to 15 further host:port of the same database, separated by commas; all clients use the one that status.url names'}
         user: {type: string, description: default root}
         database: {type: string, description: default framedb}
         tls: {type: boolean}
@@ -3137,7 +3138,8 @@ components:
             observed_generation: {type: integer}
             engine: {$ref: '#/components/schemas/Engine'}
             version: {type: string}
-            url: {type: string, description: 'mysql://host:port, without credentials'}
+            url: {type: string, description: 'mysql://host:port, without credentials; of several external addresses, the active one'}
+            address_reason: {type: string, description: 'the external addresses that are down while another one serves, and why'}
             socket: {type: string, description: "the server's unix socket on node"}
             node: {$ref: '#/components/schemas/NodeName'}
             ready: {$ref: '#/components/schemas/StorageReplicas'}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,6 +45,24 @@ func isSingleServer(p *wire.PersistentInstance) bool {
 	return p.External != nil || notTiDB(p.Status.Engine) || embedded
 }
 
+// oneCopyNote says that p keeps one copy of its data, and that further servers in its spec have no
+// effect. It returns "" if there is nothing to say, or the engine is not known yet.
+func oneCopyNote(p *wire.PersistentInstance) string {
+	asksForMore := max(p.Replicas.PD, p.Replicas.TiKV, p.Replicas.TiDB) > 1
+	switch {
+	case p.External != nil && asksForMore:
+		return fmt.Sprintf("%s is on an external database, which decides how many copies there are; --pd, --tikv and --tidb have no effect", p.ID)
+	case p.External != nil || !isSingleServer(p):
+		return ""
+	}
+
+	note := fmt.Sprintf("%s is on one %s server, which keeps one copy of its data", p.ID, cmp.Or(p.Status.Engine, wire.EngineTiDB))
+	if asksForMore {
+		note += "; --pd, --tikv and --tidb take effect only on Kubernetes. For more copies, use --external with a replicated database"
+	}
+	return note
+}
+
 func countServers(p *wire.PersistentInstance) (ready, wanted int) {
 	have, want := p.Status.Ready, p.Replicas
 	if isSingleServer(p) {
@@ -68,7 +87,10 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 	t.row("URL", p.Status.URL)
 	t.row("Socket", p.Status.Socket)
 	if p.External != nil {
-		t.row("External", fmt.Sprintf("%s, user %s, database %s", p.External.Address, p.External.User, p.External.Database))
+		t.row("External", fmt.Sprintf("%s, user %s, database %s", strings.Join(p.External.Addresses(), ","), p.External.User, p.External.Database))
+		if p.Status.AddressReason != "" {
+			t.row("Down", p.Status.AddressReason)
+		}
 	} else {
 		t.row("Servers", fmt.Sprintf("%d PD, %d TiKV, %d TiDB requested; ready %s", p.Replicas.PD, p.Replicas.TiKV, p.Replicas.TiDB, readyServers(p)))
 		t.row("Size", p.StorageSize+" per TiKV")

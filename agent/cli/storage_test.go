@@ -43,6 +43,7 @@ func TestStorageSendsRequestedSpec(t *testing.T) {
 				`"exclusive":true,"backup":{"schedule":"@daily","target":"s3","keep":7},"password":"secret"}`},
 		{"create archive --node-tag x --external db:4000 --external-user u --external-database d --external-tls", "",
 			`POST /v1/storage?wait=0s {"framedb_id":"archive","node_tag":"x","storage_size":"","replicas":{"pd":0,"tikv":0,"tidb":0},"external":{"address":"db:4000","user":"u","database":"d","tls":true}}`},
+		{"update archive --external a:4000,b:4000,c:4000", "", `PATCH /v1/storage/archive?wait=0s {"external":{"address":"a:4000","fallbacks":"b:4000,c:4000"}}`},
 		{"update archive --size 1Ti --exclusive=false --no-backup", "", `PATCH /v1/storage/archive?wait=0s {"storage_size":"1Ti","exclusive":false,"backup":{"schedule":"","target":""}}`},
 		{`update archive --parameters {"tidb":{}}`, "", `PATCH /v1/storage/archive?wait=0s {"parameters":{"tidb":{}}}`},
 		{"scale archive --tikv 5 --pd 3", "", `PATCH /v1/storage/archive?wait=0s {"replicas":{"pd":3,"tikv":5,"tidb":0}}`},

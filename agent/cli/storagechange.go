@@ -22,6 +22,7 @@ type storageFlags struct {
 	size, parameters string
 	caFile           string
 	pods             string
+	addresses        string
 	external         wire.ExternalStorage
 	exclusive        bool
 	backup           wire.BackupPlan
@@ -34,7 +35,7 @@ func (fl *storageFlags) add(cmd *cobra.Command) {
 	f.StringVar(&fl.size, "size", "", "size of each TiKV's volume, such as 10Gi; before it is full, the oldest recordings are deleted and status warns (default "+wire.DefaultStorageSize+")")
 	f.StringVar(&fl.parameters, "parameters", "", `database parameters: {"pd": {...}, "tikv": {...}, "tidb": {...}}, or @FILE with that`)
 	f.StringVar(&fl.pods, "kubernetes", "", "tolerations and resources of the pods as YAML or JSON, or @FILE with that; {} removes them")
-	f.StringVar(&fl.external.Address, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops")
+	f.StringVar(&fl.addresses, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops; separate the nodes of one database by commas")
 	f.StringVar(&fl.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
 	f.StringVar(&fl.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
 	f.BoolVar(&fl.external.TLS, "external-tls", false, "connect to that server by TLS")
@@ -57,6 +58,7 @@ func (fl *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err er
 	}
 	switch external := given("external-user") || given("external-database") || given("external-tls") || given("external-ca"); {
 	case given("external"):
+		fl.external.Address, fl.external.Fallbacks, _ = strings.Cut(fl.addresses, ",")
 		u.External = &fl.external
 		if given("external-ca") {
 			ca, err := textfile.Read(fl.caFile)
@@ -145,7 +147,7 @@ MariaDB elsewhere. The ENGINE column shows which.
 Without --node-tag it goes to the first tag of the agent's node. Without
 --password-file it has the deployment's password. If --wait expires, the creation
 continues and the exit code is 5.`,
-		Example: "  framedb storage create archive --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create corpus --external db.example:4000 --password-file secret",
+		Example: "  framedb storage create archive --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create corpus --external db1:4000,db2:4000,db3:4000 --password-file secret",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			create := wire.CreateStorage{ID: wire.FrameDBID(args[0]), StorageSpec: wire.StorageSpec{NodeTag: wire.NodeTag(tag), Replicas: replicas}}
 			if passwordFile != "" {
@@ -206,8 +208,8 @@ func (s *session) printStored(ctx context.Context, verb string, p wire.Persisten
 		return err
 	}
 	printed := s.print(p, func() { s.storageTable([]wire.PersistentInstance{p}) })
-	if notTiDB(p.Status.Engine) && p.External == nil {
-		s.note("%s is on %s, which speaks TiDB's protocol but is not TiDB: it is for development", p.ID, p.Status.Engine)
+	if note := oneCopyNote(&p); note != "" {
+		s.note("%s", note)
 	}
 	return errors.Join(err, printed)
 }

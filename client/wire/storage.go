@@ -7,6 +7,7 @@ import (
 	"encoding/pem"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -87,6 +88,22 @@ type ExternalStorage struct {
 	// CA holds the certificates, in PEM format, that verify the server instead of the
 	// system's. It requires TLS.
 	CA string `json:"ca,omitempty"`
+	// Fallbacks holds further addresses of the same database, separated by commas, such as the
+	// other nodes of a Galera cluster. All clients use one address at a time, which
+	// StorageStatus.URL names. It is a string so that the struct stays comparable.
+	Fallbacks string `json:"fallbacks,omitempty"`
+}
+
+// MaxExternalAddresses bounds the addresses of an external database, including the first.
+const MaxExternalAddresses = 16
+
+// Addresses returns Address, followed by the fallbacks.
+func (e *ExternalStorage) Addresses() []string {
+	if e.Fallbacks == "" {
+		return []string{e.Address}
+	}
+
+	return append([]string{e.Address}, strings.Split(e.Fallbacks, ",")...)
 }
 
 // DefaultDatabase is the database that holds data_table.
@@ -128,8 +145,11 @@ type StorageStatus struct {
 	Engine Engine `json:"engine,omitempty"`
 	// Version is the version that the server reports.
 	Version string `json:"version,omitempty"`
-	// URL is mysql://host:port, without credentials.
+	// URL is mysql://host:port, without credentials. Of several external addresses, it has the
+	// active one.
 	URL string `json:"url,omitempty"`
+	// AddressReason names the external addresses that are down while another one serves, and why.
+	AddressReason string `json:"address_reason,omitempty"`
 	// Socket is the server's unix socket on Node, empty where there is none.
 	Socket string `json:"socket,omitempty"`
 	// Node is the server's node, if it runs on a single one.
@@ -287,9 +307,11 @@ func (e *ExternalStorage) validate() error {
 	if e == nil {
 		return nil
 	}
-	host, port, err := net.SplitHostPort(e.Address)
-	if n, bad := strconv.Atoi(port); err != nil || host == "" || strings.ContainsAny(host, " /@?") || bad != nil || n < 1 || n > 65535 {
+	if !isServerAddress(e.Address) {
 		return InField("external.address", Errorf(CodeInvalidArgument, "%q is not host:port", e.Address))
+	}
+	if err := e.checkFallbacks(); err != nil {
+		return InField("external.fallbacks", err)
 	}
 	if !identifier.MatchString(e.Database) {
 		return InField("external.database", Errorf(CodeInvalidArgument, "%q is not allowed: give up to 64 letters, digits, '_' and '-'", e.Database))
@@ -300,6 +322,42 @@ func (e *ExternalStorage) validate() error {
 	if err := e.checkCA(); err != nil {
 		return InField("external.ca", err)
 	}
+	return nil
+}
+
+func isServerAddress(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || host == "" || strings.ContainsAny(host, " /@?") {
+		return false
+	}
+
+	n, err := strconv.Atoi(port)
+	return err == nil && n >= 1 && n <= 65535
+}
+
+// maxServerAddress is the length of the longest DNS name with a port.
+const maxServerAddress = 253 + len(":65535")
+
+func (e *ExternalStorage) checkFallbacks() error {
+	if e.Fallbacks == "" {
+		return nil
+	}
+	if n := 2 + strings.Count(e.Fallbacks, ","); n > MaxExternalAddresses {
+		return Errorf(CodeInvalidArgument, "there are %d addresses: give at most %d, including the first", n, MaxExternalAddresses)
+	}
+
+	all := e.Addresses()
+	for i, address := range all {
+		switch {
+		case len(address) > maxServerAddress:
+			return Errorf(CodeInvalidArgument, "an address has %d bytes: at most %d are allowed", len(address), maxServerAddress)
+		case !isServerAddress(address) || !isPrintable(address):
+			return Errorf(CodeInvalidArgument, "%q is not host:port: separate the addresses by commas, without spaces", address)
+		case slices.Contains(all[:i], address):
+			return Errorf(CodeInvalidArgument, "%q is given twice: give each address once", address)
+		}
+	}
+
 	return nil
 }
 

@@ -20,7 +20,7 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
-	if err := s.checkCA(in.External); err != nil {
+	if err := s.checkExternal(in.External); err != nil {
 		return wire.PersistentInstance{}, err
 	}
 	in.ApplyDefaults()
@@ -43,7 +43,7 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
-	if err := s.checkCA(in.External); err != nil {
+	if err := s.checkExternal(in.External); err != nil {
 		return wire.PersistentInstance{}, err
 	}
 	if err := s.checkPlan(in.Backup); err != nil {
@@ -127,12 +127,17 @@ func (s *Service) checkDeployable(old, spec *wire.StorageSpec) error {
 	return s.Require(feature.Video, "kubernetes")
 }
 
-// checkCA refuses the CA of an external server while an agent would drop it.
-func (s *Service) checkCA(external *wire.ExternalStorage) error {
-	if external == nil || external.CA == "" {
+// checkExternal refuses the fields of an external server that an agent would drop.
+func (s *Service) checkExternal(external *wire.ExternalStorage) error {
+	switch {
+	case external == nil:
 		return nil
+	case external.Fallbacks != "":
+		return s.Require(feature.Buckets, "external.fallbacks")
+	case external.CA != "":
+		return s.Require(feature.Video, "external.ca")
 	}
-	return s.Require(feature.Video, "external.ca")
+	return nil
 }
 
 // checkPlan validates the schedule and the target, which the store cannot do.
