@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# with-server.sh PACKAGE COMMAND... runs a command with a Redis, Valkey, MySQL, ffmpeg or nginx from conda-forge in
+# with-server.sh PACKAGE COMMAND... runs a command with a Redis, Valkey, MySQL, ffmpeg, nginx, SeaweedFS or MinIO from conda-forge in
 # place of the system's. PACKAGE is a conda specification, such as redis-server=8.8. MySQL replaces
 # the servers of internal/testkit/mysqltest; the process driver starts no MySQL.
 set -euo pipefail
@@ -24,6 +24,10 @@ if [ -e "$prefix/bin/mysqld" ]; then
 elif [ -e "$prefix/bin/ffmpeg" ]; then
   ln -sf "$prefix/bin/ffmpeg" "$prefix/bin/ffprobe" "$prefix/path/"
   ffmpeg -version | sed -n 1p
+elif [ -e "$prefix/bin/weed" ]; then
+  ln -sf "$prefix/bin/weed" "$prefix/path/"
+elif [ -e "$prefix/bin/minio" ]; then
+  ln -sf "$prefix/bin/minio" "$prefix/path/"
 elif [[ ${prefix##*/} == nginx* ]]; then
   ln -sf "$prefix/sbin/nginx" "$prefix/path/"
   nginx -v

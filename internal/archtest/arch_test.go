@@ -40,7 +40,7 @@ var layers = []struct {
 	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
-	{"internal/bench", []string{"client", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
+	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},

@@ -6,6 +6,8 @@
 //	s.Keys, Read, Write, Remove     inspect and damage stored objects
 //	s.Kill(), s.Restart()           an outage that cuts all connections
 //	p := s.Proxy(); p.Fail(...)     the same server with injected faults
+//
+// StartSeaweed runs a real SeaweedFS instead, which can keep several copies and lose a disk.
 package s3test
 
 import (
