@@ -1,6 +1,6 @@
 -- Consumer groups: each group of a source gets every frame of it, and hands it to
 -- one of its consumers. This file queues frames, deliver.lua delivers them, and
--- member.lua maintains groups. Libraries 6 to 9 work on the same keys.
+-- member.lua maintains groups. Libraries 6 to 11 work on the same keys.
 -- S is a source, G a group, C a consumer.
 --
 --    framedb:mark             the last mark that was given
@@ -21,6 +21,8 @@
 --    framedb:consumers        sorted set: "<G> <C>" by when the consumer expires
 --    framedb:ends             sorted set: all groups by when they end; inf is never
 --    framedb:ended            sorted set: the groups that ended, by when
+--    framedb:vacated          sorted set: the groups that ended without a source, by when, until
+--                             a plan brings them back. Their absence is not a loss of data
 --    framedb:positions:<G>    hash: for each source that G has left, how many of its
 --                             frames G had received or reported; expires
 --    framedb:earlier:<S>      the frames of S that framedb:announced has forgotten; exists

@@ -91,7 +91,8 @@ local function group_join(keys, args)
   if refused then return refused end
   redis.call('HSETNX', group, 'born', micros())
   local born, ended = redis.call('HGET', group, 'born'), redis.call('ZREM', 'framedb:ended', g)
-  if ended == 1 or known ~= '' and known ~= born or created == 1 and args[9] == '1' then restart_group(g) end
+  local is_missing = (known ~= '' and known ~= born) or (created == 1 and args[9] == '1')
+  if ended == 1 or (is_missing and not redis.call('ZSCORE', 'framedb:vacated', g)) then restart_group(g) end
   local entered = redis.call('HSET', 'framedb:members:' .. g, c, info)
   local changed = info ~= before
   redis.call('ZADD', 'framedb:consumers', millis() + args[5], g .. ' ' .. c)
@@ -194,7 +195,7 @@ local function group_end(keys, args)
   local g = redis.call('ZRANGEBYSCORE', 'framedb:ends', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not g then return {} end
   local group, left = 'framedb:group:' .. g, tonumber(args[1])
-  local permanent, removed = unpack(redis.call('HMGET', subscriptions(g), 'permanent', 'removed'))
+  local permanent, removed, planned = unpack(redis.call('HMGET', subscriptions(g), 'permanent', 'removed', 'lost'))
   local in_use = redis.call('EXISTS', 'framedb:sources:' .. g) == 1 and not removed
   if permanent and in_use then
     redis.call('ZADD', 'framedb:ends', 'inf', g)
@@ -215,6 +216,14 @@ local function group_end(keys, args)
     record({kind = 'group_ended', group = g})
     redis.call('ZADD', 'framedb:ended', millis(), g)
     redis.call('ZREMRANGEBYRANK', 'framedb:ended', 0, -keep_ended - 1)
+  end
+
+  -- The group's record lists this cluster until the owner has reported the end.
+  if in_use or removed then
+    redis.call('ZREM', 'framedb:vacated', g)
+  elseif planned then
+    redis.call('ZADD', 'framedb:vacated', millis(), g)
+    redis.call('ZREMRANGEBYRANK', 'framedb:vacated', 0, -keep_ended - 1)
   end
   return {g, 0}
 end

@@ -53,9 +53,11 @@ local function prepare(index, g, it)
   if ending then return end
   local permanent, lost = unpack(redis.call('HMGET', own, 'permanent', 'lost'))
   if not lost and g:sub(1, 1) ~= '~' then
-    lost = it.existed and digits(index) or '0'
+    local was_vacated = redis.call('ZREM', 'framedb:vacated', g) == 1
+    local is_lost = it.existed and not was_vacated
+    lost = is_lost and digits(index) or '0'
     redis.call('HSET', own, 'lost', lost)
-    if it.existed then restart_group(g) end
+    if is_lost then restart_group(g) end
   end
   local newer = index > tonumber(permanent or 0)
   if not keep or it.permanent and newer then

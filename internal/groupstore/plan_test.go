@@ -3,6 +3,7 @@ package groupstore_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -203,5 +204,39 @@ func TestPlanOfAJoiningConsumerLeavesOpenWhatOthersHaveOpened(t *testing.T) {
 	}
 	if !holdsBack(9, 8) {
 		t.Error("the source is not held back after another move")
+	}
+}
+
+// The record lists a cluster until its owner has reported that the group has ended there.
+func TestPlanRestartsNoGroupThatHasLeftInOrder(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	stale := groupstore.GroupPlan{KeepLast: 10, Existed: true}
+	must(t, c.Subscribe(t.Context(), planOf(5, groupstore.GroupPlan{KeepLast: 10}, groupstore.Subscription{})))
+
+	for n := range 2 {
+		index := uint64(10 * (n + 1))
+		if _, retired, err := c.Unsubscribe(t.Context(), "g", source, index, true); err != nil || !retired {
+			t.Fatalf("Unsubscribe: got %v, %v, want a retired source", retired, err)
+		}
+		if ended, _, err := c.EndGroup(t.Context()); ended != "g" || err != nil {
+			t.Fatalf("EndGroup: got %q, %v, want g", ended, err)
+		}
+
+		if n == 1 { // a consumer that changes agents may be there before the plan
+			_, err := c.JoinGroup(t.Context(), groupstore.Join{Consumer: groupstore.Consumer{Group: "g", ID: "A"}, KeepLast: 10, For: time.Hour, Resumed: true})
+			must(t, err)
+		}
+
+		must(t, c.Subscribe(t.Context(), planOf(index+1, stale, groupstore.Subscription{Since: index + 1})))
+		write(t, c, source, n)
+		m := consume(t, c, "g", "A", 10, source)
+		got := take(t, c, m, 10)
+		if len(got) != 1 || got[0].Restarted {
+			t.Fatalf("return %d: got %+v, want one frame that has not restarted", n+1, got)
+		}
+
+		acknowledge(t, c, m, []groupstore.Mark{got[0].Mark})
+		leave(t, c, m)
 	}
 }
