@@ -44,7 +44,7 @@ type node struct {
 // deployment is three agents and three clusters. The first agent owns the clusters of the near
 // tag, the second that of the far tag, and the third none, unless the clusters are pinned.
 type deployment struct {
-	t          *testing.T
+	t          *trace
 	nodes      []*node
 	agents     *agenttest.Deployment
 	clusters   map[wire.ClusterName]*frames.Cluster
@@ -62,7 +62,7 @@ func newDeployment(t *testing.T, binary string, oldWriters []string, env ...stri
 
 // start starts an agent for each tag, and the clusters.
 func (d *deployment) start(t *testing.T, binary string, tags []wire.NodeTag, env ...string) {
-	d.t, d.cleanup = t, t.Cleanup
+	d.t, d.cleanup = newTrace(t), t.Cleanup
 	d.clusters = map[wire.ClusterName]*frames.Cluster{}
 
 	d.agents = agenttest.NewDeployment(t, len(tags), append(env, agenttest.QuickSpill)...)

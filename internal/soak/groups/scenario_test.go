@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 	"unicode"
 
 	"github.com/redis/go-redis/v9"
@@ -32,8 +31,6 @@ type scenario struct {
 	chain   *chain           // nil if an agent does not know stages
 	dead    wire.ClusterName // set while its node is lost
 	named   int              // groups so far
-	began   time.Time
-	steps   []string
 }
 
 // step does one thing and updates the model. It returns false if it is not possible now, which
@@ -45,8 +42,8 @@ type step struct {
 
 func newScenario(t *testing.T, d *deployment, seed uint64, prefix string) *scenario {
 	own := *d
-	own.t = t
-	s := &scenario{deployment: &own, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), prefix: prefix, began: time.Now()}
+	own.t = d.t.ofScenario(t, seed)
+	s := &scenario{deployment: &own, seed: seed, rand: rand.New(rand.NewPCG(seed, 0)), prefix: prefix}
 	for _, name := range []string{"a1", "a2", "b1"} {
 		s.sources = append(s.sources, &source{
 			id: wire.SourceID(prefix + name), on: map[wire.NodeTag]wire.ClusterName{}, used: map[wire.ClusterName]bool{},
@@ -63,15 +60,12 @@ func newScenario(t *testing.T, d *deployment, seed uint64, prefix string) *scena
 				}
 			}
 		}
-		if t.Failed() {
-			t.Logf("scenario with seed %d:\n%s", seed, strings.Join(s.steps, "\n"))
-		}
 	})
 	return s
 }
 
 func (s *scenario) logf(format string, args ...any) {
-	s.steps = append(s.steps, fmt.Sprintf("%6.2f s  ", time.Since(s.began).Seconds())+fmt.Sprintf(format, args...))
+	s.t.note(fmt.Sprintf(format, args...))
 }
 
 func pick[T any](s *scenario, list ...T) T { return list[s.rand.IntN(len(list))] }
