@@ -1,6 +1,7 @@
 -- Delivery of frames to consumers. This file continues group.lua, which describes the keys.
 -- luacheck: read globals field count_until digits drop finish gaps is_marked log_result make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
--- luacheck: ignore 211/group_.* 211/unreported 211/forget 212/keys 221/stands_at_end (used by later files, and called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 211/unreported 211/forget 212/keys 221/stands_at_end (used by later files, and called by Redis)
 
 local max_deliveries, keep_failed = 3, 10000
 -- recheck_ms is how often a consumer with keep_last 1 asks while a returned frame waits.
@@ -314,7 +315,7 @@ end
 -- most that C may hold, the sources of the batch so far, and marks to acknowledge first.
 -- Returns the entries, the marks of those that report a restart, the milliseconds after which
 -- a paused source may have a frame (or 0), 1 if further frames wait, and t.before.
-local function group_take(keys, args)
+function callbacks.group_take(keys, args)
   local g, c, n = args[1], args[2], tonumber(args[4])
   local _, busy = ack(g, c, field.acknowledged, args, 7)
   order.advance_all(g, busy)
@@ -341,14 +342,14 @@ end
 
 -- group_ack releases frames. ARGV: G, C, the counter's letter, marks. Returns how many of
 -- them C held.
-local function group_ack(keys, args)
+function callbacks.group_ack(keys, args)
   local n, busy = ack(args[1], args[2], args[3], args, 4)
   order.advance_all(args[1], busy)
   return n
 end
 
 -- group_nack calls put_back. ARGV: G, C, its session, unused (0 or 1), the delay, marks.
-local function group_nack(keys, args)
+function callbacks.group_nack(keys, args)
   if has_moved(redis.call('HGET', 'framedb:members:' .. args[1], args[2]), args[3]) then
     return redis.error_reply('SUPERSEDED by another session')
   end

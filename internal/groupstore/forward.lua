@@ -2,7 +2,8 @@
 -- Stages: a consumer acknowledges a frame and hands it on, in one step. This file continues
 -- deliver.lua and move.lua.
 -- luacheck: read globals ack announce awaited count_prefix digits field is_marked note order parse receivers source_of stays
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 212/keys (called by Redis)
 --
 --    framedb:names:<ID>    set: the forwarded frames that share the local pixels whose descriptor
 --                          has that ID. The agent that keeps the pixels renews its expiry
@@ -144,7 +145,7 @@ end
 -- milliseconds that the frame may wait for older ones, the names of the data to remove (between commas),
 -- the list of the added data, and its values if the cluster was too full to take them before.
 -- Returns 1, 0 if C does not hold the frame, or -1 if the plan is missing.
-local function group_forward(keys, args)
+function callbacks.group_forward(keys, args)
   local g, c, mark, target, index, rest, former, wait, removed, added = unpack(args, 1, 10)
   local entry = redis.call('HGET', 'framedb:held:' .. c, mark)
   if not entry then return 0 end

@@ -42,6 +42,9 @@
 -- Channel framedb:ready:<G>:<C> signals that frames are waiting for C. Channel
 -- framedb:announced names the frames that their writers announce.
 
+-- callbacks has the functions that Redis calls. They are not locals, because Lua allows only 200 of those.
+local callbacks = {}
+
 -- field names the letters that begin a source's fields in the hash of a group.
 local field = {
   owner = 'o', next_owner = 'n',
@@ -282,14 +285,14 @@ end
 -- group_announce announces frames. ARGV for each frame: name, capture time in milliseconds
 -- (0 for now), comma-separated sizes, and opaque text for consumers. Returns the results
 -- of announce.
-local function group_announce(keys, args)
+function callbacks.group_announce(keys, args)
   local results = {}
   for i = 1, #args, 4 do results[#results + 1] = announce('w', 0, unpack(args, i, i + 3)) end
   return results
 end
 
 -- group_adopt is group_announce for agents, with announce's least before each frame.
-local function group_adopt(keys, args)
+function callbacks.group_adopt(keys, args)
   local results = {}
   for i = 1, #args, 5 do results[#results + 1] = announce('a', tonumber(args[i]), unpack(args, i + 1, i + 4)) end
   return results

@@ -1,7 +1,8 @@
 -- Groups and their consumers. This file continues group.lua, which describes the keys.
 -- luacheck: read globals field count_prefix digits finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
 -- luacheck: read globals forget give has_moved order put_back reported restart session_of subscriptions unreported
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 212/keys (called by Redis)
 
 -- restart_ms is how long the sources that are added to a restarted group report the restart.
 -- Its consumers add them one after the other.
@@ -81,7 +82,7 @@ end
 -- keep_last, spread (0 or 1), TTL in milliseconds, last (see begin), description, born
 -- (empty for a session's first call), arrival (0 for new, 1 for resumed, 2 for a session that is
 -- already running), sources. Returns the fields of Joined in group.go.
-local function group_join(keys, args)
+function callbacks.group_join(keys, args)
   local g, c, keep, info, known = args[1], args[2], args[3], args[7], args[8]
   local group, before = 'framedb:group:' .. g, redis.call('HGET', 'framedb:members:' .. g, c)
   local yields = known ~= '' or args[9] == '2' and opened_at(before) > opened_at(info)
@@ -143,7 +144,7 @@ end
 
 -- group_leave calls leave, unless another agent has described the consumer since; older
 -- agents do that without a session. ARGV: G, C, and its session or nothing.
-local function group_leave(keys, args)
+function callbacks.group_leave(keys, args)
   local info = redis.call('HGET', 'framedb:members:' .. args[1], args[2])
   if info and args[3] ~= '' and session_of(info) ~= args[3] then return 0 end
   return leave(args[1], args[2])
@@ -151,7 +152,7 @@ end
 
 -- group_expire removes one expired consumer, if any. Returns G, C and the number of frames
 -- it held.
-local function group_expire()
+function callbacks.group_expire()
   local it = redis.call('ZRANGEBYSCORE', 'framedb:consumers', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not it then return {} end
   local g, c = it:match('^(%S+) (%S+)$')
@@ -191,7 +192,7 @@ end
 
 -- group_end removes one expired group, if any, releasing up to ARGV[1] frames per call.
 -- Returns G, and 1 if more calls are needed or else 0.
-local function group_end(keys, args)
+function callbacks.group_end(keys, args)
   local g = redis.call('ZRANGEBYSCORE', 'framedb:ends', '-inf', millis(), 'LIMIT', 0, 1)[1]
   if not g then return {} end
   local group, left = 'framedb:group:' .. g, tonumber(args[1])
@@ -230,7 +231,7 @@ end
 
 -- group_assign assigns sources to consumers, each once it has no pending frames. ARGV: G,
 -- the expected generation, then pairs of S and C. Returns 0 if the generation has changed.
-local function group_assign(keys, args)
+function callbacks.group_assign(keys, args)
   local g = args[1]
   local group = 'framedb:group:' .. g
   if redis.call('HGET', group, 'generation') ~= args[2] then return 0 end
@@ -280,7 +281,7 @@ end
 -- number of waiting frames, first entry, newest history entry), the sources that moved here,
 -- and 1 if it is permanent. If ARGV[2] is "owners", it leaves out what is in the queues. Any
 -- further arguments are the sources to which the answer is limited.
-local function group_list(keys, args)
+function callbacks.group_list(keys, args)
   if #args == 0 then
     local all, at = redis.call('ZRANGE', 'framedb:ends', 0, -1, 'WITHSCORES'), millis()
     for i = 2, #all, 2 do all[i] = all[i] == 'inf' and -1 or math.max(0, all[i] - at) end

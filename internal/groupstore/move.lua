@@ -2,7 +2,8 @@
 -- Sources that move between clusters. This file continues group.lua.
 -- luacheck: read globals field begin configure digits forget forget_stays gaps linger_ms mark_at millis report_again reported restart
 -- luacheck: read globals keep_position position_of schedule stamp subscriptions unreported
--- luacheck: ignore 211/group_.* 211/begin_stay 212/keys (used by later files, and called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 211/begin_stay 212/keys (used by later files, and called by Redis)
 --
 --    framedb:stays:<S>  list: "<index> <mark>" for each period that S was mapped here: a Raft
 --                       index from that period, and the last mark before it. The first stay
@@ -70,7 +71,7 @@ end
 
 -- group_backlogs returns the backlogs of the given sources and of all that are held back.
 -- ARGV: G, sources.
-local function group_backlogs(keys, args)
+function callbacks.group_backlogs(keys, args)
   local g, now, sources, answer = args[1], millis(), {}, {}
   for _, source in ipairs(redis.call('HKEYS', 'framedb:moved:' .. g)) do sources[source] = true end
   for i = 2, #args do sources[args[i]] = true end
@@ -81,7 +82,7 @@ local function group_backlogs(keys, args)
 end
 
 -- group_hold holds back all waiting frames of a source. ARGV: G and S.
-local function group_hold(keys, args)
+function callbacks.group_hold(keys, args)
   local g, source = args[1], args[2]
   if redis.call('SISMEMBER', 'framedb:sources:' .. g, source) == 1 then hold(g, source) end
   return redis.call('HDEL', subscriptions(g), 'until ' .. source)
@@ -90,7 +91,7 @@ end
 -- group_open lets a group have the frames of a source up to a stay. ARGV: G, S, the stay's
 -- index, and a report (dropped, restarted, its ID or 0, dropped_before) to take over if that opens the queue.
 -- Returns 1 if it does, unless another caller has brought the same report.
-local function group_open(keys, args)
+function callbacks.group_open(keys, args)
   local g, source, index = args[1], args[2], tonumber(args[3])
   if redis.call('SISMEMBER', 'framedb:sources:' .. g, source) == 0 then return 0 end
   local was_open, last = is_open(g, source), nil
@@ -115,7 +116,7 @@ end
 
 -- group_reported clears a report that another subscription has taken over. ARGV: G, S,
 -- dropped, restarted, dropped_before.
-local function group_reported(keys, args)
+function callbacks.group_reported(keys, args)
   local g, source = args[1], args[2]
   local dropped, restarted = unreported(g, source)
   local before, restarted_before = gaps.left(g, source)
@@ -132,7 +133,7 @@ local function group_reported(keys, args)
 end
 
 -- group_export returns name, keep_last and spread of each group of source ARGV[1].
-local function group_export(keys, args)
+function callbacks.group_export(keys, args)
   local answer = {}
   for _, g in ipairs(redis.call('HKEYS', 'framedb:groups:' .. args[1])) do
     local it = redis.call('HMGET', 'framedb:group:' .. g, 'keep', 'spread', 'ending')
@@ -143,7 +144,7 @@ end
 
 -- group_import makes a group collect the frames of a source that is about to move here.
 -- ARGV: S, G, keep_last, spread.
-local function group_import(keys, args)
+function callbacks.group_import(keys, args)
   local source, g, keep, spread = unpack(args)
   local refused = configure(g, keep, spread)
   if refused then return refused end
@@ -160,7 +161,7 @@ end
 
 -- group_missed returns the groups that have left source ARGV[1], each followed by the number
 -- of frames that it has missed.
-local function group_missed(keys, args)
+function callbacks.group_missed(keys, args)
   local source, answer = args[1], {}
   if redis.call('EXISTS', 'framedb:earlier:' .. source) == 0 then return answer end
   for _, g in ipairs(redis.call('ZUNION', 2, 'framedb:ends', 'framedb:ended')) do
@@ -171,7 +172,7 @@ local function group_missed(keys, args)
 end
 
 -- group_position stores the result of group_missed. ARGV: S and that result.
-local function group_position(keys, args)
+function callbacks.group_position(keys, args)
   for i = 2, #args, 2 do keep_position(args[i], args[1], args[i + 1]) end
   return 1
 end
@@ -196,7 +197,7 @@ end
 -- it has a stay or a plan after the index. ARGV: G, S, the index, and 1 if the caller takes over the
 -- report. Without that, a report also keeps the source. Returns the report, or nothing if the
 -- source stays.
-local function group_retire(keys, args)
+function callbacks.group_retire(keys, args)
   local g, source = args[1], args[2]
   local it = redis.call('SISMEMBER', 'framedb:sources:' .. g, source) == 1 and cjson.decode(backlog(g, source, 0))
   if not it or it.waiting + it.pending > 0 or math.max(it.last_stay, planned_at(g, source)) > tonumber(args[3]) then return {} end

@@ -2,8 +2,8 @@
 -- Order: a stage with spread hands a frame on when it has finished the source's older frames. This file
 -- continues forward.lua.
 -- luacheck: read globals count_until field give is_awaited mark_at millis note parse source_of stage
--- luacheck: globals order
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks order
+-- luacheck: ignore 212/keys (called by Redis)
 --
 -- A frame that is forwarded before its turn is *parked*. It leaves its consumer but stays pending, so it
 -- outlasts the consumer, and moves, drains and runs wait for it as for any pending frame.
@@ -136,7 +136,7 @@ function order.forward(g, c, entry, step, wait)
 end
 
 -- group_tend_order calls advance for all parked frames. ARGV: ahead.
-local function group_tend_order(keys, args)
+function callbacks.group_tend_order(keys, args)
   for _, it in ipairs(redis.call('SMEMBERS', 'framedb:parked')) do
     local g, source = it:match('^(%S+) (%S+)$')
     order.advance(g, source, tonumber(args[1]))

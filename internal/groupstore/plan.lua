@@ -3,7 +3,8 @@
 -- file continues group.lua. An index is a position in the agents' Raft log.
 -- luacheck: read globals field begin begin_stay digits drop end_source give hold linger_ms millis restart restart_group schedule
 -- luacheck: read globals order planned_at set_history subscriptions take_over unsubscribe
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 212/keys (called by Redis)
 --
 --    framedb:applied            the index up to which the owner has applied its plans
 --    framedb:applied:<S>        the index of the last plan for all recorded groups of S
@@ -124,7 +125,7 @@ end
 -- group_subscribe applies the plan whose JSON is ARGV[1]; see planPart in plan.go.
 -- Returns the number of groups that it skipped because they are ending, or -1 if the owner's
 -- earlier plans are lost.
-local function group_subscribe(keys, args)
+function callbacks.group_subscribe(keys, args)
   local plan, groups, ending = cjson.decode(args[1]), {}, 0
   if plan.owner and plan.after > tonumber(redis.call('GET', 'framedb:applied') or 0) then return -1 end
   for g, it in pairs(plan.groups or {}) do
@@ -152,7 +153,7 @@ end
 
 -- group_impose gives a group that exists here the settings of its record. ARGV: G, the
 -- index of those settings, keep_last, spread, and "revised" unless the group is permanent.
-local function group_impose(keys, args)
+function callbacks.group_impose(keys, args)
   local g = args[1]
   local keep, ending = unpack(redis.call('HMGET', 'framedb:group:' .. g, 'keep', 'ending'))
   if not keep or ending then return 0 end
@@ -170,7 +171,7 @@ end
 
 -- group_claim gives C the sources without an owner, if it is the only consumer. ARGV: G, C,
 -- sources. Returns 0 if a source is left without an owner and needs one.
-local function group_claim(keys, args)
+function callbacks.group_claim(keys, args)
   local g, c = args[1], args[2]
   local group, members = 'framedb:group:' .. g, 'framedb:members:' .. g
   if redis.call('HGET', group, 'spread') == '1' then return 1 end
@@ -188,7 +189,7 @@ end
 -- others, and ends those that are due. ARGV: G, its generation, the most frames to release,
 -- sources. Returns 1 if more calls are needed or else 0, the new generation, and the sources
 -- that have ended; nothing if the generation has changed.
-local function group_neglect(keys, args)
+function callbacks.group_neglect(keys, args)
   local g, left = args[1], tonumber(args[3])
   local group, own, now, deadlines = 'framedb:group:' .. g, subscriptions(g), millis(), {}
   if redis.call('HGET', group, 'generation') ~= args[2] then return {} end
@@ -224,7 +225,7 @@ end
 
 -- group_close calls close. ARGV: G, S, the index, and "due" if group_neglect is to end the
 -- subscription without a delay.
-local function group_close(keys, args)
+function callbacks.group_close(keys, args)
   local closed = close(args[1], args[2], tonumber(args[3]))
   if closed == 1 and args[4] then redis.call('HSET', subscriptions(args[1]), 'ends ' .. args[2], 0) end
   return closed
@@ -233,7 +234,7 @@ end
 -- group_remove makes a group due for group_end, which then keeps nothing of it. It spares a
 -- group that was made permanent after the index. ARGV: G and the index. Returns the number of
 -- consumers, and does nothing unless that is 0.
-local function group_remove(keys, args)
+function callbacks.group_remove(keys, args)
   local g = args[1]
   local consumers = redis.call('HLEN', 'framedb:members:' .. g)
   if consumers > 0 or tonumber(redis.call('HGET', subscriptions(g), 'permanent') or 0) > tonumber(args[2]) then return consumers end

@@ -1,8 +1,8 @@
 -- Push: a consumer that finds no frame leaves a credit, and the next announcement delivers
 -- against it. This file continues deliver.lua.
--- luacheck: read globals field deliver digits gaps group_take parse put_back session_of signal source_of
--- luacheck: globals spend_credit
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: read globals field deliver digits gaps parse put_back session_of signal source_of
+-- luacheck: globals callbacks spend_credit
+-- luacheck: ignore 212/keys (called by Redis)
 --
 -- The credit of C is the field c<C> in the hash of its group: "<session> <number>", followed
 -- by " <mark>" once a frame has been delivered against it. That record replaces a lost
@@ -46,13 +46,13 @@ end
 -- group_await is group_take with credits. ARGV: the number of a credit to withdraw, that of a
 -- credit to leave if nothing is delivered (0 for none), and those of group_take. A frame that
 -- was delivered against the withdrawn credit is the whole result.
-local function group_await(keys, args)
+function callbacks.group_await(keys, args)
   local former, number = table.remove(args, 1), table.remove(args, 1)
   local g, c, session = unpack(args, 1, 3)
   local mark = former ~= '0' and withdraw_credit(g, c, session, former)
   local entry = mark and redis.call('HGET', 'framedb:held:' .. c, mark)
   if entry then args[4] = '0' end
-  local answer = group_take(keys, args)
+  local answer = callbacks.group_take(keys, args)
   if answer.err then return answer end
   if entry then
     local source = source_of((select(5, parse(entry))))
@@ -65,7 +65,7 @@ end
 
 -- group_revoke withdraws any credit of a session. ARGV: G, C, the session, and the number of
 -- a credit whose frame goes back as unused.
-local function group_revoke(keys, args)
+function callbacks.group_revoke(keys, args)
   local mark = withdraw_credit(unpack(args))
   local mine = session_of(redis.call('HGET', 'framedb:members:' .. args[1], args[2])) == args[3]
   return mark and mine and put_back(args[1], args[2], {mark}, true) or 0

@@ -1,6 +1,7 @@
 -- The log of results: each frame that a recorded stage has finished, until the recorder has it on
 -- disk. The log holds no reference to the frame. This file continues group.lua.
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 212/keys (called by Redis)
 --
 --    framedb:results        list: "<mark> <S> <instance> <keep> <time> <after a loss> <meta>", the
 --                           oldest first. S is the stage's source. A frame that was not forwarded
@@ -29,7 +30,7 @@ end
 
 -- group_trim_results removes the oldest entries, unless that was done before. ARGV: their number,
 -- their length, and the last of them.
-local function group_trim_results(keys, args)
+function callbacks.group_trim_results(keys, args)
   if redis.call('LINDEX', 'framedb:results', args[1] - 1) ~= args[3] then return 0 end
 
   redis.call('LTRIM', 'framedb:results', args[1], -1)

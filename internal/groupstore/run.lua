@@ -2,7 +2,8 @@
 -- side, and continues run_pace.lua. run_end.lua describes the keys.
 -- luacheck: read globals field announced close_leg consumers_of counter drop forget_witnesses leg_of legs_of linger_ms millis notify
 -- luacheck: read globals awaited pace receivers runs_of settle_runs store_runs subscriptions unacknowledged witnesses
--- luacheck: ignore 211/group_.* 211/forget_runs 212/keys (used by later files, and called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 211/forget_runs 212/keys (used by later files, and called by Redis)
 --
 -- A run that is not over also has the fields agent (which has passed on the last heartbeat), watched (equal
 -- to beat until that agent reports the writer's silence), chain and chained (how many stages it has seen
@@ -231,7 +232,7 @@ local function run_report(run, stages, progress, former)
 end
 
 -- group_run creates or updates a run. ARGV: S and the JSON of a RunUpdate; see run.go.
-local function group_run(keys, args)
+function callbacks.group_run(keys, args)
   local runs, update = runs_of(args[1]), cjson.decode(args[2])
   for _, run in ipairs(runs) do
     if run.over and run.id == update.id then
@@ -270,7 +271,7 @@ end
 
 -- group_tend_runs calls tend_run for all runs. If ARGV[1] is 1, it fails those whose writers are
 -- silent.
-local function group_tend_runs(keys, args)
+function callbacks.group_tend_runs(keys, args)
   local sources = redis.call('HKEYS', 'framedb:runs')
   for _, source in ipairs(sources) do
     local runs = runs_of(source)
@@ -283,7 +284,7 @@ end
 
 -- group_silence notes that an agent has listened in vain for the writers that used it last. ARGV: the
 -- agent, and the sources, or none for all.
-local function group_silence(keys, args)
+function callbacks.group_silence(keys, args)
   for _, source in ipairs(#args > 1 and {unpack(args, 2)} or redis.call('HKEYS', 'framedb:runs')) do
     local runs = runs_of(source)
     local run = current_of(runs)
@@ -296,7 +297,7 @@ local function group_silence(keys, args)
 end
 
 -- group_run_backlog returns backlog_of for the run of source ARGV[1], or -1 if it has none.
-local function group_run_backlog(keys, args)
+function callbacks.group_run_backlog(keys, args)
   local run = current_of(runs_of(args[1]))
   return run and backlog_of(run) or -1
 end

@@ -2,8 +2,8 @@
 -- run's last mark: no consumer gets a later frame before it has had the end. This file continues
 -- member.lua, and run.lua has the writer's side.
 -- luacheck: read globals field announced count_until first_mark handover_ms mark_at named_by order parse recheck_ms source_of
--- luacheck: globals spared stands_at_end
--- luacheck: ignore 211/group_.* 211/forget_witnesses 212/keys (used by later files, and called by Redis)
+-- luacheck: globals callbacks spared stands_at_end
+-- luacheck: ignore 211/forget_witnesses 212/keys (used by later files, and called by Redis)
 --
 --    framedb:runs               hash: the JSON of each source's run, until that is over
 --    framedb:runs:over          hash: the JSON of each source's last run that is over
@@ -263,7 +263,7 @@ end
 
 -- group_witness returns for each leg that concerns a consumer: origin, source, ID, phase, error, and 1 if it
 -- has passed the end. The older ones of a source come first. ARGV: G, C, and the origins, or none for all.
-local function group_witness(keys, args)
+function callbacks.group_witness(keys, args)
   local g, c, origins, answer = args[1], args[2], {}, {}
   for i = 3, #args do origins[args[i]] = true end
   for _, key in ipairs(#args == 2 and {'framedb:runs:over', 'framedb:runs'} or {}) do
@@ -286,7 +286,7 @@ local function group_witness(keys, args)
 end
 
 -- group_pass notes that a consumer has had an end. ARGV: C, S and the run's ID.
-local function group_pass(keys, args)
+function callbacks.group_pass(keys, args)
   local key = witnesses({id = args[3]}, {source = args[2]})
   return redis.call('SISMEMBER', key, args[1]) == 1 and redis.call('SADD', key, '+' .. args[1]) or 0
 end

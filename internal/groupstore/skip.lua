@@ -2,12 +2,13 @@
 -- Frames that a camera does not store, because no consumer waits for them; see internal/demand.
 -- This file continues deliver.lua.
 -- luacheck: read globals drop field is_awaited session_of
--- luacheck: ignore 211/group_.* 212/keys (called by Redis)
+-- luacheck: globals callbacks
+-- luacheck: ignore 212/keys (called by Redis)
 
 -- group_skip counts frames as announced, and as dropped for each group. ARGV: S, their number, and
 -- the sessions that the camera knew to be busy, between commas. Returns the sessions that may get
 -- the next frame. If somebody needs each frame, it changes nothing and returns 0.
-local function group_skip(keys, args)
+function callbacks.group_skip(keys, args)
   local source, n, busy = unpack(args)
   if redis.call('HGET', 'framedb:histories', source) ~= '1' then return 0 end
 

@@ -4,7 +4,7 @@
 
 -- group_sources returns, for each source in ARGV with a history: its name, the history's length,
 -- its newest entry, and how many frames writers and agents announced.
-local function group_sources(keys, args)
+function callbacks.group_sources(keys, args)
   if #args == 0 then return {} end
 
   local answer = {}
@@ -26,7 +26,7 @@ end
 
 -- group_history sets the length of a source's history. ARGV: S and the length. 0 forgets
 -- the source, unless a plan after the optional index in ARGV[3] has it.
-local function group_history(keys, args)
+function callbacks.group_history(keys, args)
   local source, n = args[1], tonumber(args[2])
   if n > 0 then return set_history(source, n) end
   if args[3] and tonumber(redis.call('GET', 'framedb:applied:' .. source) or 0) > tonumber(args[3]) then return 0 end
@@ -61,7 +61,7 @@ end
 -- group_relieve drops up to ARGV[1] frames of the group that holds the most bytes: the
 -- oldest tenth of each of its largest sources. Returns G, the largest source, and how many
 -- frames; nothing when none waits.
-local function group_relieve(keys, args)
+function callbacks.group_relieve(keys, args)
   local most = weigh('', redis.call('HKEYS', 'framedb:histories'), 1)
   for _, g in ipairs(redis.call('ZRANGE', 'framedb:ends', 0, -1)) do
     local it = weigh(g, redis.call('SMEMBERS', 'framedb:sources:' .. g), 0)
@@ -80,7 +80,7 @@ local function group_relieve(keys, args)
 end
 
 -- group_record records the event whose JSON is ARGV[1].
-local function group_record(keys, args)
+function callbacks.group_record(keys, args)
   record(cjson.decode(args[1]))
   return 1
 end

@@ -16,6 +16,8 @@ type Library struct {
 	Name, Version string
 	Script        string
 	Functions     []Function
+	// Table names the Lua table that has the Functions. Without it, they are locals of the Script.
+	Table string
 	// ReadOnly lists the functions that write nothing, and NeedMemory those that a full Redis
 	// must refuse. No function that frees memory may be among the latter.
 	ReadOnly, NeedMemory []Function
@@ -33,6 +35,14 @@ func (l *Library) registered() string { return l.Name + "_" + l.Version }
 // NameOf returns the name of f for FCALL.
 func (l *Library) NameOf(f Function) string { return "framedb_" + string(f) + "_" + l.Version }
 
+// callback returns the Lua expression for f.
+func (l *Library) callback(f Function) string {
+	if l.Table == "" {
+		return string(f)
+	}
+	return l.Table + "." + string(f)
+}
+
 func (l *Library) allowsOOM(f Function) bool { return !slices.Contains(l.NeedMemory, f) }
 
 // Code returns the source for FUNCTION LOAD.
@@ -47,14 +57,14 @@ func (l *Library) Code() string {
 		case l.allowsOOM(f):
 			flags = "'allow-oom'"
 		}
-		b.WriteString("redis.register_function{function_name='" + l.NameOf(f) + "', callback=" + string(f) + ", flags={" + flags + "}}\n")
+		b.WriteString("redis.register_function{function_name='" + l.NameOf(f) + "', callback=" + l.callback(f) + ", flags={" + flags + "}}\n")
 	}
 	return b.String()
 }
 
 // evalCode returns f as an EVAL script, for a server that is too full to load the library.
 func (l *Library) evalCode(f Function) string {
-	return "#!lua flags=allow-oom\n" + l.Script + "return " + string(f) + "(KEYS, ARGV)\n"
+	return "#!lua flags=allow-oom\n" + l.Script + "return " + l.callback(f) + "(KEYS, ARGV)\n"
 }
 
 // Invoke calls f and loads the library if necessary. do sends the command: FCALL with a
