@@ -63,9 +63,6 @@ func (s *scenario) moveChainToOtherTag() bool {
 	s.unmap(c.origin, from)
 	s.forgetChain(to)
 	s.mapTo(c.origin, to)
-
-	// For some seconds after a group has ended on a cluster, its return there looks like a loss of data.
-	c.mayRestart = c.mayRestart || from == far
 	return true
 }
 
