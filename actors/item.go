@@ -58,7 +58,10 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 		Item: state.Item{Storage: p.ID}, tag: p.NodeTag, phase: p.Status.Phase, reason: p.Status.Reason,
 		owner: p.Status.Owner, epoch: p.Status.OwnerEpoch, created: p.CreateIndex, generation: p.Generation,
 	}
-	if b.storage && p.External == nil {
+	if p.Bodies != nil {
+		i.node = p.Bodies.Node
+	}
+	if i.node != "" || (b.storage && p.External == nil) {
 		i.binding = pinned
 	}
 	return i

@@ -159,7 +159,7 @@ func (p *ownersPlanner) eligible(fits func(*wire.Node) bool) []*wire.Node {
 
 // waitsFor explains why a pinned item stays with its owner.
 func (p *ownersPlanner) waitsFor(i *item, cause string) string {
-	if i.node != "" {
+	if i.node != "" && i.Cluster != "" {
 		return p.waitsForNode(i)
 	}
 	reason := fmt.Sprintf("its data is on node %s, which %s", i.owner, cause)
@@ -169,10 +169,12 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 	return reason
 }
 
-// waitsForNode explains why the node that a cluster names does not run it.
+// waitsForNode explains why the node that a cluster or a bucket names does not run it.
 func (p *ownersPlanner) waitsForNode(i *item) string {
 	node, registered := p.byName[i.node]
 	switch {
+	case i.Storage != "":
+		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: mend that, or remove the bucket", i.node, i.tag)
 	case !registered:
 		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster", i.node)
 	case !p.alive[i.node]:

@@ -39,6 +39,7 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/feature"
@@ -89,6 +90,7 @@ type agent struct {
 	kube      *kubernetes.Driver // nil unless driver is the Kubernetes driver
 	storage   deploy.StorageDriver
 	sentinels *sentinel.Client
+	buckets   *buckets.Service
 	objects   *pool.Pool
 	damaged   damage.Objects
 	space     *spaceMonitor
@@ -165,6 +167,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.logUnsafeSettings,
 		a.openDriver,
 		a.openStore,
+		a.openBuckets,
 		a.openObjects,
 		a.openRecorder,
 		a.watchSpace,
@@ -362,7 +365,7 @@ func (a *agent) startActors(context.Context) error {
 	}
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
-		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
+		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: bucketDatabase{database{a.space}, a.buckets}, Backups: a.backups},
 		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
@@ -419,7 +422,7 @@ func (a *agent) serve(context.Context) error {
 	server, err := httpapi.New(httpapi.Config{
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
-		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: a.objects, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
+		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: buckets.Pool{Pool: a.objects, Service: a.buckets}, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
 		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },

@@ -8,19 +8,19 @@ import (
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
 )
 
 // observingLocator lets the pool tell the agent of damaged objects.
 type observingLocator struct {
-	httpapi.Locator
+	buckets.Locator
 	*damage.Objects
 }
 
 // openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
 	a.objects = pool.New(pool.Config{
-		Locator:   observingLocator{httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}, &a.damaged},
+		Locator:   observingLocator{a.locator(), &a.damaged},
 		Sentinels: a.sentinels, Logger: a.log,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -44,6 +44,7 @@ type spaceMonitor struct {
 	view    func() *state.View
 	objects *pool.Pool
 	locator pool.Locator
+	buckets *buckets.Service
 	// local is true for the process driver. On Kubernetes each instance has TiKV's volumes.
 	local  bool
 	meters sync.Map // of meterKey to *tikv.Meter
@@ -57,7 +58,7 @@ type spaceMonitor struct {
 
 func (a *agent) watchSpace(context.Context) error {
 	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), minFree: a.cfg.StorageMinFree, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
-		locator: httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}, local: a.storage.StorageNodeBound()}
+		locator: a.locator(), buckets: a.buckets, local: a.storage.StorageNodeBound()}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("disk space", func() error {
 		for retry.Sleep(ctx, retry.NextTick(spaceInterval)) {
@@ -88,6 +89,7 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 	defer cancel()
 	instances := s.view().PersistentInstances()
 	found := make([][]wire.Finding, len(instances))
+	ofBuckets := make([][]wire.Finding, len(instances))
 	measure := s.measure
 	if !s.local {
 		measure = s.measureVolumes
@@ -95,7 +97,16 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 	}
 	var queries errgroup.Group
 	for i, p := range instances {
-		if p.External == nil && p.Status.Owner == s.node && findings.Answers(p) {
+		if p.Status.Owner != s.node || !findings.Answers(p) {
+			continue
+		}
+		if p.Bodies != nil {
+			queries.Go(func() (err error) {
+				ofBuckets[i], err = s.measureBucket(ctx, p)
+				return err
+			})
+		}
+		if p.External == nil {
 			queries.Go(func() (err error) {
 				found[i], err = measure(ctx, p)
 				return err
@@ -107,7 +118,7 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.latest = findings.Merge(found...)
+	s.latest = findings.Merge(append(found, ofBuckets...)...)
 }
 
 // measure sets the room of one instance and returns its findings.
@@ -124,6 +135,9 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
 			Remedy: fullDiskRemedy(p), Command: "df -h " + s.dir})
+	}
+	if p.Bodies != nil {
+		return found, nil // its size is not that of its database
 	}
 	found = append(found, s.sizeAboveDisk(p)...)
 

@@ -8,12 +8,17 @@ import (
 
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/tikv"
 )
 
 // usage returns the bytes that an instance uses, and the bytes of objects that fit into it.
 func (s *spaceMonitor) usage(ctx context.Context, p *wire.PersistentInstance) (used, size float64, err error) {
+	if p.Bodies != nil {
+		n, err := s.objects.Usage(ctx, p.ID)
+		return float64(n), float64(buckets.Limit(p)), err
+	}
 	if s.local {
 		n, err := s.objects.Usage(ctx, p.ID)
 		return float64(n), bytesOf(p.StorageSize), err

@@ -176,6 +176,8 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	switch {
 	case row.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeConflict, "instance %q is being removed", row.ID))
+	case row.Bodies != nil:
+		return pool.Place{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open", row.ID)
 	case err != nil || u.Host == "":
 		e := wire.Errorf(wire.CodeUnavailable, "instance %q is not running yet: %s", row.ID, row.Status.Reason)
 		e.RetryAfter = time.Second

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/bodyapi"
 	"github.com/framedb/framedb/httpapi/internal/compat"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/frameapi"
@@ -20,6 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peerauth"
@@ -30,10 +32,11 @@ import (
 
 // sharedDeps holds what several areas use.
 type sharedDeps struct {
-	web        *web.Server
-	control    *control.Service
-	clusters   *clusterpool.Pool
-	peerClient *http.Client // sends requests to other agents
+	web         *web.Server
+	control     *control.Service
+	clusters    *clusterpool.Pool
+	peerClient  *http.Client     // sends requests to other agents
+	bucketFiles *buckets.Service // nil unless Config.Objects is an agent's
 
 	frameMemory  *web.Budget // bytes of frames in transit
 	objectMemory *web.Budget // bytes of memory for object transfers
@@ -55,6 +58,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewBudget(web.MaxTransferMemory),
 		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
 	}
+	s.bucketFiles = buckets.ServiceOf(cfg.Objects)
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.control = control.New(control.Config{
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
@@ -113,6 +117,7 @@ type areas struct {
 	groups    *groupapi.Service
 	ingest    *ingestapi.Service
 	objects   *objectapi.Service
+	bodies    *bodyapi.Service
 	recorded  *recordingapi.Service
 	buckets   *s3.Handler // has a listener of its own
 }
@@ -156,6 +161,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			JPEGs: jpegs,
 		}),
 		ingest: ingest, buckets: buckets,
+		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: s.bucketFiles}),
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 			Control: s.control, Activity: samples,

@@ -167,6 +167,8 @@ func endpoints() []endpoint {
 		{method: "DELETE", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
 
 		{method: "GET", route: "/v1/backup-targets", path: "/v1/backup-targets", status: 200},
+		{method: "GET", route: "/v1/framedbs/:framedb_id/bodies/:body", path: "/v1/framedbs/disk-1/bodies/00", status: 403},
+		{method: "PUT", route: "/v1/framedbs/:framedb_id/bodies/:body", path: "/v1/framedbs/disk-1/bodies/00", status: 403},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/backups", path: "/v1/framedbs/disk-1/backups?target=s3", status: 404},
 		{"POST", "/v1/framedbs/:framedb_id/backups", "/v1/framedbs/disk-1/backups", `{"target":"s3","name":"b","prefixes":["a/"],"keys":["b"],"skip_damaged":true}`, []string{"target"}, 404},
 		{method: "DELETE", route: "/v1/framedbs/:framedb_id/backups/:backup", path: "/v1/framedbs/disk-1/backups/b?target=s3", status: 404},

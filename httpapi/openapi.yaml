@@ -1693,6 +1693,32 @@ paths:
       responses:
         '204': {description: the object was deleted}
         default: *failure
+  /v1/framedbs/{framedb_id}/bodies/{body}:
+    parameters:
+    - {name: framedb_id, in: path, required: true, description: a bucket whose files are on this node, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    - {name: body, in: path, required: true, description: the name of the file, schema: {type: string}}
+    - {name: identity, in: query, required: true, description: that of the bucket, schema: {type: string}}
+    get:
+      operationId: getBody
+      tags: [objects]
+      summary: Read a file of a bucket (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters:
+      - {name: size, in: query, required: true, description: bytes of the whole file, schema: {type: integer}}
+      - {name: offset, in: query, schema: {type: integer}}
+      - {name: length, in: query, schema: {type: integer}}
+      responses:
+        '200': {description: 'the bytes, not verified', content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        default: *failure
+    put:
+      operationId: putBody
+      tags: [objects]
+      summary: Write a file of a bucket (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
+      responses:
+        '204': {description: the file is synced; X-Framedb-Checksum has its checksum}
+        default: *failure
   /v1/backup-targets:
     get:
       operationId: listBackupTargets
@@ -3100,6 +3126,16 @@ components:
         schedule: {type: string, description: 'a cron line of five fields in UTC, or @every 6h, @daily and the like'}
         target: {type: string, description: "a backup target of the agents' configuration"}
         keep: {type: integer, minimum: 0, description: how many complete backups stay; 0 keeps all}
+    Bodies:
+      type: object
+      additionalProperties: false
+      description: makes the instance a bucket, whose objects above 128 KiB are files, and whose database only agents open
+      properties:
+        node: {type: string, description: the node that keeps the files; by default a live one that carries the node tag}
+        store: {type: string, description: "an entry of the agents' setting stores, which keeps the files instead of a node"}
+        size: &bucketSize {type: string, description: limits the bytes of all objects; empty for no limit, examples: [500Gi]}
+        set: {type: string, description: the name that the buckets of several nodes share}
+        identity: {type: string, description: 16 hexadecimal digits that tell the bucket from others of its name; the agent chooses them}
     CreateStorage:
       type: object
       required: [framedb_id, node_tag]
@@ -3115,12 +3151,16 @@ components:
           exclusive: {type: boolean, description: "no other program writes to data_table, so a row that differs from the stored object counts as corrupt"}
           backup: {$ref: '#/components/schemas/BackupPlan'}
           kubernetes: {$ref: '#/components/schemas/StoragePods'}
+        bodies: {$ref: '#/components/schemas/Bodies'}
         password: {$ref: '#/components/schemas/StoragePassword'}
     UpdateStorage:
       type: object
       additionalProperties: false
       description: absent fields are unchanged; parameters replace all previous ones of that kind of server, and {} removes them
-      properties: {<<: *storageSpec, password: {$ref: '#/components/schemas/StoragePassword'}}
+      properties:
+        <<: *storageSpec
+        bodies: {type: object, additionalProperties: false, properties: {size: *bucketSize}}
+        password: {$ref: '#/components/schemas/StoragePassword'}
     PersistentInstance:
       type: object
       required: [framedb_id, node_tag, storage_size, replicas, generation, status, create_index, modify_index]
@@ -3128,6 +3168,7 @@ components:
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         <<: *storageSpec
+        bodies: {$ref: '#/components/schemas/Bodies'}
         generation: {type: integer}
         status:
           type: object

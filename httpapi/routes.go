@@ -197,6 +197,8 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
+		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these two admit only agents
+		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody),
 		web.Early("/healthz", s.status.Health),
 		web.Early("/readyz", s.status.Ready),
 		web.Early("/metrics", s.status.MetricsPage()),

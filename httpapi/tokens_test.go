@@ -54,8 +54,10 @@ func rewrite(t testing.TB, file, text string) {
 // Exceptions to the rule that GET and HEAD need the reader role and all other methods
 // admin.
 var (
-	forAnyone  = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json", "GET /v1/credentials"}
-	forReaders = []string{
+	forAnyone = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"}
+	// These need no token, and refuse every caller who lacks another proof.
+	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body"}
+	forReaders   = []string{
 		"POST /cluster/getClusterInfo",
 		"POST /discovery/getMaster", "POST /discovery/getSlaves", "POST /discovery/getClusterInfo", "POST /discovery/getClusterMaster",
 		"POST /routing/getMapping", "POST /routing/getMappingMetadata", "POST /routing/getSourcesByInstance", "POST /routing/getSourcesByNode",
@@ -72,7 +74,7 @@ var (
 
 func requiredRole(e endpoint) string {
 	switch {
-	case slices.Contains(forAnyone, e.String()):
+	case slices.Contains(forAnyone, e.String()), slices.Contains(withOwnGuard, e.String()):
 		return "anyone"
 	case slices.Contains(forReaders, e.String()):
 		return "reader"
@@ -111,7 +113,7 @@ func TestRoutesEnforceRoles(t *testing.T) {
 			default:
 				want = http.StatusForbidden
 			}
-			refused := rec.Code == http.StatusUnauthorized || rec.Code == http.StatusForbidden && e.route != "/v1/credentials"
+			refused := rec.Code == http.StatusUnauthorized || rec.Code == http.StatusForbidden && !slices.Contains(withOwnGuard, e.String())
 			if refused != (want != 0) || refused && rec.Code != want {
 				t.Errorf("%s with %q: %d %s, want %d", e, token, rec.Code, rec.Body, want)
 			}
@@ -168,7 +170,7 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 		t.Run(e.String(), func(t *testing.T) {
 			r := a.do(e.method, real.Replace(e.path), real.Replace(e.body))
 			searched := strings.Contains(r.body, "no recording of cam was found") // disk-1 has no database
-			if r.status != 200 && !searched && e.route != "/v1/credentials" && !strings.HasSuffix(e.route, "/backups") {
+			if r.status != 200 && !searched && !slices.Contains(withOwnGuard, e.String()) && !strings.HasSuffix(e.route, "/backups") {
 				t.Errorf("it did not come to its end: %d %s", r.status, r.body)
 			}
 			if len(a.actors.synced) > 0 || len(a.raft.forgot) > 0 || a.raft.leader != "n1" {

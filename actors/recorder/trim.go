@@ -31,8 +31,9 @@ func (r *Recorder) trimAll(ctx context.Context) {
 	for rest := length; retry.Sleep(ctx, rest); {
 		start := time.Now()
 		for _, p := range r.cfg.View().PersistentInstances() {
-			// FrameDB does not know the size of an external database.
-			if p.External == nil && p.Status.Owner == r.cfg.Node && findings.Answers(p) {
+			// FrameDB does not know the size of an external database, but a bucket has its own.
+			hasSize := p.External == nil || p.Bodies != nil
+			if hasSize && p.Status.Owner == r.cfg.Node && findings.Answers(p) {
 				if err := r.trim(ctx, p); err != nil && ctx.Err() == nil {
 					r.cfg.Logger.Debug("recordings could not be trimmed", "framedb_id", p.ID, "err", err)
 				}

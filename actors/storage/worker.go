@@ -113,6 +113,11 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 	if engine, version, o.AskErr = w.cfg.Database.Ask(ctx, w.login(row, secret, &o.Storage)); o.AskErr == nil {
 		o.Engine, o.Version = engine, version
 	}
+	if buckets := w.bucketsFor(row); buckets != nil && o.Reason == "" {
+		if err := buckets.ProbeBucket(ctx, row); err != nil {
+			o.Reason = wire.AsError(err).Message
+		}
+	}
 	return o
 }
 
@@ -166,7 +171,7 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 	case Apply:
 		return w.apply(ctx, in, secret)
 	case Prepare:
-		err := w.cfg.Database.Prepare(ctx, w.login(&in.Row, secret, &in.Seen.Storage))
+		err := w.prepare(ctx, &in.Row, w.login(&in.Row, secret, &in.Seen.Storage))
 		past.failed(err)
 		if err == nil {
 			past.Prepared = in.Row.Generation
@@ -176,7 +181,7 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 		w.backUp(*in.Row.Backup)
 		return nil
 	case Purge:
-		return w.purge(ctx)
+		return w.purge(ctx, &in.Row)
 	}
 	return fmt.Errorf("unknown action %T", a)
 }
@@ -206,7 +211,12 @@ func (p *Past) failed(err error) {
 	}
 }
 
-func (w *worker) purge(ctx context.Context) error {
+func (w *worker) purge(ctx context.Context, row *wire.PersistentInstance) error {
+	if buckets := w.bucketsFor(row); buckets != nil {
+		if err := buckets.RemoveBucket(ctx, row); err != nil {
+			return err
+		}
+	}
 	if err := w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID); err != nil {
 		return err
 	}

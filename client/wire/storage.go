@@ -49,6 +49,8 @@ type StorageSpec struct {
 	Backup *BackupPlan `json:"backup,omitempty"`
 	// Kubernetes customizes the pods. Only the kubernetes driver accepts it.
 	Kubernetes StoragePods `json:"kubernetes,omitzero"`
+	// Bodies makes the instance a bucket, whose database only agents open.
+	Bodies *Bodies `json:"bodies,omitempty"`
 }
 
 // StoragePods customizes the pods of a persistent instance. A change restarts the servers
@@ -198,6 +200,8 @@ type UpdateStorage struct {
 	Password *string     `json:"password,omitempty"`
 	// Kubernetes replaces all of StorageSpec.Kubernetes; {} restores the defaults.
 	Kubernetes *StoragePods `json:"kubernetes,omitempty"`
+	// Bodies changes a bucket.
+	Bodies *UpdateBodies `json:"bodies,omitempty"`
 }
 
 // ApplyTo changes the fields of spec that the update sets, without validating them.
@@ -216,6 +220,7 @@ func (u *UpdateStorage) ApplyTo(spec *StorageSpec) {
 	}
 	spec.External = cmp.Or(u.External, spec.External)
 	spec.Backup = cmp.Or(u.Backup, spec.Backup)
+	spec.Bodies = spec.Bodies.changed(u.Bodies)
 }
 
 // changeParameters returns the new parameters for one kind of server. {} clears them.
@@ -281,6 +286,9 @@ func (s *StorageSpec) Validate() error {
 		return err
 	}
 	if err := s.External.validate(); err != nil {
+		return err
+	}
+	if err := s.Bodies.validate(); err != nil {
 		return err
 	}
 	return s.Backup.validate()

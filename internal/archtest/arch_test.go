@@ -28,19 +28,21 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/redismaster", "internal/resp", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/redismaster", "internal/resp", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", "internal/leanread", "raftstore"}, "only tests import it"},
+	{"internal/testkit", []string{"client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
+	{"internal/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
+	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
@@ -74,7 +76,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

@@ -10,9 +10,16 @@ import (
 
 // DoubleSize returns the command that doubles the size of a persistent instance.
 func DoubleSize(p *wire.PersistentInstance) string {
-	unit := strings.TrimLeft(p.StorageSize, "0123456789")
-	n, _ := strconv.ParseUint(strings.TrimSuffix(p.StorageSize, unit), 10, 63) // the size has been validated
-	return fmt.Sprintf("framedb storage update %s --size %d%s", p.ID, 2*n, unit)
+	if p.Bodies != nil && p.Bodies.Size != "" {
+		return fmt.Sprintf("framedb bucket update %s --size %s", p.ID, doubled(p.Bodies.Size))
+	}
+	return fmt.Sprintf("framedb storage update %s --size %s", p.ID, doubled(p.StorageSize))
+}
+
+func doubled(size string) string {
+	unit := strings.TrimLeft(size, "0123456789")
+	n, _ := strconv.ParseUint(strings.TrimSuffix(size, unit), 10, 63) // the size has been validated
+	return fmt.Sprintf("%d%s", 2*n, unit)
 }
 
 // Answers reports whether a persistent instance takes puts, and so can fill up. A degraded one

@@ -52,6 +52,9 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 	if _, taken := t.Cluster(wire.ClusterName(c.ID)); taken {
 		return nil, wire.InField("framedb_id", wire.Errorf(wire.CodeAlreadyExists, "cluster %q exists already", c.ID))
 	}
+	if err := t.checkNewBucket(&spec, c.Password); err != nil {
+		return nil, err
+	}
 	row := &wire.PersistentInstance{
 		ID: c.ID, StorageSpec: spec, Generation: 1, CreateIndex: t.index,
 		Status: wire.StorageStatus{Phase: wire.PhaseCreating},
@@ -74,6 +77,9 @@ func (c UpdateStorage) apply(t *tx) (any, error) {
 	}
 	if (spec.External == nil) != (old.External == nil) {
 		return nil, wire.InField("external", wire.Errorf(wire.CodeConflict, "persistent instance %q runs on a server of FrameDB's own: create another one for the external server, and copy", c.ID))
+	}
+	if err := checkBucketUpdate(c, &spec); err != nil {
+		return nil, err
 	}
 	changed, err := t.changePassword(c.ID, c.Password)
 	if err != nil {

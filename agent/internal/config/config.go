@@ -134,6 +134,8 @@ type Config struct {
 	MariaDB    string `koanf:"mariadbd"`
 	// StoragePort is where the search for a persistent instance's free port starts.
 	StoragePort int `koanf:"storage_port"`
+	// BodiesDir holds the files of this node's buckets.
+	BodiesDir string `koanf:"bodies_dir"`
 	// StorageMinFree is the disk space in bytes that persistent instances leave free.
 	StorageMinFree int64 `koanf:"storage_min_free"`
 	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without

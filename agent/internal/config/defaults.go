@@ -80,6 +80,7 @@ func (c *Config) fillPaths() {
 	}
 	fill(&c.Socket, filepath.Join(c.DataDir, "agent.sock"))
 	fill(&c.SocketDir, filepath.Join(c.DataDir, datadir.SocketsDir))
+	fill(&c.BodiesDir, filepath.Join(c.DataDir, datadir.BodiesDir))
 	fill(&c.PasswordFile, filepath.Join(c.DataDir, datadir.PasswordFile))
 }
 

@@ -33,6 +33,7 @@ import (
 //	spool/       frames waiting for an instance that is down or slow
 //	recorder/    segments waiting for their persistent instance
 //	storage/     the data and other files of persistent instances
+//	bodies/      the files of buckets, unless bodies_dir says otherwise
 type Dir struct {
 	path string
 	lock *os.File
@@ -47,6 +48,7 @@ const (
 	RaftDir      = "raft"
 	ProcessDir   = "process"
 	StorageDir   = "storage"
+	BodiesDir    = "bodies"
 	SpoolDir     = "spool"
 	RecordingDir = "recorder"
 	SocketsDir   = "sockets"

@@ -45,7 +45,7 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 	}
 	var unavailable error
 	for {
-		place, err := b.pool.cfg.Locator.Locate(ctx, b.id)
+		place, err := b.pool.locate(ctx, b.id)
 		if err != nil {
 			return nil, err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
 )
 
 // connect opens an instance and wakes its waiters. On failure it removes the entry from
@@ -21,7 +22,8 @@ func (p *Pool) connect(o *instance, place Place) {
 	if place.Kind == wire.KindMemory {
 		p.openMemory(o, place)
 	} else {
-		err = p.openStorage(ctx, o, place)
+		o.attachment = place.attachment()
+		err = p.openStorage(bodies.Attach(ctx, o.attachment), o, place)
 	}
 	if err != nil && p.ctx.Err() != nil {
 		err = wire.Errorf(wire.CodeUnavailable, "the connection pool is closed")

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
 )
 
 // Place holds the address and credentials of an instance.
@@ -31,6 +32,8 @@ type Place struct {
 	User, Database string
 	TLS            bool
 	CA             string // see wire.ExternalStorage
+
+	bucket *bodies.Bucket // set by Pool.locate
 }
 
 // Locator finds instances. It is asked on every call, so it should answer from memory.
@@ -58,6 +61,6 @@ func (p *Place) key() string {
 // same reports whether connections opened for p also serve q. It ignores Members, because
 // an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
-	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive &&
+	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive && p.bucket.Same(q.bucket) &&
 		p.Address == q.Address && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
 }

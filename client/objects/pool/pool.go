@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
 )
 
 // Config configures a Pool.
@@ -65,6 +66,8 @@ type instance struct {
 	close   func() error
 	err     error
 
+	attachment *bodies.Attachment // nil unless the instance is a bucket; also set before ready is closed
+
 	// The remaining fields are guarded by Pool.mu.
 
 	place   Place
@@ -93,6 +96,9 @@ func New(cfg Config) *Pool {
 	}
 	p := &Pool{cfg: cfg, open: map[string]*instance{}, refused: map[wire.FrameDBID]time.Time{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
+	if buckets, ok := cfg.Locator.(bucketLocator); ok {
+		buckets.UseCatalogs(p.withCatalog)
+	}
 	return p
 }
 

@@ -87,10 +87,12 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	if err != nil {
 		return err
 	}
-	if n, err := res.RowsAffected(); err != nil || n > 0 {
+	if n, err := res.RowsAffected(); err != nil {
 		return err
+	} else if n == 0 {
+		return h.collisionError(ctx)
 	}
-	return h.collisionError(ctx)
+	return h.b.account(ctx, h.tx, m.size-h.size)
 }
 
 // collisionError returns an error that names the row with which the key collides. The error rolls
@@ -197,6 +199,12 @@ func (h *lockedKey) drop(ctx context.Context) error {
 	if _, err := h.tx.StmtContext(ctx, h.b.stmt.dropRow).ExecContext(ctx, string(h.key), len(h.key)); err != nil {
 		return err
 	}
-	_, err := h.tx.StmtContext(ctx, h.b.stmt.dropMeta).ExecContext(ctx, []byte(h.key))
-	return err
+	return h.dropMeta(ctx)
+}
+
+func (h *lockedKey) dropMeta(ctx context.Context) error {
+	if _, err := h.tx.StmtContext(ctx, h.b.stmt.dropMeta).ExecContext(ctx, []byte(h.key)); err != nil {
+		return err
+	}
+	return h.b.account(ctx, h.tx, -h.size)
 }

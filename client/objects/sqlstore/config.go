@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/tikv"
 )
@@ -120,6 +121,7 @@ type Backend struct {
 // server holds what the backends of the visible and the hidden objects share.
 type server struct {
 	db        *sql.DB
+	bucket    *bodies.Bucket // nil unless the database is that of a bucket
 	limits    Limits
 	exclusive bool
 	waitLimit time.Duration
@@ -135,6 +137,8 @@ var (
 	_ objects.Backend = (*Backend)(nil)
 	_ objects.Sorter  = (*Backend)(nil)
 	_ objects.Hider   = (*Backend)(nil)
+
+	_ objects.RangeOpener = (*Backend)(nil)
 )
 
 // Open connects, makes the tables that are missing, and reads the server's
@@ -158,6 +162,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
+	b.attach(bodies.AttachmentOf(ctx))
 	if err := b.prepare(ctx); err != nil {
 		db.Close()
 		return nil, err
@@ -170,6 +175,11 @@ func (b *Backend) prepare(ctx context.Context) error {
 	err := b.retry(ctx, never, "connect", func(ctx context.Context) error {
 		if err := b.db.PingContext(ctx); err != nil {
 			return err
+		}
+		if b.bucket != nil {
+			if err := b.checkStamp(ctx); err != nil {
+				return err
+			}
 		}
 		order, err := createTables(ctx, b.db)
 		if err != nil {

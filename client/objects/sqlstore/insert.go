@@ -128,7 +128,9 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	// All transactions lock keys in the same order, so they cannot deadlock.
 	slices.SortFunc(batch, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
 	var metas, rows []any
+	var added int64
 	for _, in := range batch {
+		added += in.meta.size
 		in.meta.stamp(now, in.ttl)
 		metas = append(metas, []byte(in.key), in.meta.version[:], in.meta.expires, in.meta.encode())
 		rows = append(rows, string(in.key), in.data)
@@ -139,7 +141,12 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	}
 	// Watching a context costs the driver two goroutine switches per statement. The
 	// connection's timeouts bound these statements, as they bound COMMIT.
-	if err := b.insertInto(context.WithoutCancel(ctx), tx, len(batch), metas, rows); err != nil {
+	unwatched := context.WithoutCancel(ctx)
+	err = b.insertInto(unwatched, tx, len(batch), metas, rows)
+	if err == nil {
+		err = b.account(unwatched, tx, added)
+	}
+	if err != nil {
 		tx.Rollback()
 		return notInserted
 	}

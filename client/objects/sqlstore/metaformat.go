@@ -15,7 +15,7 @@ import (
 //	1 byte    the format, 1
 //	16 bytes  version of the object
 //	16 bytes  xxh3-128 of its bytes, most significant byte first
-//	4 bytes   CRC-32 (IEEE) of its bytes when they are a row, most significant byte first; else 0
+//	4 bytes   CRC-32 (IEEE) of its bytes when they are a row, most significant byte first; 1 for a body (see body.go); else 0
 //	uvarint   number of parts; 0 when the bytes are a row
 //	uvarint   size of a part; 0 when the bytes are a row
 //	uvarint   size

@@ -18,11 +18,14 @@ import (
 )
 
 // Put stores an object as one row if it fits. A larger object is written in batches of
-// parts, which a final commit makes visible.
+// parts, which a final commit makes visible. In a bucket it is written as a body.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
 	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
 	defer func() { b.bufs.Put(u.pooled) }()
-	if err := u.fill(); err != nil {
+	if b.bucket != nil {
+		return u.putInBucket(ctx)
+	}
+	if err := u.fill(b.limits.Batch); err != nil {
 		return objects.Info{}, err
 	}
 	if u.fitsRow() {
@@ -34,7 +37,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 		b.log.Warn("row too large for the server; storing the object in parts", "bytes", len(u.buf), "error", err)
 	}
 	info, err := u.putParts(ctx)
-	if err != nil {
+	if err != nil && u.chunks > 0 {
 		u.abandon(ctx)
 	}
 	return info, err
@@ -57,9 +60,8 @@ type upload struct {
 // firstBuffer is the size of the first buffer of an upload whose size is unknown.
 const firstBuffer = 64 << 10
 
-// fill reads from src until buf holds a whole batch or src ends.
-func (u *upload) fill() error {
-	batch := u.b.limits.Batch
+// fill reads from src until buf holds batch bytes or src ends.
+func (u *upload) fill(batch int) error {
 	if u.pooled == nil {
 		size := u.src.Announced()
 		if size < 0 {
@@ -139,7 +141,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 		if u.ended {
 			break
 		}
-		if err := u.fill(); err != nil {
+		if err := u.fill(u.b.limits.Batch); err != nil {
 			return objects.Info{}, err
 		}
 	}
@@ -228,9 +230,6 @@ const abandonTimeout = 5 * time.Second
 // abandon hands the parts to the next sweep at once. If it fails, the sweep
 // finds them by their age.
 func (u *upload) abandon(ctx context.Context) {
-	if u.chunks == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
 	defer cancel()
 	const abandonSQL = "UPDATE framedb_uploads SET dead = 1, touched = 0 WHERE version = ?"

@@ -131,10 +131,24 @@ func errCutOff(key objects.Key, got, want int64) error {
 // rereads limits the repeated reads after a checksum mismatch.
 const rereads = 2
 
-// Open reads a row completely. It rereads a row that does not match its metadata. Two
+// Open reads a row completely, and begins to read any other object.
+func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+	return b.openRange(ctx, key, nil)
+}
+
+// OpenRange implements objects.RangeOpener.
+func (b *Backend) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
+	return b.openRange(ctx, key, &r)
+}
+
+func errChangedRow(key objects.Key) error {
+	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its row does not match the stored checksum", key)
+}
+
+// lookUp reads a row completely. It rereads a row that does not match its metadata. Two
 // equal reads show what the database holds; different ones mean damage in transit or a
 // concurrent write.
-func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+func (b *Backend) lookUp(ctx context.Context, key objects.Key) (objects.Object, error) {
 	var last objects.Sum
 	for try := 0; ; try++ {
 		f, err := b.readData(ctx, key)
@@ -147,6 +161,9 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 		if !f.row.present || f.row.padded && !stored {
 			if f.row = (row{}); resolve(&f.meta, f.row, f.now) == stateAbsent {
 				return nil, notFound(key)
+			}
+			if f.meta.hasBody() {
+				return &bodyObject{b: b, key: key, meta: f.meta, end: f.meta.size}, nil
 			}
 			return &partsObject{b: b, version: f.meta.version, meta: f.meta, info: f.meta.info(key), end: f.meta.size}, nil
 		}
@@ -166,7 +183,7 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 			info := objects.Info{Key: key, Size: int64(len(f.data)), Sum: sum, Foreign: true}
 			return &rowObject{b: b, buf: f.buf, info: info, data: f.data}, nil
 		case try == rereads:
-			return nil, wire.Errorf(wire.CodeCorrupt, "object %q is damaged: its row does not match the stored checksum", key)
+			return nil, errChangedRow(key)
 		}
 		last = sum
 	}

@@ -99,14 +99,16 @@ type statements struct {
 	newMeta, newRow                *sql.Stmt // fail if the key exists
 	begin, touch, finish, retire   *sql.Stmt
 	putChunk, putChunks            *sql.Stmt // insert one part and chunkBatch parts, respectively
+	addUsage, usage                *sql.Stmt // nil unless the database is that of a bucket
 }
 
 func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 	var s statements
-	for _, p := range []struct {
+	type statement struct {
 		stmt **sql.Stmt
 		text string
-	}{
+	}
+	all := []statement{
 		{&s.read, "SELECT m.meta, d.data, d." + isPadded + " FROM data_table d LEFT JOIN framedb_objects m ON m.k = ? WHERE d.`key` = ?"},
 		{&s.now, "SELECT " + nowMS},
 		{&s.stat, "SELECT " + nowMS + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + joinedTables},
@@ -132,7 +134,13 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 			" ON DUPLICATE KEY UPDATE dead = 1, touched = VALUES(touched)"},
 		{&s.putChunk, putChunks(1)},
 		{&s.putChunks, putChunks(chunkBatch)},
-	} {
+	}
+	if b.bucket != nil {
+		all = append(all,
+			statement{&s.addUsage, "UPDATE framedb_usage SET bytes = bytes + ? WHERE slot = ?"},
+			statement{&s.usage, "SELECT CAST(COALESCE(SUM(bytes), 0) AS SIGNED) FROM framedb_usage WHERE slot < ?"})
+	}
+	for _, p := range all {
 		stmt, err := b.db.PrepareContext(ctx, b.sql(p.text))
 		if err != nil {
 			s.close()
@@ -154,7 +162,7 @@ func putChunks(n int) string {
 func (s *statements) close() {
 	for _, stmt := range []*sql.Stmt{
 		s.read, s.stat, s.now, s.chunks, s.place, s.lock, s.lockRow, s.lockData, s.putRow, s.dropRow, s.setMeta, s.dropMeta,
-		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow,
+		s.begin, s.touch, s.finish, s.retire, s.putChunk, s.putChunks, s.newMeta, s.newRow, s.addUsage, s.usage,
 	} {
 		if stmt != nil {
 			stmt.Close()

@@ -21,12 +21,15 @@ const (
 // SetRoom), it does not keep replaced versions for their readers. Unless the sweep is quick,
 // it then checks part of the metadata for rows that other programs overwrote or deleted.
 func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
-	if b.isScarce(ctx) {
+	sweepVersions := b.sweepUploads
+	if b.bucket != nil {
+		sweepVersions = b.sweepBucket
+	} else if b.isScarce(ctx) {
 		ages.Replaced = 0
 	}
 	var s objects.Swept
 	for _, step := range []func(context.Context, objects.SweepAges, *objects.Swept) error{
-		b.sweepExpired, b.sweepHidden, b.sweepUploads, b.sweepStale,
+		b.sweepExpired, b.sweepHidden, sweepVersions, b.sweepStale,
 	} {
 		if err := step(ctx, ages, &s); err != nil {
 			return s, err
@@ -97,7 +100,9 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 		return 0, err
 	}
 	var dropMetas, dropRows []any
+	var freed int64
 	for _, m := range metas {
+		freed += m.size
 		h := lockedKey{b: b, tx: tx, now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
 			return 0, err
@@ -112,8 +117,10 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 			return 0, err
 		}
 	}
-	_, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...)
-	return len(metas), err
+	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
+		return 0, err
+	}
+	return len(metas), b.account(ctx, tx, -freed)
 }
 
 // lockRows locks and describes the rows that have exactly the keys of metas.
@@ -170,8 +177,7 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 			done = 0
 			return nil
 		}
-		_, err = tx.StmtContext(ctx, b.stmt.dropMeta).ExecContext(ctx, []byte(key))
-		return err
+		return h.dropMeta(ctx)
 	})
 	return done, err
 }

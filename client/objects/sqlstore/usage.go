@@ -7,8 +7,12 @@ import (
 )
 
 // Usage returns the bytes of all tables and indexes of the database. It is the server's
-// estimate: cheap to read, but it lags behind writes and excludes logs and replicas.
+// estimate: cheap to read, but it lags behind writes and excludes logs and replicas. For a
+// bucket it is the exact size of all objects.
 func (b *Backend) Usage(ctx context.Context) (bytes int64, err error) {
+	if b.bucket != nil {
+		return b.bucketUsage(ctx)
+	}
 	const query = "SELECT CAST(COALESCE(SUM(data_length + index_length), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE()"
 	err = b.withRetries(ctx, "usage", func(ctx context.Context) error { return b.statistics(ctx, query, &bytes) })
 	if err != nil || engineOf(b.limits.Engine) != wire.EngineTiDB {

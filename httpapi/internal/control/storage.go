@@ -1,8 +1,10 @@
 package control
 
 import (
-	"github.com/gin-gonic/gin"
+	"encoding/json"
 	"strings"
+
+	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -23,17 +25,26 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 	if err := s.checkExternal(in.External); err != nil {
 		return wire.PersistentInstance{}, err
 	}
+	namesDatabase := in.External != nil && in.External.Database != ""
 	in.ApplyDefaults()
+	normalizeBucket(&in.StorageSpec)
 	in.StorageSize = units.Quantity(in.StorageSize)
 	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
 		return wire.PersistentInstance{}, err
 	}
-	if v := s.cfg.Store.View(); !isNameTaken(v, in.ID) {
+	v := s.cfg.Store.View()
+	if !isNameTaken(v, in.ID) {
 		if err := s.checkAlive(v, in.NodeTag); err != nil {
 			return wire.PersistentInstance{}, err
 		}
 	}
-	return s.changeStorage(c, p, state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password})
+
+	requested := state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password}
+	cmd := requested
+	if err := s.completeBucket(v, &cmd, namesDatabase); err != nil {
+		return wire.PersistentInstance{}, err
+	}
+	return s.changeStorage(c, p, requested, cmd)
 }
 
 // UpdateStorage changes a spec or the password, and waits like CreateStorage.
@@ -49,6 +60,9 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 	if err := s.checkPlan(in.Backup); err != nil {
 		return wire.PersistentInstance{}, err
 	}
+	if err := s.checkBucketUpdate(&in); err != nil {
+		return wire.PersistentInstance{}, err
+	}
 	if in.StorageSize != nil {
 		in.StorageSize = new(units.Quantity(*in.StorageSize))
 	}
@@ -62,16 +76,22 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 	if err != nil {
 		return wire.PersistentInstance{}, err
 	}
-	return s.changeStorage(c, p, state.UpdateStorage{ID: id, UpdateStorage: in})
+	cmd := state.UpdateStorage{ID: id, UpdateStorage: in}
+	return s.changeStorage(c, p, cmd, cmd)
 }
 
 // changeStorage proposes cmd and waits until it takes effect, the instance's removal
-// begins, or p ends.
-func (s *Service) changeStorage(c *gin.Context, p waitContext, cmd state.Command) (wire.PersistentInstance, error) {
-	row, _, err := Propose[wire.PersistentInstance](s, c, cmd)
+// begins, or p ends. A retry is recognized by requested, which lacks what the agent has chosen.
+func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd state.Command) (row wire.PersistentInstance, err error) {
+	res, err := s.applyAs(c, requested, cmd)
 	if err != nil {
 		return row, err
 	}
+	if err := json.Unmarshal(res.Value, &row); err != nil {
+		return row, err
+	}
+	s.catchUp(c.Request.Context(), res.Index)
+
 	generation, created := row.Generation, row.CreateIndex
 	return row, s.await(p, func(v *state.View) bool {
 		now, found := v.Persistent(row.ID)

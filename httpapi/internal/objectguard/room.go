@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/yamlfile"
 )
 
@@ -69,6 +70,9 @@ func (g *Guard) measure(ctx context.Context, id wire.FrameDBID) (used, limit int
 			err = web.RetryableError(wire.CodeUnavailable, "cannot find out how full %s is: %v", id, err)
 		}
 		return used, limit, err
+	case p.Bodies != nil:
+		used, err = g.cfg.Usage(ctx, id)
+		return used, buckets.Limit(p), err
 	case p.External != nil:
 		return 0, 0, nil
 	}

@@ -39,6 +39,9 @@ func (s *Service) credentialsOf(v *state.View, id wire.FrameDBID) (wire.Credenti
 		_, err := control.ClusterOf(v, "framedb_id", id)
 		return wire.Credentials{Password: s.cfg.Password}, err
 	}
+	if p.Bodies != nil {
+		return wire.Credentials{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open: use REST or S3, or build a Go program with a newer client", id)
+	}
 	creds := wire.Credentials{User: wire.DefaultStorageUser, Database: wire.DefaultDatabase}
 	if e := p.External; e != nil {
 		creds.User, creds.Database = e.User, e.Database

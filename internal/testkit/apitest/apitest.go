@@ -29,6 +29,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
@@ -57,6 +58,9 @@ type API struct {
 	// S3URL is the agent's S3 endpoint.
 	S3URL string
 
+	// Buckets keeps the files of buckets in a temporary folder.
+	Buckets *buckets.Service
+
 	t     testing.TB
 	store *storetest.Store
 }
@@ -80,14 +84,15 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	a := &API{t: t, store: storetest.New(), Socket: filepath.Join(dir, "agent.sock")}
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
+	a.Buckets = buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password})
 	objects := pool.New(pool.Config{
-		Locator:   httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View},
+		Locator:   buckets.Locator{Locator: httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View}, Service: a.Buckets},
 		Sentinels: sentinels,
 	})
 	metrics := prometheus.NewRegistry()
 	cfg := httpapi.Config{
 		Node: "n1", Socket: a.Socket, StartedAt: time.Unix(1_700_000_000, 0), Password: redistest.Password,
-		Store: a.store, Raft: noopAgent{}, Sync: noopAgent{}, Sentinels: sentinels, Objects: objects,
+		Store: a.store, Raft: noopAgent{}, Sync: noopAgent{}, Sentinels: sentinels, Objects: buckets.Pool{Pool: objects, Service: a.Buckets},
 		Members: func() []wire.Member { return nil }, Ready: func() error { return nil },
 		Logger: slog.New(slog.DiscardHandler), Gatherer: metrics, Registerer: metrics,
 	}

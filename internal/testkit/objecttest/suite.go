@@ -37,6 +37,8 @@ type Backend struct {
 	// Direct means that the store is connected to the database, not to an agent. It then has
 	// sorted listings, hidden objects and metadata after the last byte.
 	Direct bool
+	// Exclusive means that a row which another program has changed counts as damaged.
+	Exclusive bool
 }
 
 // RawAccess accesses a Store's database directly, as another program would.
@@ -75,9 +77,12 @@ func Run(t *testing.T, b Backend) {
 		{"RoundTrip", testRoundTrip}, {"Ranges", testRanges}, {"Replace", testReplace}, {"Metadata", testMetadata},
 		{"Conditions", testConditions}, {"Delete", testDelete}, {"TTL", testTTL}, {"List", testList},
 		{"BadKeys", testBadKeys}, {"BadBodies", testBadBodies}, {"Interrupted", testInterrupted},
-		{"Foreign", testForeign}, {"Damage", testDamage}, {"TwoWriters", testTwoWriters}, {"IfAbsentRace", testIfAbsentRace},
+		{"Damage", testDamage}, {"TwoWriters", testTwoWriters}, {"IfAbsentRace", testIfAbsentRace},
 		{"ReadWhileReplaced", testReadWhileReplaced}, {"Copy", testCopy}, {"Folders", testFolders},
 		{"DamagedMetadata", testDamagedMetadata},
+	}
+	if !b.Exclusive {
+		tests = append(tests, test{"Foreign", testForeign})
 	}
 	if b.Direct {
 		tests = append(tests, test{"ListSorted", testListSorted}, test{"HiddenObjects", testHiddenObjects}, test{"UserAtEnd", testUserAtEnd})

@@ -1,0 +1,68 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+func (a *agent) openBuckets(context.Context) error {
+	network := a.network()
+	a.buckets = buckets.New(buckets.Config{
+		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
+		Password: a.password,
+	})
+
+	a.lifecycle.started("buckets", func(context.Context) error {
+		a.buckets.Close()
+		return nil
+	})
+	return nil
+}
+
+func (a *agent) locator() buckets.Locator {
+	return buckets.Locator{Locator: httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}, Service: a.buckets}
+}
+
+// bucketDatabase adds to database what the actor of a bucket needs.
+type bucketDatabase struct {
+	database
+	*buckets.Service
+}
+
+// PrepareBucket also limits a local database, as Prepare does.
+func (d bucketDatabase) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if err := d.Service.PrepareBucket(ctx, p, at); err != nil {
+		return err
+	}
+	return d.Prepare(ctx, at)
+}
+
+// measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.
+func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
+	if dir := s.buckets.Dir(p); dir != nil {
+		if room, err := dir.Room(); err == nil && room < minRoom {
+			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
+				What:   fmt.Sprintf("bucket %s refuses large objects: its disk on node %s is full, apart from storage_min_free", p.ID, s.node),
+				Remedy: fullDiskRemedy(p), Command: "df -h " + dir.Path()})
+		}
+	}
+
+	limit := float64(buckets.Limit(p))
+	if limit == 0 || s.trims(p.ID) {
+		return found, nil
+	}
+
+	used, err := s.objects.Usage(ctx, p.ID)
+	if percent := 100 * float64(used) / limit; err == nil && percent > nearlyFull {
+		found = append(found, wire.Finding{Grade: wire.GradeWarning, Check: findings.Disk, Node: s.node, Storage: p.ID,
+			What:   fmt.Sprintf("bucket %s uses %.0f %% of its size of %s, beyond which it refuses puts", p.ID, percent, p.Bodies.Size),
+			Remedy: "Delete objects, or raise --size.", Command: findings.DoubleSize(p)})
+	}
+	return found, err
+}

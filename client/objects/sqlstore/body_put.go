@@ -1,0 +1,183 @@
+package sqlstore
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+)
+
+// touchInterval is how often the upload of a body shows the sweep that it is alive.
+const touchInterval = time.Minute
+
+// putInBucket stores a small object as a row, and any other as a body.
+func (u *upload) putInBucket(ctx context.Context) (objects.Info, error) {
+	if u.src.Announced() <= bodies.MaxInline {
+		if err := u.fill(bodies.MaxInline + 1); err != nil {
+			return objects.Info{}, err
+		}
+	}
+
+	if u.fitsRow() && len(u.buf) <= bodies.MaxInline {
+		return u.putRow(ctx)
+	}
+	return u.putBody(ctx)
+}
+
+// putBody announces the version, writes and syncs the body, and then commits. After a crash in
+// between, the announcement leads the sweep to the body.
+func (u *upload) putBody(ctx context.Context) (objects.Info, error) {
+	room, err := u.b.roomFor(ctx, u.key)
+	if err != nil {
+		return objects.Info{}, err
+	}
+	if u.src.Announced() > room {
+		return objects.Info{}, u.b.bucketFull()
+	}
+	if err := u.b.reserve(ctx, roomForParts, rowOverhead, 0); err != nil {
+		return objects.Info{}, err
+	}
+
+	err = u.b.withRetries(ctx, "announce", func(ctx context.Context) error {
+		_, err := u.b.stmt.begin.ExecContext(ctx, u.version[:])
+		return err
+	})
+	if err != nil {
+		return objects.Info{}, err
+	}
+
+	var info objects.Info
+	sums, err := u.writeBody(ctx, room)
+	if err == nil {
+		info, err = u.commitBody(ctx, sums)
+	}
+	if err != nil {
+		u.abandonBody(ctx, err)
+	}
+	return info, err
+}
+
+// writeBody returns the checksums of the body's blocks.
+func (u *upload) writeBody(ctx context.Context, room int64) ([]byte, error) {
+	source := &bodySource{ctx: ctx, upload: u, r: io.MultiReader(bytes.NewReader(u.buf), u.src), room: room, touched: time.Now()}
+
+	var err error
+	waitErr := u.b.awaitStore(ctx, func() error {
+		err = u.b.bucket.Store.Write(ctx, bodies.Name(u.version), source, u.src.Announced())
+		if source.begun {
+			return nil // the bytes cannot be read a second time
+		}
+		return err
+	})
+
+	switch {
+	case source.err != nil:
+		return nil, source.err
+	case waitErr != nil:
+		return nil, waitErr
+	case err != nil:
+		return nil, err
+	}
+
+	// The source checks the size and the checksum at its end, which a store that knows the size need not read.
+	if n, err := io.Copy(io.Discard, source); err != nil {
+		return nil, err
+	} else if n > 0 {
+		return nil, wire.Errorf(wire.CodeInternal, "the store has not taken the last %d bytes of %q", n, u.key)
+	}
+	return source.sums.Finish(), nil
+}
+
+// bodySource is the object as a store reads it.
+type bodySource struct {
+	ctx     context.Context
+	upload  *upload
+	r       io.Reader
+	room    int64 // the bytes that may follow
+	touched time.Time
+
+	sums  bodies.Summer
+	begun bool
+	err   error // why the object could not be read
+}
+
+func (s *bodySource) Read(p []byte) (int, error) {
+	s.begun = true
+	if s.err != nil {
+		return 0, s.err
+	}
+
+	n, err := s.r.Read(p)
+	s.sums.Write(p[:n])
+	s.room -= int64(n)
+
+	switch {
+	case err != nil && err != io.EOF:
+		s.err = fmt.Errorf("read the object: %w", err)
+	case s.room < 0:
+		s.err = s.upload.b.bucketFull()
+	case s.ctx.Err() != nil:
+		s.err = contextError(s.ctx, nil)
+	case time.Since(s.touched) > touchInterval:
+		s.err = s.touch()
+	}
+	if s.err != nil {
+		return 0, s.err
+	}
+	return n, err
+}
+
+func (s *bodySource) touch() error {
+	s.touched = time.Now()
+
+	u := s.upload
+	return u.b.withRetries(s.ctx, "touch", func(ctx context.Context) error {
+		return u.claim(u.b.stmt.touch.ExecContext(ctx, u.version[:]))
+	})
+}
+
+func (u *upload) commitBody(ctx context.Context, sums []byte) (objects.Info, error) {
+	extents := slices.Collect(slices.Chunk(sums, extentSums))
+	m := u.meta()
+	m.chunks, m.chunkSize, m.crc = len(extents), extentSize, inBody
+
+	return u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
+		if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
+			return err
+		}
+
+		put := tx.StmtContext(ctx, u.b.stmt.putChunk)
+		for n, sums := range extents {
+			if _, err := put.ExecContext(ctx, u.version[:], n, m.extentSum(n, sums), sums); err != nil {
+				return err
+			}
+		}
+
+		_, err := tx.StmtContext(ctx, u.b.stmt.dropRow).ExecContext(ctx, string(u.key), len(u.key))
+		return err
+	})
+}
+
+// abandonBody hands the body of a failed put to the next sweep.
+func (u *upload) abandonBody(ctx context.Context, cause error) {
+	if !errors.Is(cause, wire.ErrConflict) {
+		// The commit may have succeeded. It has then deleted the announcement, and nothing is marked.
+		u.abandon(ctx)
+		return
+	}
+
+	// Nothing was committed. The sweep may have given up the upload, and ended before the body was there.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abandonTimeout)
+	defer cancel()
+	if _, err := u.b.stmt.retire.ExecContext(ctx, u.version[:], 0); err != nil {
+		u.b.log.Warn("the body of a failed put may stay", "error", err)
+	}
+}

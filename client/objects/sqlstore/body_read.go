@@ -1,0 +1,230 @@
+package sqlstore
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"io"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/buffers"
+)
+
+// bodyPiece is the size of one read. It fits the processor's cache, so that the bytes are fetched
+// from memory only once for their checksums and their transfer.
+const bodyPiece = 4 * bodies.BlockSize
+
+// errReplaced is returned when a body is gone because its object has another version by now.
+var errReplaced = wire.Errorf(wire.CodeConflict, "the object was replaced or deleted while it was read")
+
+// maxLookups limits how often a key is looked up whose bodies are swept before they can be opened.
+const maxLookups = 8
+
+// openRange opens an object. It opens a body at once, so that the reader keeps its version. r may be nil.
+func (b *Backend) openRange(ctx context.Context, key objects.Key, r *objects.Range) (objects.Object, error) {
+	for lookups := 1; ; lookups++ {
+		obj, err := b.lookUp(ctx, key)
+		body, isBody := obj.(*bodyObject)
+		if !isBody {
+			return obj, err
+		}
+
+		err = body.begin(ctx, r)
+		if err == nil {
+			return body, nil
+		}
+		if err != errReplaced || lookups == maxLookups {
+			return nil, err
+		}
+	}
+}
+
+// bodyObject reads a body, and verifies each block before it returns any of its bytes.
+type bodyObject struct {
+	b        *Backend
+	key      objects.Key
+	meta     meta
+	off, end int64 // the next byte, and the end of the section
+
+	sums   []byte        // from the block that contains off, to the last of the section; nil before they are loaded
+	body   io.ReadCloser // at the block that contains off; nil if it must be opened
+	buffer *buffers.Buffer
+}
+
+func (o *bodyObject) Info() objects.Info { return o.meta.info(o.key) }
+
+// Checked is true, although the bytes are not in memory. See extentSum.
+func (o *bodyObject) Checked() bool { return true }
+
+func (o *bodyObject) Section(off, n int64) {
+	if off != o.off || off+n != o.end {
+		o.closeBody()
+		o.off, o.end, o.sums = off, off+n, nil
+	}
+}
+
+// blocks returns the range of the blocks that contain the rest of the section.
+func (o *bodyObject) blocks() (from, to int64) {
+	const size = bodies.BlockSize
+	return o.off / size * size, min((o.end+size-1)/size*size, o.meta.size)
+}
+
+func (o *bodyObject) begin(ctx context.Context, r *objects.Range) error {
+	if o.b.bucket == nil {
+		return wire.Errorf(wire.CodeForbidden, "object %q belongs to a bucket: read it through an agent", o.key)
+	}
+
+	if r != nil {
+		off, n, err := r.Within(o.meta.size)
+		if err != nil || n == 0 {
+			return nil // nothing will be read
+		}
+		o.Section(off, n)
+	}
+	return o.try(ctx, func() error { return nil })
+}
+
+func (o *bodyObject) Next(ctx context.Context) ([]byte, error) {
+	if o.off >= o.end {
+		return nil, io.EOF
+	}
+	if o.buffer == nil {
+		o.buffer = o.b.bufs.Get(bodyPiece)
+	}
+
+	from, to := o.blocks()
+	piece := o.buffer.Bytes[:min(bodyPiece, to-from)]
+	if err := o.try(ctx, func() error { return o.read(ctx, piece) }); err != nil {
+		return nil, err
+	}
+
+	blocks := (len(piece) + bodies.BlockSize - 1) / bodies.BlockSize
+	o.sums = o.sums[blocks*bodies.SumSize:]
+
+	piece = piece[o.off-from : min(int64(len(piece)), o.end-from)]
+	o.off += int64(len(piece))
+	return piece, nil
+}
+
+// try calls f with an open body. It opens the body again after a broken connection. It does the same
+// once after wrong bytes, which may come from the network or a cache.
+func (o *bodyObject) try(ctx context.Context, f func() error) error {
+	var err error
+	for _, doubt := range []bool{false, true} {
+		err = o.b.awaitStore(ctx, func() error {
+			err := o.open(ctx, doubt)
+			if err == nil {
+				err = f()
+			}
+			if err != nil {
+				o.closeBody()
+			}
+			return err
+		})
+		if !errors.Is(err, wire.ErrCorrupt) {
+			return err
+		}
+	}
+
+	return o.explainDamage(ctx, err)
+}
+
+// explainDamage tells a damaged body from one that was swept.
+func (o *bodyObject) explainDamage(ctx context.Context, cause error) error {
+	now, err := o.b.statRow(ctx, o.key)
+	if err != nil {
+		return err
+	}
+	if now.meta.version != o.meta.version {
+		return errReplaced
+	}
+
+	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s; restore, replace or delete it", o.key, wire.AsError(cause).Message)
+}
+
+func (o *bodyObject) open(ctx context.Context, doubt bool) (err error) {
+	if o.sums == nil {
+		if o.sums, err = o.loadSums(ctx); err != nil {
+			return err
+		}
+	}
+
+	if o.body == nil {
+		from, to := o.blocks()
+		section := bodies.Section{Name: bodies.Name(o.meta.version), Size: o.meta.size, Offset: from, Length: to - from, Doubt: doubt}
+		o.body, err = o.b.bucket.Store.Open(ctx, section)
+	}
+	return err
+}
+
+// loadSums returns the checksums from the block that contains off. They take 128 KiB for each GiB.
+func (o *bodyObject) loadSums(ctx context.Context) ([]byte, error) {
+	first, end := int(o.off/extentSize), int((o.end-1)/extentSize)+1
+
+	var all []byte
+	var next int
+	err := o.b.withRetries(ctx, "read checksums", func(ctx context.Context) error {
+		all, next = nil, first
+		rows, err := o.b.stmt.chunks.QueryContext(ctx, o.meta.version[:], first, end)
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+
+		for rows.Next() {
+			var n int
+			var sum, sums sql.RawBytes
+			if err := rows.Scan(&n, &sum, &sums); err != nil {
+				return err
+			}
+			if n == next && bytes.Equal(sum, o.meta.extentSum(n, sums)) {
+				all = append(all, sums...)
+				next++
+			}
+		}
+		return rows.Err()
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	if next != end {
+		return nil, wire.Errorf(wire.CodeCorrupt, "its checksums in the database are missing or wrong")
+	}
+	return all[o.off%extentSize/bodies.BlockSize*bodies.SumSize:], nil
+}
+
+// read fills piece with the next blocks, and verifies them.
+func (o *bodyObject) read(ctx context.Context, piece []byte) error {
+	from, _ := o.blocks()
+	_, err := io.ReadFull(o.body, piece)
+
+	switch {
+	case ctx.Err() != nil:
+		return contextError(ctx, nil)
+	case errors.Is(err, wire.ErrUnavailable):
+		return err
+	case err != nil:
+		return wire.Errorf(wire.CodeCorrupt, "its body cannot be read after byte %d (%v)", from, err)
+	case !bodies.Verify(piece, o.sums):
+		return wire.Errorf(wire.CodeCorrupt, "its body has changed between the bytes %d and %d", from, from+int64(len(piece)))
+	}
+	return nil
+}
+
+func (o *bodyObject) closeBody() {
+	if o.body != nil {
+		o.body.Close()
+		o.body = nil
+	}
+}
+
+func (o *bodyObject) Close() error {
+	o.closeBody()
+	o.b.bufs.Put(o.buffer)
+	o.buffer = nil
+	return nil
+}

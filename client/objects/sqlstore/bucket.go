@@ -1,0 +1,94 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+)
+
+// bucketTables exist only in the database of a bucket.
+var bucketTables = [...]string{
+	// The bytes of all objects, as the sum of several rows. See account.
+	"CREATE TABLE IF NOT EXISTS framedb_usage (slot SMALLINT NOT NULL PRIMARY KEY, bytes BIGINT NOT NULL)",
+
+	// The stamp. Its one row is written last, so it proves that the other tables are complete.
+	"CREATE TABLE IF NOT EXISTS framedb_bucket (id TINYINT NOT NULL PRIMARY KEY, name VARCHAR(255) NOT NULL, identity CHAR(16) NOT NULL)",
+}
+
+// attach makes the database that of a bucket, unless a is nil.
+func (b *Backend) attach(a *bodies.Attachment) {
+	if a != nil {
+		b.bucket, b.exclusive = &a.Bucket, true
+		a.Catalog = catalog{b}
+	}
+}
+
+// checkStamp makes sure that the database belongs to the bucket. It stamps that of a new bucket.
+//
+// Errors: ErrConflict (it belongs to another bucket or instance), ErrUnavailable (it has no stamp).
+func (b *Backend) checkStamp(ctx context.Context) error {
+	var name, identity string
+	err := b.db.QueryRowContext(ctx, "SELECT name, identity FROM framedb_bucket WHERE id = 1").Scan(&name, &identity)
+	isBlank := errors.Is(err, sql.ErrNoRows) || noSuchTable(err)
+
+	switch {
+	case isBlank && b.bucket.Creating:
+		return b.stamp(ctx)
+	case isBlank:
+		return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s is not prepared. If the bucket has been ready before, "+
+			"its database was lost or replaced: restore that, or remove the bucket", b.bucket.ID)
+	case err != nil:
+		return err
+	case identity != b.bucket.Identity:
+		return wire.Errorf(wire.CodeConflict, "the database of bucket %s belongs to another bucket, %.100q with the identity %.100q: "+
+			"give each bucket a database of its own", b.bucket.ID, name, identity)
+	}
+	return nil
+}
+
+func (b *Backend) stamp(ctx context.Context) error {
+	for _, table := range []string{visibleTables.rows, visibleTables.metadata} {
+		var one int
+		switch err := b.db.QueryRowContext(ctx, "SELECT 1 FROM "+table+" LIMIT 1").Scan(&one); {
+		case err == nil:
+			return wire.Errorf(wire.CodeConflict, "the database of bucket %s already has objects: give each bucket a database of its own", b.bucket.ID)
+		case !errors.Is(err, sql.ErrNoRows) && !noSuchTable(err):
+			return err
+		}
+	}
+
+	for _, create := range bucketTables {
+		if _, err := b.db.ExecContext(ctx, create); err != nil {
+			return err
+		}
+	}
+	if _, err := b.db.ExecContext(ctx, createSlots()); err != nil {
+		return err
+	}
+
+	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
+	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (1, ?, ?)", string(b.bucket.ID), b.bucket.Identity)
+	return err
+}
+
+// catalog implements bodies.Catalog.
+type catalog struct{ b *Backend }
+
+func (c catalog) Find(ctx context.Context, key objects.Key) (bodies.Entry, error) {
+	f, err := c.b.statRow(ctx, key)
+	if err != nil {
+		return bodies.Entry{}, err
+	}
+
+	switch resolve(&f.meta, f.row, f.now) {
+	case stateAbsent:
+		return bodies.Entry{}, notFound(key)
+	case stateRow, stateParts:
+		return bodies.Entry{Info: f.meta.info(key), Name: bodies.Name(f.meta.version), HasBody: f.meta.hasBody()}, nil
+	}
+	return bodies.Entry{}, errChangedRow(key)
+}

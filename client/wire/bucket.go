@@ -1,0 +1,69 @@
+package wire
+
+import "regexp"
+
+// Bodies makes a persistent instance a bucket. A bucket keeps names, metadata and small objects in
+// its database. Each larger object is an immutable file, its body. Only Size can change later.
+type Bodies struct {
+	// Node keeps the bodies on its disk. It defaults to a live node that carries the bucket's node
+	// tag, and is empty with Store.
+	Node NodeName `json:"node,omitempty"`
+	// Store names the entry of the agents' setting stores that keeps the bodies.
+	Store string `json:"store,omitempty"`
+	// Size limits the bytes of all objects, as a Kubernetes quantity. Empty means no limit.
+	Size string `json:"size,omitempty"`
+	// Set is the name that the buckets of several nodes share, one on each. It is empty for a
+	// single bucket.
+	Set FrameDBID `json:"set,omitempty"`
+	// Identity tells the bucket from others that have had its name. The agent chooses it.
+	Identity string `json:"identity,omitempty"`
+}
+
+// UpdateBodies changes a bucket.
+type UpdateBodies struct {
+	// Size replaces Bodies.Size. The empty string removes the limit.
+	Size *string `json:"size,omitempty"`
+}
+
+// changed returns a copy of b with the fields that u sets. An instance that is no bucket stays so.
+func (b *Bodies) changed(u *UpdateBodies) *Bodies {
+	if b == nil || u == nil {
+		return b
+	}
+
+	changed := *b
+	set(&changed.Size, u.Size)
+	return &changed
+}
+
+var identity = regexp.MustCompile(`^[0-9a-f]{16}$`)
+
+// validate accepts an empty node and identity, which the agent fills in before it stores a bucket.
+func (b *Bodies) validate() error {
+	if b == nil {
+		return nil
+	}
+
+	if b.Node != "" {
+		if err := b.Node.Validate(); err != nil {
+			return InField("bodies.node", err)
+		}
+	}
+	if b.Set != "" {
+		if err := b.Set.Validate(); err != nil {
+			return InField("bodies.set", err)
+		}
+	}
+
+	switch {
+	case b.Store != "" && (!isLabelValue(b.Store) || len(b.Store) > MaxNodeTag):
+		return InField("bodies.store", Errorf(CodeInvalidArgument, "%.100q is not a name: give one from the agents' setting stores", b.Store))
+	case b.Store != "" && (b.Node != "" || b.Set != ""):
+		return InField("bodies.store", Errorf(CodeInvalidArgument, "bodies lie either in a store or on nodes: give only one of them"))
+	case b.Size != "" && !quantity.MatchString(b.Size):
+		return InField("bodies.size", Errorf(CodeInvalidArgument, "%.100q is not a size: give a whole number of bytes, with Ki, Mi, Gi or Ti behind it", b.Size))
+	case b.Identity != "" && !identity.MatchString(b.Identity):
+		return InField("bodies.identity", Errorf(CodeInvalidArgument, "%.100q is not 16 hexadecimal digits: leave it out, and the agent chooses one", b.Identity))
+	}
+	return nil
+}

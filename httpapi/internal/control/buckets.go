@@ -1,0 +1,114 @@
+package control
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// normalizeBucket spells a bucket's size as the store does. It leaves the caller's fields unchanged.
+func normalizeBucket(spec *wire.StorageSpec) {
+	if spec.Bodies != nil {
+		bodies := *spec.Bodies
+		bodies.Size = units.Quantity(bodies.Size)
+		spec.Bodies = &bodies
+	}
+}
+
+// completeBucket fills in what the agent chooses for a new bucket. The spec has passed Validate.
+// namesDatabase says whether the request has named the external database. Any other instance
+// stays as it is.
+func (s *Service) completeBucket(v *state.View, cmd *state.CreateStorage, namesDatabase bool) (err error) {
+	spec := &cmd.Spec
+	if spec.Bodies == nil {
+		return nil
+	}
+	if err := s.Require(feature.Buckets, "bodies"); err != nil {
+		return err
+	}
+
+	bodies := *spec.Bodies
+	spec.Bodies, spec.Exclusive = &bodies, true
+	bodies.Identity = cmp.Or(bodies.Identity, newIdentity())
+
+	if bodies.Store != "" {
+		return wire.InField("bodies.store", wire.Errorf(wire.CodeInvalidArgument, "the store %q is unknown: add it to the setting stores of all agents", bodies.Store))
+	}
+	if !isNameTaken(v, cmd.ID) { // otherwise the store refuses the name, or recognizes a retry
+		if bodies.Node, err = s.nodeOfBucket(v, spec); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case spec.External == nil:
+		cmd.Password = cmp.Or(cmd.Password, rand.Text())
+	case !namesDatabase:
+		external := *spec.External
+		external.Database = databaseOf(cmd.ID, bodies.Identity)
+		spec.External = &external
+	}
+	return nil
+}
+
+func newIdentity() string {
+	var random [8]byte
+	rand.Read(random[:]) // never fails
+	return hex.EncodeToString(random[:])
+}
+
+// databaseOf returns the default name of a bucket's external database, which has at most 64 characters.
+func databaseOf(id wire.FrameDBID, identity string) string {
+	name := strings.ReplaceAll(string(id), "-", "_")
+	return wire.DefaultDatabase + "_" + name[:min(len(name), 39)] + "_" + identity
+}
+
+// nodeOfBucket checks the node that a spec names. Without one, it chooses the node of the tag that
+// has the fewest persistent instances.
+func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.NodeName, error) {
+	named := spec.Bodies.Node
+	usable := slices.DeleteFunc(slices.Clone(v.NodesWithTag(spec.NodeTag)), func(n *wire.Node) bool {
+		return !s.Alive(n.Name) || n.Draining || (named != "" && n.Name != named)
+	})
+
+	switch {
+	case len(usable) == 0 && named != "":
+		return "", wire.InField("bodies.node", wire.Errorf(wire.CodeNoLiveNode,
+			"node %q is unknown, down or draining, or does not carry %q: framedb node list shows the nodes", named, spec.NodeTag))
+	case len(usable) == 0:
+		return "", wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode, "every live node that carries %q is draining: end a drain, or give another tag", spec.NodeTag))
+	}
+
+	instances := map[wire.NodeName]int{}
+	for _, p := range v.PersistentInstances() {
+		if p.Bodies != nil && p.Bodies.Node != "" {
+			instances[p.Bodies.Node]++
+		} else {
+			instances[p.Status.Node]++
+		}
+	}
+
+	best := slices.MinFunc(usable, func(a, b *wire.Node) int {
+		return cmp.Or(cmp.Compare(instances[a.Name], instances[b.Name]), cmp.Compare(a.Name, b.Name))
+	})
+	return best.Name, nil
+}
+
+// checkBucketUpdate spells a bucket's size as the store does. It refuses a field that an older agent would drop.
+func (s *Service) checkBucketUpdate(in *wire.UpdateStorage) error {
+	if in.Bodies == nil {
+		return nil
+	}
+
+	if in.Bodies.Size != nil {
+		in.Bodies = &wire.UpdateBodies{Size: new(units.Quantity(*in.Bodies.Size))}
+	}
+	return s.Require(feature.Buckets, "bodies")
+}

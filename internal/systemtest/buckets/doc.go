@@ -1,0 +1,3 @@
+// Package buckets tests buckets against agent processes, with real MariaDB: their files across
+// nodes, crashes, and disks that are full or missing.
+package buckets

@@ -1,0 +1,46 @@
+package state
+
+import "github.com/framedb/framedb/client/wire"
+
+// The rules of this file concern only commands and rows with the field bodies, which no agent before
+// data format 6 sees.
+
+// checkNewBucket refuses a bucket that the agent has not completed, or whose identity is in use.
+func (t *tx) checkNewBucket(spec *wire.StorageSpec, password string) error {
+	b := spec.Bodies
+	if b == nil {
+		return nil
+	}
+
+	if b.Identity == "" || (b.Node == "" && b.Store == "") {
+		return wire.InField("bodies", wire.Errorf(wire.CodeInvalidArgument, "it needs an identity, and a node or a store: retry"))
+	}
+	for _, other := range t.PersistentInstances() {
+		if other.Bodies != nil && other.Bodies.Identity == b.Identity {
+			return wire.InField("bodies.identity", wire.Errorf(wire.CodeAlreadyExists, "bucket %q has this identity: leave it out", other.ID))
+		}
+	}
+	return checkBucketAccess(spec, &password)
+}
+
+// checkBucketUpdate gets the spec that results from an update.
+func checkBucketUpdate(c UpdateStorage, spec *wire.StorageSpec) error {
+	switch {
+	case spec.Bodies != nil:
+		return checkBucketAccess(spec, c.Password)
+	case c.Bodies != nil:
+		return wire.InField("bodies", wire.Errorf(wire.CodeConflict, "persistent instance %q is not a bucket: create one, and copy with framedb object cp", c.ID))
+	}
+	return nil
+}
+
+// checkBucketAccess keeps programs out of a bucket's database. password is nil if it stays as it is.
+func checkBucketAccess(spec *wire.StorageSpec, password *string) error {
+	switch {
+	case !spec.Exclusive:
+		return wire.InField("exclusive", wire.Errorf(wire.CodeInvalidArgument, "a bucket is always exclusive: leave it out"))
+	case spec.External == nil && password != nil && *password == "":
+		return wire.InField("password", wire.Errorf(wire.CodeInvalidArgument, "a bucket cannot have the deployment's password, which programs know: give another"))
+	}
+	return nil
+}
