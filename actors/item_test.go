@@ -1,0 +1,37 @@
+package actors
+
+import (
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Files are on one node, whichever driver runs the database.
+func TestBucketIsOwnedOnlyByTheNodeOfItsFiles(t *testing.T) {
+	row := &wire.PersistentInstance{ID: "corpus"}
+	row.NodeTag, row.External, row.Bodies = "site", &wire.ExternalStorage{}, &wire.Bodies{Node: "n2"}
+
+	tags := []wire.NodeTag{"site"}
+	plan := func(alive map[wire.NodeName]bool) ownersPlan {
+		in := owners{
+			now: time.Now(), alive: alive, items: []item{bindings{}.persistent(row)},
+			nodes: []*wire.Node{{Name: "n1", Tags: tags}, {Name: "n2", Tags: tags}},
+		}
+		return planOwners(in)
+	}
+
+	if got := plan(map[wire.NodeName]bool{"n1": true, "n2": true}).assign; len(got) != 1 || got[0].Owner != "n2" {
+		t.Errorf("got %v for a new bucket, want the owner n2", got)
+	}
+
+	row.Status.Owner = "n2"
+	if got := plan(map[wire.NodeName]bool{"n1": true}); len(got.assign) > 0 || len(got.unattended) != 1 {
+		t.Errorf("got %v and %v while n2 is down, want only a report", got.assign, got.unattended)
+	}
+
+	row.Status.Phase = wire.PhaseRemoving
+	if got := plan(map[wire.NodeName]bool{"n1": true}).assign; len(got) != 1 || got[0].Owner != "n1" {
+		t.Errorf("got %v for its removal, want the owner n1", got)
+	}
+}
