@@ -124,6 +124,11 @@ test-install: setup ## Run the tutorial outside the checkout: with `go install` 
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh
 
+.PHONY: test-replicated
+test-replicated: setup ## Kill agents and nodes of a replicated database during puts, with Debian's Galera
+	@deploy/dev/require.sh /usr/lib/galera/libgalera_smm.so galera-4
+	go test -count 1 -timeout 30m -v -parallel 1 -tags replicated ./internal/systemtest/replicated
+
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are
 	@deploy/dev/parts.sh python-newest+python-oldest
@@ -156,6 +161,7 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	GOOS=windows go build ./client/...
 	GOOS=darwin go build ./client/...
 	go vet -tags e2e ./deploy/e2e
+	go vet -tags replicated ./internal/systemtest/replicated
 	go run $(STATICCHECK) ./...
 	@deploy/dev/lint-scripts.sh
 	go run $(ACTIONLINT)

@@ -178,6 +178,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.openGossip,
 		a.openMover,
 		a.startActors,
+		a.watchAddresses,
 		a.registerHealthMetrics,
 		a.serve,
 		a.register,

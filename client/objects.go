@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/url"
 	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -136,6 +138,28 @@ func (p *locationCache) Doubt(id wire.FrameDBID) {
 	}
 }
 
+// RefreshAddress updates the active address of a cached location. The pool calls it for an open
+// database with several addresses. If no agent answers, the address stays.
+func (p *locationCache) RefreshAddress(ctx context.Context, id wire.FrameDBID) {
+	row, err := p.client.PersistentInstance(ctx, id)
+	if err != nil {
+		return
+	}
+	u, err := url.Parse(row.Status.URL)
+	if err != nil || u.Host == "" {
+		return
+	}
+
+	at := p.entry(id)
+	at.mu.Lock()
+	defer at.mu.Unlock()
+	if slices.Contains(strings.Split(at.location.Addresses, ","), u.Host) {
+		at.location.Address = u.Host
+	} else {
+		at.fetched = time.Time{} // the instance has other addresses now, and perhaps another login
+	}
+}
+
 // locate asks an agent for the location of an instance. Like the agents, it tries id as a
 // member, a persistent instance and a cluster name, in this order.
 func (c *Client) locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
@@ -189,6 +213,9 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	}
 	if row.External != nil {
 		place.User, place.Database, place.TLS, place.CA = row.External.User, row.External.Database, row.External.TLS, row.External.CA
+		if row.External.Fallbacks != "" {
+			place.Addresses = row.External.Address + "," + row.External.Fallbacks
+		}
 	}
 	// A socket path is valid only on the server's own node.
 	if localNode, err := c.agents.localNode(ctx); err == nil && localNode != "" && localNode == row.Status.Node {

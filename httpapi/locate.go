@@ -69,6 +69,9 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 	}
 	if p.External != nil {
 		place.User, place.Database, place.TLS, place.CA = p.External.User, p.External.Database, p.External.TLS, p.External.CA
+		if p.External.Fallbacks != "" {
+			place.Addresses = p.External.Address + "," + p.External.Fallbacks
+		}
 	}
 	if p.Status.Node == l.Node {
 		place.Socket = p.Status.Socket

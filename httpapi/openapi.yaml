@@ -3180,7 +3180,7 @@ components:
             engine: {$ref: '#/components/schemas/Engine'}
             version: {type: string}
             url: {type: string, description: 'mysql://host:port, without credentials; of several external addresses, the active one'}
-            address_reason: {type: string, description: 'the external addresses that are down while another one serves, and why'}
+            address_reason: {type: string, description: 'which of several external addresses are down, and why'}
             socket: {type: string, description: "the server's unix socket on node"}
             node: {$ref: '#/components/schemas/NodeName'}
             ready: {$ref: '#/components/schemas/StorageReplicas'}

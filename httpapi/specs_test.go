@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // specVersions has a driver that refuses a priority class together with backup.
@@ -82,6 +83,31 @@ func TestStoragePodsRequireAgentAndDriverSupport(t *testing.T) {
 	}
 	if p := decoded[wire.PersistentInstance](t, patch(`{"kubernetes":{}}`)); !p.Kubernetes.IsZero() || p.Generation != 3 {
 		t.Errorf("the settings remain: %+v", p)
+	}
+}
+
+func TestExternalFallbacksRequireAgentSupport(t *testing.T) {
+	older := []wire.NodeName{"n2"}
+	a := newAPI(t, func(c *httpapiConfig) {
+		c.Features = func(level feature.Level) []wire.NodeName {
+			if level < feature.Buckets {
+				return nil
+			}
+			return older
+		}
+	})
+	const several = `"external":{"address":"a:4000","fallbacks":"b:4000"}}`
+	a.do("POST", "/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","external":{"address":"a:4000"}}`).want(t, 201)
+
+	a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"other","node_tag":"node-1",`+several).refused(t, wire.CodeConflict, "external.fallbacks")
+	a.do("PATCH", "/v1/storage/disk?wait=0s", "{"+several).refused(t, wire.CodeConflict, "external.fallbacks")
+	if got := a.store.tables(t); strings.Contains(got, "fallbacks") || strings.Contains(got, "other") {
+		t.Errorf("got the store %s, want neither change", got)
+	}
+
+	older = nil
+	if p := decoded[wire.PersistentInstance](t, a.do("PATCH", "/v1/storage/disk?wait=0s", "{"+several)); p.External.Fallbacks != "b:4000" {
+		t.Errorf("got %+v, want the fallback b:4000", p.External)
 	}
 }
 

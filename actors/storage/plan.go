@@ -203,6 +203,9 @@ func (p *planner) report() wire.StorageStatus {
 	if p.Seen.Running {
 		s.URL = "mysql://" + net.JoinHostPort(p.Seen.Host, strconv.Itoa(p.Seen.Port))
 	}
+	if e := p.Row.External; e != nil && e.Fallbacks == "" {
+		s.AddressReason = "" // from the time when it had several addresses
+	}
 	if p.Seen.Engine != "" {
 		s.Engine, s.Version = p.Seen.Engine, p.Seen.Version
 	}

@@ -103,7 +103,12 @@ func (w *worker) mayAct(ctx context.Context) error {
 
 func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secret state.Secret) Observation {
 	var o Observation
-	if o.Storage, o.Err = w.cfg.Driver.ObserveStorage(ctx, w.cfg.ID); o.Err != nil || !o.Running {
+	if row.External != nil {
+		o.Storage, o.Err = w.observeExternal(ctx, row)
+	} else {
+		o.Storage, o.Err = w.cfg.Driver.ObserveStorage(ctx, w.cfg.ID)
+	}
+	if o.Err != nil || !o.Running {
 		return o
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)

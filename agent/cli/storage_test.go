@@ -197,3 +197,28 @@ func TestStorageShowsALoneTiDBServerAsOneServer(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCopyNote(t *testing.T) {
+	one, three := wire.StorageReplicas{PD: 1, TiKV: 1, TiDB: 1}, wire.StorageReplicas{PD: 1, TiKV: 3, TiDB: 1}
+	mariadb := wire.StorageStatus{Phase: wire.PhaseReady, Engine: wire.EngineMariaDB, Ready: wire.StorageReplicas{TiDB: 1}}
+	embedded := wire.StorageStatus{Phase: wire.PhaseReady, Engine: wire.EngineTiDB, Ready: wire.StorageReplicas{TiDB: 1}}
+	external := &wire.ExternalStorage{Address: "db:4000"}
+
+	for _, c := range []struct {
+		spec   wire.StorageSpec
+		status wire.StorageStatus
+		suffix string
+	}{
+		{wire.StorageSpec{Replicas: one}, mariadb, "one mariadb server, which keeps one copy of its data"},
+		{wire.StorageSpec{Replicas: one}, embedded, "one tidb server, which keeps one copy of its data"},
+		{wire.StorageSpec{Replicas: three}, mariadb, "only on Kubernetes. For more copies, use --external with a replicated database"},
+		{wire.StorageSpec{Replicas: three, External: external}, mariadb, "have no effect"},
+		{wire.StorageSpec{Replicas: one, External: external}, mariadb, ""},
+		{wire.StorageSpec{Replicas: three}, wire.StorageStatus{Phase: wire.PhaseReady, Engine: wire.EngineTiDB, Ready: three}, ""},
+	} {
+		got := oneCopyNote(&wire.PersistentInstance{ID: "archive", StorageSpec: c.spec, Status: c.status})
+		if !strings.HasSuffix(got, c.suffix) || (got == "") != (c.suffix == "") {
+			t.Errorf("%+v on %s: got %q, want it to end in %q", c.spec, c.status.Engine, got, c.suffix)
+		}
+	}
+}

@@ -150,7 +150,7 @@ type StorageStatus struct {
 	// URL is mysql://host:port, without credentials. Of several external addresses, it has the
 	// active one.
 	URL string `json:"url,omitempty"`
-	// AddressReason names the external addresses that are down while another one serves, and why.
+	// AddressReason names the external addresses that are down, and why, if there are several.
 	AddressReason string `json:"address_reason,omitempty"`
 	// Socket is the server's unix socket on Node, empty where there is none.
 	Socket string `json:"socket,omitempty"`

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # require.sh PROGRAM PACKAGE installs a Debian package unless its program is on the PATH. It is for
-# what only tests and linters need; setup.sh installs what FrameDB needs to run.
+# what only tests and linters need; setup.sh installs what FrameDB needs to run. For a library, give its absolute path.
 set -euo pipefail
 program=$1 package=$2
 
@@ -8,6 +8,7 @@ program=$1 package=$2
 . "$(dirname "$0")/apt.sh"
 
 has "$program" && exit 0
+[[ $program = /* && -e $program ]] && exit 0
 has apt-get || die "missing: $program. Install it with your system's package manager, so that a program of this name is on the PATH"
 apt_update "$package"
 

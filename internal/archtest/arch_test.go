@@ -28,7 +28,7 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/redismaster", "internal/resp", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
@@ -70,13 +70,14 @@ var layers = []struct {
 	{"internal/retry", nil, "every package may import it"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
 	{"internal/units", nil, "every package may import it"},
+	{"internal/sqlconn", nil, "it connects to a database, whatever is stored there"},
 	{"internal/tikv", nil, "it queries TiKV and PD, whatever they store"},
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

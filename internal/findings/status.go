@@ -13,7 +13,7 @@ import (
 // OfStatus applies the rules that need only a status. own lists the problems reported by
 // the responding agent's actors, which know its clusters better than the store does.
 func OfStatus(s *wire.Status, own []string) []wire.Finding {
-	list := slices.Concat(leader(s), storedFindings(s), deadAgents(s), versions(s), missingTags(s), settings(s), sharedServers(s), backups(s))
+	list := slices.Concat(leader(s), storedFindings(s), deadAgents(s), versions(s), missingTags(s), settings(s), sharedServers(s), backups(s), downAddresses(s))
 	own = slices.DeleteFunc(slices.Clone(own), func(sentence string) bool {
 		return slices.ContainsFunc(list, func(f wire.Finding) bool { return f.What == sentence })
 	})
@@ -87,6 +87,21 @@ func backups(s *wire.Status) (list []wire.Finding) {
 				What:   fmt.Sprintf("the scheduled backups of persistent instance %s need attention: %s", p.ID, p.Status.BackupReason),
 				Remedy: "Remove the cause. A failed backup is retried every ten minutes."})
 		}
+	}
+	return list
+}
+
+// downAddresses warns of the addresses of an external database that are down while another one
+// serves. If none serves, the instance is degraded, which is another finding.
+func downAddresses(s *wire.Status) (list []wire.Finding) {
+	for _, p := range s.Storage {
+		if p.Status.AddressReason == "" || p.Status.Phase != wire.PhaseReady {
+			continue
+		}
+
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
+			What:   fmt.Sprintf("persistent instance %s uses %s, and cannot fall back on %s", p.ID, strings.TrimPrefix(p.Status.URL, "mysql://"), p.Status.AddressReason),
+			Remedy: "Repair that database node. If it is gone for good, give the other addresses to framedb storage update --external."})
 	}
 	return list
 }

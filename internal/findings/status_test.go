@@ -20,3 +20,19 @@ func TestStatusAdvisesToStartADeadOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesAnAddressThatIsDown(t *testing.T) {
+	p := wire.PersistentInstance{ID: "corpus"}
+	p.Status = wire.StorageStatus{Phase: wire.PhaseReady, URL: "mysql://b:4000", AddressReason: "a:4000: it does not answer"}
+	s := wire.Status{Leader: "n1", Storage: []wire.PersistentInstance{p}}
+
+	const want = "persistent instance corpus uses b:4000, and cannot fall back on a:4000: it does not answer"
+	if got := downAddresses(&s); len(got) != 1 || got[0].What != want || got[0].Grade != wire.GradeWarning {
+		t.Errorf("got %+v, want the warning %q", got, want)
+	}
+
+	s.Storage[0].Status.Phase = wire.PhaseDegraded
+	if got := downAddresses(&s); len(got) != 0 {
+		t.Errorf("got %+v for an instance that no address serves, want nothing", got)
+	}
+}

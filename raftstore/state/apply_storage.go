@@ -178,6 +178,7 @@ func (c ReportStorage) apply(t *tx) (any, error) {
 	if old.Status.Phase == wire.PhaseRemoving {
 		s.Phase = wire.PhaseRemoving
 	}
+	keepAddress(&s, old)
 	if secret, ok := t.Secret(c.ID); ok && secret.Changing && s.ObservedGeneration == old.Generation {
 		t.insert(tableSecrets, &Secret{ID: c.ID, Password: secret.Password})
 	}

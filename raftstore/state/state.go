@@ -192,6 +192,7 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	RemoveStorage{}.Type():    read[RemoveStorage],
 	PurgeStorage{}.Type():     read[PurgeStorage],
 	ReportStorage{}.Type():    read[ReportStorage],
+	ChooseAddress{}.Type():    read[ChooseAddress],
 	PutIngestion{}.Type():     read[PutIngestion],
 	DeleteIngestion{}.Type():  read[DeleteIngestion],
 	CreateGroup{}.Type():      read[CreateGroup],

@@ -11,12 +11,13 @@ import (
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // connect opens an instance and wakes its waiters. On failure it removes the entry from
 // the pool, so that the next call retries.
 func (p *Pool) connect(o *instance, place Place) {
-	ctx, cancel := context.WithTimeout(p.ctx, openTimeout)
+	ctx, cancel := context.WithTimeout(sqlconn.WithRoute(p.ctx, o.route), openTimeout)
 	defer cancel()
 	var err error
 	if place.Kind == wire.KindMemory {

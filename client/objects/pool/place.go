@@ -27,6 +27,9 @@ type Place struct {
 	// The remaining fields are set for a persistent instance.
 
 	Address string // host:port
+	// Addresses lists all addresses, separated by commas, if the database has several. Address is
+	// then the active one, and calls in progress follow it.
+	Addresses string
 	// Socket is the server's unix socket on this machine; "" for TCP.
 	Socket         string
 	User, Database string
@@ -62,5 +65,10 @@ func (p *Place) key() string {
 // an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
 	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive && p.bucket.Same(q.bucket) &&
-		p.Address == q.Address && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
+		p.sameServers(q) && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
+}
+
+// sameServers ignores which of several addresses is active, because open connections follow that.
+func (p *Place) sameServers(q *Place) bool {
+	return p.Addresses == q.Addresses && (p.Addresses != "" || p.Address == q.Address)
 }

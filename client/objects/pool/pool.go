@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // Config configures a Pool.
@@ -43,7 +44,7 @@ const openTimeout = 30 * time.Second
 
 // Pool keeps instances open. It is safe for concurrent use.
 //
-// Goroutines open instances and close idle ones. Close waits for them.
+// Goroutines open instances, follow their active addresses and close idle ones. Close waits for them.
 type Pool struct {
 	cfg  Config
 	ctx  context.Context // ends with Close
@@ -60,6 +61,9 @@ type Pool struct {
 type instance struct {
 	key   string
 	ready chan struct{} // closed when backend or err is set
+	// route and unfollow are set at creation if the database has several addresses.
+	route    *sqlconn.Route
+	unfollow context.CancelFunc
 	// These fields are set before ready is closed.
 	backend database
 	members func([]wire.Instance) // updates a cluster's members; nil for storage
@@ -168,6 +172,7 @@ func (p *Pool) takeLocked(place Place) (*instance, error) {
 		}
 		o = &instance{key: key, place: place, ready: make(chan struct{})}
 		p.open[key] = o
+		p.followLocked(o)
 		p.work.Go(func() { p.connect(o, place) })
 	}
 	o.users++
@@ -248,6 +253,9 @@ func (p *Pool) retireLocked(o *instance) {
 
 func (p *Pool) closeInstance(o *instance) {
 	<-o.ready
+	if o.unfollow != nil {
+		defer o.unfollow()
+	}
 	if o.close == nil {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // About holds a server's engine and version.
@@ -22,13 +23,21 @@ type About struct {
 // Ask opens a new connection and queries the server's version. The database need not
 // exist.
 //
-// Errors: ErrForbidden (the server rejects the password), ErrUnavailable, those of
-// Backend, ctx.Err().
+// Errors: ErrForbidden (the server rejects the password), ErrUnavailable (also for a Galera
+// node that is not synced), those of Backend, ctx.Err().
 func (s Server) Ask(ctx context.Context) (About, error) {
 	s.Database = ""
 	var info About
 	err := s.do(ctx, func(db *sql.DB) error {
-		return db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&info.Version)
+		if err := db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&info.Version); err != nil || engineOf(info.Version) == wire.EngineTiDB {
+			return err
+		}
+
+		isNode, err := sqlconn.CheckGalera(ctx, db)
+		if isNode && err != nil {
+			return wire.Errorf(wire.CodeUnavailable, "%v", err)
+		}
+		return err
 	})
 	info.Engine = engineOf(info.Version)
 	return info, err
@@ -121,7 +130,7 @@ func nativePasswordHash(password string) string {
 
 // do runs f on a connection of its own.
 func (s Server) do(ctx context.Context, f func(*sql.DB) error) error {
-	cfg := s.config()
+	cfg := sqlconn.Routed(ctx, s.config())
 	cfg.Timeout, cfg.ReadTimeout, cfg.WriteTimeout, cfg.Logger = dialTimeout, answerTimeout, answerTimeout, &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/sqlconn"
 	"github.com/framedb/framedb/internal/tikv"
 )
 
@@ -52,8 +53,8 @@ const (
 
 // Connector reads a DSN of github.com/go-sql-driver/mysql, which must name the
 // database, and sets what this package relies on: strict mode, UTC, utf8mb4
-// compared by bytes, matched instead of changed rows, and timeouts where the
-// DSN has none.
+// compared by bytes, matched instead of changed rows, Galera's wsrep_sync_wait,
+// and timeouts where the DSN has none.
 //
 // Errors: ErrInvalidArgument. The message omits the DSN, which contains a password.
 func Connector(dsn string) (driver.Connector, error) {
@@ -94,7 +95,7 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 	if err != nil {
 		return nil, errNoDSN
 	}
-	return c, nil
+	return sqlconn.SyncReads(c), nil
 }
 
 func setDefault(d *time.Duration, v time.Duration) {

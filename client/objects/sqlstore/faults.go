@@ -39,6 +39,8 @@ func classify(err error) (fault, error) {
 		return final, err
 	case errors.Is(err, context.Canceled):
 		return final, err
+	case isDialError(err): // its timeout is a DeadlineExceeded too, but not the caller's
+		return transient, withCode(wire.CodeUnavailable, "the database cannot be reached", err)
 	case errors.Is(err, context.DeadlineExceeded):
 		return final, withCode(wire.CodeTimeout, "timed out", err)
 	case errors.As(err, &me):
@@ -53,6 +55,11 @@ func classify(err error) (fault, error) {
 	return unknown, withCode(wire.CodeInternal, "the database driver failed", err)
 }
 
+func isDialError(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
+}
+
 func brokenConnection(err error) bool {
 	var ne net.Error
 	return errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrConnDone) || errors.Is(err, io.EOF) ||
@@ -65,7 +72,7 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 		return final, withCode(wire.CodeDiskFull, "the database's disk is full", err)
 	}
 	switch err.Number {
-	case 1213, 1205, // deadlock, lock wait timeout
+	case 1213, 1205, // deadlock, lock wait timeout; on Galera also a failed certification or wsrep_sync_wait
 		8002, 8005, 8022, 9007, // TiDB: write conflicts, and a transaction to retry
 		8027, 8028, 8113, // TiDB: the schema changed or is not known just now
 		8229, 1615: // TiDB: the transaction's locks expired; a statement must be prepared again
@@ -75,6 +82,8 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 		return transient, withCode(wire.CodeOverloaded, "the database is overloaded", err)
 	case 9001, 9002, 9004, 9005, 9010, 9011, 1053, 1927: // PD, TiKV, regions; shutting down, connection killed
 		return unknown, withCode(wire.CodeUnavailable, "the database does not answer", err)
+	case 1047: // Galera: the node is joining, or has left the primary component
+		return unknown, withCode(wire.CodeUnavailable, "the database's node is not ready", err)
 	case 1105, 1180, 1317, 1969, 3024: // generic error, error at commit, interrupted, timed out
 		return unknown, withCode(wire.CodeUnavailable, "the database failed", err)
 	case 1290, 1836, 1792: // read-only: a former primary, or on purpose

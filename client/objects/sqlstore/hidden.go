@@ -35,7 +35,7 @@ func (b *Backend) Hidden(ctx context.Context) (objects.Backend, error) {
 	hidden := &Backend{server: b.server, tables: hiddenTables}
 	err := b.withRetries(ctx, "prepare", func(ctx context.Context) (err error) {
 		for _, create := range tables {
-			if _, err := b.db.ExecContext(ctx, hidden.sql(create)); err != nil {
+			if err := createMissing(ctx, b.db, hidden.sql(create)); err != nil {
 				return err
 			}
 		}

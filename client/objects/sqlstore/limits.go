@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // Limits holds a server's size limits and the sizes derived from them, in bytes.
@@ -74,20 +75,8 @@ const limitsQuery = "SHOW VARIABLES WHERE Variable_name IN" +
 	" ('version', 'max_allowed_packet', 'tidb_config', 'tidb_txn_entry_size_limit')"
 
 func readLimits(ctx context.Context, db *sql.DB) (Limits, error) {
-	rows, err := db.QueryContext(ctx, limitsQuery)
+	vars, err := sqlconn.Show(ctx, db, limitsQuery)
 	if err != nil {
-		return Limits{}, err
-	}
-	defer rows.Close()
-	vars := map[string]string{}
-	for rows.Next() {
-		var name, value string
-		if err := rows.Scan(&name, &value); err != nil {
-			return Limits{}, err
-		}
-		vars[name] = value
-	}
-	if err := rows.Err(); err != nil {
 		return Limits{}, err
 	}
 	return limitsOf(vars)

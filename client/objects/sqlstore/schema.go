@@ -47,7 +47,7 @@ const mayPad = "utf8mb4_bin"
 // createTables creates the missing tables and returns data_table's sort order.
 func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 	for _, t := range tables {
-		if _, err := db.ExecContext(ctx, t); err != nil {
+		if err := createMissing(ctx, db, t); err != nil {
 			return o, err
 		}
 	}
@@ -69,6 +69,17 @@ func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 		return padding, nil
 	}
 	return trimming, nil
+}
+
+// createMissing runs a CREATE TABLE IF NOT EXISTS, unless the table exists. On Galera, even one that
+// changes nothing stops the writes of all nodes, and aborts the table's transactions.
+func createMissing(ctx context.Context, db *sql.DB, create string) error {
+	name, _, _ := strings.Cut(strings.TrimPrefix(create, "CREATE TABLE IF NOT EXISTS "), " ")
+	_, err := db.ExecContext(ctx, "SELECT 1 FROM "+name+" LIMIT 0")
+	if noSuchTable(err) {
+		_, err = db.ExecContext(ctx, create)
+	}
+	return err
 }
 
 // nowMS is the server's clock in milliseconds; the session's zone is UTC.

@@ -2,14 +2,13 @@ package sqlstore
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"database/sql"
 	"errors"
 
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // Server holds the address and credentials of a database.
@@ -29,29 +28,14 @@ type Server struct {
 // express CA, or a socket path that contains '@'; OpenServer can.
 func (s Server) DSN() string { return s.config().FormatDSN() }
 
-func (s Server) config() *mysql.Config {
-	cfg := mysql.NewConfig()
-	cfg.User, cfg.Passwd, cfg.DBName = s.User, s.Password, s.Database
-	cfg.Net, cfg.Addr = "tcp", s.Address
-	switch {
-	case s.Socket != "":
-		cfg.Net, cfg.Addr = "unix", s.Socket
-	case s.TLS:
-		cfg.TLSConfig = "true"
-		if s.CA != "" {
-			cfg.TLS = &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12} // the driver sets ServerName
-			cfg.TLS.RootCAs.AppendCertsFromPEM([]byte(s.CA))
-		}
-	}
-	return cfg
-}
+func (s Server) config() *mysql.Config { return sqlconn.Login(s).Config() }
 
 // OpenServer is like Open, but connects to s. It creates a missing database if the user
 // has permission.
 //
 // Errors: those of Open, ErrInvalidArgument, ErrForbidden.
 func OpenServer(ctx context.Context, s Server, cfg Config) (*Backend, error) {
-	connector, err := connectorOf(s.config())
+	connector, err := connectorOf(sqlconn.Routed(ctx, s.config()))
 	if err != nil {
 		return nil, err
 	}

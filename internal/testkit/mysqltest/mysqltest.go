@@ -6,6 +6,7 @@
 //	s.Database()                    the DSN of a new, empty database
 //	s.Settle()                      before the first Kill
 //	s.Kill(), s.Restart()           send SIGKILL; start again with the same data
+//	mysqltest.StartGalera(t, 3)     three servers that replicate each other
 //
 // There are no privilege tables: every user may do everything, over loopback.
 //
@@ -18,6 +19,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -63,25 +65,45 @@ func Start(t testing.TB, args ...string) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.launch(dir, program, slices.Concat(own, args), nil)
+	if err := s.exec("CREATE DATABASE framedb"); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// launch starts the process with its files in dir. A nil env is that of the test.
+func (s *Server) launch(dir, program string, args, env []string) {
+	s.t.Helper()
+	data := filepath.Join(dir, "data")
 	args = slices.Concat([]string{
 		"--no-defaults", "--user=root", "--datadir=" + data, "--socket=" + s.Socket, "--pid-file=" + filepath.Join(dir, "pid"),
 		"--tmpdir=" + dir, // a server that starts deletes the temporary tables that it finds there
 		"--bind-address=" + s.Host, "--skip-name-resolve", "--character-set-server=utf8mb4", "--collation-server=utf8mb4_bin",
 		"--innodb-buffer-pool-size=64M", "--key-buffer-size=64K",
-	}, own, args)
-	s.Process = proctest.Start(t, proctest.Config{
+	}, args)
+	s.Process = proctest.Start(s.t, proctest.Config{
 		Name: program, Dir: dir,
 		Command: func(port int) *exec.Cmd {
-			return exec.Command(program, append(slices.Clone(args), "--port="+strconv.Itoa(port))...)
+			cmd := exec.Command(program, append(slices.Clone(args), "--port="+strconv.Itoa(port))...)
+			cmd.Env = env
+			return cmd
 		},
 		Ready: func(int) error { return s.exec("DO 1") },
 	})
 	s.Port, s.program = s.OnPort, program
-	t.Cleanup(s.LogFailure)
-	if err := s.exec("CREATE DATABASE framedb"); err != nil {
-		t.Fatal(err)
+	s.t.Cleanup(s.LogFailure)
+}
+
+// Address returns the server's host:port.
+func (s *Server) Address() string { return net.JoinHostPort(s.Host, strconv.Itoa(s.Port)) }
+
+// Exec runs a statement that must succeed.
+func (s *Server) Exec(query string) {
+	s.t.Helper()
+	if err := s.exec(query); err != nil {
+		s.t.Fatalf("%s: %v", query, err)
 	}
-	return s
 }
 
 func (s *Server) exec(query string) error {

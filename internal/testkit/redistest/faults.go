@@ -36,6 +36,8 @@ type Proxy struct {
 	word      string                // replies to requests with this word are dropped
 	remaining int                   // how many more replies to drop
 	lost      int
+	hangs     bool
+	swallowed int
 	done      sync.WaitGroup
 }
 
@@ -63,6 +65,9 @@ func NewProxy(t testing.TB, target wire.Endpoint) *Proxy {
 	return p
 }
 
+// Address returns the proxy's host:port.
+func (p *Proxy) Address() string { return net.JoinHostPort(p.Host, strconv.Itoa(p.Port)) }
+
 // LoseReplies drops the replies to the next n requests that contain word, and closes their
 // connections. The server still runs the commands. The word, such as "MSET", must be at
 // the start of the request.
@@ -77,6 +82,34 @@ func (p *Proxy) Lost() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lost
+}
+
+// Hang makes the proxy accept connections and data but pass nothing on, like a server that is
+// stopped. When that ends, it closes the connections, because they have lost data.
+func (p *Proxy) Hang(on bool) {
+	p.mu.Lock()
+	p.hangs = on
+	p.mu.Unlock()
+
+	if !on {
+		p.Cut()
+	}
+}
+
+// Swallowed is how many messages were not passed on because of Hang.
+func (p *Proxy) Swallowed() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.swallowed
+}
+
+func (p *Proxy) swallows() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.hangs {
+		p.swallowed++
+	}
+	return p.hangs
 }
 
 // Cut closes all current connections. Both sides can detect that once it returns.
@@ -158,6 +191,9 @@ func (p *Proxy) pass(to, from net.Conn, breaks func([]byte) bool) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
+		if n > 0 && p.swallows() {
+			continue
+		}
 		if n > 0 && !breaks(buf[:n]) {
 			if _, err := to.Write(buf[:n]); err != nil {
 				return

@@ -1,0 +1,31 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/agent/internal/addresses"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// watchAddresses chooses the active addresses of external databases, once the log is replayed.
+func (a *agent) watchAddresses(context.Context) error {
+	watcher := &addresses.Watcher{
+		Node: a.node, Store: a.store, Password: a.driver.Password(), Logger: a.log,
+		IsLeader: func() bool { return a.store.Status().IsLeader },
+		IsAlive:  func(node wire.NodeName) bool { return a.alive()[node] },
+	}
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("database addresses", func() error {
+		if a.store.WaitReady(ctx) == nil {
+			watcher.Run(ctx)
+		}
+		return nil
+	})
+	a.lifecycle.started("database addresses", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+
+	return nil
+}
