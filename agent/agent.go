@@ -171,6 +171,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.openObjects,
 		a.openRecorder,
 		a.watchSpace,
+		a.watchCache,
 		a.openBackups,
 		a.openFrameCache,
 		a.openIngest,

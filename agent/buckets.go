@@ -12,10 +12,15 @@ import (
 )
 
 func (a *agent) openBuckets(context.Context) error {
+	cache, err := a.loadCache()
+	if err != nil {
+		return err
+	}
+
 	network := a.network()
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
-		Password: a.password,
+		Password: a.password, Cache: cache,
 	})
 
 	a.lifecycle.started("buckets", func(context.Context) error {

@@ -81,7 +81,7 @@ func (s *spaceMonitor) disk() (sqlstore.Disk, error) {
 	if fs.Blocks == 0 { // a file system without a size
 		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
 	}
-	return sqlstore.Disk{Free: int64(fs.Bavail) * int64(fs.Bsize), MinFree: s.minFree}, nil
+	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(s.dir), MinFree: s.minFree}, nil
 }
 
 func (s *spaceMonitor) measureAll(ctx context.Context) {

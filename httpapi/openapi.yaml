@@ -1654,8 +1654,15 @@ paths:
       operationId: statObject
       tags: [objects]
       summary: Get an object's metadata as headers
-      description: A failure has its code and field in X-Framedb-Code and X-Framedb-Field.
-      parameters: [*ifMatch, *ifNoneMatch]
+      description: >-
+        A failure has its code and field in X-Framedb-Code and X-Framedb-Field. On the unix socket, X-Framedb-Descriptor asks
+        for the object as a verified, read-only file. If the response has that header with `attached`, its first byte carries
+        the descriptor (SCM_RIGHTS), and the connection ends. With `pending`, the agent is still verifying or fetching the
+        file, and goes on if you ask again within 5 s. Without the header there is no file, so get the object with If-Match.
+      parameters:
+      - *ifMatch
+      - *ifNoneMatch
+      - {name: X-Framedb-Descriptor, in: header, description: "`present` asks for the file only on the node of the object's bucket. `fetch` asks for any object, through the node's cache", schema: {enum: [present, fetch]}}
       responses:
         '200': {description: the object exists, headers: *objectHeaders}
         '304': {description: the object exists and the client's copy is current, headers: *objectHeaders}

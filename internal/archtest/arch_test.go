@@ -28,21 +28,21 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/metadata", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "raftstore"}, "only tests import it"},
+	{"internal/testkit", []string{"client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "internal/objectcache", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
 	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
-	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
+	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/objectcache", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
@@ -50,6 +50,8 @@ var layers = []struct {
 	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
 	{"internal/filerun", []string{"client", "internal/atomicfile", "internal/metadata", "internal/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
+	{"internal/localfile", nil, "it receives a file and gives it a path, whatever the file is"},
+	{"internal/objectcache", []string{"internal/bodies"}, "it keeps files by name, and leaves checksums to their readers"},
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
 	{"internal/metadata", []string{"client/wire", "internal/framekeys"}, "programs and agents read metadata by the same rules"},
 	{"internal/objectdir", []string{"client/objects", "client/wire"}, "the object commands and ingest name and list objects by the same rules"},
@@ -77,7 +79,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/atomicfile"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/objectcache"
 )
 
 // markerFile names the bucket in its folder. Without it, a missing body proves nothing.
@@ -32,6 +33,7 @@ type Dir struct {
 	marker  string
 	minFree int64
 	buffers *buffers.Pool
+	cache   *objectcache.Cache // gives way if it is on the same disk
 }
 
 var _ bodies.Store = (*Dir)(nil)

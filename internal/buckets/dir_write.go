@@ -22,8 +22,14 @@ const (
 	strideSize = 4 << 20
 )
 
-// Room returns the bytes that bodies may still take on the disk.
+// Room returns the bytes that bodies may still take on the disk. That includes the cache's.
 func (d *Dir) Room() (int64, error) {
+	free, err := d.free()
+	return max(free+d.cache.Reclaimable(d.path), 0), err
+}
+
+// free returns the free space beyond minFree, which may be negative.
+func (d *Dir) free() (int64, error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(d.path, &disk); err != nil {
 		return 0, d.explain(err)
@@ -32,12 +38,18 @@ func (d *Dir) Room() (int64, error) {
 	if disk.Blocks == 0 { // a file system without a size
 		return math.MaxInt64 / 2, nil
 	}
-	return max(int64(disk.Bavail)*int64(disk.Bsize)-d.minFree, 0), nil
+	return int64(disk.Bavail)*int64(disk.Bsize) - d.minFree, nil
 }
 
 func (d *Dir) checkRoom(n int64) error {
-	room, err := d.Room()
-	if err == nil && room < max(n, 1) {
+	n = max(n, 1)
+	free, err := d.free()
+	if err == nil && free < n && free+d.cache.Reclaimable(d.path) >= n {
+		d.cache.Yield(n)
+		free, err = d.free()
+	}
+
+	if err == nil && free < n {
 		return d.diskFull()
 	}
 	return err

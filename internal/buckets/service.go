@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/objectcache"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
@@ -31,6 +32,8 @@ type Config struct {
 	Password string
 	// Dial connects to another agent's API.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Cache has objects whose bytes lie elsewhere. It may be nil.
+	Cache *objectcache.Cache
 }
 
 // Service is safe for concurrent use.
@@ -39,6 +42,8 @@ type Service struct {
 	peers    *http.Transport
 	buffers  buffers.Pool
 	catalogs bodies.Catalogs // set when the pool is created, before any call
+	flights  *flights
+	verified verified
 }
 
 const (
@@ -57,14 +62,17 @@ func New(cfg Config) *Service {
 		return cfg.Dial(ctx, addr)
 	}
 
-	return &Service{cfg: cfg, peers: &http.Transport{
+	return &Service{cfg: cfg, flights: newFlights(), peers: &http.Transport{
 		DialContext: dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
 	}}
 }
 
-// Close closes the idle connections to other agents.
-func (s *Service) Close() { s.peers.CloseIdleConnections() }
+// Close ends the verifications and fetches, and closes the idle connections to other agents.
+func (s *Service) Close() {
+	s.flights.close()
+	s.peers.CloseIdleConnections()
+}
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open
 // the bucket's database. An API token or the deployment's password would admit programs too.
@@ -105,6 +113,8 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 			limit: stallLimit,
 		}
 	}
+
+	bucket.Store = s.cached(p, bucket.Store)
 	return bucket, nil
 }
 
@@ -117,7 +127,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 	return &Dir{
 		path:   filepath.Join(s.cfg.Dir, fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)),
 		marker: fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity),
-		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers,
+		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
 	}
 }
 

@@ -136,6 +136,8 @@ type Config struct {
 	StoragePort int `koanf:"storage_port"`
 	// BodiesDir holds the files of this node's buckets.
 	BodiesDir string `koanf:"bodies_dir"`
+	// ObjectCache bounds the bytes of the node's cache of objects. 0 disables it, and -1 is a tenth of the disk, up to 50 GiB.
+	ObjectCache int64 `koanf:"object_cache"`
 	// StorageMinFree is the disk space in bytes that persistent instances leave free.
 	StorageMinFree int64 `koanf:"storage_min_free"`
 	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without

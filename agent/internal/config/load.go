@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/objectcache"
 	"github.com/framedb/framedb/internal/textfile"
 	"github.com/framedb/framedb/internal/yamlfile"
 )
@@ -79,7 +80,8 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := resolveUnits(k); err != nil {
 		return Config{}, err
 	}
-	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory, FFmpegDirectRead: true}
+	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory, FFmpegDirectRead: true,
+		ObjectCache: objectcache.Automatic}
 	var err error
 	if c.BackupTargets, err = takeBackupTargets(k); err != nil {
 		return Config{}, err

@@ -67,6 +67,7 @@ func (c *Config) Validate() error {
 		{"ingest_memory_bytes", CheckRange(c.IngestMemoryBytes, 16<<20, 1<<40)},
 		{"ingest_spool_bytes", CheckRange(c.IngestSpoolBytes, 64<<20, 1<<50)},
 		{"ingest_spool_age", CheckRange(c.IngestSpoolAge, time.Minute, maxSpoolAge)},
+		{"object_cache", CheckRange(c.ObjectCache, -1, 1<<50)},
 		{"storage_min_free", CheckRange(c.StorageMinFree, 1<<20, 1<<50)},
 		{"ingest_spool_min_free", CheckRange(c.IngestSpoolMinFree, 1<<20, 1<<50)},
 		{"ingest_sync_every", CheckRange(c.IngestSyncEvery, 0, time.Minute)},

@@ -34,6 +34,7 @@ import (
 //	recorder/    segments waiting for their persistent instance
 //	storage/     the data and other files of persistent instances
 //	bodies/      the files of buckets, unless bodies_dir says otherwise
+//	cache/       copies of objects, which may be deleted at any time
 type Dir struct {
 	path string
 	lock *os.File
@@ -49,6 +50,7 @@ const (
 	ProcessDir   = "process"
 	StorageDir   = "storage"
 	BodiesDir    = "bodies"
+	CacheDir     = "cache"
 	SpoolDir     = "spool"
 	RecordingDir = "recorder"
 	SocketsDir   = "sockets"

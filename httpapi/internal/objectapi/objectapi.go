@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buckets"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -16,6 +17,8 @@ type Config struct {
 	Objects Objects
 	Backups control.Backups
 	Logger  *slog.Logger
+	// Buckets gives programs on the node their files. It may be nil.
+	Buckets *buckets.Service
 
 	Web *web.Server
 	// Memory counts the bytes that transfers of objects hold.

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/localfile"
 )
 
 // Objects is httpapi.Objects, which documents it.
@@ -113,10 +114,16 @@ func (s *Service) HeadObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	info, err := at.store.Stat(c.Request.Context(), at.key)
+
+	found, err := s.find(c, at, &req)
 	if err != nil {
 		return web.Reply{}, objectError(err)
 	}
+	if found.File != nil {
+		defer found.File.Close()
+	}
+
+	info := found.Info
 	if err := (objects.Condition{IfMatch: req.IfMatch}).Check(true, info.Sum); err != nil || req.neverMatches {
 		return web.Reply{}, noMatch()
 	}
@@ -125,6 +132,14 @@ func (s *Service) HeadObject(c *gin.Context) (web.Reply, error) {
 		return web.EmptyReply(c, http.StatusNotModified)
 	}
 	c.Writer.Header().Set("Content-Length", strconv.FormatInt(info.Size, 10))
+
+	if found.File != nil {
+		c.Header(localfile.Header, localfile.Attached)
+		return web.SendDescriptor(c, found.File)
+	}
+	if found.Pending {
+		c.Header(localfile.Header, localfile.Pending)
+	}
 	return web.EmptyReply(c, http.StatusOK)
 }
 

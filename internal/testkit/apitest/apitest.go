@@ -30,6 +30,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/objectcache"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
@@ -84,7 +85,11 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	a := &API{t: t, store: storetest.New(), Socket: filepath.Join(dir, "agent.sock")}
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
-	a.Buckets = buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password})
+	cache, err := objectcache.Load(objectcache.Config{Dir: t.TempDir(), Limit: objectcache.Automatic})
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.Buckets = buckets.New(buckets.Config{Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password})
 	objects := pool.New(pool.Config{
 		Locator:   buckets.Locator{Locator: httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View}, Service: a.Buckets},
 		Sentinels: sentinels,
@@ -105,6 +110,7 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Cleanup(func() {
 		server.Shutdown(context.Background())
 		serving.Wait()
+		a.Buckets.Close()
 		objects.Close()
 		sentinels.Close()
 	})

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import array
 import http.client
+import io
 import json
 import socket
 import ssl
+import sys
 import threading
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
@@ -14,6 +17,8 @@ from ._errors import Error, UnavailableError, error_from_json
 from ._settings import Address, Settings, dial_unix, read_token
 
 Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None"
+
+DESCRIPTOR_HEADER = "X-Framedb-Descriptor"  # asks for an object's file, on the unix socket
 
 _AGENT_NAME = "framedb-agent"  # in each agent's certificate, whatever its address
 _CONNECT_TIMEOUT = 1.0
@@ -47,6 +52,7 @@ class Response:
         self.status = response.status
         self.headers = response.headers
         self.body = b""
+        self.file: io.FileIO | None = None  # from DESCRIPTOR_HEADER; the caller closes it
 
     def json(self) -> Any:
         """Return the decoded body."""
@@ -59,9 +65,20 @@ class _Connection(http.client.HTTPConnection):
     def __init__(self, address: Address, ca_file: str, timeout: float) -> None:
         super().__init__("agent" if address.socket else address.host, address.port or 80)
         self._address, self._ca_file, self.timeout = address, ca_file, timeout
+        self.file: io.FileIO | None = None  # what the latest response has carried
 
     def connect(self) -> None:
         self.sock = dial(self._address, self._ca_file, self.timeout or _CONNECT_TIMEOUT)
+
+
+def _peek_file(s: socket.socket) -> io.FileIO | None:
+    """Wait for a response, and return the file that its first byte carries. The byte stays for http.client."""
+    descriptors = array.array("i")
+    _, messages, _, _ = s.recvmsg(1, socket.CMSG_LEN(descriptors.itemsize), socket.MSG_PEEK | socket.MSG_CMSG_CLOEXEC)
+    for level, kind, data in messages:
+        if (level, kind) == (socket.SOL_SOCKET, socket.SCM_RIGHTS):
+            descriptors.frombytes(data)
+    return io.FileIO(descriptors[0]) if descriptors else None
 
 
 def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
@@ -123,6 +140,7 @@ class Agent:
         try:
             result = Response(response)
             result.body = response.read()
+            result.file, connection.file = connection.file, None
         except BaseException as e:
             connection.close()
             if isinstance(e, (OSError, http.client.HTTPException)):
@@ -174,6 +192,9 @@ class Agent:
     def _exchange(
         self, method: str, target: str, body: Body, headers: Mapping[str, str], timeout: float, once: bool
     ) -> tuple[_Connection, http.client.HTTPResponse]:
+        if DESCRIPTOR_HEADER in headers and not (self.address.socket and sys.platform == "linux"):
+            headers = {name: value for name, value in headers.items() if name != DESCRIPTOR_HEADER}
+
         while True:
             with self._lock:
                 reused = self._idle.pop() if self._idle and not once else None
@@ -192,6 +213,8 @@ class Agent:
                     if _repeatable(body):
                         raise
                     # The agent refused a long body before its end: the answer says why.
+                if DESCRIPTOR_HEADER in headers:
+                    connection.file = _peek_file(connection.sock)
                 return connection, connection.getresponse()
             except (OSError, http.client.HTTPException) as e:
                 connection.close()

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import http.client
 import io
 import math
 import os
+import re
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import partial
@@ -14,7 +16,7 @@ from urllib.parse import quote
 
 from ._client import Client, path
 from ._errors import invalid
-from ._http import Agent
+from ._http import DESCRIPTOR_HEADER, Agent, Response
 from ._object_file import ObjectFile
 from ._settings import read_token
 from ._values import header_text, header_value, meta_headers
@@ -148,15 +150,54 @@ class Objects:
         if end != start:
             yield from self._stream(key, "", start, end, progress)
 
-    def open(self, key: str) -> io.BufferedReader:
-        """Return an object as a buffered, seekable, read-only file. Only what is read is transferred.
+    def open(self, key: str, *, checksum: str = "") -> io.BufferedReader:
+        """Return an object as a buffered, seekable, read-only file.
 
-        Raises NotFoundError. A read raises ConflictError if the object was replaced since, and NotFoundError if it was
-        deleted.
+        On the node of its bucket it is a real file, which has a `fileno()` and keeps its version. Elsewhere, only what
+        is read is transferred, and a read raises ConflictError if the object was replaced since, or NotFoundError if
+        it was deleted.
+
+        Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
         """
-        headers = self._client.request("HEAD", self._object_path(key)).headers
-        file = ObjectFile(key, int(headers["Content-Length"]), partial(self._stream, key, headers["ETag"]))
+        found = self._find_file(key, checksum, "present")
+        if found.file is not None:
+            found.file.name = key
+            return io.BufferedReader(found.file, _FILE_BUFFER)
+
+        file = ObjectFile(key, int(found.headers["Content-Length"]), partial(self._stream, key, found.headers["ETag"]))
         return io.BufferedReader(file, _FILE_BUFFER)
+
+    @contextlib.contextmanager
+    def local(self, key: str, *, checksum: str = "") -> Iterator[str]:
+        """Give an object a path, for libraries and child processes that read files. Use it in a `with` statement.
+
+        The path has the key's extension, keeps its version, and is valid until the block ends. Only read it. On the
+        node of the object's bucket, nothing is copied. Other nodes fetch it into their cache. Without the agent's
+        socket, it is a temporary file.
+
+        Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
+        """
+        from ._local import place, temporary_path  # it imports tempfile, which few programs need
+
+        found = self._find_file(key, checksum, "fetch")
+        with found.file or contextlib.nullcontext(), temporary_path(key) as local_path:
+            if found.file is not None:
+                place(found.file, local_path)
+            else:
+                with open(local_path, "xb") as copy:
+                    copy.writelines(self._stream(key, found.headers["ETag"] if checksum else "", 0, None))
+            yield local_path
+
+    def _find_file(self, key: str, checksum: str, wish: str) -> Response:
+        """Return the answer to a HEAD request, with the object's file if the agent passes one."""
+        if checksum and not re.fullmatch("[0-9a-f]{32}", checksum):
+            raise invalid("checksum", f"{checksum!r} is not a checksum: give the one from stat or list")
+        target, condition = self._object_path(key), {"If-Match": f'"{checksum}"'} if checksum else {}
+
+        while True:
+            response = self._client.request("HEAD", target, headers={**condition, DESCRIPTOR_HEADER: wish})
+            if response.headers.get(DESCRIPTOR_HEADER) != "pending":
+                return response
 
     def _stream(
         self, key: str, etag: str, start: int, end: int | None, progress: Progress | None = None

@@ -1,0 +1,47 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/internal/objectcache"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// cacheInterval is the pause between two looks at the cache's disk. The cache's headroom covers
+// what others write in that time.
+const cacheInterval = time.Second
+
+// loadCache returns nil if the cache's folder cannot be used, because the agent works without it.
+func (a *agent) loadCache() (*objectcache.Cache, error) {
+	cache, err := objectcache.Load(objectcache.Config{
+		Dir: a.dir.Join(datadir.CacheDir), Limit: a.cfg.ObjectCache, MinFree: max(a.cfg.StorageMinFree, a.cfg.IngestSpoolMinFree),
+	})
+	if err != nil {
+		a.log.Warn("objects are not cached", "err", err)
+		return nil, nil
+	}
+
+	return cache, cache.Register(a.metrics)
+}
+
+// watchCache makes the cache give way to the other users of its disk, and to removed instances.
+func (a *agent) watchCache(context.Context) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("object cache", func() error {
+		for retry.Sleep(ctx, retry.NextTick(cacheInterval)) {
+			a.buckets.Cache().Yield(0)
+			if a.ready() == nil {
+				a.buckets.PruneCache()
+			}
+		}
+		return nil
+	})
+
+	a.lifecycle.started("object cache", func(ctx context.Context) error {
+		cancel()
+		return wait(ctx, done)
+	})
+	return nil
+}

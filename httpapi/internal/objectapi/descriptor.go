@@ -1,0 +1,38 @@
+package objectapi
+
+import (
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/localfile"
+)
+
+// descriptorPatience is how long a request waits for a verification or a fetch. The client then asks
+// again, so its timeout need not depend on the object's size.
+const descriptorPatience = time.Second
+
+// find returns what a HEAD request tells of an object. It has a file only if the request asks for
+// one on the unix socket.
+func (s *Service) find(c *gin.Context, at objectRef, req *getRequest) (buckets.LocalObject, error) {
+	wish, err := oneHeader(c.Request.Header, localfile.Header)
+	if err != nil {
+		return buckets.LocalObject{}, err
+	}
+	if wish != "" && wish != localfile.Present && wish != localfile.Fetch {
+		return buckets.LocalObject{}, badHeader(localfile.Header, "%q is not valid: give %s or %s", web.Clip(wish), localfile.Present, localfile.Fetch)
+	}
+
+	if wish == "" || s.cfg.Buckets == nil || !web.OnSocket(c.Request) || req.neverMatches {
+		info, err := at.store.Stat(c.Request.Context(), at.key)
+		return buckets.LocalObject{Info: info}, err
+	}
+
+	return s.cfg.Buckets.Local(c.Request.Context(), buckets.LocalRequest{
+		ID: wire.FrameDBID(c.Param("framedb_id")), Store: at.store, Key: at.key, IfMatch: req.IfMatch,
+		Fetch: wish == localfile.Fetch, Patience: descriptorPatience,
+	})
+}

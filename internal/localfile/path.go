@@ -1,0 +1,101 @@
+package localfile
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	folderPrefix = "framedb-local-"
+	// mostCopied is the size up to which an object has no file on the node, so that a link to it
+	// could not be resolved.
+	mostCopied = 128 << 10
+)
+
+// errInUse is returned when another Path holds a folder's lock.
+var errInUse = errors.New("the folder is in use")
+
+// Path is a path in a temporary folder of its own. It ends as its key does, because many libraries
+// choose the format by the extension.
+type Path struct {
+	Name string
+	lock *os.File // shows that the folder is in use; nil if the system has no locks
+}
+
+// NewPath returns a path that does not exist yet. The caller must call Remove.
+func NewPath(key string) (*Path, error) {
+	for {
+		folder, err := os.MkdirTemp("", folderPrefix)
+		if err != nil {
+			return nil, err
+		}
+
+		held, err := lock(folder)
+		if _, missing := os.Stat(folder); err != errInUse && !errors.Is(missing, fs.ErrNotExist) {
+			return &Path{Name: filepath.Join(folder, fileName(key)), lock: held}, nil
+		}
+		held.Close() // another process has taken the folder for a leftover
+	}
+}
+
+// fileName returns the last part of a key, without the characters that libraries take for patterns or protocols.
+func fileName(key string) string {
+	name := strings.Map(func(r rune) rune {
+		if (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z') || (r >= '0' && r <= '9') || r == '.' || r == '-' {
+			return r
+		}
+		return '_'
+	}, key[strings.LastIndex(key, "/")+1:])
+
+	if strings.Trim(name, ".") == "" {
+		return "object"
+	}
+	return name
+}
+
+// Place makes the path lead to the bytes of file, for as long as that is open.
+func (p *Path) Place(file *os.File, size int64) error {
+	if size > mostCopied {
+		if target := sharedPath(file); target != "" {
+			return os.Symlink(target, p.Name)
+		}
+	}
+	return p.Write(io.NewSectionReader(file, 0, size))
+}
+
+// Write creates the path as a file with the bytes of r.
+func (p *Path) Write(r io.Reader) error {
+	file, err := os.OpenFile(p.Name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+
+	_, err = io.Copy(file, r)
+	return errors.Join(err, file.Close())
+}
+
+// Remove removes the path with its folder.
+func (p *Path) Remove() error {
+	defer p.lock.Close()
+	return os.RemoveAll(filepath.Dir(p.Name))
+}
+
+// RemoveLeftovers removes the folders of this user's processes that were killed.
+func RemoveLeftovers() {
+	entries, _ := os.ReadDir(os.TempDir())
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), folderPrefix) {
+			continue
+		}
+
+		folder := filepath.Join(os.TempDir(), entry.Name())
+		if held, err := lock(folder); err == nil {
+			os.RemoveAll(folder)
+			held.Close()
+		}
+	}
+}

@@ -1,0 +1,86 @@
+//go:build unix
+
+package localfile
+
+import (
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// readWithFile reads into p, and returns the file that those bytes carry, if any.
+func readWithFile(conn *net.UnixConn, p []byte) (int, *os.File, error) {
+	control := make([]byte, unix.CmsgSpace(4))
+	n, controlLength, _, _, err := conn.ReadMsgUnix(p, control)
+	if err != nil {
+		return 0, nil, err
+	}
+
+	messages, _ := unix.ParseSocketControlMessage(control[:controlLength])
+	if len(messages) == 0 {
+		return n, nil, nil
+	}
+
+	descriptors, _ := unix.ParseUnixRights(&messages[0])
+	if len(descriptors) == 0 {
+		return n, nil, nil
+	}
+	for _, extra := range descriptors[1:] {
+		unix.Close(extra)
+	}
+	return n, os.NewFile(uintptr(descriptors[0]), "object"), nil
+}
+
+// sharedPath returns the path by which this user's other processes can open file, or "".
+func sharedPath(file *os.File) string {
+	pid, err := os.Readlink("/proc/self")
+	if err != nil {
+		return ""
+	}
+
+	// The folder is closed to them if this process has changed its user.
+	folder := "/proc/" + pid + "/fd"
+	var info unix.Stat_t
+	if unix.Stat(folder, &info) != nil || int(info.Uid) != os.Geteuid() {
+		return ""
+	}
+
+	path := fmt.Sprintf("%s/%d", folder, file.Fd())
+	again, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	again.Close()
+	return path
+}
+
+// lock locks a folder of this user until the result is closed.
+//
+// Errors: errInUse, and any other if the folder cannot be locked.
+func lock(path string) (*os.File, error) {
+	folder, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+
+	var info unix.Stat_t
+	err = unix.Fstat(int(folder.Fd()), &info)
+	if err == nil && int(info.Uid) != os.Geteuid() {
+		err = fs.ErrPermission
+	}
+	if err == nil {
+		err = unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+	}
+	if err == nil {
+		return folder, nil
+	}
+
+	folder.Close()
+	if err == unix.EWOULDBLOCK {
+		return nil, errInUse
+	}
+	return nil, err
+}
