@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/objects/pool"
@@ -19,6 +20,7 @@ type Client struct {
 	written   writeIndex
 	locations *locationCache
 	opened    *pool.Pool // connections of Objects
+	leftovers sync.Once  // removes the temporary folders of LocalObject that killed programs have left
 	// authority verifies Redis and Sentinel.
 	authority *redisdial.Authority
 	// maxSilence is maxSilence, except in tests.
