@@ -28,13 +28,13 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/prefetch", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/pattern", "internal/peerauth", "internal/placement", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/objecttar", "internal/pattern", "internal/peerauth", "internal/placement", "internal/prefetch", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
 	{"internal/testkit", []string{"client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "internal/objectcache", "raftstore"}, "only tests import it"},
@@ -55,6 +55,8 @@ var layers = []struct {
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
 	{"internal/metadata", []string{"client/wire", "internal/framekeys"}, "programs and agents read metadata by the same rules"},
 	{"internal/objectdir", []string{"client/objects", "client/wire"}, "the object commands and ingest name and list objects by the same rules"},
+	{"internal/objecttar", []string{"client/objects", "client/wire"}, "the agent writes what the command line reads"},
+	{"internal/prefetch", []string{"client/objects"}, "the API asks for what the object stores do"},
 	{"internal/demand", nil, "it only decides, from what cameras and consumers tell it"},
 	{"internal/rawjpeg", []string{"client/wire", "internal/video"}, "the API and the command line encode raw frames in the same way"},
 	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/video"}, "agents and the command line read recordings by the same rules"},
@@ -77,7 +79,7 @@ var layers = []struct {
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
 	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }

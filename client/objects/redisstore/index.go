@@ -13,13 +13,16 @@ import (
 
 // ListSorted reads the index, and removes the entries that it finds to be obsolete.
 func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (page objects.Page, err error) {
+	page, err := listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (page objects.Page, err error) {
 		err = b.read(ctx, func(ctx context.Context, rdb *redis.Client) (err error) {
 			page, err = b.indexPage(ctx, rdb, opts.Prefix, after, limit)
 			return err
 		})
 		return page, err
 	})
+
+	b.prefetch(ctx, page.Objects)
+	return page, err
 }
 
 // indexPage implements listing.Fetch.

@@ -25,7 +25,7 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 
 // ListSorted implements objects.Sorter.
 func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
-	return listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
+	page, err := listing.Walk(ctx, opts, func(ctx context.Context, after string, limit int) (objects.Page, error) {
 		page, err := b.page(ctx, opts.Prefix, after, limit)
 		if err != nil {
 			return page, err
@@ -36,6 +36,9 @@ func (b *Backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 		page.Objects = slices.DeleteFunc(page.Objects, func(o objects.Info) bool { return o.Key.Validate() != nil })
 		return page, err
 	})
+
+	b.prefetch(ctx, page.Objects)
+	return page, err
 }
 
 // skipFrames returns the key after which a listing continues at a frame that an old client
