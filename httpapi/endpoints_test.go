@@ -161,6 +161,7 @@ func endpoints() []endpoint {
 		{"POST", "/v1/leases/:lease/release", "/v1/leases/me/release", `{"cluster":"alpha"}`, nil, 0},
 
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects", path: "/v1/framedbs/alpha-redis-node-1/objects"},
+		{method: "GET", route: "/v1/framedbs/:framedb_id/tar", path: "/v1/framedbs/alpha-redis-node-1/tar"},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
 		{method: "HEAD", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
 		{method: "PUT", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},

@@ -64,7 +64,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`
 		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session)$`
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
-		stored       = `/objects`
+		stored       = `/(objects|tar$)`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
 		{"writer", "sources=* instances=*", publicRoutes + "|" + frames + "|" + stored},

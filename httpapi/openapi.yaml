@@ -1611,6 +1611,27 @@ paths:
       responses:
         '200': {description: a page, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectPage'}}}}
         default: *failure
+  /v1/framedbs/{framedb_id}/tar:
+    parameters: [*framedbParameter]
+    get:
+      operationId: getTar
+      tags: [objects]
+      summary: Read the objects whose keys begin with a prefix, as one tar
+      description: >-
+        The entries are in the order of their keys. Each has PAX records that begin with `SCHILY.xattr.user.framedb.`: `key`,
+        `checksum`, and if the object has them, `content_type`, `user` (a JSON object), `created`, `modified` and `expires`.
+        The tar omits frames, invalid keys, objects that are deleted meanwhile, and keys that the token does not allow. After
+        a failure it ends inside an entry, and the connection closes. If the failure lies between two objects, a global header
+        comes first. Its `comment` has the failure as JSON, with the field `key` if an object could not be read. The limits
+        on speed and concurrency are those of reading an object.
+      parameters:
+      - {name: prefix, in: query, schema: {type: string, maxLength: 255}}
+      - {name: after, in: query, description: omits the keys up to and including this one; use it to resume, schema: {type: string, maxLength: 255}}
+      - {name: last, in: query, description: omits the keys after this one, schema: {type: string, maxLength: 255}}
+      - {name: crc32, in: query, description: "adds each object's CRC-32 as 8 hexadecimal digits, for clients without xxh3: in the record `crc32`, or else in a file `.crc32` that follows the object", schema: {type: boolean}}
+      responses:
+        '200': {description: the tar, content: {application/x-tar: {schema: {type: string, contentMediaType: application/x-tar}}}}
+        default: *failure
   /v1/framedbs/{framedb_id}/objects/{key}:
     parameters:
     - *framedbParameter

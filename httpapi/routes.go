@@ -160,6 +160,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Post("/v1/leases/:lease/release", web.Strict(s.frames.ReleaseLease)),
 
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath),
 		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath),
 		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath),
