@@ -27,7 +27,8 @@ An empty object whose key ends with a slash becomes a directory.
 
 Files that already have the same bytes are skipped. An incomplete file is named
 <FILE>.<checksum>.part, and repeating the command resumes it. It is renamed after
-its checksum is verified.`,
+its checksum is verified. Small objects of a directory arrive together, in tars
+from the agent.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
@@ -113,8 +114,12 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 	}
 	list = slices.DeleteFunc(list, func(o objects.Info) bool { return objectdir.IsFolder(o) && makeFolder(o.Key, from.Key, dir) == nil })
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
+	list = s.getSmallObjects(ctx, from, dir, list, parallel, t)
 	each(ctx, parallel, list, func(ctx context.Context, info objects.Info) {
 		m, err := getBelow(ctx, at, info, from.Key, dir, t)
+		if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field != "framedb_id" {
+			return // it was deleted after the listing
+		}
 		t.end(m, err)
 	})
 	return t.finish(ctx)

@@ -46,9 +46,21 @@ func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectSto
 // restObjects returns a backend that accesses an instance's objects through the session's
 // agent.
 func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststore.Backend, error) {
-	addr, err := s.client.Addr(ctx)
+	base, web, err := s.transferClient(ctx)
 	if err != nil {
 		return nil, err
+	}
+
+	rest := reststore.New(reststore.Config{Base: base, HTTP: web, ID: id})
+	s.closers = append(s.closers, rest.Close)
+	return rest, nil
+}
+
+// transferClient returns the URL of the session's agent, and a client without a timeout.
+func (s *session) transferClient(ctx context.Context) (base string, web *http.Client, err error) {
+	addr, err := s.client.Addr(ctx)
+	if err != nil {
+		return "", nil, err
 	}
 	transport := &http.Transport{
 		MaxIdleConnsPerHost: maxParallel, IdleConnTimeout: time.Minute, ExpectContinueTimeout: 10 * time.Second,
@@ -56,7 +68,7 @@ func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststor
 	}
 	if ca := os.Getenv(client.EnvCACert); ca != "" {
 		if transport.DialTLSContext, err = certs.DialTLS(ca, 5*time.Second, slog.New(slog.DiscardHandler)); err != nil {
-			return nil, err
+			return "", nil, err
 		}
 	}
 	if socket, ok := strings.CutPrefix(addr, "unix://"); ok {
@@ -67,11 +79,9 @@ func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststor
 	}
 	tokens, err := token.Open(os.Getenv(client.EnvTokenFile))
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
-	rest := reststore.New(reststore.Config{Base: strings.TrimSuffix(addr, "/"), HTTP: tokens.Client(&http.Client{Transport: transport}), ID: id})
-	s.closers = append(s.closers, rest.Close)
-	return rest, nil
+	return strings.TrimSuffix(addr, "/"), tokens.Client(&http.Client{Transport: transport}), nil
 }
 
 // copyObject copies one object. If both stores go through the agent, the agent copies it.
