@@ -101,6 +101,14 @@ def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
         raise
 
 
+def read_body(response: http.client.HTTPResponse, n: int | None) -> bytes:
+    """Return the next bytes of a download, or none if it has broken off and must be resumed."""
+    try:
+        return response.read(n)
+    except (OSError, http.client.HTTPException):
+        return b""
+
+
 class Agent:
     """One address of an agent, with its idle connections."""
 
@@ -241,6 +249,7 @@ class Agent:
             if not response.will_close and response.isclosed() and len(self._idle) < _MAX_IDLE:
                 self._idle.append(connection)
                 return
+        response.close()  # it has the socket if the server announced to close the connection
         connection.close()
 
     def close(self) -> None:

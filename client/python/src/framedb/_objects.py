@@ -16,7 +16,8 @@ from urllib.parse import quote
 
 from ._client import Client, path
 from ._errors import invalid
-from ._http import DESCRIPTOR_HEADER, Agent, Response
+from ._folder import Folder
+from ._http import DESCRIPTOR_HEADER, Agent, Response, read_body
 from ._object_file import ObjectFile
 from ._settings import read_token
 from ._values import header_text, header_value, meta_headers
@@ -59,6 +60,7 @@ class Objects:
     def __init__(self, client: Client, framedb_id: str) -> None:
         self._client = client
         self._base = path("framedbs", framedb_id, "objects")
+        self._tar = path("framedbs", framedb_id, "tar")
 
     def _object_path(self, key: str) -> str:
         if not key or any(part in (".", "..") for part in key.split("/")):
@@ -212,13 +214,13 @@ class Objects:
             remaining = int(response.headers["Content-Length"])
             size = remaining if size is None else size
             try:
-                while remaining and (chunk := _read(response, min(remaining, _CHUNK_SIZE))):
+                while remaining and (chunk := read_body(response, min(remaining, _CHUNK_SIZE))):
                     offset, remaining = offset + len(chunk), remaining - len(chunk)
                     if progress:
                         progress(offset - start, size)
                     yield chunk
                 if not remaining:
-                    _read(response, None)
+                    read_body(response, None)
                     return
             finally:
                 agent.release(connection, response)
@@ -243,6 +245,20 @@ class Objects:
         """Yield the objects whose keys begin with the prefix."""
         for fields in self._client.pages(self._base, {"prefix": prefix}, "objects"):
             yield ObjectInfo.of(fields)
+
+    def items(self, prefix: str = "", *, after: str = "") -> Iterator[tuple[ObjectInfo, bytes]]:
+        """Yield the metadata and the bytes of each object whose key begins with the prefix, in the order of the keys.
+
+        All arrive in one request, which resumes if an agent fails. `after` omits the keys up to and including it.
+        Frames, and objects that are deleted meanwhile, are left out. So are damaged objects: after the last item,
+        an Error with the code "corrupt" names them.
+        """
+
+        def get(key: str, checksum: str) -> bytes:
+            return b"".join(self._stream(key, f'"{checksum}"', 0, None))
+
+        for fields, data in Folder(self._client, self._tar, prefix, after, get):
+            yield ObjectInfo.of(fields), data
 
     def delete(self, key: str) -> None:
         """Delete an object. Raises NotFoundError."""
@@ -273,14 +289,6 @@ class _CallerError(Exception):
 
     def __init__(self, error: Exception) -> None:
         self.error = error
-
-
-def _read(response: http.client.HTTPResponse, n: int | None) -> bytes:
-    """Return the next bytes of a download, or none if it has broken off and must be resumed."""
-    try:
-        return response.read(n)
-    except (OSError, http.client.HTTPException):
-        return b""
 
 
 def _as_bytes(chunk: Any) -> memoryview:
