@@ -51,7 +51,7 @@ type bench struct {
 	rounds, starts, kills int
 	agents                int
 	slot, idle            time.Duration
-	json                  bool
+	json, small           bool
 
 	database int // process ID of the latest startDatabase
 	rows     []row
@@ -100,6 +100,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
+	f.BoolVar(&b.small, "small", false, "give the group s3 little data, to check that it works; its figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {

@@ -1,199 +1,289 @@
 package main
 
 import (
-	"bytes"
-	"context"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-
-	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
-	s3AccessKey = "bench"
-	s3SecretKey = "the-token-of-the-benchmark"
-	s3Disk      = "disk"
-	// s3Stored is how many bytes the puts of one size store before they reuse keys.
+	// segmentSize is ten seconds of video at 4 Mbit/s.
+	segmentSize = 5_000_000
+	partSize    = 8 << 20
+	// largeRounds limits the rounds with large objects, each of which takes half a minute.
+	largeRounds = 3
+	// s3Stored is how many bytes the puts of one small size store before they reuse keys.
 	s3Stored = 64 << 20
 )
 
-// s3Bucket is a bucket with the processes that serve it.
-type s3Bucket struct {
+// s3Sizes says how much the group s3 stores.
+type s3Sizes struct {
+	large, multipart, upload int // bytes
+	segments, listed         int // objects
+}
+
+func (b *bench) s3Sizes() s3Sizes {
+	if b.small {
+		return s3Sizes{large: 16 << 20, multipart: 2 * partSize, upload: 32 << 20, segments: 2, listed: 50}
+	}
+	return s3Sizes{large: 256 << 20, multipart: 64 << 20, upload: 2 << 30, segments: 16, listed: 1000}
+}
+
+// s3Comparison runs the same calls on FrameDB and its peers. Unlike the other ratios, these are
+// FrameDB's cost divided by MinIO's, so lower is better. The goals are for a bucket.
+type s3Comparison struct {
 	*bench
-	client *minio.Core
-	name   string
-	pids   []int
-	puts   int
+	s3Sizes
+	instance, bucket, cluster *s3System
+	minio, seaweed            *s3System
 }
 
-// measureS3 compares the processor time of S3 calls with SeaweedFS. Unlike the other ratios,
-// these are FrameDB's cost divided by the peer's, so lower is better.
+// measureS3 compares the processor time and the disk usage of S3 calls with MinIO and SeaweedFS.
 func measureS3(b *bench) {
-	disk, memory := b.startS3()
-	if name := "S3: growth of the agent's memory for an upload of 2 GiB"; !b.skips(name) {
-		b.report(name, disk.uploadLarge(), "MiB", goal{upper: 256}, "8 MiB parts, 10 at a time")
-		disk, memory = b.startS3() // the database is still flushing
+	sizes := b.s3Sizes()
+	if name := "S3: growth of the agent's memory for an upload of " + sizeName(sizes.upload); !b.skips(name) {
+		check(b.try(func(b *bench) {
+			b.report(name+", bucket", b.startBucket().uploadLarge(sizes.upload), "MiB", goal{upper: 256}, "8 MiB parts, 10 at a time")
+		}))
 	}
-	weed, err := exec.LookPath("weed")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "bench: skipping the comparison with SeaweedFS: weed is not in PATH; conda-forge has it as the package seaweedfs")
-		return
-	}
-	buckets := []*s3Bucket{disk, memory, b.startSeaweed(weed)}
-	for _, c := range []struct {
-		size     int
-		put, get [2]float64 // the goals for a persistent instance and a cluster
-	}{
-		{4 << 10, [2]float64{0.8, 0.5}, [2]float64{0.8, 0.8}},
-		{100 << 10, [2]float64{1, 0.6}, [2]float64{1, 1}},
-		{1 << 20, [2]float64{1.7, 0.8}, [2]float64{2, 1.5}},
-		{16 << 20, [2]float64{1.7, 1}, [2]float64{3, 2}},
-	} {
-		data := newData(c.size)
-		b.compareS3("put "+sizeName(c.size), buckets, c.put, func(s *s3Bucket) error {
-			s.puts++
-			return s.put(fmt.Sprint(c.size, "/", s.puts%(s3Stored/c.size)), data)
-		})
-		for _, s := range buckets {
-			check(s.put("read", data))
+
+	for _, program := range []string{"weed", "minio"} {
+		if _, err := exec.LookPath(program); err != nil {
+			fmt.Fprintf(os.Stderr, "bench: skipping the comparisons of S3: %s is not in PATH; conda-forge has the packages seaweedfs and minio-server\n", program)
+			return
 		}
-		b.compareS3("get "+sizeName(c.size), buckets, c.get, func(s *s3Bucket) error { return s.get("read", "", c.size) })
 	}
-	b.compareS3("get 64 KiB of 16 MiB", buckets, [2]float64{2, 1.5}, func(s *s3Bucket) error {
-		return s.get("read", fmt.Sprintf("bytes=%d-%d", 9_000_000, 9_000_000+64<<10-1), 64<<10)
-	})
+
+	c := &s3Comparison{bench: b, s3Sizes: sizes}
+	seaweed, awaitSeaweed := b.startSeaweed() // it needs longest
+	c.instance, c.bucket, c.cluster, c.minio, c.seaweed = b.startInstance(), b.startBucket(), b.startS3Cluster(), b.startMinIO(), seaweed
+	awaitSeaweed()
+
+	c.checkSynced()
+	c.compareLarge()
+	c.compareSmall()
 }
 
-// compareS3 reports the cost of op in the first two buckets against the third.
-func (b *bench) compareS3(label string, buckets []*s3Bucket, goals [2]float64, op func(*s3Bucket) error) {
-	if b.skips("S3: " + label) {
+// onDisk returns the systems that keep objects on disk.
+func (c *s3Comparison) onDisk() []*s3System {
+	return []*s3System{c.instance, c.bucket, c.minio, c.seaweed}
+}
+
+// checkSynced ends the comparison if a system acknowledges a put that is not on its disk.
+func (c *s3Comparison) checkSynced() {
+	for _, s := range c.onDisk() {
+		s.syncFiles()
+		check(s.put("synced", newData(segmentSize)))
+
+		unsynced, err := s.unsynced()
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "bench: cannot check that %s syncs, which needs Linux 6.5: %v\n", s.name, err)
+		} else if unsynced > segmentSize/10 {
+			check(fmt.Errorf("%s has acknowledged a put of 5 MB while %d bytes are not on the disk", s.name, unsynced))
+		}
+	}
+}
+
+// largeKind is a way to store large objects.
+type largeKind struct {
+	label            string
+	size, count      int // of the objects in one round
+	put              func(s *s3System, key string, data []byte) error
+	putGoal, getGoal float64 // the gets of a kind without getGoal only check its size
+	written          string  // the figure of written bytes to which it adds
+}
+
+// compareLarge gives each object a new key, so that it can also compare what reaches the disk.
+func (c *s3Comparison) compareLarge() {
+	const single, inParts = "puts", "multipart puts"
+	kinds := []largeKind{
+		{"5 MB", segmentSize, c.segments, (*s3System).put, 1.3, 1.3, single},
+		{sizeName(c.large), c.large, 1, (*s3System).put, 1.3, 1, single},
+		{sizeName(c.multipart) + " in parts", c.multipart, 1, (*s3System).putParts, 2, 0, inParts},
+	}
+	kinds = slices.DeleteFunc(kinds, func(k largeKind) bool { return c.skips("S3: put "+k.label) && c.skips("S3: get "+k.label) })
+	if len(kinds) == 0 {
 		return
 	}
-	var costs [3][]float64
-	for round := range b.rounds + 1 { // the first is the warm-up
-		for turn := range buckets {
-			i := (round + turn) % len(buckets)
-			if cost := buckets[i].cost(op); round > 0 {
-				costs[i] = append(costs[i], cost)
+
+	empty := map[*s3System]float64{}
+	for _, s := range c.onDisk() {
+		empty[s] = s.diskUsage()
+	}
+	for _, kind := range kinds {
+		c.compareKind(kind)
+	}
+
+	for _, figure := range []struct {
+		name string
+		goal float64
+	}{{single, 1.2}, {inParts, 2.2}} {
+		if c.bucket.accepted[figure.name] > 0 {
+			c.reportFactor("bytes written for a byte, "+figure.name, figure.goal, func(s *s3System) float64 {
+				return s.written[figure.name] / s.accepted[figure.name]
+			})
+		}
+	}
+
+	left := c.deleteHalf(kinds)
+	retry.Sleep(c.ctx, 7*time.Second) // one quick sweep
+	if left > 0 {
+		c.reportFactor("disk for a stored byte, 7 s after deleting half", 1.2, func(s *s3System) float64 { return (s.diskUsage() - empty[s]) / left })
+	}
+}
+
+func (k largeKind) key(i int) string {
+	return fmt.Sprint("large/", strings.ReplaceAll(k.label, " ", "-"), "/", i)
+}
+
+func (c *s3Comparison) compareKind(k largeKind) {
+	data, systems := newData(k.size), c.onDisk()
+	puts, gets := costs{}, costs{}
+	gib := float64(k.count*k.size) / (1 << 30)
+
+	for round := range min(c.rounds, largeRounds) {
+		for turn := range systems {
+			s := systems[(round+turn)%len(systems)]
+			before := s.bytesWritten()
+			puts[s] = append(puts[s], s.processorTime(func() {
+				for i := range k.count {
+					check(k.put(s, k.key(round*k.count+i), data))
+				}
+				s.awaitIdleDisk()
+			})/gib)
+			s.written[k.written] += s.bytesWritten() - before
+			s.accepted[k.written] += float64(k.count * k.size)
+
+			gets[s] = append(gets[s], s.processorTime(func() {
+				for i := range k.count {
+					check(s.get(k.key(round*k.count+i), "", k.size))
+				}
+			})/gib)
+		}
+	}
+
+	c.reportCosts("put "+k.label, puts, k.putGoal, "%.1f s/GiB")
+	if k.getGoal > 0 {
+		c.reportCosts("get "+k.label, gets, k.getGoal, "%.1f s/GiB")
+	}
+}
+
+// deleteHalf deletes every second large object, and returns the bytes that each system still stores.
+func (c *s3Comparison) deleteHalf(kinds []largeKind) (left float64) {
+	odd := false
+	for _, k := range kinds {
+		for i := range k.count * min(c.rounds, largeRounds) {
+			odd = !odd
+			if !odd {
+				left += float64(k.size)
+				continue
+			}
+			for _, s := range c.onDisk() {
+				check(s.delete(k.key(i)))
 			}
 		}
 	}
-	for i, kind := range []string{"persistent", "memory"} {
-		ratios := make([]float64, b.rounds)
-		for round := range ratios {
-			ratios[round] = costs[i][round] / costs[2][round]
+	return left
+}
+
+func (c *s3Comparison) compareSmall() {
+	c.compareCalls("get 64 KiB of 5 MB", c.onDisk(), 1, nil, func(s *s3System) error {
+		offset := s.next() * 1_234_567 % (segmentSize - 64<<10)
+		return s.get("synced", fmt.Sprintf("bytes=%d-%d", offset, offset+64<<10-1), 64<<10)
+	})
+
+	all := append(c.onDisk(), c.cluster)
+	for _, size := range []int{4 << 10, 100 << 10, 1 << 20} {
+		data := newData(size)
+		c.compareCalls("put "+sizeName(size), all, 0, nil, func(s *s3System) error {
+			return s.put(fmt.Sprint(size, "/", s.next()%(s3Stored/size)), data)
+		})
+		c.compareCalls("get "+sizeName(size), all, 0, func(s *s3System) { check(s.put("read", data)) }, func(s *s3System) error {
+			return s.get("read", "", size)
+		})
+	}
+
+	fill := func(s *s3System) {
+		for i := range c.listed {
+			check(s.put(fmt.Sprintf("listed/%04d", i), newData(100)))
 		}
+	}
+	c.compareCalls(fmt.Sprintf("list %d objects", c.listed), all, 0, fill, func(s *s3System) error { return s.list("listed/", c.listed) })
+}
+
+// compareCalls repeats a short call for one slot in each round. prepare may be nil, and a
+// bucketGoal of 0 is none.
+func (c *s3Comparison) compareCalls(label string, systems []*s3System, bucketGoal float64, prepare func(*s3System), call func(*s3System) error) {
+	if c.skips("S3: " + label) {
+		return
+	}
+	for _, s := range systems {
+		if prepare != nil {
+			prepare(s)
+		}
+		s.awaitIdleDisk()
+	}
+
+	measured := costs{}
+	for round := range c.rounds + 1 { // the first is the warm-up
+		for turn := range systems {
+			s, calls := systems[(round+turn)%len(systems)], 0
+			seconds := s.processorTime(func() {
+				for start := time.Now(); calls < 3 || time.Since(start) < c.slot; calls++ {
+					check(call(s))
+				}
+			})
+			if round > 0 {
+				measured[s] = append(measured[s], 1e3*seconds/float64(calls))
+			}
+		}
+	}
+	c.reportCosts(label, measured, bucketGoal, "%.2f ms")
+}
+
+// costs has the processor time of each round.
+type costs map[*s3System][]float64
+
+// reportCosts adds a row for each of FrameDB's systems that was measured.
+func (c *s3Comparison) reportCosts(label string, measured costs, bucketGoal float64, format string) {
+	typical := func(s *s3System) float64 { return median(slices.Clone(measured[s])) }
+	for _, s := range []*s3System{c.instance, c.bucket, c.cluster} {
+		var ratios []float64
+		for round, cost := range measured[s] {
+			ratios = append(ratios, cost/measured[c.minio][round])
+		}
+		if len(ratios) == 0 {
+			continue
+		}
+
 		ratio, cut := median(ratios), cutOff(len(ratios))
-		b.report(fmt.Sprintf("S3: %s, %s, processor time", label, kind), ratio, fmt.Sprintf("× (%.2f-%.2f)", ratios[cut], ratios[len(ratios)-1-cut]),
-			goal{upper: goals[i]}, fmt.Sprintf("%.0f µs; SeaweedFS: %.0f µs", median(slices.Clone(costs[i])), median(slices.Clone(costs[2]))))
+		unit := fmt.Sprintf("× (%.2f-%.2f)", ratios[cut], ratios[len(ratios)-1-cut])
+		c.report(fmt.Sprintf("S3: %s, %s, processor time", label, s.name), ratio, unit, c.goalOf(s, bucketGoal), describeEach(format, typical, s, c.minio, c.seaweed))
 	}
 }
 
-// cost repeats op for one slot, and returns the microseconds of processor time that a call
-// takes in this process and in the servers.
-func (s *s3Bucket) cost(op func(*s3Bucket) error) float64 {
-	pids, calls := append([]int{os.Getpid()}, s.pids...), 0
-	before := cpuTime(pids...)
-	for start := time.Now(); calls < 3 || time.Since(start) < s.slot; calls++ {
-		check(op(s))
+func (c *s3Comparison) reportFactor(label string, bucketGoal float64, value func(*s3System) float64) {
+	for _, s := range []*s3System{c.instance, c.bucket} {
+		c.report(fmt.Sprintf("S3: %s, %s", label, s.name), value(s), "bytes", c.goalOf(s, bucketGoal), describeEach("%.2f", value, c.minio, c.seaweed))
 	}
-	return float64((cpuTime(pids...) - before).Microseconds()) / float64(calls)
 }
 
-func (s *s3Bucket) put(key string, data []byte) error {
-	return errOf(s.client.PutObject(s.ctx, s.name, key, bytes.NewReader(data), int64(len(data)), "", "", minio.PutObjectOptions{DisableContentSha256: true}))
+func (c *s3Comparison) goalOf(s *s3System, bucketGoal float64) goal {
+	if s != c.bucket {
+		return goal{}
+	}
+	return goal{upper: bucketGoal}
 }
 
-func (s *s3Bucket) get(key, byteRange string, size int) error {
-	var opts minio.GetObjectOptions
-	if byteRange != "" {
-		opts.Set("Range", byteRange)
+func describeEach(format string, value func(*s3System) float64, systems ...*s3System) string {
+	var parts []string
+	for _, s := range systems {
+		parts = append(parts, s.name+": "+fmt.Sprintf(format, value(s)))
 	}
-	body, _, _, err := s.client.GetObject(s.ctx, s.name, key, opts)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	n, err := io.Copy(io.Discard, body)
-	if err == nil && n != int64(size) {
-		return fmt.Errorf("read %d of %d bytes", n, size)
-	}
-	return err
-}
-
-// uploadLarge uploads 2 GiB as the AWS CLI does, and returns how far the agent's peak memory
-// is above its memory before.
-func (s *s3Bucket) uploadLarge() (mib float64) {
-	const size = 2 << 30
-	file := must(os.Create(filepath.Join(s.tempDir(), "large")))
-	defer file.Close()
-	check(file.Truncate(size))
-	before, _ := memoryMiB(s.pids[0])
-	must(s.client.Client.PutObject(s.ctx, s.name, "large", file, size, minio.PutObjectOptions{PartSize: 8 << 20, NumThreads: 10, DisableContentSha256: true}))
-	_, peak := memoryMiB(s.pids[0])
-	return peak - before
-}
-
-func (b *bench) openBucket(addr, name string, pids ...int) *s3Bucket {
-	options := &minio.Options{Creds: credentials.NewStaticV4(s3AccessKey, s3SecretKey, ""), Region: "us-east-1", MaxRetries: 1}
-	return &s3Bucket{bench: b, client: must(minio.NewCore(addr, options)), name: name, pids: pids}
-}
-
-// startS3 starts an agent with tokens, a persistent instance and a cluster, all with their
-// default settings.
-func (b *bench) startS3() (disk, memory *s3Bucket) {
-	a, addr, tokens := b.newAgent(), fmt.Sprint("127.0.0.1:", freePorts(1)[0]), filepath.Join(b.tempDir(), "tokens")
-	check(os.WriteFile(tokens, []byte(s3AccessKey+" writer "+s3SecretKey), 0o600))
-	a.env = append(a.env, "FRAMEDB_S3_LISTEN="+addr, "FRAMEDB_API_TOKENS_FILE="+tokens)
-	b.start(a)
-	b.createCluster(a, 1)
-	must(a.api.CreateStorage(b.ctx, wire.CreateStorage{ID: s3Disk, StorageSpec: wire.StorageSpec{NodeTag: benchTag}}, timeout))
-	database := slices.Concat(a.serverPIDs("mariadbd"), a.serverPIDs("tidb"))
-	if len(database) == 0 {
-		check(fmt.Errorf("the instance %s has no process after %v", s3Disk, timeout))
-	}
-	return b.openBucket(addr, s3Disk, append([]int{a.Pid}, database...)...), b.openBucket(addr, string(benchCluster), append([]int{a.Pid}, a.serverPIDs("redis")...)...)
-}
-
-// startSeaweed starts SeaweedFS on loopback, without telemetry and otherwise with its defaults.
-func (b *bench) startSeaweed(weed string) *s3Bucket {
-	dir, ports := b.tempDir(), freePorts(8)
-	identities := fmt.Sprintf(`{"identities": [{"name": "bench", "actions": ["Admin"], "credentials": [{"accessKey": %q, "secretKey": %q}]}]}`, s3AccessKey, s3SecretKey)
-	check(os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))
-	args := []string{
-		"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-s3", "-s3.config=s3.json", "-s3.port.iceberg=0",
-		"-s3.localSocket=" + filepath.Join(dir, "s3.sock"), "-filer.localSocket=" + filepath.Join(dir, "filer.sock"), "-volume.max=32",
-	}
-	for i, server := range []string{"s3", "master", "volume", "filer"} {
-		args = append(args, fmt.Sprintf("-%s.port=%d", server, ports[2*i]), fmt.Sprintf("-%s.port.grpc=%d", server, ports[2*i+1]))
-		socket := fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", server, ports[2*i+1]) // no flag moves it
-		b.cleanup(func() error { return os.RemoveAll(socket) })
-	}
-	cmd := command(weed, args)
-	cmd.Dir = dir
-	server := b.startServer(cmd, dir)
-	b.cleanup(server.Kill) // a clean shutdown waits for ten seconds
-	s := b.openBucket(fmt.Sprint("127.0.0.1:", ports[0]), "peer", server.Pid)
-	server.await(b.ctx, func(ctx context.Context) error { return s.client.MakeBucket(ctx, s.name, minio.MakeBucketOptions{}) })
-	server.await(b.ctx, func(context.Context) error { return s.put("ready", newData(1<<20)) })
-	return s
-}
-
-// freePorts returns n loopback ports that were free a moment ago.
-func freePorts(n int) (ports []int) {
-	for range n {
-		l := must(net.Listen("tcp", "127.0.0.1:0"))
-		defer l.Close()
-		ports = append(ports, l.Addr().(*net.TCPAddr).Port)
-	}
-	return ports
+	return strings.Join(parts, "; ")
 }
