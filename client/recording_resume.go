@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -58,7 +59,8 @@ func (s *resumable) resume(last time.Time) error {
 	}
 
 	s.clip = clip
-	if clip.Covers.From.After(last) || len(clip.Covers.Unreachable) > len(former.Covers.Unreachable) {
+	isNew := func(id wire.FrameDBID) bool { return !slices.Contains(former.Covers.Unreachable, id) }
+	if clip.Covers.From.After(last) || slices.ContainsFunc(clip.Covers.Unreachable, isNew) {
 		return wire.Errorf(wire.CodeUnavailable, "the recording is incomplete, because its part after %s has expired or become unreachable", last.Format(time.RFC3339))
 	}
 	return nil

@@ -25,15 +25,22 @@ func (c *Client) Recording(ctx context.Context, source wire.SourceID, period wir
 // RecordingMP4 writes a period of a source's recording to w as MP4, without its gaps.
 // in.From is required. The call is not retried, and after an error the video is incomplete.
 //
-// Errors: those of [Client.Recording] and of w; ErrConflict (the period cannot be one video).
+// Errors: those of [Client.Recording] and of w; ErrConflict (the period cannot be one video);
+// ErrUnavailable, after the rest was written, if an instance that did not answer may hold a part of it.
 func (c *Client) RecordingMP4(ctx context.Context, source wire.SourceID, period wire.Period, w io.Writer) error {
 	clip, err := c.OpenRecording(source).MP4(ctx, period, RecordingOptions{NoWait: true})
 	if err != nil {
 		return err
 	}
 	defer clip.Close()
-	_, err = io.Copy(w, clip)
-	return err
+	if _, err := io.Copy(w, clip); err != nil {
+		return err
+	}
+
+	if covers := clip.Covers; len(covers.Unreachable) > 0 && (len(covers.Gaps) > 0 || period.To.IsZero()) {
+		return wire.Errorf(wire.CodeUnavailable, "the video may be incomplete, because %v did not answer: ask again later", covers.Unreachable)
+	}
+	return nil
 }
 
 func recordingRequest(source wire.SourceID, period wire.Period) request {

@@ -1444,6 +1444,7 @@ paths:
                   results: {type: integer}
                   all: &marks {type: array, items: {type: integer}, description: 'the first result in each thousandth of the period, in milliseconds since 1970'}
                   labels: {type: object, additionalProperties: *marks, description: the first 200 labels}
+                  unreachable: {type: array, items: {type: string}, description: the persistent instances that did not answer; they may fill the gaps}
                   gaps: {type: array, items: {type: object, properties: {from: {type: string}, to: {type: string}}}}
         default: *failure
   /v1/recorded-stages:

@@ -64,10 +64,14 @@ func (fl *periodFlags) find(ctx context.Context, s *session, source string, segm
 		return p, wire.Recording{}, err
 	}
 	found, err := s.client.Recording(ctx, wire.SourceID(source), p, segments)
-	if len(found.Unreachable) > 0 {
-		s.note("warning: %s did not answer, and may hold more of this recording", join(found.Unreachable))
-	}
+	s.noteUnreachable(found.Unreachable)
 	return p, found, err
+}
+
+func (s *session) noteUnreachable(instances []wire.FrameDBID) {
+	if len(instances) > 0 {
+		s.note("warning: %s did not answer, and may hold more of this recording", join(instances))
+	}
 }
 
 // findWhole is like find for a command that reads the recording. It prints the gaps, and where

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,6 +58,13 @@ func (s *session) getClip(ctx context.Context, source, file string, o periodFlag
 		return err
 	}
 	defer clip.Close()
+
+	// An instance may have failed since the listing.
+	if now := clip.Covers.Unreachable; len(now) > 0 && !slices.Equal(now, found.Unreachable) {
+		found.Unreachable = now
+		s.noteUnreachable(now)
+	}
+
 	covers := cmp.Or(clip.Covers.Period, wire.Period{From: found.Ranges[0].From, To: found.Ranges[len(found.Ranges)-1].To})
 	if early := (wire.Period{From: covers.From, To: p.From}); p.From.Sub(covers.From) >= 100*time.Millisecond {
 		s.note("the video begins at the keyframe of %s, %s before --from", localTime(covers.From), lengthOf(early))
@@ -95,6 +103,8 @@ func (s *session) getStill(ctx context.Context, source, file string, o periodFla
 		return err
 	}
 	defer frames.Close()
+	s.noteUnreachable(frames.Covers.Unreachable)
+
 	next, stop := iter.Pull2(frames.All())
 	defer stop()
 	f, err, found := next()

@@ -2,7 +2,7 @@
 import { get, path } from './api.js';
 import { drawBoxes } from './boxes.js';
 import { scaleBoxes } from './scale.js';
-import { orNothing, periodQuery } from './timeline.js';
+import { orMissing, periodQuery } from './timeline.js';
 
 // A result is shown from `early` milliseconds before its time, because the video's times differ slightly, until the next one or for `hold`.
 const early = 20;
@@ -30,9 +30,9 @@ export class Playback {
 	async load(source, covers, signal) {
 		const [from, to] = [Date.parse(covers.from), Date.parse(covers.to)];
 		const skipsGap = covers.gaps.some((gap) => Date.parse(gap.from) > from && Date.parse(gap.to) < to);
-		const text = source && await orNothing(get(`v1/recordings/${path(source)}/results?${periodQuery(from, to)}`, { as: 'text', signal }));
+		const text = source && await orMissing(get(`v1/recordings/${path(source)}/results?${periodQuery(from, to)}`, { as: 'text', signal }));
 
-		const results = (text || '').split('\n').filter(Boolean).map((line) => JSON.parse(line));
+		const results = (typeof text === 'string' ? text : '').split('\n').filter(Boolean).map((line) => JSON.parse(line));
 		this.#results = results.map(({ time, meta }) => ({ at: Date.parse(time), meta }));
 		this.#period = skipsGap ? null : { from, to };
 		drawBoxes(this.video, null);

@@ -80,13 +80,14 @@ export function recording(id, signal) {
 			return;
 		}
 		const { body: clip, headers } = await send(`${route}?${query}`, { as: 'blob', signal: requestSignal });
-		await playback.load(line.stage(), JSON.parse(headers.get('X-Framedb-Covers')), requestSignal);
+		const covers = JSON.parse(headers.get('X-Framedb-Covers'));
+		await playback.load(line.stage(), covers, requestSignal);
 		URL.revokeObjectURL(video.src);
 		Object.assign(video, { src: URL.createObjectURL(clip), muted: true, hidden: false });
 		playback.rotation = found.ranges[0].kind === 'video' ? mappingsOf(id)[0]?.rotate : 0;
 		playback.follow();
 		video.play().catch(() => {}); // its controls and its error event remain
-		about.replaceChildren(...flat([unreachableHint(found), found.gaps.length > 0 && h('p.hint', `The video skips ${count(found.gaps.length, 'gap')}, the first at ${formatTime(found.gaps[0].from)}.`),
+		about.replaceChildren(...flat([unreachableHint(covers), found.gaps.length > 0 && h('p.hint', `The video skips ${count(found.gaps.length, 'gap')}, the first at ${formatTime(found.gaps[0].from)}.`),
 			h('p', h('a', { href: video.src, download: `${id}.mp4` }, 'Save the video')), equivalent]));
 	}
 	return h('section.recording', h('h2', 'Recording'), line.el, errorText, h('div.player', video), about, button('List the recorded ranges', () => attempt(list)), ranges, form);

@@ -15,7 +15,17 @@ const clipLength = 60e3;
 export const periodQuery = (from, to) => new URLSearchParams({ from: new Date(from).toISOString(), to: new Date(to).toISOString() });
 
 // orNothing turns "not found" into null.
-export const orNothing = (request) => request.catch((e) => { if (e.status === 404) return null; throw e; });
+const orNothing = (request) => request.catch((e) => { if (e.status === 404) return null; throw e; });
+
+// orMissing is like orNothing. The agent answers 503 if it has found nothing while an instance is unreachable.
+export const orMissing = (request) => orNothing(request).catch((e) => { if (e.status === 503) return { missing: true }; throw e; });
+
+// whatIsMissing says why a timeline may be incomplete, or returns ''.
+function whatIsMissing(answers) {
+	const unreachable = new Set(answers.flatMap((a) => a?.unreachable ?? []));
+	if (unreachable.size) return `${[...unreachable].join(', ')} did not answer, and may hold more.`;
+	return answers.some((a) => a?.missing) ? 'A persistent instance did not answer, and may hold more.' : '';
+}
 
 const limits = (period) => ({ from: Date.parse(period.from), to: Date.parse(period.to) });
 
@@ -37,7 +47,7 @@ function resultSources(id) {
 // timeline calls play(from, to), in milliseconds, for the place that the user chooses. It is hidden until it has something to show.
 export function timeline(id, play) {
 	let end = null; // null follows the present
-	let shown = { from: 0, to: 1, ranges: [], marks: null };
+	let shown = { from: 0, to: 1, ranges: [], marks: null, missing: '' };
 	let chosen = null; // the time of the last choice
 
 	const span = h('select', { name: 'span', onchange: pollNow }, Object.entries(spans).map(([text, value]) => h('option', { value, selected: text === '1 hour' }, text)));
@@ -65,14 +75,15 @@ export function timeline(id, play) {
 		const key = (kind, text) => h('span', h(`i.${kind}`), text);
 		summary.replaceChildren(...flat([key('ranges', 'recorded'), shown.marks
 			? [key('marks', `${count(shown.marks.results, 'result')} in all`), key('gaps', 'gap in the results')]
-			: stage.value && h('span', 'This stage has no recorded results.')]));
+			: stage.value && !shown.missing && h('span', 'This stage has no recorded results.'),
+		shown.missing && h('span', shown.missing)]));
 	}
 
 	// playAt plays within one range, so that a position in the video tells the time.
 	function playAt(t, before) {
 		chosen = t;
 		const range = shown.ranges.find((r) => r.from - lead <= t && t < r.to);
-		answer.textContent = range ? '' : `No video is recorded at ${date(t)}.`;
+		answer.textContent = range ? '' : `No video ${shown.missing ? 'was found for' : 'is recorded at'} ${date(t)}.`;
 		if (range) play(Math.max(range.from, t - before), Math.min(range.to, t + clipLength));
 	}
 
@@ -117,12 +128,13 @@ export function timeline(id, play) {
 		const wanted = [end, span.value, stage.value].join();
 		if (wanted === loaded && to - shown.to < span.value / 200) return;
 
-		const ask = (source, route) => orNothing(get(`v1/recordings/${path(source)}/${route}?${periodQuery(from, to)}`, { signal }));
+		const ask = (source, route) => orMissing(get(`v1/recordings/${path(source)}/${route}?${periodQuery(from, to)}`, { signal }));
 		const [found, results] = await Promise.all([ask(id, 'ranges'), stage.value ? ask(stage.value, 'marks') : null]);
-		shown = { from, to, ranges: found?.ranges.filter((r) => r.kind !== 'results').map(limits) ?? [], marks: results };
-		loaded = wanted;
+		const missing = whatIsMissing([found, results]);
+		shown = { from, to, ranges: found?.ranges?.filter((r) => r.kind !== 'results').map(limits) ?? [], marks: results?.missing ? null : results, missing };
+		loaded = missing ? '' : wanted;
 
-		if (shown.ranges.length || results) el.hidden = false;
+		if (shown.ranges.length || shown.marks || missing) el.hidden = false;
 		draw();
 	});
 

@@ -1,9 +1,11 @@
 package recording
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +23,9 @@ type Instance struct {
 	Store *objects.Store
 	// Patience is how long one page of a listing may take.
 	Patience time.Duration
+	// ProbeAbove, if positive, is the size above which segments may be unreadable although they are
+	// listed, as in a bucket whose node is down. A search then tries to read the first such segment.
+	ProbeAbove int64
 }
 
 const (
@@ -53,6 +58,51 @@ func (in Instance) each(ctx context.Context, prefix, after string, f func(*objec
 	}
 }
 
+// eachSegment calls f for the segments that overlap p, from those after one key to the first that is
+// not before another.
+func (in Instance) eachSegment(ctx context.Context, source wire.SourceID, after, last string, p wire.Period, f func(Segment)) error {
+	var unreadable error
+	needsProbe := in.ProbeAbove > 0
+
+	err := in.each(ctx, prefixOf(source), after, func(o *objects.Info) bool {
+		s, ok := segmentOf(in.ID, o)
+		if !ok || !overlaps(&s, p) {
+			return string(o.Key) < last
+		}
+
+		if needsProbe && o.Size > in.ProbeAbove {
+			needsProbe = false
+			if unreadable = in.probe(ctx, o.Key); unreadable != nil {
+				return false
+			}
+		}
+		f(s)
+		return string(o.Key) < last
+	})
+	return cmp.Or(err, unreadable)
+}
+
+// probe returns an error if the bytes of an object cannot be reached. Damage is left to its reader.
+func (in Instance) probe(ctx context.Context, key objects.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, in.Patience)
+	defer cancel()
+
+	object, err := in.Store.Get(ctx, key, objects.GetOptions{})
+	if err == nil {
+		defer object.Close()
+		_, err = io.CopyN(io.Discard, object, 1)
+	}
+	if errors.Is(err, wire.ErrNotFound) || errors.Is(err, wire.ErrCorrupt) {
+		return nil
+	}
+	return err
+}
+
+// withoutThoseOf removes the segments of instances that have failed after they listed some.
+func withoutThoseOf(failed []wire.FrameDBID, segments []Segment) []Segment {
+	return slices.DeleteFunc(segments, func(s Segment) bool { return slices.Contains(failed, s.Instance) })
+}
+
 // search calls f for each segment of a source that overlaps p, one call at a time. It returns
 // the instances that failed, and their errors.
 func search(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, f func(Segment)) (failed []wire.FrameDBID, cause error) {
@@ -69,13 +119,10 @@ func search(ctx context.Context, instances []Instance, source wire.SourceID, p w
 	listings.SetLimit(maxParallel)
 	for _, in := range instances {
 		listings.Go(func() error {
-			err := in.each(ctx, prefixOf(source), after, func(o *objects.Info) bool {
-				if s, ok := segmentOf(in.ID, o); ok && overlaps(&s, p) {
-					mu.Lock()
-					defer mu.Unlock()
-					f(s)
-				}
-				return string(o.Key) < last
+			err := in.eachSegment(ctx, source, after, last, p, func(s Segment) {
+				mu.Lock()
+				defer mu.Unlock()
+				f(s)
 			})
 			if err != nil {
 				mu.Lock()
@@ -95,8 +142,14 @@ func overlaps(s *Segment, p wire.Period) bool { return s.To.After(p.From) && s.F
 // Reaches reports whether the instances have a segment of a source that ends at t or later. It looks
 // at the given kinds, or at all.
 func Reaches(ctx context.Context, instances []Instance, source wire.SourceID, t time.Time, kinds ...wire.RecordingKind) (found bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
 	search(ctx, instances, source, wire.Period{From: t.Add(-time.Nanosecond), To: t.Add(longestSegment)}, func(s Segment) {
 		found = found || len(kinds) == 0 || slices.Contains(kinds, s.Kind)
+		if found {
+			cancel() // an instance that is down need not be awaited
+		}
 	})
 	return found
 }
@@ -110,6 +163,7 @@ func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wir
 	r := wire.Recording{Source: source}
 	var cause error
 	r.Unreachable, cause = search(ctx, instances, source, widened(p), func(s Segment) { r.Segments = append(r.Segments, s) })
+	r.Segments = withoutThoseOf(r.Unreachable, r.Segments)
 	sortByStart(r.Segments)
 	r.Segments = slices.DeleteFunc(withoutScraps(r.Segments), func(s Segment) bool { return !overlaps(&s, withEnd(p)) })
 	if slices.ContainsFunc(r.Segments, func(s Segment) bool { return !isResults(s) }) {

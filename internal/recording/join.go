@@ -33,6 +33,8 @@ func spansOf(segments []Segment, p wire.Period) (all []span) {
 		follows := last != nil && continues(last, s)
 		mayRepeat := last != nil && (s.Node == "" || s.Node != last.Node)
 		switch n := len(all); {
+		case last != nil && isCopy(last, s):
+			continue
 		case mayRepeat && (!s.To.After(last.To) || !last.To.Before(p.To) && !follows): // it adds nothing
 			continue
 		case follows && len(all[n-1].segments) < longestSpan:
@@ -58,6 +60,12 @@ func byConnection(segments []Segment) []Segment {
 	return slices.SortedStableFunc(slices.Values(segments), func(a, b Segment) int {
 		return cmp.Or(first[name(a)]-first[name(b)], a.Sequence-b.Sequence)
 	})
+}
+
+// isCopy reports whether two instances hold the same segment, because an upload whose answer was lost
+// was repeated in another one.
+func isCopy(a, b *Segment) bool {
+	return a.Connection != "" && a.Connection == b.Connection && a.Sequence == b.Sequence && a.Instance != b.Instance
 }
 
 // continues reports whether next follows s in time and in its timestamps.

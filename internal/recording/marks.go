@@ -20,6 +20,8 @@ type Marks struct {
 	All     []int64            `json:"all"`
 	Labels  map[string][]int64 `json:"labels"`
 	Gaps    []wire.Period      `json:"gaps"`
+	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
+	Unreachable []wire.FrameDBID `json:"unreachable,omitempty"`
 }
 
 // Marks reads all results. Their period must have a start and an end. Its errors are those of Each.
@@ -41,7 +43,7 @@ func (r *Results) Marks(ctx context.Context) (Marks, error) {
 		return append(list, at.UnixMilli())
 	}
 
-	m := Marks{All: []int64{}, Labels: map[string][]int64{}, Gaps: r.Gaps}
+	m := Marks{All: []int64{}, Labels: map[string][]int64{}, Gaps: r.Gaps, Unreachable: r.Unreachable}
 	err := r.Each(ctx, "", func(at time.Time, line []byte) error {
 		m.Results++
 		m.All = mark(m.All, "", at)

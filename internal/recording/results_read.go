@@ -44,6 +44,7 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 			r.stretches = append(r.stretches, s)
 		}
 	})
+	r.stretches = withoutThoseOf(r.Unreachable, r.stretches)
 
 	switch {
 	case ctx.Err() != nil:
@@ -57,7 +58,7 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 	}
 
 	for _, in := range instances {
-		if _, found := newest[in.ID]; found {
+		if _, found := newest[in.ID]; found && !slices.Contains(r.Unreachable, in.ID) {
 			r.instances = append(r.instances, in)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/recording"
 )
 
@@ -93,12 +94,24 @@ func (s *Service) find(ctx context.Context, r request) (wire.Recording, error) {
 func (s *Service) instances() (instances []recording.Instance) {
 	for _, p := range s.cfg.Store.View().PersistentInstances() {
 		in := recording.Instance{ID: p.ID, Store: s.cfg.Objects.Store(p.ID), Patience: waitLimit}
-		if p.Status.Phase != wire.PhaseReady {
+		if s.seemsDown(p) {
 			in.Patience = downTimeout
+			if p.Bodies != nil {
+				in.ProbeAbove = bodies.MaxInline // its database may answer without its files
+			}
 		}
 		instances = append(instances, in)
 	}
 	return instances
+}
+
+// seemsDown also asks gossip, because the phase of an instance stays as it was when its node dies.
+func (s *Service) seemsDown(p *wire.PersistentInstance) bool {
+	node := p.Status.Node
+	if p.Bodies != nil && p.Bodies.Node != "" {
+		node = p.Bodies.Node
+	}
+	return p.Status.Phase != wire.PhaseReady || (node != "" && !s.cfg.Control.Alive(node))
 }
 
 // contextOf returns a context that ends with the request, its token or the server.

@@ -76,6 +76,7 @@ class _Answer(Generic[T]):
     gaps: list[tuple[float, float]]
     """The first 50 parts of the period that are missing. `more_gaps` counts the others."""
     unreachable: list[str]
+    """The persistent instances that did not answer. They may hold more of the period."""
 
     def __init__(self, source: str, connection: http.client.HTTPConnection, response: http.client.HTTPResponse) -> None:
         self._source, self._connection, self._response = source, connection, response
@@ -203,7 +204,7 @@ class _Resumable(_Answer[Item]):
         self._unread.clear()
 
         covers = json.loads(self._response.headers["X-Framedb-Covers"])
-        if parse_time(covers["from"]) > last or len(covers.get("unreachable", [])) > len(self.unreachable):
+        if parse_time(covers["from"]) > last or set(covers.get("unreachable", [])) - set(self.unreachable):
             self.close()
             raise UnavailableError("the recording is incomplete, because its rest has expired or become unreachable")
 
