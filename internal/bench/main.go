@@ -35,6 +35,7 @@ var groups = []group{
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch},
+	{"recording", measureRecording},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -49,7 +50,7 @@ type bench struct {
 	python, pythonDir     string
 	cells                 []cell
 	rounds, starts, kills int
-	agents                int
+	agents, cameras       int
 	slot, idle            time.Duration
 	json, small           bool
 
@@ -99,6 +100,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.starts, "starts", 5, "how often to start the agent")
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
+	f.IntVar(&b.cameras, "cameras", 16, "cameras of the group recording, 1 to 64")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
 	f.BoolVar(&b.small, "small", false, "give the group s3 little data, to check that it works; its figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
@@ -117,6 +119,8 @@ func (b *bench) parseFlags(args []string) error {
 		return errors.New("-rounds, -starts and -kills must be 1 to 100")
 	case b.agents < 3 || b.agents > 50:
 		return errors.New("-agents must be 3 to 50")
+	case b.cameras < 1 || b.cameras > 64:
+		return errors.New("-cameras must be 1 to 64")
 	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
 		return errors.New("-slot must be 10ms to 10s")
 	}
