@@ -21,7 +21,7 @@ func (a *agent) openRecorder(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.recorder = recorder.New(recorder.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
-		Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Alive: a.alive, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
 		Cluster: func(name wire.ClusterName) (*frames.Cluster, error) { return pool.Get(a.store.View(), name) },
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
 			return a.space.usage(ctx, p) // a.space is set before the recorder runs

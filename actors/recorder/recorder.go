@@ -31,6 +31,8 @@ type Config struct {
 	// MinFree is how many bytes waiting segments must leave free on that disk.
 	MinFree int64
 	View    func() *state.View
+	// Alive returns the nodes whose agents are alive.
+	Alive func() map[wire.NodeName]bool
 	// Store returns the objects of a persistent instance.
 	Store func(wire.FrameDBID) *objects.Store
 	// Cluster returns the client of a cluster, for its log of results.

@@ -38,6 +38,7 @@ func check(t *testing.T, err error) {
 type fixture struct {
 	*testing.T
 	cfg      Config
+	server   *mysqltest.Server
 	database *sqlstore.Backend
 	videos   [][]byte  // segments of one second
 	zero     time.Time // of the first
@@ -55,7 +56,7 @@ func newFixture(t *testing.T, server *mysqltest.Server, videos [][]byte) *fixtur
 	if result := s.Apply(1, command); result.Err != nil {
 		t.Fatal(result.Err)
 	}
-	return &fixture{T: t, database: database, videos: videos, zero: time.Now().Add(-time.Minute).Truncate(time.Second), cfg: Config{
+	return &fixture{T: t, server: server, database: database, videos: videos, zero: time.Now().Add(-time.Minute).Truncate(time.Second), cfg: Config{
 		Node: "n", Dir: filepath.Join(t.TempDir(), "recorder"), View: s.View, Logger: slog.New(slog.DiscardHandler),
 		Store: func(wire.FrameDBID) *objects.Store { return objects.New(database) },
 	}}
@@ -82,12 +83,29 @@ func (fx *fixture) writeSegments(r *Recorder, to wire.IngestRecord, n int) video
 // awaitStored waits until the instance has exactly the segments of these seconds, and none waits.
 func (fx *fixture) awaitStored(want ...int) {
 	fx.Helper()
+	fx.awaitStoredIn("archive", want...)
+}
+
+func (fx *fixture) storedIn(id wire.FrameDBID) (seconds []int) {
+	found, _ := recording.Find(fx.Context(), []recording.Instance{{Store: fx.cfg.Store(id), Patience: time.Minute}}, "gate", wire.Period{}, time.Now())
+	for _, s := range found.Segments {
+		seconds = append(seconds, int(s.From.Sub(fx.zero)/time.Second))
+	}
+	return seconds
+}
+
+func (fx *fixture) awaitDiskEmpty() {
+	fx.Helper()
+	polltest.Until(fx, "no segment waits", polltest.Holds(func() bool {
+		left, _ := os.ReadDir(fx.cfg.Dir)
+		return len(left) == 0
+	}))
+}
+
+func (fx *fixture) awaitStoredIn(id wire.FrameDBID, want ...int) {
+	fx.Helper()
 	polltest.Until(fx, "the segments are stored", func() error {
-		found, _ := recording.Find(fx.Context(), []recording.Instance{{Store: fx.cfg.Store(""), Patience: time.Minute}}, "gate", wire.Period{}, time.Now())
-		var got []int
-		for _, s := range found.Segments {
-			got = append(got, int(s.From.Sub(fx.zero)/time.Second))
-		}
+		got := fx.storedIn(id)
 		if left, _ := os.ReadDir(fx.cfg.Dir); !slices.Equal(got, want) || len(left) > 0 {
 			return fmt.Errorf("it has %v, and %d folders are left", got, len(left))
 		}
@@ -114,6 +132,8 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 	for name, test := range map[string]func(*fixture){
 		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
 		"expiry": testExpiry, "trimming": testTrimming, "with a full disk": testFullDisk, "without a clock": testWithoutClock,
+		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
+		"with a bucket's full disk": testBucketFullDisk,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

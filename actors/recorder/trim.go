@@ -31,8 +31,11 @@ func (r *Recorder) trimAll(ctx context.Context) {
 	for rest := length; retry.Sleep(ctx, rest); {
 		start := time.Now()
 		for _, p := range r.cfg.View().PersistentInstances() {
-			// FrameDB does not know the size of an external database, but a bucket has its own.
-			hasSize := p.External == nil || p.Bodies != nil
+			// FrameDB does not know the size of an external database. A bucket's does not depend on its database.
+			hasSize := p.External == nil
+			if p.Bodies != nil {
+				hasSize = p.Bodies.Size != ""
+			}
 			if hasSize && p.Status.Owner == r.cfg.Node && findings.Answers(p) {
 				if err := r.trim(ctx, p); err != nil && ctx.Err() == nil {
 					r.cfg.Logger.Debug("recordings could not be trimmed", "framedb_id", p.ID, "err", err)
@@ -54,8 +57,13 @@ func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
 		r.withdraw(key)
 		return nil
 	}
-	in := recording.Instance{ID: p.ID, Store: r.cfg.Store(p.ID), Patience: listTimeout}
+
 	limit := min(size*trimAbove/100, 1<<62)
+	if p.Bodies != nil && used <= limit {
+		return nil // a bucket's count is exact
+	}
+
+	in := recording.Instance{ID: p.ID, Store: r.cfg.Store(p.ID), Patience: listTimeout}
 	done, err := recording.Trim(ctx, in, int64(limit))
 	r.metrics.trimmed.Add(float64(done.Segments))
 	if err == nil && done.Segments > 0 {
@@ -67,8 +75,8 @@ func (r *Recorder) trim(ctx context.Context, p *wire.PersistentInstance) error {
 // trimFinding names what fills an instance.
 func trimFinding(p *wire.PersistentInstance, done recording.Trimmed, limit float64) wire.Finding {
 	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
-		What: fmt.Sprintf("only %.1f hours of recordings fit into persistent instance %s: its oldest segments are deleted early, above %.1f GiB of objects",
-			done.Kept.Hours(), p.ID, limit/(1<<30)),
+		What: fmt.Sprintf("only %.1f hours of recordings fit into %s: its oldest segments are deleted early, above %.1f GiB of objects",
+			done.Kept.Hours(), findings.NameOf(p), limit/(1<<30)),
 		Remedy: "Raise --size, or lower --record-keep.", Command: findings.DoubleSize(p)}
 
 	if share := 100 * float64(done.Others) / limit; share >= nameOthersAbove {

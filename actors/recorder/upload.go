@@ -104,7 +104,8 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 			r.withdraw(key)
 			return
 		}
-		err := r.attempt(ctx, s)
+		to := r.destinationOf(s)
+		err := r.attempt(ctx, s, to)
 		if err == nil {
 			room.uploaded(s.bytes)
 			pauses.Reset()
@@ -115,14 +116,12 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 		}
 
 		if errors.Is(err, wire.ErrDiskFull) {
-			r.makeRoom(ctx, s, &room)
+			r.makeRoom(ctx, s, to.target, &room)
 		}
 		if room.expectsRoom(time.Now()) {
 			pauses.Reset()
 		} else if ctx.Err() == nil {
-			r.report(key, 0, wire.Finding{Grade: wire.GradeWrong, Storage: id,
-				What:   fmt.Sprintf("recordings for persistent instance %s wait on the disk of node %s: %v", id, r.cfg.Node, err),
-				Remedy: "Remove the cause. The agent retries by itself, and deletes the oldest segments when its spool is full.", Command: "framedb storage list"})
+			r.report(key, 0, r.waitingFinding(to.target, err))
 		}
 		pauses.Sleep(ctx)
 	}
@@ -142,8 +141,8 @@ func (r *Recorder) next(id wire.FrameDBID, wanted bool) *segment {
 }
 
 // attempt uploads a segment and deletes its file. After an error, the segment waits again.
-func (r *Recorder) attempt(ctx context.Context, s *segment) error {
-	err := r.upload(ctx, s)
+func (r *Recorder) attempt(ctx context.Context, s *segment, to destination) error {
+	err := r.upload(ctx, s, to)
 	if err == nil {
 		os.Remove(s.path)
 	}
@@ -157,13 +156,12 @@ func (r *Recorder) attempt(ctx context.Context, s *segment) error {
 }
 
 // upload returns nil if the file is no longer needed: it is stored, or counted as lost.
-func (r *Recorder) upload(ctx context.Context, s *segment) error {
-	to, found := r.destination(s)
-	if !found {
+func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error {
+	if to.target == nil {
 		r.recordLoss(s, lostInstance, fmt.Sprintf("persistent instance %s was removed", s.folder.Record.Instance))
 		return nil
 	}
-	ttl := retentionOf(to) - max(time.Since(s.written), 0)
+	ttl := retentionOf(to.IngestRecord) - max(time.Since(s.written), 0)
 	if ttl < time.Millisecond {
 		r.metrics.lost.WithLabelValues(string(lostExpired)).Inc() // it would be gone by now anyway
 		return nil
@@ -198,12 +196,13 @@ func (r *Recorder) upload(ctx context.Context, s *segment) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer time.AfterFunc(uploadTimeout, cancel).Stop()
-	if err := recording.Put(ctx, r.cfg.Store(to.Instance), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
+	if err := recording.Put(ctx, r.cfg.Store(to.target.ID), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
 		return fmt.Errorf("the database has not answered for %v", uploadTimeout)
 	} else if err != nil {
 		return err
 	}
 	r.metrics.stored(s.folder.Source, content.Bytes)
+	r.noteDetour(to)
 	if jumped {
 		r.recordLoss(s, lostClockJump, recording.ErrClockJump.Error())
 	}
@@ -232,20 +231,6 @@ func (s *segment) scanPictures(file *os.File) (recording.Segment, error) {
 		return recording.Segment{}, errors.New("the connection ended before its video had a time")
 	}
 	return recording.ScanVideo(file, s.zero, s.written)
-}
-
-// destination returns the source's current settings, or else those that the folder began with.
-func (r *Recorder) destination(s *segment) (wire.IngestRecord, bool) {
-	v, f := r.cfg.View(), s.folder
-	if s.kind == wire.RecordedResults {
-		if row, found := v.RecordedStageOf(f.Source); found {
-			return wire.IngestRecord{Instance: row.Instance, Keep: row.Keep}, true
-		}
-	} else if row, found := v.Ingestion(f.Source); found && row.Record != nil {
-		return *row.Record, true
-	}
-	_, found := v.Persistent(f.Record.Instance)
-	return f.Record, found
 }
 
 func retentionOf(r wire.IngestRecord) time.Duration {

@@ -37,7 +37,7 @@ func (fl *cameraFlags) addSettings(cmd *cobra.Command, spec *wire.IngestionSpec,
 	f.Float64Var(&spec.FPS, "fps", 0, "keep at most this many of the camera's frames per second (default: all)")
 	addPictureFlags(cmd, &spec.Keyframes, &spec.Rotate, &spec.Fit)
 	f.BoolVar(&spec.OnDemand, "on-demand", false, "skip the frames that no consumer waits for; camera add does so unless you give --on-demand=false")
-	f.StringVar((*string)(&fl.record.Instance), "record", "", "also record the source in this persistent instance")
+	f.StringVar((*string)(&fl.record.Instance), "record", "", "also record the source in this bucket, set of buckets or other persistent instance")
 	f.DurationVar(&fl.keep, "record-keep", 0, "how long to keep the recording (default 24h)")
 	f.BoolVar(&fl.record.Only, "record-only", false, "record the camera and decode nothing, so the source gets no frames")
 }

@@ -24,7 +24,7 @@ func (fl *settingsFlags) add(a *app, cmd *cobra.Command) {
 	f.StringSliceVar(&fl.decoding.Sizes, "sizes", nil, "the sizes of the frames, such as 1920x1080,640x360 (default: the camera's)")
 	f.DurationVar(&fl.wait, "wait", wire.DefaultCameraWait, "how long to wait for a picture")
 	f.BoolVar(&fl.noWait, "no-wait", false, "do not wait for a picture")
-	must(cmd.RegisterFlagCompletionFunc("record", a.completeStorage(-1)))
+	must(cmd.RegisterFlagCompletionFunc("record", a.completeFrom(-1, recordingTargets, nil)))
 }
 
 func (fl *settingsFlags) waitTime() time.Duration {

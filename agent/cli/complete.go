@@ -110,6 +110,18 @@ func storageNames(ctx context.Context, c *client.Client, _ string) ([]string, er
 	return namesOf(all, func(v wire.PersistentInstance) wire.FrameDBID { return v.ID }), err
 }
 
+// recordingTargets adds the sets of buckets to storageNames.
+func recordingTargets(ctx context.Context, c *client.Client, _ string) (names []string, err error) {
+	all, err := c.PersistentInstances(ctx)
+	for _, p := range all {
+		if b := p.Bodies; b != nil && b.Set != "" && !slices.Contains(names, string(b.Set)) {
+			names = append(names, string(b.Set))
+		}
+		names = append(names, string(p.ID))
+	}
+	return names, err
+}
+
 func instanceNames(ctx context.Context, c *client.Client, _ string) ([]string, error) {
 	all, err := c.Instances(ctx, client.InstanceQuery{})
 	return namesOf(all, func(v wire.Resolved) wire.FrameDBID { return v.ID }), err

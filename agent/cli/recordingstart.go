@@ -18,7 +18,8 @@ func (a *app) recordingStart() *cobra.Command {
 		Use:   "start [SOURCE]",
 		Short: "Record a source, or the results of a stage, in a persistent instance",
 		Long: `Record a source in a persistent instance. Its camera and its other settings stay. For a source
-that is recorded already, the command changes only what is named.
+that is recorded already, the command changes only what is named. With a set of buckets, each
+node records into its own.
 
 With --stage instead of SOURCE, record what that stage forwards, without the pixels. That covers all
 its sources, also later ones.`,
@@ -47,10 +48,10 @@ its sources, also later ones.`,
 		}),
 	}
 
-	cmd.Flags().StringVar((*string)(&start.Instance), "to", "", "the persistent instance that stores the recording")
+	cmd.Flags().StringVar((*string)(&start.Instance), "to", "", "the bucket, set of buckets or other persistent instance that stores the recording")
 	cmd.Flags().DurationVar(&keep, "keep", 0, "how long to keep the recording (default 24h, and 30d for a stage)")
 	cmd.Flags().StringVar((*string)(&stage), "stage", "", "the stage whose results are recorded")
-	must(cmd.RegisterFlagCompletionFunc("to", a.completeStorage(-1)))
+	must(cmd.RegisterFlagCompletionFunc("to", a.completeFrom(-1, recordingTargets, nil)))
 	return cmd
 }
 

@@ -87,6 +87,8 @@ type planner struct {
 	// clusters and storage are those that exist after the plan.
 	clusters map[wire.ClusterName]*wire.Cluster
 	storage  map[wire.FrameDBID]bool
+	// sets are the sets of buckets that have a member after the plan.
+	sets map[wire.FrameDBID]bool
 	// existing holds the clusters and persistent instances that exist now, with their phases.
 	existing map[entryID]wire.Phase
 }
@@ -110,7 +112,7 @@ type entry struct {
 // if a group that it would remove has consumers.
 func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	p := &planner{Plan: Plan{live: d}, file: m, declared: map[entryID]bool{}, existing: map[entryID]wire.Phase{},
-		clusters: map[wire.ClusterName]*wire.Cluster{}, storage: map[wire.FrameDBID]bool{}}
+		clusters: map[wire.ClusterName]*wire.Cluster{}, storage: map[wire.FrameDBID]bool{}, sets: map[wire.FrameDBID]bool{}}
 	for i, c := range d.clusters {
 		p.existing[entryID{KindCluster, string(c.Name)}] = c.Status.Phase
 		if !prune && c.Status.Phase != wire.PhaseRemoving {
@@ -120,6 +122,9 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	for _, s := range d.storage {
 		p.existing[entryID{KindStorage, string(s.ID)}] = s.Status.Phase
 		p.storage[s.ID] = !prune && s.Status.Phase != wire.PhaseRemoving
+		if p.storage[s.ID] {
+			p.noteSet(s.Bodies)
+		}
 	}
 	p.planClusters()
 	p.planStorage()

@@ -115,6 +115,7 @@ func (p *planner) planStorage() {
 		e := entry{entryID{KindStorage, string(s.ID)}, "storage", i}
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
+		p.noteSet(s.Bodies)
 		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), s.Validate()) {
 			continue
 		}

@@ -16,7 +16,7 @@ func (p *planner) planRecordedStages() {
 		if !p.check(e, r.Validate(), p.declare(e)) {
 			continue
 		}
-		if !p.storage[r.Instance] {
+		if !p.canRecordInto(r.Instance) {
 			p.check(e, invalid("instance", "%q would not exist: add it to storage", r.Instance))
 		}
 

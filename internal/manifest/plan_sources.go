@@ -91,12 +91,21 @@ func (p *planner) planIngestions() {
 	}
 }
 
+// noteSet notes the set of a bucket that exists after the plan. b is nil for other instances.
+func (p *planner) noteSet(b *wire.Bodies) {
+	if b != nil && b.Set != "" {
+		p.sets[b.Set] = true
+	}
+}
+
+func (p *planner) canRecordInto(name wire.FrameDBID) bool { return p.storage[name] || p.sets[name] }
+
 // checkReferences lets an unchanged ingestion keep a node or a cluster that is gone already.
 func (p *planner) checkReferences(in ingestion, changed bool) error {
 	if in.Target != "" && !p.storage[in.Target] {
 		return invalid("target", "%q would not exist: add it to storage", in.Target)
 	}
-	if r := in.Record; r != nil && !p.storage[r.Instance] {
+	if r := in.Record; r != nil && !p.canRecordInto(r.Instance) {
 		return invalid("record.instance", "%q would not exist: add it to storage", r.Instance)
 	}
 	if c := in.Camera; c != nil && c.Node != "" && changed && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Name == c.Node }) {

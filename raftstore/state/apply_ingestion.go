@@ -34,7 +34,7 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 		}
 	}
 	if r := c.Spec.Record; r != nil {
-		if _, err := t.openStorage(r.Instance); err != nil {
+		if err := t.checkRecordTarget(r.Instance); err != nil {
 			return nil, wire.InField("record.instance", err)
 		}
 	}

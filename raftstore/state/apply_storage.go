@@ -2,6 +2,7 @@ package state
 
 import (
 	"reflect"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -125,11 +126,12 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	if err != nil || old.Status.Phase == wire.PhaseRemoving {
 		return old, err
 	}
+	names := t.namesLostWith(old)
 	for in := range rows[wire.Ingestion](t.View, string(wire.TableIngestions), byID) {
 		if in.Target == c.ID {
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is ingested into persistent instance %q: give its ingestion another target first", in.Source, c.ID)
 		}
-		if in.Record != nil && in.Record.Instance == c.ID {
+		if in.Record != nil && slices.Contains(names, in.Record.Instance) {
 			remedy := "set its ingestion without that recording first" // what agents of data format 4 answer
 			if t.HasFleet() {
 				remedy = "first run framedb recording stop " + string(in.Source)
@@ -138,7 +140,7 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 		}
 	}
 	for _, r := range t.RecordedStages() {
-		if r.Instance == c.ID {
+		if slices.Contains(names, r.Instance) {
 			return nil, wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into persistent instance %q: first run framedb recording stop --stage %s", c.ID, r.Stage)
 		}
 	}

@@ -23,7 +23,7 @@ func (PutRecordedStage) Type() CommandType    { return "recorded_stage.put" }
 func (DeleteRecordedStage) Type() CommandType { return "recorded_stage.delete" }
 
 func (c PutRecordedStage) apply(t *tx) (any, error) {
-	if _, err := t.openStorage(c.Instance); err != nil {
+	if err := t.checkRecordTarget(c.Instance); err != nil {
 		return nil, wire.InField("instance", err)
 	}
 

@@ -40,8 +40,8 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 	if err := web.Check(field, instance); err != nil {
 		return err
 	}
-	if _, found := v.Persistent(instance); !found {
-		return wire.InField(field, wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown: create it with framedb storage create %[1]s", instance))
+	if _, found := v.Persistent(instance); !found && len(v.BucketsOf(instance)) == 0 {
+		return wire.InField(field, wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown: create it with framedb bucket create %[1]s", instance))
 	}
 
 	spec.Record = cmp.Or(spec.Record, &wire.IngestRecord{})

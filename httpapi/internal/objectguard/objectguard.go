@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -29,7 +30,7 @@ type Guard struct {
 	cfg Config
 
 	mu      sync.Mutex
-	indexes [2]uint64                  // of the mappings and ingestions that users describes; guarded by mu
+	indexes [3]uint64                  // of the mappings, ingestions and instances that users describes; guarded by mu
 	users   map[wire.FrameDBID]*users  // guarded by mu
 	ledgers map[wire.FrameDBID]*ledger // guarded by mu
 }
@@ -65,7 +66,8 @@ func instanceOf(id wire.FrameDBID) wire.FrameDBID {
 func (g *Guard) usersOf(v *state.View, id wire.FrameDBID) *users {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if now := [2]uint64{v.TableIndex(wire.TableMappings), v.TableIndex(wire.TableIngestions)}; g.users == nil || now != g.indexes {
+	now := [3]uint64{v.TableIndex(wire.TableMappings), v.TableIndex(wire.TableIngestions), v.TableIndex(wire.TablePersistent)}
+	if g.users == nil || now != g.indexes {
 		g.indexes, g.users = now, map[wire.FrameDBID]*users{}
 	}
 	u := g.users[id]
@@ -86,7 +88,7 @@ func findUsers(v *state.View, id wire.FrameDBID) *users {
 		switch {
 		case in.Queue != nil && in.Queue.Cluster == wire.ClusterName(id): // KEY:bad, KEY:takers and KEY:taken:AGENT belong to it
 			u.claims = append(u.claims, claim{in.Source, in.Queue.Key, ":"})
-		case in.Record != nil && in.Record.Instance == id:
+		case in.Record != nil && recordsInto(v, in.Record.Instance, id):
 			u.claims = append(u.claims, claim{in.Source, "recordings/" + string(in.Source), "/"})
 		case in.Target != id:
 			continue
@@ -94,6 +96,12 @@ func findUsers(v *state.View, id wire.FrameDBID) *users {
 		u.sources = append(u.sources, in.Source)
 	}
 	return u
+}
+
+// recordsInto reports whether a recording that names an instance or a set may have segments in id.
+func recordsInto(v *state.View, name, id wire.FrameDBID) bool {
+	p, found := v.Persistent(id)
+	return found && recording.IsNameOf(p, name)
 }
 
 // CheckChange returns ErrForbidden if a key that is to be written or deleted belongs to the queue
@@ -115,6 +123,7 @@ func (g *Guard) isAmongForeignResults(scope *web.Scope, id wire.FrameDBID, key o
 	rest, isRecording := strings.CutPrefix(string(key), "recordings/")
 	source, _, _ := strings.Cut(rest, "/")
 
-	r, isRecorded := g.cfg.View().RecordedStageOf(wire.SourceID(source))
-	return isRecording && isRecorded && r.Instance == id && scope.Source(source) != nil
+	v := g.cfg.View()
+	r, isRecorded := v.RecordedStageOf(wire.SourceID(source))
+	return isRecording && isRecorded && recordsInto(v, r.Instance, id) && scope.Source(source) != nil
 }
