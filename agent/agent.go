@@ -93,6 +93,9 @@ type agent struct {
 	buckets   *buckets.Service
 	objects   *pool.Pool
 	damaged   damage.Objects
+
+	bucketMonitor *buckets.Monitor
+
 	space     *spaceMonitor
 	backups   *backups
 	ingest    ingestAdapter
@@ -172,6 +175,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.openRecorder,
 		a.watchSpace,
 		a.watchCache,
+		a.monitorBuckets,
 		a.openBackups,
 		a.openFrameCache,
 		a.openIngest,

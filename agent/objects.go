@@ -38,9 +38,11 @@ func (a *agent) openObjects(context.Context) error {
 	return nil
 }
 
+// damageFindings leaves each bucket to its owner, which knows the damage from the database.
 func (a *agent) damageFindings() []wire.Finding {
-	return a.damaged.Findings(func(id wire.FrameDBID) bool {
-		_, exists := a.store.View().Persistent(id)
-		return exists
+	list := a.damaged.Findings(func(id wire.FrameDBID) bool {
+		p, exists := a.store.View().Persistent(id)
+		return exists && p.Bodies == nil
 	})
+	return append(list, a.bucketMonitor.Findings()...)
 }

@@ -2751,7 +2751,7 @@ components:
         modified: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         foreign: {type: boolean}
-        damaged: {type: boolean, description: 'in a listing: its metadata cannot be read; replace or delete it'}
+        damaged: {type: boolean, description: 'in a listing: its metadata cannot be read, or a bucket has found its bytes damaged; restore, replace or delete it'}
     ObjectPage:
       type: object
       required: [objects]

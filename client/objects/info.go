@@ -81,8 +81,9 @@ type Info struct {
 	// Foreign is true if another program wrote the value directly to the database. It has no
 	// metadata. Its Sum is computed when it is read, so it cannot reveal earlier damage.
 	Foreign bool `json:"foreign,omitempty"`
-	// Damaged is true in a listing if the object's metadata cannot be read. Only Key is set
-	// then. Reading the object returns ErrCorrupt, but it can be replaced or deleted.
+	// Damaged is true in a listing if reading the object returns ErrCorrupt. It can be replaced or
+	// deleted. If its metadata cannot be read, only Key is set. If a bucket has found its bytes
+	// damaged, the other fields describe what was stored.
 	Damaged bool `json:"damaged,omitempty"`
 }
 

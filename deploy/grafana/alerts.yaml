@@ -67,6 +67,12 @@ groups:
     annotations:
       summary: 'The scheduled backups of {{ $value }} persistent instances fail.'
       runbook: docs/runbook.md#framedbbackupsfailing
+  - alert: FrameDBObjectsDamaged
+    expr: max by (job, bucket) (framedb_bucket_damaged_objects) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: '{{ $value }} objects of the bucket {{ $labels.bucket }} are damaged.'
+      runbook: docs/runbook.md#framedbobjectsdamaged
   - alert: FrameDBFramesLost
     expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900 unless framedb_cluster_data_loss_planned == 1
     labels: {severity: critical}

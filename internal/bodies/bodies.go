@@ -42,6 +42,8 @@ type Section struct {
 	Offset, Length int64
 	// Doubt is true if an earlier read has returned wrong bytes. A cached copy must then be dropped.
 	Doubt bool
+	// Check asks for the bytes of the disk or the store. Caches are neither used nor changed.
+	Check bool
 }
 
 // Store is a place for bodies. It is safe for concurrent use.
@@ -99,6 +101,8 @@ type Entry struct {
 // Catalog is what the agent asks of a bucket's database, beyond the methods of objects.Store. Its
 // methods can return the errors of objects.Backend.
 type Catalog interface {
+	Checker
+
 	// Find returns an object's current version, and reads none of its bytes.
 	//
 	// Errors: ErrNotFound, ErrCorrupt.

@@ -113,6 +113,10 @@ func (d *Dir) Open(_ context.Context, s bodies.Section) (io.ReadCloser, error) {
 		f.Close()
 		return nil, d.explain(err)
 	}
+
+	if s.Doubt || s.Check {
+		return readDirectly(f), nil
+	}
 	return f, nil
 }
 

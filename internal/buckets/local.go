@@ -163,13 +163,18 @@ func (c *localCall) openSmall(ctx context.Context) (*os.File, error) {
 }
 
 func (c *localCall) openBody(ctx context.Context) (*os.File, error) {
+	// A get that meets the damage records it.
+	markDamage := func(ctx context.Context) { c.copyTo(ctx, io.Discard) }
+
 	file, err := c.dir.File(c.key.Name, c.info.Size)
+	if errors.Is(err, wire.ErrCorrupt) {
+		markDamage(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
 
-	// A get that meets the damage records it.
-	return c.verifiedOrClosed(ctx, file, func(ctx context.Context) { c.copyTo(ctx, io.Discard) })
+	return c.verifiedOrClosed(ctx, file, markDamage)
 }
 
 // openCached returns neither a file nor an error if the cache lacks the object.

@@ -36,6 +36,10 @@ func (s Store) Write(ctx context.Context, name bodies.Name, r io.Reader, size in
 
 // Open implements bodies.Store.
 func (s Store) Open(ctx context.Context, section bodies.Section) (io.ReadCloser, error) {
+	if section.Check {
+		return s.Origin.Open(ctx, section)
+	}
+
 	if section.Doubt {
 		s.Cache.DropDamaged(Key{s.Scope, section.Name})
 	} else if cached := s.openCached(section); cached != nil {

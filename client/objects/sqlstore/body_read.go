@@ -52,6 +52,8 @@ type bodyObject struct {
 	sums   []byte        // from the block that contains off, to the last of the section; nil before they are loaded
 	body   io.ReadCloser // at the block that contains off; nil if it must be opened
 	buffer *buffers.Buffer
+
+	checking bool // see bodies.Section.Check
 }
 
 func (o *bodyObject) Info() objects.Info { return o.meta.info(o.key) }
@@ -132,7 +134,7 @@ func (o *bodyObject) try(ctx context.Context, f func() error) error {
 	return o.explainDamage(ctx, err)
 }
 
-// explainDamage tells a damaged body from one that was swept.
+// explainDamage tells a damaged body from one that was swept, and marks it.
 func (o *bodyObject) explainDamage(ctx context.Context, cause error) error {
 	now, err := o.b.statRow(ctx, o.key)
 	if err != nil {
@@ -142,7 +144,8 @@ func (o *bodyObject) explainDamage(ctx context.Context, cause error) error {
 		return errReplaced
 	}
 
-	return wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s; restore, replace or delete it", o.key, wire.AsError(cause).Message)
+	damage := wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s; restore, replace or delete it", o.key, wire.AsError(cause).Message)
+	return o.b.noteDamage(ctx, o.key, o.meta.version, damage)
 }
 
 func (o *bodyObject) open(ctx context.Context, doubt bool) (err error) {
@@ -154,7 +157,7 @@ func (o *bodyObject) open(ctx context.Context, doubt bool) (err error) {
 
 	if o.body == nil {
 		from, to := o.blocks()
-		section := bodies.Section{Name: bodies.Name(o.meta.version), Size: o.meta.size, Offset: from, Length: to - from, Doubt: doubt}
+		section := bodies.Section{Name: bodies.Name(o.meta.version), Size: o.meta.size, Offset: from, Length: to - from, Doubt: doubt, Check: o.checking}
 		o.body, err = o.b.bucket.Store.Open(ctx, section)
 	}
 	return err

@@ -15,6 +15,12 @@ var bucketTables = [...]string{
 	// The bytes of all objects, as the sum of several rows. See account.
 	"CREATE TABLE IF NOT EXISTS framedb_usage (slot SMALLINT NOT NULL PRIMARY KEY, bytes BIGINT NOT NULL)",
 
+	// The objects that are known to be damaged. See bucket_damage.go.
+	"CREATE TABLE IF NOT EXISTS framedb_damage (k VARBINARY(255) NOT NULL PRIMARY KEY, version BINARY(16) NOT NULL, INDEX by_version (version))",
+
+	// The bodies.Position of the slow check, and how often the count of bytes was corrected.
+	"CREATE TABLE IF NOT EXISTS framedb_check (id TINYINT NOT NULL PRIMARY KEY, last_key VARBINARY(255) NOT NULL, credit BIGINT NOT NULL, corrections BIGINT NOT NULL)",
+
 	// The stamp. Its one row is written last, so it proves that the other tables are complete.
 	"CREATE TABLE IF NOT EXISTS framedb_bucket (id TINYINT NOT NULL PRIMARY KEY, name VARCHAR(255) NOT NULL, identity CHAR(16) NOT NULL)",
 }
@@ -66,8 +72,10 @@ func (b *Backend) stamp(ctx context.Context) error {
 			return err
 		}
 	}
-	if _, err := b.db.ExecContext(ctx, createSlots()); err != nil {
-		return err
+	for _, insert := range []string{createSlots(), "INSERT IGNORE INTO framedb_check VALUES (1, '', 0, 0)"} {
+		if _, err := b.db.ExecContext(ctx, insert); err != nil {
+			return err
+		}
 	}
 
 	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
@@ -89,6 +97,8 @@ func (c catalog) Find(ctx context.Context, key objects.Key) (bodies.Entry, error
 		return bodies.Entry{}, notFound(key)
 	case stateRow, stateParts:
 		return bodies.Entry{Info: f.meta.info(key), Name: bodies.Name(f.meta.version), HasBody: f.meta.hasBody()}, nil
+	case stateBroken:
+		return bodies.Entry{}, flawError(&f)
 	}
-	return bodies.Entry{}, errChangedRow(key)
+	return bodies.Entry{}, c.b.noteDamage(ctx, key, f.meta.version, errChangedRow(key))
 }

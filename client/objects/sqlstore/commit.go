@@ -106,8 +106,11 @@ func (h *lockedKey) collisionError(ctx context.Context) error {
 		"another program has the row %q, which data_table treats as equal to %q: use another key, or rename that row", row, h.key))
 }
 
-// retireParts hands the previous version's parts to the sweep.
+// retireParts hands the previous version's parts to the sweep. Its damage ends with it.
 func (h *lockedKey) retireParts(ctx context.Context) error {
+	if err := h.forgetDamage(ctx); err != nil {
+		return err
+	}
 	if h.chunks == 0 && !h.damaged {
 		return nil
 	}

@@ -32,6 +32,8 @@ type meta struct {
 	// damaged is set if the stored form cannot be decoded. Only the fields that have their own
 	// column can be set then.
 	damaged bool
+	// flaw is the error of a read that found this version's bytes damaged; see bucket_damage.go.
+	flaw string
 }
 
 func (m *meta) exists() bool { return m.version != version{} }
@@ -53,6 +55,7 @@ func (m *meta) info(key objects.Key) objects.Info {
 	info := objects.Info{
 		Key: key, Size: m.size, Sum: m.sum, ContentType: m.contentType, User: m.user,
 		Created: time.UnixMilli(m.created).UTC(), Modified: time.UnixMilli(m.modified).UTC(),
+		Damaged: m.flaw != "",
 	}
 	if m.expires > 0 {
 		info.Expires = time.UnixMilli(m.expires).UTC()
@@ -76,7 +79,7 @@ const (
 	stateRow           // the row, with its metadata
 	stateForeign       // the row, as another program wrote it
 	stateParts         // chunks
-	stateBroken        // an object whose metadata is damaged
+	stateBroken        // an object whose metadata is damaged, or has a flaw
 	stateCutOff        // an object whose row is damaged; see isCutOff
 )
 
@@ -101,9 +104,9 @@ func (m *meta) isCutOff(size int64) bool {
 // belongs to another key, but may still hold the object if an earlier version of FrameDB wrote it there.
 func resolve(m *meta, r row, now int64) state {
 	switch {
-	case m.damaged && m.expired(now):
+	case m.isKnownDamaged() && m.expired(now):
 		return stateAbsent
-	case m.damaged:
+	case m.damaged, m.flaw != "" && (r.present || m.chunks > 0):
 		return stateBroken
 	case r.present && m.exists() && m.chunks == 0 && m.size == r.size && m.crc == r.crc:
 		if m.expired(now) {

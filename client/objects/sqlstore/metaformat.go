@@ -12,7 +12,7 @@ import (
 // The format of framedb_objects.meta, in this order. uvarint is that of
 // encoding/binary; a string is its length in bytes as a uvarint, and the bytes.
 //
-//	1 byte    the format, 1
+//	1 byte    the format: 1, or 2 for an object of a bucket that is marked as damaged
 //	16 bytes  version of the object
 //	16 bytes  xxh3-128 of its bytes, most significant byte first
 //	4 bytes   CRC-32 (IEEE) of its bytes when they are a row, most significant byte first; 1 for a body (see body.go); else 0
@@ -22,9 +22,13 @@ import (
 //	uvarint   created, modified, expires: three, in milliseconds since 1970; expires 0 is never
 //	string    content type
 //	uvarint   number of user entries, then name and value of each, two strings, sorted by name
+//	string    only in format 2: the flaw, which is not empty
 //
 // An empty value means no object: the row exists only to be locked.
-const metaFormat = 1
+const (
+	metaFormat   = 1
+	flawedFormat = 2
+)
 
 const metaFixed = 1 + 16 + 16 + 4
 
@@ -42,6 +46,10 @@ func (m *meta) encode() []byte {
 	for _, name := range slices.Sorted(maps.Keys(m.user)) {
 		b = appendString(appendString(b, name), m.user[name])
 	}
+	if m.flaw != "" {
+		b[0] = flawedFormat
+		b = appendString(b, m.flaw)
+	}
 	return b
 }
 
@@ -56,7 +64,7 @@ func decodeMeta(b []byte) (m meta, err error) {
 	if len(b) == 0 {
 		return meta{}, nil
 	}
-	if len(b) < metaFixed || b[0] != metaFormat {
+	if len(b) < metaFixed || (b[0] != metaFormat && b[0] != flawedFormat) {
 		return meta{}, errMeta()
 	}
 	copy(m.version[:], b[1:])
@@ -68,6 +76,10 @@ func decodeMeta(b []byte) (m meta, err error) {
 	m.created, m.modified, m.expires = d.number(), d.number(), d.number()
 	m.contentType = d.text()
 	m.user = d.texts()
+	if b[0] == flawedFormat {
+		m.flaw = d.text()
+		d.bad = d.bad || m.flaw == ""
+	}
 	if d.bad || len(d.rest) > 0 || !m.plausible() {
 		return meta{}, errMeta()
 	}

@@ -81,9 +81,20 @@ var someMeta = meta{
 }
 
 func TestMetaRoundTripsAndRejectsWrongLength(t *testing.T) {
-	b := someMeta.encode()
+	testMetaRoundTrip(t, someMeta)
+	testMetaRoundTrip(t, flawedMeta())
+}
+
+func flawedMeta() meta {
+	m := someMeta
+	m.flaw = "its file is missing"
+	return m
+}
+
+func testMetaRoundTrip(t *testing.T, m meta) {
+	b := m.encode()
 	back, err := decodeMeta(b)
-	if err != nil || !reflect.DeepEqual(back, someMeta) {
+	if err != nil || !reflect.DeepEqual(back, m) {
 		t.Errorf("%+v, %v", back, err)
 	}
 	for i := range b {
@@ -97,7 +108,9 @@ func TestMetaRoundTripsAndRejectsWrongLength(t *testing.T) {
 }
 
 func FuzzMeta(f *testing.F) {
+	flawed := flawedMeta()
 	f.Add(someMeta.encode())
+	f.Add(flawed.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := decodeMeta(b)
 		if err == nil && len(b) > 0 && m.chunks > 0 && (m.chunkSize <= 0 || m.size <= 0) {

@@ -35,7 +35,7 @@ func (b *Backend) statRow(ctx context.Context, key objects.Key) (lookupResult, e
 		f.meta, err = committedMeta(text)
 		return err
 	})
-	return f, err
+	return f, b.noteDamage(ctx, key, version{}, err)
 }
 
 // readData reads the row's bytes and metadata, so a small read is one short statement. If
@@ -83,7 +83,7 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f lookupResult,
 			return b.stmt.now.QueryRowContext(ctx).Scan(&f.now)
 		})
 	}
-	return f, err
+	return f, b.noteDamage(ctx, key, version{}, err)
 }
 
 // maxPooledRow is the size above which a pooled buffer would exceed objects.MaxBuffered.
@@ -108,8 +108,10 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 	switch resolve(&f.meta, f.row, f.now) {
 	case stateRow, stateParts:
 		return f.meta.info(key), nil
+	case stateBroken:
+		return objects.Info{}, flawError(&f)
 	case stateCutOff:
-		return objects.Info{}, errCutOff(key, f.row.size, f.meta.size)
+		return objects.Info{}, b.noteDamage(ctx, key, f.meta.version, errCutOff(key, f.row.size, f.meta.size))
 	case stateForeign:
 		obj, err := b.Open(ctx, key)
 		if err != nil {
@@ -149,11 +151,21 @@ func errChangedRow(key objects.Key) error {
 // equal reads show what the database holds; different ones mean damage in transit or a
 // concurrent write.
 func (b *Backend) lookUp(ctx context.Context, key objects.Key) (objects.Object, error) {
+	return b.lookUpVersion(ctx, key, false)
+}
+
+// lookUpVersion is like lookUp. With evenFlawed, it also opens an object that is marked as damaged.
+func (b *Backend) lookUpVersion(ctx context.Context, key objects.Key, evenFlawed bool) (objects.Object, error) {
 	var last objects.Sum
 	for try := 0; ; try++ {
 		f, err := b.readData(ctx, key)
 		if err != nil {
 			return nil, err
+		}
+		if f.meta.flaw != "" && resolve(&f.meta, f.row, f.now) == stateAbsent {
+			return nil, notFound(key)
+		} else if f.meta.flaw != "" && !evenFlawed {
+			return nil, flawError(&f)
 		}
 		sum := objects.SumOf(f.data)
 		claimed := f.meta.exists() && f.meta.chunks == 0
@@ -178,12 +190,12 @@ func (b *Backend) lookUp(ctx context.Context, key objects.Key) (objects.Object, 
 			if f.meta.expired(f.now) {
 				return nil, notFound(key)
 			}
-			return nil, errCutOff(key, int64(len(f.data)), f.meta.size)
+			return nil, b.noteDamage(ctx, key, f.meta.version, errCutOff(key, int64(len(f.data)), f.meta.size))
 		case !claimed, try > 0 && sum == last && !b.exclusive:
 			info := objects.Info{Key: key, Size: int64(len(f.data)), Sum: sum, Foreign: true}
 			return &rowObject{b: b, buf: f.buf, info: info, data: f.data}, nil
 		case try == rereads:
-			return nil, errChangedRow(key)
+			return nil, b.noteDamage(ctx, key, f.meta.version, errChangedRow(key))
 		}
 		last = sum
 	}

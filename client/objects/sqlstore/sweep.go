@@ -103,12 +103,13 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 	var freed int64
 	for _, m := range metas {
 		freed += m.size
-		h := lockedKey{b: b, tx: tx, now: now, meta: m.meta}
+		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
 			return 0, err
 		}
 		dropMetas = append(dropMetas, []byte(m.key))
-		if r := rows[m.key]; r.present && resolve(&m.meta, r, now) == stateAbsent {
+		// No other program writes into a bucket, so a changed row is damaged. It must not stay as a foreign one.
+		if r := rows[m.key]; r.present && (b.bucket != nil || resolve(&m.meta, r, now) == stateAbsent) {
 			dropRows = append(dropRows, m.key)
 		}
 	}

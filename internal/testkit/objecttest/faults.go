@@ -161,6 +161,10 @@ func testDamage(t *testing.T, e *env) {
 	e.Damage(t, "o")
 	_, _, err := e.ReadAll(e.ctx, "o", 1<<40)
 	wantCode(t, "read all of a damaged object", err, wire.CodeCorrupt)
+
+	// A bucket remembers the damage, and would refuse the next get before its first byte.
+	e.put(t, "o", data, objects.PutOptions{})
+	e.Damage(t, "o")
 	r, err := e.Get(e.ctx, "o", objects.GetOptions{})
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,23 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/internal/buckets"
+)
+
+// monitorBuckets starts the slow check, and the search for findings of buckets.
+func (a *agent) monitorBuckets(context.Context) error {
+	a.bucketMonitor = buckets.NewMonitor(a.buckets, a.metrics, a.log)
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("bucket monitor", func() error {
+		a.bucketMonitor.Run(ctx)
+		return nil
+	})
+	a.lifecycle.started("bucket monitor", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+	return nil
+}
