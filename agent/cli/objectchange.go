@@ -174,7 +174,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
 		m := transferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
-		if existing := stored[key]; objectdir.HasSum(o) && existing.Sum == o.Sum && existing.Size == o.Size {
+		if existing := stored[key]; objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {
 			m.Size, m.Sum, m.Skipped = &o.Size, &o.Sum, true
 			t.count(o.Size)
 			t.end(m, nil)

@@ -69,7 +69,7 @@ async function draw(id, prefix, signal, body, queue, uploadFiles, reload, page) 
 	const entry = (o) => {
 		const b = h('button', { type: 'button', class: 'entry', onclick() { open(o); aside.scrollIntoView({ block: 'nearest' }); } }, icon(typeOf(o).startsWith('image/') ? 'picture' : 'file'), h('span', o.key.slice(prefix.length) || '(no name)'));
 		rows.set(o, b);
-		return [b, bytes(o.size), o.modified ? date(o.modified) : ''];
+		return [b, o.damaged ? 'damaged' : bytes(o.size), o.modified ? date(o.modified) : ''];
 	};
 	const drop = h('div.panel.drop', { ondragover: onDrag(true), ondragleave: onDrag(false), ondrop(e) { onDrag(false)(e); if (hasRole('writer')) uploadFiles(e.dataTransfer.files); } },
 		h('nav.path', { 'aria-label': 'Folder' }, h('a', { href: link(id, '') }, id), parts.map((p, i) => [h('i', '/'), h('a', { href: link(id, `${parts.slice(0, i + 1).join('/')}/`) }, p || '(no name)')])),
@@ -82,6 +82,6 @@ async function draw(id, prefix, signal, body, queue, uploadFiles, reload, page) 
 	body.replaceChildren(h('div.split', drop, aside));
 	const last = page.objects.find((o) => `${id}/${o.key}` === opened);
 	if (last) return open(last);
-	const first = page.objects.find((o) => typeOf(o).startsWith('image/') && o.size < 4e6);
+	const first = page.objects.find((o) => typeOf(o).startsWith('image/') && o.size < 4e6 && !o.damaged);
 	if (first && innerWidth > 1100) await open(first);
 }

@@ -185,7 +185,7 @@ func TestBackupTakesNoRowThatIsCutOff(t *testing.T) {
 		t.Errorf("by its key: got %+v, %v; want one damaged object skipped", report, err)
 	}
 
-	restore(t, repo, "before", store, backup.RestoreOptions{Overwrite: true})
+	restore(t, repo, "before", store, backup.RestoreOptions{})
 	expect(t, store, "row", whole)
 }
 

@@ -16,6 +16,7 @@ type RestoreOptions struct {
 	// Selection chooses objects of the backup. The zero value selects all.
 	Selection Selection
 	// Overwrite replaces existing objects that differ. Otherwise they are counted as Kept.
+	// An object that is known to be damaged is always replaced.
 	Overwrite bool
 	// IgnoreExpiry restores expired objects too, and sets no expiry on any restored object.
 	// Otherwise each object keeps its original expiry time.
@@ -178,12 +179,17 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 			return outcomeExpired, nil
 		}
 	}
+	cond := objects.Condition{IfAbsent: !r.opts.Overwrite}
 	existing, err := r.store.Stat(ctx, e.Key)
 	switch {
 	case err == nil && matchesBackup(existing, e.Info):
 		return outcomeSame, nil
 	case err == nil && !r.opts.Overwrite:
 		return outcomeKept, nil
+	case wire.CodeOf(err) == wire.CodeCorrupt && !r.opts.Overwrite:
+		if cond, err = r.whileDamaged(ctx, e.Key); err != nil {
+			return 0, err
+		}
 	case err != nil && wire.CodeOf(err) != wire.CodeNotFound && wire.CodeOf(err) != wire.CodeCorrupt:
 		return 0, err
 	}
@@ -191,12 +197,28 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	defer body.close()
 	_, err = r.store.Put(ctx, e.Key, body, objects.PutOptions{
 		Size: &e.Size, Checksum: &e.Sum, ContentType: e.ContentType, User: e.User, TTL: ttl,
-		Condition: objects.Condition{IfAbsent: !r.opts.Overwrite},
+		Condition: cond,
 	})
 	if wire.CodeOf(err) == wire.CodePrecondition {
 		return outcomeKept, nil // created since Stat
 	}
 	return outcomeWritten, err
+}
+
+// whileDamaged returns a condition that holds until another writer replaces a damaged object. Such
+// an object matches the checksum that a listing shows, which is zero if its metadata is damaged.
+func (r *restoreRun) whileDamaged(ctx context.Context, key objects.Key) (objects.Condition, error) {
+	absent := objects.Condition{IfAbsent: true}
+	page, err := r.store.ListSorted(ctx, objects.ListOptions{Prefix: string(key), Limit: 1})
+	if err != nil || len(page.Objects) == 0 || page.Objects[0].Key != key {
+		return absent, err
+	}
+
+	// The listing may already show the other writer's version.
+	if _, err := r.store.Stat(ctx, key); wire.CodeOf(err) != wire.CodeCorrupt {
+		return absent, nil
+	}
+	return objects.Condition{IfMatch: []objects.Sum{page.Objects[0].Sum}}, nil
 }
 
 // expirySlack is the clock skew that is tolerated when comparing expiry times.

@@ -121,7 +121,7 @@ func (br *backupRun) transfer(ctx context.Context, it item) error {
 		br.gone.Add(1)
 	case code == wire.CodeInvalidArgument && ours && !it.named: // a foreign key that is not a valid object key
 		br.skipped.add(key, err)
-	case code == wire.CodeCorrupt && (br.opts.SkipDamaged || it.info.Damaged):
+	case code == wire.CodeCorrupt && (br.opts.SkipDamaged || lacksMetadata(it.info)):
 		br.skipped.add(key, err)
 	default:
 		return objectError(key, err)
@@ -161,12 +161,17 @@ func (br *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, err
 // reuse returns an object's entry without reading it, if S3 has all its pieces. It
 // confirms with Stat, because a listing can miss other programs' writes.
 func (br *backupRun) reuse(ctx context.Context, listed objects.Info) (e Entry, ok bool, err error) {
-	if listed.Foreign || listed.Damaged {
+	if listed.Foreign || lacksMetadata(listed) {
 		return Entry{}, false, nil
 	}
 	pieces, ok := br.index.object(content{listed.Sum, listed.Size})
 	if !ok {
 		return Entry{}, false, nil
+	}
+	if listed.Damaged { // an earlier backup has the intact bytes, so this one can repair the object too
+		listed.Damaged = false
+		br.count(listed.Size, false)
+		return Entry{listed, pieces}, true, nil
 	}
 	info, err := br.store.Stat(ctx, listed.Key)
 	if err != nil || info.Foreign || info.Sum != listed.Sum || info.Size != listed.Size {
@@ -175,6 +180,9 @@ func (br *backupRun) reuse(ctx context.Context, listed objects.Info) (e Entry, o
 	br.count(info.Size, false)
 	return Entry{info, pieces}, true, nil
 }
+
+// lacksMetadata tells an object with damaged metadata from one with damaged bytes.
+func lacksMetadata(listed objects.Info) bool { return listed.Damaged && listed.Modified.IsZero() }
 
 // send reads an object and uploads the pieces that S3 lacks.
 func (br *backupRun) send(ctx context.Context, r *objects.Reader) (pieces []piece, done int64, err error) {

@@ -66,6 +66,8 @@ func writeCondition(ctx context.Context, store *objects.Store, key objects.Key, 
 		return objects.Condition{}, preconditionFailed.errorf("there is an object under this key")
 	case ifMatch == "*" && exists:
 		return objects.Condition{IfPresent: true}, nil
+	case exists && err != nil:
+		return objects.Condition{}, preconditionFailed.errorf("the object is damaged, so it has no ETag: send If-Match: *, or no condition")
 	case err != nil:
 		return objects.Condition{}, err
 	case !matches(ifMatch, digestsOf(&info).etag):

@@ -16,7 +16,7 @@ import (
 func (c *call) headObject() error {
 	info, err := c.store.Stat(c.ctx, c.key)
 	if err != nil {
-		return err
+		return c.explainRead(err)
 	}
 	if done, err := c.checkConditions(&info); done || err != nil {
 		return err
@@ -35,6 +35,14 @@ func (c *call) headObject() error {
 	return nil
 }
 
+// explainRead fails the If-Match of a damaged object, as a write does. A client would retry a 500.
+func (c *call) explainRead(err error) error {
+	if list := c.r.Header.Get("If-Match"); list != "" && list != "*" && errors.Is(err, wire.ErrCorrupt) {
+		return preconditionFailed.errorf("the object has no ETag: %s", wire.AsError(err).Message)
+	}
+	return err
+}
+
 // getObject evaluates the conditions after it has opened the object, so they apply to the
 // version that it sends.
 func (c *call) getObject() error {
@@ -48,7 +56,7 @@ func (c *call) getObject() error {
 		return reader, err
 	})
 	if err != nil && !errors.Is(err, wire.ErrRange) {
-		return err
+		return c.explainRead(err)
 	}
 	var info objects.Info
 	if err == nil {

@@ -33,7 +33,10 @@ Content: TypeAlias = "bytes | bytearray | memoryview | os.PathLike[str] | IO[byt
 
 @dataclass(frozen=True)
 class ObjectInfo:
-    """An object's metadata. Times are in RFC 3339; `checksum` is its xxh3-128."""
+    """An object's metadata. Times are in RFC 3339; `checksum` is its xxh3-128.
+
+    `damaged` is true in a listing if the object cannot be read. Restore, replace or delete it.
+    """
 
     key: str
     size: int
@@ -43,11 +46,12 @@ class ObjectInfo:
     modified: str = ""
     expires: str = ""
     meta: Mapping[str, str] = field(default_factory=dict)
+    damaged: bool = False
 
     @classmethod
     def of(cls, told: Mapping[str, Any]) -> ObjectInfo:
         """Read an agent's answer."""
-        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires")
+        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires", "damaged")
         return cls(**{name: told[name] for name in names if name in told}, meta=told.get("user") or {})
 
 

@@ -1,0 +1,80 @@
+package backup_test
+
+import (
+	"testing"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/testkit/buckettest"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+)
+
+// A backup reads and writes whole objects. So one size on each side of a body's limit is enough, and
+// one object of two pieces.
+func TestBackupRoundTripsThroughABucket(t *testing.T) {
+	t.Parallel()
+	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	all := map[objects.Key][]byte{
+		"empty": {}, "row": content("row", bodies.MaxInline), "body": content("body", bodies.MaxInline+1), "pieces": content("pieces", backup.PieceSize+1),
+	}
+
+	repo, plain := open(t, target(startS3(t))), sqlAt(t, database.Database())
+	for key, data := range all {
+		put(t, plain, key, data, objects.PutOptions{ContentType: "video/mp4"})
+	}
+	mustBackUp(t, repo, plain, "plain")
+
+	b := buckettest.New(t, database)
+	restore(t, repo, "plain", b.Store, backup.RestoreOptions{})
+
+	// Another repository has none of the pieces, so it reads the bodies.
+	other := open(t, target(startS3(t)))
+	mustBackUp(t, other, b.Store, "bucket")
+	back := sqlAt(t, database.Database())
+	restore(t, other, "bucket", back, backup.RestoreOptions{})
+
+	for key, data := range all {
+		if info := expect(t, back, key, data); info.ContentType != "video/mp4" {
+			t.Errorf("got %+v, want its content type", info)
+		}
+	}
+}
+
+func TestRestoreRepairsABucketWithoutOverwrite(t *testing.T) {
+	t.Parallel()
+	repo, b := open(t, target(startS3(t))), buckettest.New(t, mysqltest.Start(t))
+	data := map[objects.Key][]byte{}
+	for _, key := range []objects.Key{"body", "changed", "metadata"} {
+		data[key] = content(string(key), bodies.MaxInline+1)
+		put(t, b.Store, key, data[key], objects.PutOptions{})
+	}
+	mustBackUp(t, repo, b.Store, "before")
+
+	put(t, b.Store, "changed", []byte("newer"), objects.PutOptions{})
+	put(t, b.Store, "new", content("new", bodies.MaxInline+1), objects.PutOptions{})
+	b.DamageMetadata(t, "metadata")
+	for _, key := range []objects.Key{"body", "new"} {
+		b.Damage(t, string(key))
+		_, _, err := b.ReadAll(t.Context(), key, objects.MaxSize)
+		wantCode(t, "the read that marks it", err, wire.CodeCorrupt, "")
+	}
+
+	_, err := repo.Backup(t.Context(), source, b.Store, backup.Options{Name: "failed"})
+	wantCode(t, "a backup with a marked object that no backup has", err, wire.CodeCorrupt, "")
+	report, err := repo.Backup(t.Context(), source, b.Store, backup.Options{Name: "after", SkipDamaged: true})
+	if err != nil || report.Objects != 2 || report.SkippedDamaged != 2 {
+		t.Errorf("got %+v, %v; want that it keeps the earlier bytes of the body, and skips two objects", report, err)
+	}
+
+	if got := restore(t, repo, "after", b.Store, backup.RestoreOptions{}); got.Objects != 1 {
+		t.Errorf("got %+v, want that the newest backup repairs the body", got)
+	}
+	if got := restore(t, repo, "before", b.Store, backup.RestoreOptions{}); got.Objects != 1 || got.Same != 1 || got.Kept != 1 {
+		t.Errorf("got %+v, want one object repaired, one the same and one kept", got)
+	}
+	expect(t, b.Store, "body", data["body"])
+	expect(t, b.Store, "metadata", data["metadata"])
+	expect(t, b.Store, "changed", []byte("newer"))
+}
