@@ -60,6 +60,7 @@ type archive struct {
 	*testing.T
 	Instance
 	Reader
+	padded bool // each segment of video is large enough for a body
 }
 
 func newStore(t testing.TB, server *mysqltest.Server) *objects.Store {
@@ -71,7 +72,7 @@ func newStore(t testing.TB, server *mysqltest.Server) *objects.Store {
 
 func newArchive(t *testing.T, server *mysqltest.Server) *archive {
 	store := newStore(t, server)
-	return &archive{t, Instance{ID: "archive", Store: store, Patience: time.Minute}, Reader{Store: func(wire.FrameDBID) *objects.Store { return store }}}
+	return &archive{t, Instance{ID: "archive", Store: store, Patience: time.Minute}, Reader{Store: func(wire.FrameDBID) *objects.Store { return store }}, false}
 }
 
 func (a *archive) put(s Segment, data []byte) {
@@ -84,6 +85,9 @@ func (a *archive) put(s Segment, data []byte) {
 // camera stores a video that begins at the given second.
 func (a *archive) camera(spec videotest.Spec, begins float64, pts int) {
 	for _, data := range cutSegments(a, spec, pts) {
+		if a.padded {
+			data = padToBody(data)
+		}
 		a.put(must(ScanVideo(bytes.NewReader(data), at(begins-float64(pts)), at(begins+60)))(a), data)
 	}
 }
