@@ -42,7 +42,7 @@ var layers = []struct {
 	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
-	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/objectcache", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
+	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/findings", "internal/objectcache", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
