@@ -20,11 +20,15 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/prefetch"
+	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
-const tarRecord = "SCHILY.xattr.user.framedb."
+const (
+	tarRecord = "SCHILY.xattr.user.framedb."
+	zerosTar  = "/v1/framedbs/zeros/tar"
+)
 
 // untarred is what a tar has, up to its end or its first error.
 type untarred struct {
@@ -204,9 +208,9 @@ func serveFolder(backend objects.Backend) func(*httpapiConfig) {
 }
 
 // downloadTar returns the tar, and whether HTTP has reported a complete answer.
-func downloadTar(t *testing.T, a *api, token string) (u untarred, complete bool) {
+func downloadTar(t *testing.T, target, token string) (u untarred, complete bool) {
 	t.Helper()
-	req, _ := http.NewRequestWithContext(t.Context(), "GET", a.tcp()+"/v1/framedbs/zeros/tar", nil)
+	req, _ := http.NewRequestWithContext(t.Context(), "GET", target, nil)
 	req.Close = true
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
@@ -233,14 +237,14 @@ func TestTarTellsWhyItEndsEarly(t *testing.T) {
 		"a lost database":    {scriptedFolder{open: noFault, list: failAt("a", wire.ErrUnavailable)}, `"code":"unavailable"`},
 	} {
 		c.folder.keys = keys
-		got, complete := downloadTar(t, newAPI(t, serveFolder(c.folder)), "")
+		got, complete := downloadTar(t, newAPI(t, serveFolder(c.folder)).tcp()+zerosTar, "")
 		if complete || got.err == nil || !slices.Equal(got.keys, keys[:1]) || !regexp.MustCompile(c.comment).MatchString(got.comment) {
 			t.Errorf("%s: got %q, %v, %s, complete: %v; want a, and a failure with %s", name, got.keys, got.err, got.comment, complete, c.comment)
 		}
 	}
 
 	deleted := scriptedFolder{keys: keys, open: failAt("b", wire.ErrNotFound), list: noFault}
-	newAPI(t, serveFolder(deleted)).tar("/v1/framedbs/zeros/tar").want(t, "a", "c")
+	newAPI(t, serveFolder(deleted)).tar(zerosTar).want(t, "a", "c")
 }
 
 func TestTarChecksTheTokenForEachKey(t *testing.T) {
@@ -257,11 +261,11 @@ func TestTarChecksTheTokenForEachKey(t *testing.T) {
 	a := newAPI(t, tokens.configure, serveFolder(folder))
 	tokens.grant("reader", "instances=zeros sources=cam")
 
-	got, _ := downloadTar(t, a, narrowToken)
+	got, _ := downloadTar(t, a.tcp()+zerosTar, narrowToken)
 	got.want(t, "a", mine, "z")
 
 	revoke.Store(true)
-	if got, complete := downloadTar(t, a, narrowToken); complete || len(got.keys) != 1 {
+	if got, complete := downloadTar(t, a.tcp()+zerosTar, narrowToken); complete || len(got.keys) != 1 {
 		t.Errorf("with a token that is revoked after the first object: got %q, complete: %v; want only that object", got.keys, complete)
 	}
 }
@@ -274,7 +278,7 @@ func (zeros) ListSorted(context.Context, objects.ListOptions) (objects.Page, err
 func TestTarHasTheLimitsOfATransfer(t *testing.T) {
 	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
 		release := takeTransferMemory(t, dial)
-		a.get("/v1/framedbs/zeros/tar").want(t, 429).refused(t, wire.CodeOverloaded, "")
+		a.get(zerosTar).want(t, 429).refused(t, wire.CodeOverloaded, "")
 		release()
 
 		stalled := dial()
@@ -290,4 +294,29 @@ func TestTarHasTheLimitsOfATransfer(t *testing.T) {
 			t.Errorf("a client that has stalled for a minute holds %d bytes, want none", n)
 		}
 	})
+}
+
+func TestTarOfABucketEndsInADamagedBody(t *testing.T) {
+	t.Parallel()
+	a := apitest.Start(t)
+	files := a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
+	store := objects.New(rest(t, a.URL, "corpus"))
+	large := string(noisetest.Bytes("large", 3<<20))
+	putObject(t, store, "a", "small")
+	putObject(t, store, "b", large)
+	putObject(t, store, "c", "small")
+
+	target := a.URL + "/v1/framedbs/corpus/tar"
+	got, _ := downloadTar(t, target, "")
+	got.want(t, "a", "b", "c")
+	if got.data["a"] != "small" || got.data["b"] != large {
+		t.Error("got other bytes than were stored")
+	}
+
+	files.Damage(t, "b")
+	if got, complete := downloadTar(t, target, ""); complete || got.err == nil || !slices.Equal(got.keys, []string{"a"}) {
+		t.Errorf("got %q, %v, complete: %v; want a, and a failure", got.keys, got.err, complete)
+	}
+	got, _ = downloadTar(t, target+"?after=b", "")
+	got.want(t, "c")
 }
