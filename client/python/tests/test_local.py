@@ -27,9 +27,9 @@ SIZES = [0, 1000, len(DATA)]
 
 @pytest.fixture(scope="module")
 def bucket(agent: Agent) -> Iterator[str]:
-    spec = {"framedb_id": "files", "node_tag": "local", "bodies": {}}
     with framedb.connect(agent.addr, retry_for=120) as db:
-        spec["node_tag"] = db._client.request("GET", "/v1/clusters/alpha").json()["node_tag"]
+        tag = db._client.request("GET", "/v1/clusters/alpha").json()["node_tag"]
+        spec = {"framedb_id": "files", "node_tag": tag, "bodies": {}}
         db._client.request("POST", "/v1/storage", query={"wait": "2m"}, json_body=spec, wait=120)
         yield "files"
         db._client.request("DELETE", "/v1/storage/files", query={"wait": "2m"}, wait=120)
@@ -53,11 +53,11 @@ def read_in_child(path: str) -> bytes:
 
 
 def flip_bit(path: str) -> None:
-    os.chmod(path, 0o600)
-    with open(path, "r+b") as file:
+    Path(path).chmod(0o600)
+    with Path(path).open("r+b") as file:
         byte = os.pread(file.fileno(), 1, 200_000)
         os.pwrite(file.fileno(), bytes([byte[0] ^ 4]), 200_000)
-    os.chmod(path, 0o444)
+    Path(path).chmod(0o444)
 
 
 @pytest.mark.parametrize("size", SIZES[1:])
@@ -147,3 +147,37 @@ def test_local_file_name_stays_in_its_folder() -> None:
         name = file_name("".join(chance.choices("./\\:*%é\0a", k=chance.randrange(6))))
         assert set(name) <= set("._aobject")
         assert name.strip(".")
+
+
+OTHER_USER = """
+import ctypes, os, subprocess, sys, framedb
+
+def read(key):
+    with framedb.connect(sys.argv[1]).objects(sys.argv[2]).local(key) as path:
+        sys.stdout.buffer.write(b"link" if os.path.islink(path) else b"copy")
+        sys.stdout.flush()
+        subprocess.run(["cat", path], close_fds=True, check=True)
+
+read("local/empty")  # this imports what the other user could not
+if os.getuid() == 0:
+    os.setgroups([])
+    os.setgid(65534)
+    os.setuid(65534)
+ctypes.CDLL(None).prctl(4, int(sys.argv[3]))  # PR_SET_DUMPABLE; 1 is the state of a program that was started as a user
+read("local/shared")
+"""
+
+
+@pytest.mark.parametrize(("instance", "dumpable"), [("files", 1), ("alpha", 1), ("files", 0)])
+@pytest.mark.usefixtures("bucket")
+def test_local_serves_another_user(db: framedb.FrameDB, agent: Agent, instance: str, dumpable: int) -> None:
+    """As in a container, the program can reach nothing of the agent but its socket. Only root can change the user."""
+    db.objects(instance).put("local/empty", b"")
+    db.objects(instance).put("local/shared", DATA)
+
+    with tempfile.TemporaryDirectory(dir=agent.dir.parent) as shared:
+        Path(shared).chmod(0o777)
+        os.link(agent.socket, f"{shared}/agent.sock")
+        command = [sys.executable, "-c", OTHER_USER, f"unix://{shared}/agent.sock", instance, str(dumpable)]
+        output = subprocess.run(command, env={**os.environ, "TMPDIR": shared}, stdout=subprocess.PIPE, check=True)
+    assert output.stdout == b"copy" + (b"link" if dumpable else b"copy") + DATA

@@ -14,6 +14,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import Iterator
+from pathlib import Path
 from typing import IO
 
 _PREFIX = "framedb-local-"
@@ -21,13 +22,13 @@ _MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to
 
 
 @contextlib.contextmanager
-def temporary_path(key: str) -> Iterator[str]:
+def temporary_path(key: str) -> Iterator[Path]:
     """Yield a path that does not exist yet, and remove it afterwards."""
     _remove_leftovers(tempfile.gettempdir())
     folder, lock = _make_folder()
     pid = os.getpid()
     try:
-        yield os.path.join(folder, file_name(key))
+        yield Path(folder, file_name(key))
     finally:
         if os.getpid() == pid:  # a forked child must not take the path from its parent
             shutil.rmtree(folder, ignore_errors=True)
@@ -41,21 +42,21 @@ def file_name(key: str) -> str:
     return name if name.strip(".") else "object"
 
 
-def place(file: IO[bytes], path: str) -> None:
+def place(file: IO[bytes], path: Path) -> None:
     """Make the path lead to the file's bytes, for as long as the file is open."""
     if os.fstat(file.fileno()).st_size > _MOST_COPIED and (target := _shared_path(file.fileno())):
-        os.symlink(target, path)
+        path.symlink_to(target)
         return
 
-    with open(path, "xb") as copy:
+    with path.open("xb") as copy:
         shutil.copyfileobj(file, copy, 1 << 20)
 
 
 def _shared_path(descriptor: int) -> str | None:
     """Return the path by which this user's other processes can open a descriptor, if there is one."""
     try:
-        folder = f"/proc/{os.readlink('/proc/self')}/fd"
-        if os.stat(folder).st_uid != os.geteuid():  # the process has changed its user, which closes the folder
+        folder = f"/proc/{Path('/proc/self').readlink()}/fd"
+        if Path(folder).stat().st_uid != os.geteuid():  # the process has changed its user, which closes the folder
             return None
         os.close(os.open(f"{folder}/{descriptor}", os.O_RDONLY))
     except OSError:
@@ -74,7 +75,7 @@ def _make_folder() -> tuple[str, int | None]:
         except OSError:
             return folder, None  # without locks, nobody removes it either
 
-        if os.path.isdir(folder):
+        if Path(folder).is_dir():
             return folder, lock
         os.close(lock)
 

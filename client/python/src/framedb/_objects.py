@@ -190,9 +190,9 @@ class Objects:
             if found.file is not None:
                 place(found.file, local_path)
             else:
-                with open(local_path, "xb") as copy:
+                with local_path.open("xb") as copy:
                     copy.writelines(self._stream(key, found.headers["ETag"] if checksum else "", 0, None))
-            yield local_path
+            yield str(local_path)
 
     def _find_file(self, key: str, checksum: str, wish: str) -> Response:
         """Return the answer to a HEAD request, with the object's file if the agent passes one."""
