@@ -18,7 +18,7 @@ func newMetrics(c *Cache) metrics {
 		}, func() float64 { return float64(c.Bytes()) }),
 		hits:     counter("framedb_object_cache_hits_total", "Reads and files that this node's cache has served."),
 		fetches:  counter("framedb_object_cache_fetches_total", "Objects that were fetched into this node's cache."),
-		failures: counter("framedb_object_cache_failures_total", "Files of this node's cache that were damaged or could not be written."),
+		failures: counter("framedb_object_cache_failures_total", "Files of this node's cache that failed their verification or could not be written."),
 	}
 }
 

@@ -41,7 +41,7 @@ func (s Store) Open(ctx context.Context, section bodies.Section) (io.ReadCloser,
 	}
 
 	if section.Doubt {
-		s.Cache.DropDamaged(Key{s.Scope, section.Name})
+		s.Cache.Drop(Key{s.Scope, section.Name})
 	} else if cached := s.openCached(section); cached != nil {
 		return cached, nil
 	}
