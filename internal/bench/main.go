@@ -33,7 +33,7 @@ type group struct {
 var groups = []group{
 	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
-	{"stored", measureStored}, {"objects", measureObjects}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
+	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch},
 	{"recording", measureRecording},
 }
@@ -102,7 +102,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the group recording, 1 to 64")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the group s3 little data, to check that it works; its figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups s3 and local little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
