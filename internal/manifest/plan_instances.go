@@ -116,7 +116,7 @@ func (p *planner) planStorage() {
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
 		p.noteSet(s.Bodies)
-		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), s.Validate()) {
+		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), s.Validate(), p.checkFallbacks(s.External)) {
 			continue
 		}
 		if old, exists := live[s.ID]; exists {
@@ -159,6 +159,22 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 		values, u.Password = append(values, Value{"password", hidden, hidden}), &s.password
 	}
 	p.update(e, values, storageRisks(s.ID, old, s.StorageSpec), func(ctx context.Context, c *client.Client) error { return errorOf(c.UpdateStorage(ctx, s.ID, u, 0)) })
+}
+
+// fallbacksFormat is the first data format with several addresses of an external database.
+const fallbacksFormat = 6
+
+func (p *planner) checkFallbacks(external *wire.ExternalStorage) error {
+	if external == nil || external.Fallbacks == "" {
+		return nil
+	}
+
+	for _, m := range p.live.members {
+		if m.Alive && m.DataFormat != 0 && m.DataFormat < fallbacksFormat {
+			return invalid("external.fallbacks", "the agent on %s supports only one address: upgrade it, or omit this field", m.Name)
+		}
+	}
+	return nil
 }
 
 func (p *planner) checkBackup(plan *wire.BackupPlan) error {

@@ -40,6 +40,7 @@ func TestExternalDatabaseFailsOverAndStays(t *testing.T) {
 		return a.Storage("corpus")["status"].(map[string]any)["address_reason"] == nil
 	}))
 	a.Framedb("storage update corpus --exclusive", 0, "ready", "mysql://"+second.Address())
+	a.Framedb("export", 0, "fallbacks:", second.Address())
 	a.Framedb("object ls corpus", 0, "before", "during")
 }
 
