@@ -81,7 +81,7 @@ func (a *agents) socketAgent(path string) *agent {
 }
 
 func newTransport(dial func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Transport {
-	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute}
+	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, ExpectContinueTimeout: time.Minute}
 }
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/pool"
+	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -21,19 +23,35 @@ import (
 // within a call. It gets the address and password from an agent, and refreshes them after
 // a failure or 30 seconds.
 //
+// The store of a bucket goes through an agent instead, and needs no password; see
+// [Client.Transport]. So does the store of a token that is limited to some instances. Such a
+// store refuses ListSorted, Hidden, UserAtEnd and Sweep with ErrForbidden.
+//
 // The store may be kept and need not be closed. Connections close after a minute of
 // disuse, or with the client.
 //
 // Errors, which the store's methods may also return: ErrNotFound with Field "framedb_id",
 // ErrUnavailable (no agent, or the instance has not started), ErrConflict (the instance is
 // being removed), ErrForbidden (no password; set Config.Password or FRAMEDB_PASSWORD_FILE,
-// or use the agent's unix socket), ErrInvalidArgument.
+// or use the agent's unix socket), ErrInvalidArgument (also for the name of a set of buckets).
 func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
-	if _, err := c.locations.Locate(ctx, id); err != nil {
+	_, err := c.locations.Locate(ctx, id)
+	if _, isIndirect := errors.AsType[indirectError](err); isIndirect {
+		web := &http.Client{Transport: c.Transport()}
+		return objects.New(reststore.New(reststore.Config{Base: "http://agent", HTTP: web, ID: id})), nil
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	return c.opened.Store(id), nil
 }
+
+// indirectError is returned when an instance has no location for this client, although an agent
+// may serve its objects.
+type indirectError struct{ error }
+
+func (e indirectError) Unwrap() error { return e.error }
 
 const (
 	// locationTTL is how long a location is cached.
@@ -170,6 +188,9 @@ func (c *Client) locate(ctx context.Context, id wire.FrameDBID) (pool.Place, err
 	if err == nil {
 		return c.locateStorage(ctx, &row)
 	}
+	if errors.Is(err, wire.ErrForbidden) { // a narrow token may not read the row
+		return pool.Place{}, indirectError{err}
+	}
 	if !errors.Is(err, wire.ErrNotFound) || wire.ClusterName(id).Validate() != nil {
 		return pool.Place{}, withFrameDBField(err)
 	}
@@ -201,7 +222,7 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	case row.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeConflict, "instance %q is being removed", row.ID))
 	case row.Bodies != nil:
-		return pool.Place{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open", row.ID)
+		return pool.Place{}, indirectError{wire.Errorf(wire.CodeForbidden, "%q is a bucket now: call Objects again", row.ID)}
 	case err != nil || u.Host == "":
 		e := wire.Errorf(wire.CodeUnavailable, "instance %q is not running yet: %s", row.ID, row.Status.Reason)
 		e.RetryAfter = time.Second

@@ -124,9 +124,9 @@ type areas struct {
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
 	samples := activity.NewCache(s.clusters, s.listings)
+	usage := func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) }
 	guard := objectguard.New(objectguard.Config{
-		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory,
-		Usage: func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) },
+		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage,
 	})
 	buckets := s3.New(s3.Config{
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
@@ -144,7 +144,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		resources: resources.New(resources.Config{
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
-			Planner: planner,
+			Planner: planner, Usage: usage,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,

@@ -114,6 +114,13 @@ func endpoints() []endpoint {
 			"backup":{"schedule":"@daily","target":"s3"},"password":"x"}`, nil, 200},
 		{method: "DELETE", route: "/v1/storage/:framedb_id", path: "/v1/storage/disk-1", status: 200},
 
+		{method: "GET", route: "/v1/buckets", path: "/v1/buckets", status: 200},
+		post("/v1/buckets", `{"name":"new","node_tag":"node-1","size":"20Gi","each_node":true,"external":{"address":"db.example:4000"},"password":"x",
+			"backup":{"schedule":"@daily","target":"s3"}}`, 201, "name"),
+		{method: "GET", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
+		{"PATCH", "/v1/buckets/:name", "/v1/buckets/nobody", `{"size":"20Gi","password":"x","backup":{"schedule":"@daily","target":"s3"}}`, nil, 404},
+		{method: "DELETE", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
+
 		{method: "GET", route: "/v1/ingestions", path: "/v1/ingestions", status: 200},
 		{method: "GET", route: "/v1/ingestions/:source", path: "/v1/ingestions/cam-1", status: 200},
 		{"PUT", "/v1/ingestions/:source", "/v1/ingestions/cam-3", `{"target":"disk-1","sizes":["8x8"],"ref_count":2,"ack":"replicated:1","batch_frames":10,"batch_bytes":1000,"linger_ms":5,"ttl_ms":1000,

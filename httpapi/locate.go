@@ -39,6 +39,9 @@ func (l Locator) Locate(_ context.Context, id wire.FrameDBID) (pool.Place, error
 	if _, found := v.Cluster(wire.ClusterName(id)); found {
 		return l.memory(v, id, wire.ClusterName(id))
 	}
+	if err := control.RefuseSet(v, id); err != nil {
+		return pool.Place{}, err
+	}
 	e := wire.Errorf(wire.CodeNotFound, "instance %q is unknown", id)
 	e.Field = "framedb_id"
 	return pool.Place{}, e

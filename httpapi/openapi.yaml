@@ -930,6 +930,58 @@ paths:
       summary: Remove a persistent instance with its data and wait until it is gone
       parameters: *mutating
       responses: {'200': *oneStorage, default: *failure}
+  /v1/buckets:
+    get:
+      operationId: listBuckets
+      tags: [storage]
+      summary: List the buckets with their bytes, sorted by name
+      description: A bucket that does not answer within three seconds has `unreachable` instead of `bytes`.
+      responses:
+        '200': &someBuckets
+          description: buckets
+          content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Bucket'}}}}
+        default: *failure
+    post:
+      operationId: createBucket
+      tags: [storage]
+      summary: Create a bucket, or one on each node of a tag, and wait until they are ready
+      description: If the wait times out, the response is a success with `status.phase` `creating`, and creation continues.
+      parameters: *mutating
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/CreateBucket'}}}}
+      responses:
+        '201':
+          description: the buckets
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [buckets]
+                properties:
+                  buckets: {type: array, items: {$ref: '#/components/schemas/Bucket'}}
+                  existing: {type: array, items: {type: string}, description: the members that the set had already}
+                  skipped: {type: array, items: {type: string}, description: the nodes of the tag that are down or draining}
+        default: *failure
+  /v1/buckets/{name}:
+    parameters:
+      - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    get:
+      operationId: getBucket
+      tags: [storage]
+      summary: Get a bucket, or the members of a set
+      responses: {'200': *someBuckets, default: *failure}
+    patch:
+      operationId: updateBucket
+      tags: [storage]
+      summary: Update a bucket or the members of a set, and wait until the change takes effect
+      parameters: *mutating
+      requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/UpdateBucket'}}}}
+      responses: {'200': *someBuckets, default: *failure}
+    delete:
+      operationId: removeBucket
+      tags: [storage]
+      summary: Remove a bucket or the members of a set with their objects, and wait until they are gone
+      parameters: *mutating
+      responses: {'200': *someBuckets, default: *failure}
   /v1/ingestions:
     get:
       operationId: listIngestions
@@ -1607,6 +1659,7 @@ paths:
       parameters:
       - {name: prefix, in: query, schema: {type: string, maxLength: 255}}
       - {name: cursor, in: query, description: the value of next from the previous page, schema: {type: string}}
+      - {name: after, in: query, description: omits the objects and folders that sort at or before it, schema: {type: string}}
       - {name: limit, in: query, description: maximum number of results, schema: {type: integer, minimum: 1, maximum: 1000, default: 1000}}
       - {name: delimiter, in: query, description: "groups keys that contain it after the prefix into folders, and omits frames; usually /. One page covers up to 10,000 keys", schema: {type: string, maxLength: 16}}
       responses:
@@ -3193,7 +3246,7 @@ components:
     PersistentInstance:
       type: object
       required: [framedb_id, node_tag, storage_size, replicas, generation, status, create_index, modify_index]
-      properties:
+      properties: &persistentInstance
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         <<: *storageSpec
@@ -3220,6 +3273,34 @@ components:
             owner_epoch: {type: integer}
         create_index: {type: integer}
         modify_index: {type: integer}
+    Bucket:
+      type: object
+      required: [framedb_id, node_tag, bodies, status]
+      properties:
+        <<: *persistentInstance
+        bytes: {type: integer, description: the exact size of all objects; absent after a change}
+        unreachable: {type: string, description: why the bucket did not tell its bytes}
+        copies: {type: integer, description: 1 if one disk holds the only copy of the files or of their names; absent if a store and a database keep both}
+    CreateBucket:
+      type: object
+      required: [name]
+      additionalProperties: false
+      properties:
+        name: {$ref: '#/components/schemas/FrameDBID'}
+        node_tag: {type: string, description: "by default the first tag of this agent, whose node then gets the bucket"}
+        node: {type: string, description: the node that keeps the files}
+        store: {type: string, description: "an entry of the agents' setting stores, which keeps the files instead of a node"}
+        each_node: {type: boolean, description: creates NAME-NODE on each live node of the tag that is not draining and has none yet}
+        <<: &bucketSettings
+          size: {type: string, description: 'limits the bytes of all objects; empty, 0 and none mean no limit', examples: [500Gi]}
+          external: {$ref: '#/components/schemas/ExternalStorage'}
+          password: {$ref: '#/components/schemas/StoragePassword'}
+          backup: {$ref: '#/components/schemas/BackupPlan'}
+    UpdateBucket:
+      type: object
+      additionalProperties: false
+      description: absent fields are unchanged
+      properties: *bucketSettings
     SeedStorageParameters: {type: object, additionalProperties: true, description: 'configuration of pd, tikv and tidb, each an object; anything else is configuration of TiDB'}
     SeedStorage:
       type: object

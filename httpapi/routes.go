@@ -105,6 +105,12 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.resources.UpdateStorage)),
 		web.Admin.Delete("/v1/storage/:framedb_id", s.resources.RemoveStorage),
 
+		web.Reader.Get("/v1/buckets", s.resources.ListBuckets),
+		web.Admin.Post("/v1/buckets", web.Strict(s.resources.CreateBucket, "name")),
+		web.Reader.Get("/v1/buckets/:name", s.resources.GetBucket),
+		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
+		web.Admin.Delete("/v1/buckets/:name", s.resources.RemoveBucket),
+
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
 		web.Admin.Put("/v1/ingestions/:source", web.Strict(s.ingest.PutIngestion)),

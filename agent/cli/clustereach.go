@@ -2,14 +2,13 @@ package cli
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/eachnode"
 )
 
 // createOnEachNode creates the request's cluster on each usable node of its tag that lacks it.
@@ -79,7 +78,7 @@ func planEachNode(status *wire.Status, request wire.CreateCluster, nodes []wire.
 
 	for _, node := range nodes {
 		r := request
-		r.Name, r.Node = nodeClusterName(request.Name, node), node
+		r.Name, r.Node = eachnode.Name(request.Name, node), node
 
 		old, exists := clusters[r.Name]
 		switch {
@@ -95,24 +94,6 @@ func planEachNode(status *wire.Status, request wire.CreateCluster, nodes []wire.
 		}
 	}
 	return existing, missing, nil
-}
-
-// nodeClusterName returns PREFIX-NODE, or a shortened form with a hash if a cluster cannot have
-// that name. A repeated command finds its clusters by name, so the result must never change.
-func nodeClusterName(prefix wire.ClusterName, node wire.NodeName) wire.ClusterName {
-	name := string(prefix) + "-" + string(node)
-	_, _, isMember := wire.FrameDBID(name).SplitMember()
-	if wire.ClusterName(name).Validate() == nil && !isMember {
-		return wire.ClusterName(name)
-	}
-
-	// The letter keeps a hash of digits from looking like a member's ordinal.
-	sum := sha256.Sum256([]byte(name))
-	suffix := fmt.Sprintf("-h%x", sum[:4])
-
-	name, _, _ = strings.Cut(name, ".")
-	name = name[:min(len(name), wire.MaxClusterName-len(suffix))]
-	return wire.ClusterName(strings.TrimRight(name, "-") + suffix)
 }
 
 // printAllReached is like printReached for several clusters, which share the time to wait.

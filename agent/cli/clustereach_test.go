@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/eachnode"
 )
 
 func TestNodeClusterNamesNeverChange(t *testing.T) {
@@ -15,7 +16,7 @@ func TestNodeClusterNamesNeverChange(t *testing.T) {
 		"redis-node-1":                        "cameras-redis-node-1-hf8456786",
 		"production-video-pool-3f2a9c1e-x7kq": "cameras-production-video-pool-h75339e23",
 	} {
-		if got := nodeClusterName("cameras", node); got != want {
+		if got := eachnode.Name("cameras", node); got != want {
 			t.Errorf("%s: got %s, want %s", node, got, want)
 		}
 	}
@@ -26,11 +27,11 @@ func TestNodeClusterNamesAreValidAndDistinct(t *testing.T) {
 		prefix := wire.ClusterName(rapid.StringMatching(`a([a-]{0,38}a)?`).Draw(t, "prefix"))
 		nodes := rapid.SliceOfNDistinct(rapid.StringMatching(`(redis-node|n)([.-]?[01]){0,40}`), 2, 2, rapid.ID).Draw(t, "nodes")
 
-		name := nodeClusterName(prefix, wire.NodeName(nodes[0]))
+		name := eachnode.Name(prefix, wire.NodeName(nodes[0]))
 		if _, _, isMember := wire.FrameDBID(name).SplitMember(); isMember || name.Validate() != nil {
 			t.Errorf("got %q, want a cluster's name", name)
 		}
-		if name == nodeClusterName(prefix, wire.NodeName(nodes[1])) {
+		if name == eachnode.Name(prefix, wire.NodeName(nodes[1])) {
 			t.Errorf("got %q for both nodes", name)
 		}
 	})

@@ -219,11 +219,7 @@ func objectNames(ctx context.Context, c *client.Client, toComplete string) ([]st
 	if err != nil {
 		return nil, err
 	}
-	rest, err := s.restObjects(ctx, n.ID)
-	if err != nil {
-		return nil, err
-	}
-	page, err := objects.New(rest).List(ctx, objects.ListOptions{Prefix: n.Key, Limit: completionMax})
+	page, err := objects.New(s.restObjects(n.ID)).List(ctx, objects.ListOptions{Prefix: n.Key, Limit: completionMax})
 	var names []string
 	seen := map[string]bool{}
 	for _, o := range page.Objects {

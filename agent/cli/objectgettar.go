@@ -52,15 +52,10 @@ func (s *session) getSmallObjects(ctx context.Context, from objectdir.Name, dir 
 	if len(list) < shortestTar {
 		return list
 	}
-	base, web, err := s.transferClient(ctx)
-	if err != nil {
-		return list
-	}
-	defer web.CloseIdleConnections()
 
 	d := tarDownload{from: from, dir: dir, transfer: t}
 	d.open = func(ctx context.Context, span objecttar.Span) (*objecttar.Reader, error) {
-		return objecttar.Open(ctx, web, base, from.ID, span)
+		return objecttar.Open(ctx, s.transferClient(), anyAgent, from.ID, span)
 	}
 
 	files := make([]*folderFile, len(list))

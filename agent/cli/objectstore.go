@@ -3,18 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"log/slog"
-	"net"
 	"net/http"
-	"os"
-	"strings"
-	"time"
 
-	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/reststore"
-	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -30,58 +22,38 @@ type objectStore struct {
 const probe objects.Key = "framedb.probe"
 
 // openObjects connects directly to the database if it accepts the password from the
-// environment or the local agent, and goes through the agent otherwise.
+// environment or the local agent. It goes through the agent otherwise, and for a bucket.
 func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectStore, error) {
+	rest := s.restObjects(id)
+	indirect := objectStore{objects.New(rest), id, rest}
+
+	row, err := s.client.PersistentInstance(ctx, id)
+	switch {
+	case errors.Is(err, wire.ErrForbidden), err == nil && row.Bodies != nil:
+		return indirect, nil
+	case errors.Is(err, wire.ErrUnavailable), errors.Is(err, wire.ErrTimeout):
+		return objectStore{}, err
+	}
+
 	store, err := s.client.Objects(ctx, id)
 	if err == nil {
 		_, err = store.Exists(ctx, probe)
 	}
-	if err == nil || !errors.Is(err, wire.ErrForbidden) {
-		return objectStore{Store: store, id: id}, err
+	if errors.Is(err, wire.ErrForbidden) {
+		return indirect, nil
 	}
-	rest, err := s.restObjects(ctx, id)
-	return objectStore{objects.New(rest), id, rest}, err
+	return objectStore{Store: store, id: id}, err
 }
 
-// restObjects returns a backend that accesses an instance's objects through the session's
-// agent.
-func (s *session) restObjects(ctx context.Context, id wire.FrameDBID) (*reststore.Backend, error) {
-	base, web, err := s.transferClient(ctx)
-	if err != nil {
-		return nil, err
-	}
+// anyAgent begins the URLs of transferClient, which chooses the agent.
+const anyAgent = "http://agent"
 
-	rest := reststore.New(reststore.Config{Base: base, HTTP: web, ID: id})
-	s.closers = append(s.closers, rest.Close)
-	return rest, nil
-}
+// transferClient returns a client without a timeout.
+func (s *session) transferClient() *http.Client { return &http.Client{Transport: s.client.Transport()} }
 
-// transferClient returns the URL of the session's agent, and a client without a timeout.
-func (s *session) transferClient(ctx context.Context) (base string, web *http.Client, err error) {
-	addr, err := s.client.Addr(ctx)
-	if err != nil {
-		return "", nil, err
-	}
-	transport := &http.Transport{
-		MaxIdleConnsPerHost: maxParallel, IdleConnTimeout: time.Minute, ExpectContinueTimeout: 10 * time.Second,
-		DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
-	}
-	if ca := os.Getenv(client.EnvCACert); ca != "" {
-		if transport.DialTLSContext, err = certs.DialTLS(ca, 5*time.Second, slog.New(slog.DiscardHandler)); err != nil {
-			return "", nil, err
-		}
-	}
-	if socket, ok := strings.CutPrefix(addr, "unix://"); ok {
-		addr = "http://agent" // the host is ignored on a unix socket
-		transport.DialContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "unix", socket)
-		}
-	}
-	tokens, err := token.Open(os.Getenv(client.EnvTokenFile))
-	if err != nil {
-		return "", nil, err
-	}
-	return strings.TrimSuffix(addr, "/"), tokens.Client(&http.Client{Transport: transport}), nil
+// restObjects returns a backend that accesses an instance's objects through an agent.
+func (s *session) restObjects(id wire.FrameDBID) *reststore.Backend {
+	return reststore.New(reststore.Config{Base: anyAgent, HTTP: s.transferClient(), ID: id})
 }
 
 // copyObject copies one object. If both stores go through the agent, the agent copies it.

@@ -31,6 +31,12 @@ func (a *app) simpleCommands() []simpleCommand {
 	return []simpleCommand{
 		{group: "backup", use: "targets", short: "List the agent's backup targets", run: listAll(api.BackupTargets, (*session).targetTable)},
 
+		{group: "bucket", use: "list", aliases: "ls", short: "List the buckets with their bytes, places and copies",
+			long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", run: listBuckets},
+		{group: "bucket", use: "remove NAME...", aliases: "rm delete", short: "Remove buckets with their objects",
+			long:     "The name of a set stands for all its members.\n" + removalHelp,
+			complete: a.completeFrom(-1, bucketNames, nil), question: "Remove %s with all data?", hasWait: true, run: removeAll(removeBucket)},
+
 		{group: "camera", use: "list", aliases: "ls", short: "List the cameras with their nodes, states, rates and recordings", run: listAll(api.Cameras, (*session).cameraList)},
 		{group: "camera", use: "remove SOURCE", aliases: "rm delete", short: "Stop a camera and unmap its source",
 			long:     "What it has recorded stays until it expires. A source that a queue or a directory\nfeeds too stays mapped.",

@@ -21,9 +21,17 @@ func (s *session) storageTable(all []wire.PersistentInstance) {
 	t := newTable(s.out, "STORAGE", "NODE TAG", "PHASE", "ENGINE", "READY", "SIZE", "URL", "OWNER", "REASON")
 	for i := range all {
 		p := &all[i]
-		t.row(p.ID, p.NodeTag, p.Status.Phase, p.Status.Engine, readyServers(p), p.StorageSize, p.Status.URL, p.Status.Owner, p.Status.Reason)
+		t.row(p.ID, p.NodeTag, p.Status.Phase, p.Status.Engine, readyServers(p), sizeOf(p), p.Status.URL, p.Status.Owner, p.Status.Reason)
 	}
 	t.flush()
+}
+
+// sizeOf returns the size that limits an instance. A bucket's storage_size does not.
+func sizeOf(p *wire.PersistentInstance) string {
+	if p.Bodies == nil {
+		return p.StorageSize
+	}
+	return joinSet(" ", p.Bodies.Size, "(bucket)")
 }
 
 // readyServers returns "1/1 3/3 2/2" for PD, TiKV and TiDB, or one fraction for a single
@@ -93,7 +101,14 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 		}
 	} else {
 		t.row("Servers", fmt.Sprintf("%d PD, %d TiKV, %d TiDB requested; ready %s", p.Replicas.PD, p.Replicas.TiKV, p.Replicas.TiDB, readyServers(p)))
-		t.row("Size", p.StorageSize+" per TiKV")
+		if p.Bodies == nil {
+			t.row("Size", p.StorageSize+" per TiKV")
+		}
+	}
+	if p.Bodies != nil {
+		t.row("Bucket", "its large objects are files "+placeOfBodies(p.Bodies))
+		t.row("Set", p.Bodies.Set)
+		t.row("Size", cmp.Or(p.Bodies.Size, "no limit"))
 	}
 	for _, part := range []struct {
 		name string
@@ -106,7 +121,11 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 	t.row("Exclusive", onOff(p.Exclusive))
 	t.row("Backup", backupLine(p))
 	t.row("Owner", p.Status.Owner)
-	t.row("Password", "never shown; framedb storage password sets it, /v1/credentials on the agent's socket returns it")
+	if p.Bodies == nil {
+		t.row("Password", "never shown; framedb storage password sets it, /v1/credentials on the agent's socket returns it")
+	} else {
+		t.row("Password", "never shown; only agents open a bucket's database")
+	}
 	t.flush()
 }
 

@@ -35,12 +35,18 @@ func (fl *storageFlags) add(cmd *cobra.Command) {
 	f.StringVar(&fl.size, "size", "", "size of each TiKV's volume, such as 10Gi; before it is full, the oldest recordings are deleted and status warns (default "+wire.DefaultStorageSize+")")
 	f.StringVar(&fl.parameters, "parameters", "", `database parameters: {"pd": {...}, "tikv": {...}, "tidb": {...}}, or @FILE with that`)
 	f.StringVar(&fl.pods, "kubernetes", "", "tolerations and resources of the pods as YAML or JSON, or @FILE with that; {} removes them")
+	f.BoolVar(&fl.exclusive, "exclusive", false, "no other program writes into data_table: treat any mismatch as corruption")
+	fl.addShared(cmd)
+}
+
+// addShared adds the flags that buckets have too.
+func (fl *storageFlags) addShared(cmd *cobra.Command) {
+	f := cmd.Flags()
 	f.StringVar(&fl.addresses, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops; separate the nodes of one database by commas")
 	f.StringVar(&fl.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
 	f.StringVar(&fl.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
 	f.BoolVar(&fl.external.TLS, "external-tls", false, "connect to that server by TLS")
 	f.StringVar(&fl.caFile, "external-ca", "", "PEM file with the authority of that server's certificate; implies --external-tls")
-	f.BoolVar(&fl.exclusive, "exclusive", false, "no other program writes into data_table: treat any mismatch as corruption")
 	f.StringVar(&fl.backup.Schedule, "backup", "", `when to back it up: a cron line in UTC, or "@every 6h", "@daily" and the like`)
 	f.StringVar(&fl.backup.Target, "backup-target", "", "a backup target from the agents' configuration")
 	f.IntVar(&fl.backup.Keep, "backup-keep", 0, "how many backups to keep (default: all)")

@@ -125,9 +125,10 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // withToken returns a copy of req with the token. A RoundTripper must not modify its
-// request.
+// request. The copy shares the trailer, which the caller fills at the end of the body.
 func withToken(req *http.Request, token string) *http.Request {
 	clone := req.Clone(req.Context())
+	clone.Trailer = req.Trailer
 	clone.Header.Set("Authorization", "Bearer "+token)
 	return clone
 }

@@ -44,3 +44,38 @@ func checkBucketAccess(spec *wire.StorageSpec, password *string) error {
 	}
 	return nil
 }
+
+// checkSetNames keeps the names of sets apart from those of instances and clusters.
+func (t *tx) checkSetNames(id wire.FrameDBID, spec *wire.StorageSpec) error {
+	if err := t.checkNotASet(id); err != nil {
+		return wire.InField("framedb_id", err)
+	}
+	if spec.Bodies == nil || spec.Bodies.Set == "" {
+		return nil
+	}
+
+	set := spec.Bodies.Set
+	_, isInstance := t.Persistent(set)
+	_, isCluster := t.Cluster(wire.ClusterName(set))
+	_, _, isMember := set.SplitMember()
+	switch {
+	case isMember:
+		return wire.InField("bodies.set", wire.Errorf(wire.CodeInvalidArgument, "%q has the form of a cluster's member: give another", set))
+	case isInstance || isCluster || set == id:
+		return wire.InField("bodies.set", wire.Errorf(wire.CodeAlreadyExists, "an instance or a cluster has the name %q already: give the set another", set))
+	}
+
+	for _, other := range t.BucketsOf(set) {
+		if other.Bodies.Node == spec.Bodies.Node {
+			return wire.InField("bodies.set", wire.Errorf(wire.CodeAlreadyExists, "set %q has the bucket %q on node %s already", set, other.ID, other.Bodies.Node))
+		}
+	}
+	return nil
+}
+
+func (t *tx) checkNotASet(name wire.FrameDBID) error {
+	if len(t.BucketsOf(name)) > 0 {
+		return wire.Errorf(wire.CodeAlreadyExists, "a set of buckets has the name %q already: give another", name)
+	}
+	return nil
+}

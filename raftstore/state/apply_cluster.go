@@ -45,6 +45,9 @@ func (t *tx) createCluster(name wire.ClusterName, spec wire.ClusterSpec, metadat
 	if _, ok := t.Persistent(wire.FrameDBID(name)); ok {
 		return nil, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists, "persistent instance %q exists already", name))
 	}
+	if err := t.checkNotASet(wire.FrameDBID(name)); err != nil {
+		return nil, wire.InField("name", err)
+	}
 	metadata, err := checkMetadata(metadata, wire.MaxClusterMetadata)
 	if err != nil {
 		return nil, err

@@ -53,6 +53,9 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 	if _, taken := t.Cluster(wire.ClusterName(c.ID)); taken {
 		return nil, wire.InField("framedb_id", wire.Errorf(wire.CodeAlreadyExists, "cluster %q exists already", c.ID))
 	}
+	if err := t.checkSetNames(c.ID, &spec); err != nil {
+		return nil, err
+	}
 	if err := t.checkNewBucket(&spec, c.Password); err != nil {
 		return nil, err
 	}

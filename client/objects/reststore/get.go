@@ -14,8 +14,26 @@ import (
 // pieceSize is how much is read at once, in bytes.
 const pieceSize = 256 << 10
 
-// Open fetches the metadata. The bytes are requested on the first read.
+// Open begins the download, so that the object keeps its version if it is replaced meanwhile.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
+	res, err := b.do(ctx, http.MethodGet, key, askForStoredBytes)
+	if err != nil {
+		return nil, err
+	}
+
+	info, err := infoOf(key, res)
+	if err != nil {
+		res.Body.Close()
+		return nil, err
+	}
+	return &object{b: b, info: info, end: info.Size, body: res.Body}, nil
+}
+
+// askForStoredBytes keeps net/http from decompressing an object that is stored compressed.
+func askForStoredBytes(req *http.Request) { req.Header.Set("Accept-Encoding", "identity") }
+
+// OpenRange fetches the metadata. The bytes are requested on the first read.
+func (b *Backend) OpenRange(ctx context.Context, key objects.Key, _ objects.Range) (objects.Object, error) {
 	info, err := b.Stat(ctx, key)
 	if err != nil {
 		return nil, err
@@ -39,14 +57,19 @@ func (o *object) Info() objects.Info { return o.info }
 
 func (o *object) Checked() bool { return false }
 
-func (o *object) Section(off, n int64) { o.off, o.end = off, off+n }
+func (o *object) Section(off, n int64) {
+	if o.body != nil && (off != o.off || off+n != o.end) {
+		o.closeBody()
+	}
+	o.off, o.end = off, off+n
+}
 
 // maxIdle limits the consecutive reads without data.
 const maxIdle = 3
 
 func (o *object) Next(ctx context.Context) ([]byte, error) {
 	if o.buf == nil {
-		o.buf = make([]byte, pieceSize)
+		o.buf = make([]byte, min(pieceSize, o.info.Size))
 	}
 	for o.off < o.end {
 		if o.body == nil {
@@ -74,7 +97,7 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 func (o *object) requestRest(ctx context.Context) error {
 	res, err := o.b.do(ctx, http.MethodGet, o.info.Key, func(req *http.Request) {
 		req.Header.Set("If-Match", o.info.Sum.ETag())
-		req.Header.Set("Accept-Encoding", "identity") // keep net/http from decompressing an object that is stored compressed
+		askForStoredBytes(req)
 		if o.off > 0 || o.end < o.info.Size {
 			req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", o.off, o.end-1))
 		}

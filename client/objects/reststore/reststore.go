@@ -52,15 +52,33 @@ const maxFailure = 64 << 10
 func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	res, err := b.do(ctx, http.MethodHead, key, nil)
 	if err != nil {
-		return objects.Info{}, err
+		return objects.Info{}, b.explain(ctx, key, err)
 	}
 	res.Body.Close()
 	return infoOf(key, res)
 }
 
+// explain replaces the refusal of a HEAD request, which has no message, by that of a GET.
+func (b *Backend) explain(ctx context.Context, key objects.Key, refusal error) error {
+	if wire.AsError(refusal).Field != "framedb_id" && !errors.Is(refusal, wire.ErrForbidden) && !errors.Is(refusal, wire.ErrCorrupt) {
+		return refusal
+	}
+
+	res, err := b.do(ctx, http.MethodGet, key, func(req *http.Request) { req.Header.Set("Range", "bytes=0-0") })
+	if err == nil {
+		res.Body.Close()
+	} else if wire.CodeOf(err) == wire.CodeOf(refusal) {
+		return err
+	}
+	return refusal
+}
+
 // List asks for a page.
 func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page objects.Page, err error) {
 	q := url.Values{"prefix": {opts.Prefix}, "cursor": {opts.Cursor}, "limit": {strconv.Itoa(opts.Limit)}}
+	if opts.After != "" {
+		q.Set("after", opts.After) // saves pages; an older agent ignores it
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, b.base+"?"+q.Encode(), nil)
 	if err != nil {
 		return page, badRequest(err)

@@ -22,29 +22,39 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
-	if err := s.checkExternal(in.External); err != nil {
+
+	requested, cmd, err := s.planStorage(in)
+	if err != nil {
 		return wire.PersistentInstance{}, err
+	}
+	return s.changeStorage(c, p, requested, cmd)
+}
+
+// planStorage checks a request. It returns the command without and with what the agent has chosen.
+func (s *Service) planStorage(in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
+	if err := s.checkExternal(in.External); err != nil {
+		return requested, cmd, err
 	}
 	namesDatabase := in.External != nil && in.External.Database != ""
 	in.ApplyDefaults()
 	normalizeBucket(&in.StorageSpec)
 	in.StorageSize = units.Quantity(in.StorageSize)
 	if err := web.FirstError(web.Check("framedb_id", in.ID), in.StorageSpec.Validate(), s.checkPlan(in.Backup), wire.ValidatePassword(in.Password), s.checkDeployable(nil, &in.StorageSpec)); err != nil {
-		return wire.PersistentInstance{}, err
+		return requested, cmd, err
 	}
 	v := s.cfg.Store.View()
 	if !isNameTaken(v, in.ID) {
 		if err := s.checkAlive(v, in.NodeTag); err != nil {
-			return wire.PersistentInstance{}, err
+			return requested, cmd, err
 		}
 	}
 
-	requested := state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password}
-	cmd := requested
+	requested = state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password}
+	cmd = requested
 	if err := s.completeBucket(v, &cmd, namesDatabase); err != nil {
-		return wire.PersistentInstance{}, err
+		return requested, cmd, err
 	}
-	return s.changeStorage(c, p, requested, cmd)
+	return requested, cmd, nil
 }
 
 // UpdateStorage changes a spec or the password, and waits like CreateStorage.
@@ -54,19 +64,33 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 		return wire.PersistentInstance{}, err
 	}
 	defer cancel()
-	if err := s.checkExternal(in.External); err != nil {
+
+	cmd, err := s.planStorageUpdate(id, in)
+	if err != nil {
 		return wire.PersistentInstance{}, err
+	}
+	return s.changeStorage(c, p, cmd, cmd)
+}
+
+// planStorageUpdate checks a request, and returns its command.
+func (s *Service) planStorageUpdate(id wire.FrameDBID, in wire.UpdateStorage) (cmd state.UpdateStorage, err error) {
+	if err := RefuseSet(s.cfg.Store.View(), id); err != nil {
+		return cmd, err
+	}
+	if err := s.checkExternal(in.External); err != nil {
+		return cmd, err
 	}
 	if err := s.checkPlan(in.Backup); err != nil {
-		return wire.PersistentInstance{}, err
+		return cmd, err
 	}
 	if err := s.checkBucketUpdate(&in); err != nil {
-		return wire.PersistentInstance{}, err
+		return cmd, err
 	}
 	if in.StorageSize != nil {
 		in.StorageSize = new(units.Quantity(*in.StorageSize))
 	}
 	if old, found := s.cfg.Store.View().Persistent(id); found {
+		keepDatabase(old, &in)
 		spec := old.StorageSpec
 		in.ApplyTo(&spec)
 		err = s.checkDeployable(&old.StorageSpec, &spec)
@@ -74,15 +98,23 @@ func (s *Service) UpdateStorage(c *gin.Context, id wire.FrameDBID, in wire.Updat
 		err = s.checkDeployable(nil, &wire.StorageSpec{Kubernetes: *in.Kubernetes})
 	}
 	if err != nil {
-		return wire.PersistentInstance{}, err
+		return cmd, err
 	}
-	cmd := state.UpdateStorage{ID: id, UpdateStorage: in}
-	return s.changeStorage(c, p, cmd, cmd)
+	return state.UpdateStorage{ID: id, UpdateStorage: in}, nil
 }
 
 // changeStorage proposes cmd and waits until it takes effect, the instance's removal
 // begins, or p ends. A retry is recognized by requested, which lacks what the agent has chosen.
-func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd state.Command) (row wire.PersistentInstance, err error) {
+func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd state.Command) (wire.PersistentInstance, error) {
+	row, err := s.proposeStorage(c, requested, cmd)
+	if err != nil {
+		return row, err
+	}
+	return s.awaitStorage(p, row)
+}
+
+// proposeStorage is the first half of changeStorage.
+func (s *Service) proposeStorage(c *gin.Context, requested, cmd state.Command) (row wire.PersistentInstance, err error) {
 	res, err := s.applyAs(c, requested, cmd)
 	if err != nil {
 		return row, err
@@ -91,9 +123,13 @@ func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd st
 		return row, err
 	}
 	s.catchUp(c.Request.Context(), res.Index)
+	return row, nil
+}
 
+// awaitStorage is the second half of changeStorage. It returns the newest state of row.
+func (s *Service) awaitStorage(p waitContext, row wire.PersistentInstance) (wire.PersistentInstance, error) {
 	generation, created := row.Generation, row.CreateIndex
-	return row, s.await(p, func(v *state.View) bool {
+	err := s.await(p, func(v *state.View) bool {
 		now, found := v.Persistent(row.ID)
 		if !found || now.CreateIndex != created {
 			return true
@@ -102,6 +138,7 @@ func (s *Service) changeStorage(c *gin.Context, p waitContext, requested, cmd st
 		reached := row.Status.Phase == wire.PhaseReady && row.Status.ObservedGeneration >= generation
 		return reached || row.Status.Phase == wire.PhaseRemoving
 	})
+	return row, err
 }
 
 // RemoveStorage removes a persistent instance with its data, and waits until it is gone or
@@ -112,6 +149,9 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 		return row, false, err
 	}
 	defer cancel()
+	if err := RefuseSet(s.cfg.Store.View(), id); err != nil {
+		return row, false, err
+	}
 	row, index, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: id})
 	if err != nil {
 		return row, false, err
@@ -124,10 +164,13 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 	return row, gone, err
 }
 
-// PersistentIn finds a persistent instance, or returns ErrNotFound.
+// PersistentIn finds a persistent instance, or returns ErrNotFound or the error of RefuseSet.
 func PersistentIn(v *state.View, id wire.FrameDBID) (*wire.PersistentInstance, error) {
 	row, found := v.Persistent(id)
 	if !found {
+		if err := RefuseSet(v, id); err != nil {
+			return nil, err
+		}
 		return nil, wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown; framedb storage list shows the instances", id)
 	}
 	return row, nil

@@ -94,7 +94,7 @@ func (s *Service) ListObjects(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	defer reserved.Release()
-	ask := objects.ListOptions{Prefix: q.Get("prefix"), Cursor: q.Get("cursor"), Limit: int(limit)}
+	ask := objects.ListOptions{Prefix: q.Get("prefix"), Cursor: q.Get("cursor"), After: q.Get("after"), Limit: int(limit)}
 	if delimiter := q.Get("delimiter"); delimiter != "" {
 		page, err := listFolders(c.Request.Context(), s.cfg.Objects.Store(id), ask, delimiter)
 		page.Objects = web.ScopeOf(c).Visible(page.Objects)

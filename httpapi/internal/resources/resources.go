@@ -20,6 +20,8 @@ type Config struct {
 	Control  *control.Service
 	Planner  *placement.Planner
 	Stopping context.Context
+	// Usage returns the bytes of a persistent instance.
+	Usage func(context.Context, wire.FrameDBID) (int64, error)
 
 	GiveUpNode func(context.Context, wire.NodeName) error
 }

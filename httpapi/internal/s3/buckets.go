@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -22,8 +23,12 @@ func (c *call) openBucket(name string) (*objects.Store, error) {
 		return nil, err
 	}
 	exists := func(v *state.View) bool { return hasBucket(v, name) }
-	if !exists(c.cfg.Control.ViewWith(c.ctx, exists)) {
-		e := noSuchBucket.errorf("there is no instance %.80q: create it with `framedb storage create` or `framedb cluster create`", name)
+	if v := c.cfg.Control.ViewWith(c.ctx, exists); !exists(v) {
+		if err := control.RefuseSet(v, id); err != nil {
+			return nil, noSuchBucket.errorf("%s", wire.AsError(err).Message)
+		}
+
+		e := noSuchBucket.errorf("there is no instance %.80q: create it with `framedb bucket create`, `framedb storage create` or `framedb cluster create`", name)
 		if c.bucketInHost && name == c.bucket {
 			e.Message += "; if the host name has no bucket, add it to s3_domains in the agents' configuration"
 		}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) bucketCommand() *cobra.Command {
+	return group("bucket", "Create, list, change and remove buckets, which keep large objects as files",
+		a.bucketCreate(), a.bucketUpdate())
+}
+
+func listBuckets(ctx context.Context, s *session, _ []string) error {
+	buckets, err := s.client.Buckets(ctx)
+	if err := s.result(notNil(buckets), err, func() { s.bucketTable(buckets) }); err != nil {
+		return err
+	}
+
+	others, err := otherInstances(ctx, s.client)
+	if len(others) > 0 {
+		s.note("S3 and framedb object also serve %s; see framedb storage list and framedb cluster list", someNames(others))
+	}
+	return err
+}
+
+// otherInstances returns the names of the clusters, and of the persistent instances that are no buckets.
+func otherInstances(ctx context.Context, c *client.Client) ([]string, error) {
+	stored, err := c.PersistentInstances(ctx)
+	if err != nil {
+		return nil, err
+	}
+	stored = slices.DeleteFunc(stored, func(p wire.PersistentInstance) bool { return p.Bodies != nil })
+
+	clusters, err := clusterNames(ctx, c, "")
+	return append(namesOf(stored, func(p wire.PersistentInstance) wire.FrameDBID { return p.ID }), clusters...), err
+}
+
+// someNames lists the first few names, and counts the rest.
+func someNames(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return joinSet(", ", names...)
+	}
+	return fmt.Sprintf("%s and %d more", joinSet(", ", names[:shown]...), len(names)-shown)
+}
+
+func (s *session) bucketTable(all []wire.Bucket) {
+	t := newTable(s.out, "BUCKET", "BYTES", "SIZE", "WHERE", "COPIES", "STATE")
+	for i := range all {
+		b := &all[i]
+
+		bytes := ""
+		if b.Bytes != nil {
+			bytes = formatBytes(*b.Bytes)
+		}
+		copies := "unknown"
+		if b.Copies > 0 {
+			copies = fmt.Sprint(b.Copies)
+		}
+
+		t.row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, bucketState(b))
+	}
+	t.flush()
+}
+
+func placeOfBodies(b *wire.Bodies) string {
+	if b.Store != "" {
+		return "in store " + b.Store
+	}
+	return "on node " + string(b.Node)
+}
+
+// bucketState does not call a bucket ready that did not answer. Its owner may have died without a report.
+func bucketState(b *wire.Bucket) string {
+	if b.Status.Phase == wire.PhaseReady && b.Unreachable != "" {
+		return "unreachable: " + b.Unreachable
+	}
+	return joinSet(": ", string(b.Status.Phase), b.Status.Reason)
+}
+
+// copiesNote says what has only one copy in a new bucket or set. It returns "" if nothing has.
+func copiesNote(b *wire.Bucket) string {
+	switch {
+	case b.Copies != 1:
+		return ""
+	case b.Bodies.Store != "":
+		return fmt.Sprintf("the store keeps the large objects of %s, but the names and the small objects have one copy; "+
+			"for more, use --external with a replicated database", b.ID)
+	case b.Bodies.Set != "":
+		return fmt.Sprintf("each bucket of %s keeps one copy of its objects, on its node", b.Bodies.Set)
+	}
+	return fmt.Sprintf("%s keeps one copy of its objects, on node %s", b.ID, b.Bodies.Node)
+}
+
+// bucketNames returns the names of buckets and sets.
+func bucketNames(ctx context.Context, c *client.Client, _ string) (names []string, _ error) {
+	all, err := c.PersistentInstances(ctx)
+	for _, p := range all {
+		if p.Bodies != nil {
+			names = append(names, string(p.ID), string(cmp.Or(p.Bodies.Set, p.ID)))
+		}
+	}
+
+	slices.Sort(names)
+	return slices.Compact(names), err
+}

@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"bytes"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// bucketFixture runs commands against the real API. n1, n2 and n3 carry the tag site, and n3 is down.
+// Nothing starts a bucket that a command creates.
+type bucketFixture struct {
+	*testing.T
+	*apitest.API
+}
+
+func newBucketFixture(t *testing.T) bucketFixture {
+	t.Parallel()
+	a := apitest.StartWith(t, func(cfg *httpapi.Config) {
+		cfg.Members = func() []wire.Member {
+			site := []wire.NodeTag{"site"}
+			return []wire.Member{{Name: "n1", Alive: true, Tags: site}, {Name: "n2", Alive: true, Tags: site}, {Name: "n3", Tags: site}}
+		}
+	})
+
+	a.Propose(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"site", "node-1"}}})
+	for _, name := range []wire.NodeName{"n2", "n3"} {
+		a.Propose(state.RegisterNode{Node: wire.Node{Name: name, Tags: []wire.NodeTag{"site"}}})
+	}
+	return bucketFixture{t, a}
+}
+
+// run checks the exit code of a command, and that its output matches each pattern.
+func (fx bucketFixture) run(line string, code int, patterns ...string) string {
+	fx.Helper()
+	var out bytes.Buffer
+	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return false }}, "v1")
+	root.SetArgs(append([]string{"--addr", "unix://" + fx.Socket}, strings.Fields(line)...))
+	root.SetOut(&out)
+	root.SetErr(&out)
+
+	if got := Execute(fx.Context(), root); got != code {
+		fx.Fatalf("%s: got exit code %d, want %d:\n%s", line, got, code, &out)
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile(pattern).Match(out.Bytes()) {
+			fx.Errorf("%s: got\n%s\nwant %q", line, &out, pattern)
+		}
+	}
+	return out.String()
+}
+
+// create checks the output of a creation that stays incomplete.
+func (fx bucketFixture) create(args string, patterns ...string) {
+	fx.Helper()
+	fx.run("bucket create --wait 1ms "+args, 5, patterns...)
+}
+
+// wantBuckets compares each instance's name, set, node, size and phase.
+func (fx bucketFixture) wantBuckets(want ...string) {
+	fx.Helper()
+	all, err := fx.Client().PersistentInstances(fx.Context())
+	if err != nil {
+		fx.Fatal(err)
+	}
+
+	var got []string
+	for _, p := range all {
+		if b := p.Bodies; b != nil {
+			got = append(got, joinSet(" ", string(p.ID), string(b.Set), string(b.Node), b.Size, string(p.Status.Phase)))
+		}
+	}
+	if strings.Join(got, "; ") != strings.Join(want, "; ") {
+		fx.Errorf("got the buckets %q, want %q", got, want)
+	}
+}
+
+func TestBucketIsCreatedChangedAndRemoved(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.create("first")
+	fx.create("corpus --size 5GiB", `corpus +- +5Gi +on node n1 +1 +creating`, "corpus keeps one copy of its objects, on node n1")
+	fx.create("far --node-tag site")
+	fx.wantBuckets("corpus n1 5Gi creating", "far n2 creating", "first n1 creating")
+	fx.run("storage list", 0, `corpus .* 5Gi \(bucket\)`)
+	fx.run("storage info far", 0, "files on node n2", `Size +no limit`)
+
+	fx.run("bucket update far --size 1Ti --wait 1ms", 5)
+	fx.run("bucket update corpus --size none --wait 1ms", 5)
+	fx.run("bucket remove first --wait 1ms", 5, "first is being removed")
+	fx.wantBuckets("corpus n1 creating", "far n2 1Ti creating", "first n1 removing")
+}
+
+func TestBucketCommandsRefuseBadInput(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.Propose(state.CreateStorage{ID: "plain", Spec: wire.StorageSpec{NodeTag: "site"}})
+	fx.Propose(state.CreateStorage{ID: "half-n2", Spec: wire.StorageSpec{NodeTag: "site"}})
+
+	fx.run("bucket create Corpus!", 2, "name")
+	fx.run("bucket create corpus --size much", 2, `: size: "much" is not a size`)
+	fx.run("bucket create corpus --each-node --store ceph", 2, "each_node")
+	fx.run("bucket create corpus --each-node --external db:1 --external-database one", 2, "database of its own")
+	fx.run("bucket create plain", 4, "exists already")
+	fx.run("bucket create plain --each-node", 4, "give the set another")
+	fx.run("bucket create half --each-node", 4, "half-n2 exists already")
+	fx.run("bucket update plain --size 1Gi", 4, "not a bucket")
+	fx.run("bucket remove plain", 4, "not a bucket")
+	fx.run("bucket remove nobody", 3, "framedb bucket list")
+	fx.wantBuckets()
+}
+
+func TestBucketSetCoversItsNodes(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.create("archive --each-node --size 1Gi", "skipping n3", "each bucket of archive keeps one copy")
+	fx.create("archive --each-node --size 9Gi", "archive-n1 exists already, and keeps its settings")
+	fx.wantBuckets("archive-n1 archive n1 1Gi creating", "archive-n2 archive n2 1Gi creating")
+
+	for _, line := range []string{"bucket create archive", "storage create archive", "cluster create archive --node-tag site --replicas 1"} {
+		fx.run(line, 4, "a set of buckets has the name")
+	}
+	for _, line := range []string{"object ls archive", "object stat archive/a", "storage remove archive"} {
+		fx.run(line, 2, "name one of archive-n1, archive-n2")
+	}
+
+	fx.run("bucket update archive --size 0 --wait 1ms", 5)
+	fx.Propose(state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Target: "archive-n2"}})
+	fx.run("bucket remove archive", 4, `"gate" is ingested into "archive-n2"`)
+	fx.wantBuckets("archive-n1 archive n1 creating", "archive-n2 archive n2 creating")
+
+	fx.run("ingestion delete gate", 0)
+	fx.run("bucket remove archive --wait 1ms", 5)
+	fx.wantBuckets("archive-n1 archive n1 removing", "archive-n2 archive n2 removing")
+}
+
+// Without --external-database, storage update means the default database, which is not the bucket's.
+func TestBucketKeepsItsDatabaseAtOtherAddresses(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.create("corpus --external db1:4000")
+
+	for _, noun := range []string{"bucket", "storage"} {
+		fx.run(noun+" update corpus --wait 1ms --external db2:4000,"+noun+":4000", 5)
+		fx.run("storage info corpus", 0, "db2:4000,"+noun+":4000, user root, database framedb_corpus_")
+	}
+}
+
+func TestObjectCommandsTakeABucket(t *testing.T) {
+	fx := newBucketFixture(t)
+	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	fx.Bucket("corpus", server)
+	fx.Persistent("plain", server)
+	fx.Cluster("mem", redistest.StartCluster(t, 1))
+
+	dir, data := t.TempDir(), noisetest.Bytes("a", 200<<10)
+	fx.run("object put corpus/a.bin "+write(t, filepath.Join(dir, "in"), data), 0)
+	fx.run("object cp corpus/a.bin plain/b.bin", 0)
+	fx.run("object cp plain/b.bin corpus/c.bin", 0)
+	fx.run("object cp corpus/c.bin corpus/d.bin", 0)
+	fx.run("object rm corpus/c.bin", 0)
+	fx.run("object stat corpus/c.bin", 3)
+	fx.run("object ls corpus", 0, `(?s)a\.bin.*d\.bin`)
+
+	fx.run("object get corpus/d.bin "+filepath.Join(dir, "out"), 0)
+	if got := read(t, filepath.Join(dir, "out")); !bytes.Equal(got, data) {
+		t.Errorf("got %d other bytes, want the %d that were put", len(got), len(data))
+	}
+
+	fx.create("late")
+	fx.run("bucket list", 0, `corpus +400 KiB +- +on node n1 +1 +ready`, `late +- +- +on node n1 +1 +creating`, "also serve plain, mem")
+}

@@ -1,0 +1,174 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// bucketFlags are the flags that bucket create and update share.
+type bucketFlags struct {
+	storageFlags
+	passwordFile string
+}
+
+func (fl *bucketFlags) add(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&fl.size, "size", "", "limit the bytes of all objects, such as 500Gi, or none; the oldest recordings are deleted before it, and other puts fail at it")
+	f.StringVar(&fl.passwordFile, "password-file", "", "a file with the password of the database's user, - for stdin")
+	fl.addShared(cmd)
+}
+
+// settings converts the flags into a request.
+func (fl *bucketFlags) settings(cmd *cobra.Command) (wire.UpdateBucket, error) {
+	shared, err := fl.update(cmd)
+	if err != nil {
+		return wire.UpdateBucket{}, err
+	}
+
+	u := wire.UpdateBucket{Size: shared.StorageSize, External: shared.External, Backup: shared.Backup}
+	if fl.passwordFile != "" {
+		password, err := readPassword(cmd, fl.passwordFile)
+		if err != nil {
+			return u, err
+		}
+		u.Password = &password
+	}
+	return u, nil
+}
+
+func (a *app) bucketCreate() *cobra.Command {
+	var o bucketFlags
+	var create wire.CreateBucket
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a bucket and wait until it is ready",
+		Long: `Create a bucket. It keeps each object above 128 KiB as a file, and the names and
+the smaller objects in a database. It may fill its disk unless it has a --size.
+
+Without --node-tag and --node it goes to the agent's node. With --each-node, each
+node of the tag gets a bucket NAME-NODE, and a recording into NAME goes to that of
+its camera's node. Repeat the command after you have added a node.
+
+If --wait expires, the creation continues and the exit code is 5.`,
+		Example: "  framedb bucket create corpus --size 500Gi\n  framedb bucket create archive --node-tag site --each-node\n" +
+			"  framedb bucket create corpus --store ceph --external db1:4000,db2:4000,db3:4000 --password-file secret",
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			u, err := o.settings(s.cmd)
+			if err != nil {
+				return err
+			}
+
+			create.Name, create.Size, create.External, create.Backup = wire.FrameDBID(args[0]), o.size, u.External, u.Backup
+			if u.Password != nil {
+				create.Password = *u.Password
+			}
+			return s.createBucket(ctx, create, o.wait)
+		}),
+	}
+
+	f := cmd.Flags()
+	f.StringVar((*string)(&create.NodeTag), "node-tag", "", "put it on a node with this tag")
+	f.StringVar((*string)(&create.Node), "node", "", "put it on this node")
+	f.BoolVar(&create.EachNode, "each-node", false, "create NAME-NODE on each node of the tag that has none yet")
+	f.StringVar(&create.Store, "store", "", "keep the files in this S3 store of the agents' configuration, instead of on a node")
+	o.add(cmd)
+	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
+	return cmd
+}
+
+func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wait time.Duration) error {
+	created, err := s.client.CreateBucket(ctx, create, 0)
+	if err != nil {
+		return err
+	}
+
+	for _, node := range created.Skipped {
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "skipping %s, which is down or draining\n", node)
+	}
+	for _, id := range created.Existing {
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "%s exists already, and keeps its settings\n", id)
+	}
+
+	err = s.printBuckets(ctx, "creating", create.Name, created.Buckets, wait)
+	if note := copiesNote(&created.Buckets[0]); note != "" {
+		s.note("%s", note)
+	}
+	return err
+}
+
+// printBuckets waits until the buckets of a name match their specs, and prints them.
+func (s *session) printBuckets(ctx context.Context, verb string, name wire.FrameDBID, buckets []wire.Bucket, wait time.Duration) error {
+	bar := s.progress(verb + " " + string(name))
+	deadline := time.Now().Add(wait)
+
+	var err error
+	for i := 0; i < len(buckets) && err == nil; i++ {
+		row := &buckets[i].PersistentInstance
+		*row, err = await(ctx, s.client, wire.TablePersistent, *row, storageState, time.Until(deadline), func(p *wire.PersistentInstance) {
+			bar.set(i, len(buckets), joinSet(": ", "buckets ready", p.Status.Reason))
+		})
+	}
+	bar.finish()
+	if err != nil && !errors.Is(err, errNotYet) {
+		return err
+	}
+
+	if measured, err := s.client.BucketsNamed(ctx, name); err == nil {
+		buckets = measured
+	}
+	return errors.Join(err, s.print(buckets, func() { s.bucketTable(buckets) }))
+}
+
+func (a *app) bucketUpdate() *cobra.Command {
+	var o bucketFlags
+	cmd := &cobra.Command{
+		Use:   "update NAME",
+		Short: "Change the settings of a bucket",
+		Long: `Change the settings of a bucket; omitted settings are unchanged. The name of a set
+stands for all its members, each of which gets the whole --size.`,
+		Example: "  framedb bucket update corpus --size 2Ti\n  framedb bucket update corpus --size none\n" +
+			"  framedb bucket update corpus --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
+		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			u, err := o.settings(s.cmd)
+			if err != nil {
+				return err
+			}
+			if u == (wire.UpdateBucket{}) {
+				return usagef(s.cmd, "give at least one setting to change")
+			}
+
+			name := wire.FrameDBID(args[0])
+			buckets, err := s.client.UpdateBucket(ctx, name, u, 0)
+			if err != nil {
+				return err
+			}
+			return s.printBuckets(ctx, "changing", name, buckets, o.wait)
+		}),
+	}
+
+	o.add(cmd)
+	cmd.Flags().BoolVar(&o.noBackup, "no-backup", false, "stop scheduled backups; existing ones are kept")
+	return cmd
+}
+
+func removeBucket(ctx context.Context, c *client.Client, name string, wait time.Duration) (removeOutput, error) {
+	removed, err := c.RemoveBucket(ctx, wire.FrameDBID(name), wait)
+	if err != nil {
+		return removeOutput{}, err
+	}
+
+	out := removeOutput{ID: wire.FrameDBID(name)}
+	for i := 0; i < len(removed) && err == nil; i++ {
+		left, lookupErr := c.PersistentInstance(ctx, removed[i].ID)
+		out.State, err = removalState("storage", string(removed[i].ID), left.Status.Phase, lookupErr)
+	}
+	return out, err
+}

@@ -1,0 +1,47 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+const bucketsPath = "/v1/buckets"
+
+// Buckets returns all buckets with their bytes, sorted by name. It takes a few seconds if
+// one of them does not answer.
+func (c *Client) Buckets(ctx context.Context) ([]wire.Bucket, error) {
+	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodGet, bucketsPath))
+}
+
+// BucketsNamed is like [Client.Buckets], for one bucket or the members of a set.
+//
+// Errors: ErrNotFound, ErrConflict (the instance is not a bucket).
+func (c *Client) BucketsNamed(ctx context.Context, name wire.FrameDBID) ([]wire.Bucket, error) {
+	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodGet, bucketsPath).at(name))
+}
+
+// CreateBucket creates a bucket or a set of them, and waits like [Client.CreateStorage].
+// [Client.Objects] then gives access to the objects.
+//
+// Errors: those of CreateStorage.
+func (c *Client) CreateBucket(ctx context.Context, spec wire.CreateBucket, wait time.Duration) (wire.CreatedBuckets, error) {
+	return doJSON[wire.CreatedBuckets](ctx, c, newRequest(http.MethodPost, bucketsPath).json(spec).waiting(wait))
+}
+
+// UpdateBucket changes a bucket or all members of a set, and waits like [Client.CreateStorage].
+//
+// Errors: those of UpdateStorage; ErrConflict (the instance is not a bucket).
+func (c *Client) UpdateBucket(ctx context.Context, name wire.FrameDBID, update wire.UpdateBucket, wait time.Duration) ([]wire.Bucket, error) {
+	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodPatch, bucketsPath).at(name).json(update).waiting(wait))
+}
+
+// RemoveBucket removes a bucket or all members of a set with their objects, and returns their
+// last state. It waits up to wait; after that, the removal continues in the background.
+//
+// Errors: those of RemoveStorage; ErrConflict (the instance is not a bucket).
+func (c *Client) RemoveBucket(ctx context.Context, name wire.FrameDBID, wait time.Duration) ([]wire.Bucket, error) {
+	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodDelete, bucketsPath).at(name).waiting(wait))
+}

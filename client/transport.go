@@ -1,0 +1,206 @@
+package client
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Transport returns a transport for routes that stream, such as those of objects. It ignores a
+// request's scheme and host, and sends it to the client's agent, with the client's token and TLS.
+//
+// It repeats a request at another agent, or at the same one after a restart, for up to
+// Config.RetryFor. It does so only if no byte of the body was read, and the request cannot have
+// changed anything. Only the request's context bounds a transfer.
+func (c *Client) Transport() http.RoundTripper { return agentTransport{c} }
+
+type agentTransport struct{ client *Client }
+
+func (t agentTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	c, ctx := t.client, req.Context()
+	body := newUpload(req)
+	defer body.release()
+
+	pauses := newBackoff(c.cfg.RetryFor, maxPause)
+	for {
+		agent, err := c.agents.current(ctx)
+		if err != nil {
+			if pauses.next(ctx, 1, 0) {
+				continue
+			}
+			return nil, callError(ctx, err, false)
+		}
+
+		res, err := t.try(agent, req, body)
+		shouldRetry, after := retryable(err)
+		if shouldRetry && ctx.Err() == nil {
+			tries := c.agents.markFailed(ctx, agent, err)
+			if mayRepeat(req, body, err) && pauses.next(ctx, tries, after) {
+				continue
+			}
+		}
+
+		if res == nil {
+			return nil, err
+		}
+		return res, nil
+	}
+}
+
+// mayRepeat reports whether the attempt that failed with err has certainly changed nothing.
+func mayRepeat(req *http.Request, body *upload, err error) bool {
+	if body != nil {
+		return body.takeBack()
+	}
+	return req.Method == http.MethodGet || req.Method == http.MethodHead || !mayHaveApplied(err)
+}
+
+// try makes one attempt. For a refusal it returns both the response, which holds no connection,
+// and its error.
+func (t agentTransport) try(a *agent, original *http.Request, body *upload) (*http.Response, error) {
+	target, err := url.Parse(a.base + original.URL.RequestURI())
+	if err != nil {
+		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
+	}
+
+	// The copy shares the trailer, which the caller fills at the end of the body.
+	ctx, release := t.client.agents.guard(original.Context(), a, guardInterval)
+	req := original.WithContext(ctx)
+	req.URL, req.Host, req.Header = target, "", original.Header.Clone()
+	t.client.written.setMinIndex(req)
+	if body != nil {
+		body.lend(req)
+	}
+
+	res, err := a.do(req)
+	if err != nil {
+		err = newTransportError(a.addr, cause(ctx, err))
+		release()
+		return nil, err
+	}
+	if res.StatusCode < http.StatusBadRequest {
+		res.Body = guardedBody{ReadCloser: res.Body, release: release}
+		return res, nil
+	}
+
+	defer release()
+	return res, refusalOf(a, res)
+}
+
+// refusalOf returns the error of a response, and replaces its body by a copy.
+func refusalOf(a *agent, res *http.Response) error {
+	text, _ := io.ReadAll(io.LimitReader(res.Body, maxErrorBody))
+	res.Body.Close()
+	res.Body = io.NopCloser(bytes.NewReader(text))
+
+	code := wire.Code(res.Header.Get(wire.HeaderCode))
+	if len(text) > 0 || code == "" {
+		copied := *res
+		copied.Body = io.NopCloser(bytes.NewReader(text))
+		return errorOfResponse(a, &copied)
+	}
+
+	// The answer to HEAD has only headers.
+	e := wire.Errorf(code, "the agent answers %s", code)
+	e.RetryAfter = retryAfter(res.Header.Get("Retry-After"))
+	if code == wire.CodeWrongDeployment {
+		return &transportError{addr: a.addr, err: e}
+	}
+	return e
+}
+
+// guardedBody ends the watch over an agent when its response is closed.
+type guardedBody struct {
+	io.ReadCloser
+	release func()
+}
+
+func (b guardedBody) Close() error {
+	defer b.release()
+	return b.ReadCloser.Close()
+}
+
+// upload lends a request's body to one attempt after another, until one begins to read it.
+type upload struct {
+	body io.ReadCloser
+	loan atomic.Pointer[bodyLoan] // the newest one
+}
+
+// newUpload returns nil for a request without a body.
+func newUpload(req *http.Request) *upload {
+	if req.Body == nil || req.Body == http.NoBody {
+		return nil
+	}
+	return &upload{body: req.Body}
+}
+
+var errBodyBegun = errors.New("the upload has begun, and cannot be repeated")
+
+// lend gives req the body. The agent asks for it once it has admitted the request and reached the
+// database, so a refusal leaves it unread.
+func (u *upload) lend(req *http.Request) {
+	req.Header.Set("Expect", "100-continue")
+	req.Body = u.newLoan()
+	req.GetBody = func() (io.ReadCloser, error) {
+		if !u.takeBack() {
+			return nil, errBodyBegun
+		}
+		return u.newLoan(), nil
+	}
+}
+
+func (u *upload) newLoan() *bodyLoan {
+	loan := &bodyLoan{body: u.body}
+	u.loan.Store(loan)
+	return loan
+}
+
+// takeBack reports whether the body is unread. If so, the last attempt can no longer read it.
+func (u *upload) takeBack() bool {
+	loan := u.loan.Load()
+	return loan == nil || loan.settle(loanEnded)
+}
+
+// release closes a body that no attempt has read. An attempt that has read it closes it.
+func (u *upload) release() {
+	if u != nil && u.takeBack() {
+		u.body.Close()
+	}
+}
+
+// A loan is open until its attempt reads or it is taken back, whichever comes first.
+const (
+	loanOpen int32 = iota
+	loanRead
+	loanEnded
+)
+
+// bodyLoan is the body of one attempt. net/http reads it in a goroutine that may outlive the attempt.
+type bodyLoan struct {
+	body  io.ReadCloser
+	state atomic.Int32
+}
+
+// settle moves an open loan to a state, and reports whether the loan is in that state.
+func (l *bodyLoan) settle(state int32) bool {
+	return l.state.CompareAndSwap(loanOpen, state) || l.state.Load() == state
+}
+
+func (l *bodyLoan) Read(p []byte) (int, error) {
+	if !l.settle(loanRead) {
+		return 0, http.ErrBodyReadAfterClose
+	}
+	return l.body.Read(p)
+}
+
+func (l *bodyLoan) Close() error {
+	if l.settle(loanEnded) {
+		return nil
+	}
+	return l.body.Close()
+}

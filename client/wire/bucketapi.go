@@ -1,0 +1,53 @@
+package wire
+
+// Bucket is a persistent instance with Bodies, as /v1/buckets shows it.
+type Bucket struct {
+	PersistentInstance
+	// Bytes is the exact size of all objects. It is nil if the bucket was not asked, as after a change,
+	// or did not answer.
+	Bytes *int64 `json:"bytes,omitempty"`
+	// Unreachable says why the bucket did not answer.
+	Unreachable string `json:"unreachable,omitempty"`
+	// Copies is 1 if one disk holds the only copy of the bodies or of their names. It is 0 if a store
+	// and a database keep both, whose copies FrameDB cannot count.
+	Copies int `json:"copies,omitempty"`
+}
+
+// CreateBucket is the body of POST /v1/buckets. Only Name is required.
+type CreateBucket struct {
+	Name FrameDBID `json:"name"`
+	// NodeTag chooses the nodes. By default it is the first tag of the agent that is asked, whose node
+	// then gets the bucket.
+	NodeTag NodeTag `json:"node_tag,omitempty"`
+	// Node, Store and Size are those of Bodies.
+	Node  NodeName `json:"node,omitempty"`
+	Store string   `json:"store,omitempty"`
+	Size  string   `json:"size,omitempty"`
+	// EachNode creates a set: the bucket NAME-NODE on each live node of the tag that is not draining.
+	// A repeated request adds the missing ones, and leaves the others unchanged.
+	EachNode bool `json:"each_node,omitempty"`
+	// External keeps the names in an existing database, and Password is that of its user.
+	External *ExternalStorage `json:"external,omitempty"`
+	Password string           `json:"password,omitempty"`
+	Backup   *BackupPlan      `json:"backup,omitempty"`
+}
+
+// CreatedBuckets answers POST /v1/buckets.
+type CreatedBuckets struct {
+	// Buckets has the bucket, or with EachNode that of each usable node.
+	Buckets []Bucket `json:"buckets"`
+	// Existing names those of Buckets that the set had already.
+	Existing []FrameDBID `json:"existing,omitempty"`
+	// Skipped names the nodes of the tag that are down or draining.
+	Skipped []NodeName `json:"skipped,omitempty"`
+}
+
+// UpdateBucket is the body of PATCH /v1/buckets/{name}. Absent fields stay as they are.
+type UpdateBucket struct {
+	// Size replaces Bodies.Size. "", "0" and "none" remove the limit.
+	Size     *string          `json:"size,omitempty"`
+	External *ExternalStorage `json:"external,omitempty"`
+	Password *string          `json:"password,omitempty"`
+	// Backup replaces the backup plan. An empty plan disables backups.
+	Backup *BackupPlan `json:"backup,omitempty"`
+}

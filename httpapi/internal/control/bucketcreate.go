@@ -1,0 +1,178 @@
+package control
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/eachnode"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// CreateBuckets creates a bucket or the missing members of a set, and waits like CreateStorage.
+func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wire.CreatedBuckets, err error) {
+	p, cancel, err := s.WaitContextOf(c)
+	if err != nil {
+		return result, err
+	}
+	defer cancel()
+
+	if err := checkNewBucket(&in); err != nil {
+		return result, err
+	}
+	v := s.cfg.Store.View()
+	placed, err := s.placeBucket(v, in)
+	if err != nil {
+		return result, err
+	}
+
+	var rows []wire.PersistentInstance
+	missing := []wire.CreateStorage{storageOf(&placed)}
+	if in.EachNode {
+		var nodes []wire.NodeName
+		nodes, result.Skipped = s.usableNodes(v, placed.NodeTag)
+		if rows, missing, err = planSet(v, &placed, nodes); err != nil {
+			return result, err
+		}
+	}
+	for i := range rows {
+		result.Existing = append(result.Existing, rows[i].ID)
+	}
+
+	created, err := s.proposeBuckets(c, &in, missing)
+	if err != nil {
+		return result, bucketError(err)
+	}
+
+	rows = append(rows, created...)
+	slices.SortFunc(rows, func(a, b wire.PersistentInstance) int { return cmp.Compare(a.ID, b.ID) })
+	result.Buckets, err = s.awaitBuckets(p, rows)
+	return result, err
+}
+
+// proposeBuckets checks all buckets before it creates the first.
+func (s *Service) proposeBuckets(c *gin.Context, in *wire.CreateBucket, missing []wire.CreateStorage) (rows []wire.PersistentInstance, err error) {
+	commands := make([]state.CreateStorage, len(missing))
+	for i := range missing {
+		if _, commands[i], err = s.planStorage(missing[i]); err != nil {
+			return nil, err
+		}
+	}
+
+	// A retry is recognized by the request, because another agent would choose its own node.
+	asked := storageOf(in)
+	for _, cmd := range commands {
+		row, err := s.proposeStorage(c, state.CreateStorage{ID: cmd.ID, Spec: asked.StorageSpec, Password: asked.Password}, cmd)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, row)
+	}
+	return rows, nil
+}
+
+func checkNewBucket(in *wire.CreateBucket) error {
+	if err := web.Check("name", in.Name); err != nil {
+		return err
+	}
+	if in.NodeTag != "" {
+		if err := web.Check("node_tag", in.NodeTag); err != nil {
+			return err
+		}
+	}
+
+	switch {
+	case !in.EachNode:
+	case in.Store != "":
+		return wire.InField("each_node", wire.Errorf(wire.CodeInvalidArgument, "a store serves all nodes alike: give only one of them"))
+	case in.Node != "":
+		return wire.InField("each_node", wire.Errorf(wire.CodeInvalidArgument, "it cannot be combined with one node: give only one of them"))
+	case in.External != nil && in.External.Database != "":
+		return errSharedDatabase()
+	}
+	return nil
+}
+
+// placeBucket gives a request without a node tag the first one of its node, or of this agent's.
+func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateBucket, error) {
+	if in.NodeTag != "" {
+		return in, nil
+	}
+	if members := v.BucketsOf(in.Name); in.EachNode && len(members) > 0 {
+		in.NodeTag = members[0].NodeTag
+		return in, nil
+	}
+
+	name := cmp.Or(in.Node, s.cfg.Node)
+	node, found := v.Node(name)
+	if !found {
+		return in, wire.InField("node", wire.Errorf(wire.CodeNoLiveNode, "node %.100q is unknown: framedb node list shows the nodes", name))
+	}
+	tags := node.AllTags()
+	if len(tags) == 0 {
+		return in, wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "node %s has no tag: give one", name))
+	}
+
+	in.NodeTag = tags[0]
+	if !in.EachNode && in.Store == "" && !node.Draining {
+		in.Node = name
+	}
+	return in, nil
+}
+
+func storageOf(in *wire.CreateBucket) wire.CreateStorage {
+	bodies := &wire.Bodies{Node: in.Node, Store: in.Store, Size: sizeOrNone(in.Size)}
+	spec := wire.StorageSpec{NodeTag: in.NodeTag, External: in.External, Backup: in.Backup, Bodies: bodies}
+	return wire.CreateStorage{ID: in.Name, StorageSpec: spec, Password: in.Password}
+}
+
+// usableNodes divides the nodes of a tag into those that can take a bucket, and the others.
+func (s *Service) usableNodes(v *state.View, tag wire.NodeTag) (usable, skipped []wire.NodeName) {
+	for _, n := range v.NodesWithTag(tag) {
+		if s.Alive(n.Name) && !n.Draining {
+			usable = append(usable, n.Name)
+		} else {
+			skipped = append(skipped, n.Name)
+		}
+	}
+	return usable, skipped
+}
+
+// planSet returns the nodes' existing members, and a request for each missing one.
+//
+// Errors: ErrNoLiveNode, ErrAlreadyExists (something else has one of the names), ErrConflict (a
+// member is being removed).
+func planSet(v *state.View, in *wire.CreateBucket, nodes []wire.NodeName) (existing []wire.PersistentInstance, missing []wire.CreateStorage, err error) {
+	if len(nodes) == 0 {
+		return nil, nil, wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode,
+			"no live node that is not draining carries %q: label one, or start an agent with that tag", in.NodeTag))
+	}
+
+	members := map[wire.NodeName]*wire.PersistentInstance{}
+	for _, p := range v.BucketsOf(in.Name) {
+		members[p.Bodies.Node] = p
+	}
+
+	for _, node := range nodes {
+		id := wire.FrameDBID(eachnode.Name(wire.ClusterName(in.Name), node))
+		old, exists := members[node]
+
+		switch {
+		case !exists && !isNameTaken(v, id) && len(v.BucketsOf(id)) == 0:
+			member := storageOf(in)
+			member.ID, member.Bodies.Node, member.Bodies.Set = id, node, in.Name
+			missing = append(missing, member)
+		case !exists || old.NodeTag != in.NodeTag:
+			return nil, nil, wire.InField("name", wire.Errorf(wire.CodeAlreadyExists,
+				"%s exists already, and is not the bucket of node %s on %q: choose another name than %s", id, node, in.NodeTag, in.Name))
+		case old.Status.Phase == wire.PhaseRemoving:
+			return nil, nil, wire.Errorf(wire.CodeConflict, "bucket %s is being removed: repeat the command when it is gone", old.ID)
+		default:
+			existing = append(existing, *old)
+		}
+	}
+	return existing, missing, nil
+}

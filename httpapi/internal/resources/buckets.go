@@ -1,0 +1,78 @@
+package resources
+
+import (
+	"context"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/activity"
+	"github.com/framedb/framedb/httpapi/internal/control"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
+
+func (s *Service) ListBuckets(c *gin.Context) (web.Reply, error) {
+	var rows []*wire.PersistentInstance
+	for _, p := range s.cfg.Store.View().PersistentInstances() {
+		if p.Bodies != nil {
+			rows = append(rows, p)
+		}
+	}
+	return web.OK(s.measureBuckets(c.Request.Context(), rows))
+}
+
+func (s *Service) GetBucket(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.FrameDBID](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	rows, err := s.cfg.Control.BucketsNamed(c, name)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return web.OK(s.measureBuckets(c.Request.Context(), rows))
+}
+
+// measureBuckets asks each bucket for its bytes. It uses no cache, so that a put counts at once.
+func (s *Service) measureBuckets(ctx context.Context, rows []*wire.PersistentInstance) []wire.Bucket {
+	var fresh activity.StorageUses
+	buckets := make([]wire.Bucket, len(rows))
+
+	for i, use := range fresh.Of(ctx, s.cfg.Usage, rows) {
+		buckets[i] = control.BucketOf(rows[i])
+		buckets[i].Unreachable = use.Unreachable
+		if use.Unreachable == "" {
+			buckets[i].Bytes = &use.Used
+		}
+	}
+	return buckets
+}
+
+func (s *Service) CreateBucket(c *gin.Context, in *wire.CreateBucket) (web.Reply, error) {
+	created, err := s.cfg.Control.CreateBuckets(c, *in)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return web.Created(created)
+}
+
+func (s *Service) UpdateBucket(c *gin.Context, in *wire.UpdateBucket) (web.Reply, error) {
+	name, err := web.PathName[wire.FrameDBID](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	buckets, err := s.cfg.Control.UpdateBuckets(c, name, *in)
+	return web.Reply{Body: buckets}, err
+}
+
+func (s *Service) RemoveBucket(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.FrameDBID](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	buckets, err := s.cfg.Control.RemoveBuckets(c, name)
+	return web.Reply{Body: buckets}, err
+}
