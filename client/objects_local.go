@@ -23,7 +23,7 @@ type LocalObject struct {
 	path *localfile.Path
 }
 
-// Close closes File, and removes Path.
+// Close closes File, and removes Path. A second call returns an error, and does no harm.
 func (o *LocalObject) Close() error { return errors.Join(o.path.Remove(), o.File.Close()) }
 
 // LocalOptions configures Client.LocalObject.
@@ -38,7 +38,7 @@ type LocalOptions struct {
 // the node of the object's bucket, nothing is copied. Other nodes fetch it into their cache. Without
 // the agent's unix socket, it is a temporary file.
 //
-// Errors: those of Objects and of objects.Store.Get, and those of the temporary folder.
+// Errors: those of objects.Store.Get, and those of the temporary folder.
 func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*LocalObject, error) {
 	if err := id.Validate(); err != nil {
 		return nil, wire.InField("framedb_id", err)
@@ -75,8 +75,8 @@ func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects
 	return o, nil
 }
 
-// receiveFile asks this node's agent for an object's descriptor. It returns no error but a refusal
-// of the object, because a get retries and explains the others.
+// receiveFile asks this node's agent for an object's descriptor. It leaves most errors to the get
+// that follows, which retries and explains them.
 func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*os.File, objects.Info, error) {
 	agent, err := c.agents.current(ctx)
 	if err != nil || agent.socket == "" {
@@ -102,22 +102,21 @@ func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects
 	}
 
 	file.Close()
-	if errors.Is(err, wire.ErrPrecondition) {
+	switch {
+	case errors.Is(err, wire.ErrPrecondition):
 		return nil, info, wire.Errorf(wire.CodePrecondition, "the object %q has a different checksum", key)
-	}
-	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "key" {
+	case errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "key":
 		return nil, info, wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
+	case opts.NoFetch:
+		return nil, info, err
 	}
 	return nil, info, nil
 }
 
 // download copies the object to the path of o, and opens that.
 func (c *Client) download(ctx context.Context, o *LocalObject, id wire.FrameDBID, key objects.Key, opts LocalOptions) error {
-	store, err := c.Objects(ctx, id)
-	if err != nil {
-		return err
-	}
-
+	// Through an agent, so that the same token suffices as for the descriptor.
+	store := objects.New(reststore.New(reststore.Config{Base: "http://agent", HTTP: &http.Client{Transport: c.Transport()}, ID: id}))
 	r, err := store.Get(ctx, key, objects.GetOptions{IfMatch: opts.IfMatch})
 	if err != nil {
 		return err

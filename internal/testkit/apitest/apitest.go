@@ -61,6 +61,8 @@ type API struct {
 
 	// Buckets keeps the files of buckets in a temporary folder.
 	Buckets *buckets.Service
+	// CacheDir is the folder of the node's cache of objects.
+	CacheDir string
 
 	t     testing.TB
 	store *storetest.Store
@@ -85,7 +87,8 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	a := &API{t: t, store: storetest.New(), Socket: filepath.Join(dir, "agent.sock")}
 	sentinels := sentinel.New(sentinel.Config{Password: redistest.Password})
-	cache, err := objectcache.Load(objectcache.Config{Dir: t.TempDir(), Limit: objectcache.Automatic})
+	a.CacheDir = t.TempDir()
+	cache, err := objectcache.Load(objectcache.Config{Dir: a.CacheDir, Limit: objectcache.Automatic})
 	if err != nil {
 		t.Fatal(err)
 	}

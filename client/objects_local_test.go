@@ -1,0 +1,157 @@
+//go:build linux
+
+package client_test
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+)
+
+// localAgent has tokens, the bucket "corpus" and the persistent instance "archive".
+type localAgent struct {
+	*apitest.API
+	t       *testing.T
+	folder  string
+	objects httpapi.Objects
+}
+
+func (a *localAgent) write(name, text string) string {
+	path := filepath.Join(a.folder, name)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		a.t.Fatal(err)
+	}
+	return path
+}
+
+func (a *localAgent) put(id wire.FrameDBID, key objects.Key, data []byte) objects.Sum {
+	a.t.Helper()
+	info, err := a.objects.Store(id).Put(a.t.Context(), key, bytes.NewReader(data), objects.PutOptions{})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return info.Sum
+}
+
+func TestLocalObject(t *testing.T) {
+	t.Parallel()
+	a := &localAgent{t: t, folder: t.TempDir()}
+	a.API = apitest.StartWith(t, func(cfg *httpapi.Config) {
+		wide, narrow := a.write("wide", "ada admin admin-0123456789\n"), a.write("narrow", "nina reader narrow-0123456789 sources=cam instances=corpus\n")
+		tokens, err := httpapi.OpenNarrowTokens(wide, narrow, cfg.Logger)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cfg.Tokens, a.objects = tokens, cfg.Objects
+	})
+
+	database := mysqltest.Start(t)
+	files := a.Bucket("corpus", database)
+	a.Persistent("archive", database)
+	c, data := a.Client(), noisetest.Bytes("a", 300_000)
+
+	t.Run("keeps its version until it is closed", func(t *testing.T) {
+		for _, id := range []wire.FrameDBID{"corpus", "archive"} {
+			for _, want := range [][]byte{data, data[:10], nil} {
+				sum := a.put(id, "videos/a b.mp4", want)
+				o, err := c.LocalObject(t.Context(), id, "videos/a b.mp4", client.LocalOptions{IfMatch: []objects.Sum{sum}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				a.put(id, "videos/a b.mp4", []byte("other"))
+
+				own, _ := io.ReadAll(o.File)
+				ofChild, err := exec.Command("cat", o.Path).Output()
+				if !bytes.Equal(own, want) || !bytes.Equal(ofChild, want) || o.Info.Sum != sum || filepath.Base(o.Path) != "a_b.mp4" {
+					t.Errorf("%s: got %d bytes, and %d with %v at %s, want %d", id, len(own), len(ofChild), err, o.Path, len(want))
+				}
+
+				o.Close()
+				if _, err := os.Stat(filepath.Dir(o.Path)); err == nil {
+					t.Errorf("%s remains after Close", o.Path)
+				}
+
+				_, err = c.LocalObject(t.Context(), id, "videos/a b.mp4", client.LocalOptions{IfMatch: []objects.Sum{sum}})
+				if !errors.Is(err, wire.ErrPrecondition) {
+					t.Errorf("%s: got %v for a former checksum, want ErrPrecondition", id, err)
+				}
+			}
+		}
+	})
+
+	t.Run("is the body itself, until a bit of that changes", func(t *testing.T) {
+		a.put("corpus", "body", data)
+		o, err := c.LocalObject(t.Context(), "corpus", "body", client.LocalOptions{NoFetch: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer o.Close()
+
+		got, _ := os.Stat(o.Path)
+		if body, err := os.Stat(files.PathOf(t, "body")); !os.SameFile(got, body) {
+			t.Errorf("got another file than the body, and %v", err)
+		}
+
+		files.Damage(t, "body")
+		if _, err := c.LocalObject(t.Context(), "corpus", "body", client.LocalOptions{}); !errors.Is(err, wire.ErrCorrupt) {
+			t.Errorf("got %v, want ErrCorrupt", err)
+		}
+	})
+
+	t.Run("is a temporary file if the cache cannot serve", func(t *testing.T) {
+		a.put("archive", "copied", data)
+		if _, err := c.LocalObject(t.Context(), "archive", "copied", client.LocalOptions{NoFetch: true}); !errors.Is(err, wire.ErrUnavailable) {
+			t.Errorf("got %v with NoFetch, want ErrUnavailable", err)
+		}
+
+		os.RemoveAll(a.CacheDir)
+		o, err := c.LocalObject(t.Context(), "archive", "copied", client.LocalOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer o.Close()
+
+		if got, err := io.ReadAll(o.File); !bytes.Equal(got, data) {
+			t.Errorf("got %d bytes and %v, want the object", len(got), err)
+		}
+	})
+
+	t.Run("needs the right to get the key", func(t *testing.T) {
+		narrow, err := client.New(client.Config{Addrs: []string{"unix://" + a.Socket}, TokenFile: a.write("token", "narrow-0123456789")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer narrow.Close()
+
+		for _, c := range []struct {
+			id   wire.FrameDBID
+			key  objects.Key
+			want error
+		}{
+			{"corpus", "recordings/cam/2026-01-31/10/00-07.120.ts", nil},
+			{"corpus", "recordings/vault/2026-01-31/10/00-07.120.ts", wire.ErrForbidden},
+			{"archive", "a", wire.ErrForbidden},
+		} {
+			a.put(c.id, c.key, data)
+			o, err := narrow.LocalObject(t.Context(), c.id, c.key, client.LocalOptions{NoFetch: true})
+			if !errors.Is(err, c.want) {
+				t.Errorf("%s/%s: got %v, want %v", c.id, c.key, err, c.want)
+			}
+			if err == nil {
+				o.Close()
+			}
+		}
+	})
+}
