@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -19,14 +20,16 @@ import (
 
 // objectInput is an object that ingest has listed.
 type objectInput struct {
-	store *objects.Store
-	key   objects.Key
-	size  int64
-	sum   objects.Sum // zero if another program has written it
+	client *client.Client
+	id     wire.FrameDBID
+	store  *objects.Store
+	key    objects.Key
+	size   int64
+	sum    objects.Sum // zero if another program has written it
 }
 
-func newObjectInput(store *objects.Store, id wire.FrameDBID, info objects.Info, name string) ingestInput {
-	o := &objectInput{store: store, key: info.Key, size: info.Size}
+func (s *session) newObjectInput(store *objects.Store, id wire.FrameDBID, info objects.Info, name string) ingestInput {
+	o := &objectInput{client: s.client, id: id, store: store, key: info.Key, size: info.Size}
 	if objectdir.HasSum(info) {
 		o.sum = info.Sum
 	}
@@ -46,7 +49,7 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 	if !name.IsDirectory() {
 		info, err := at.Stat(ctx, objects.Key(name.Key))
 		if !errors.Is(err, wire.ErrNotFound) {
-			return inputArgument{path.Dir(name.String()), s.ifIncluded(newObjectInput(at, name.ID, info, name.Base()))}, err
+			return inputArgument{path.Dir(name.String()), s.ifIncluded(s.newObjectInput(at, name.ID, info, name.Base()))}, err
 		}
 	}
 	prefix := name.AsPrefix()
@@ -59,7 +62,7 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 	})
 	arg.directory = path.Clean(name.String())
 	for _, info := range list {
-		arg.inputs = s.appendObject(ctx, arg.inputs, newObjectInput(at, name.ID, info, strings.TrimPrefix(string(info.Key), prefix)), recursive)
+		arg.inputs = s.appendObject(ctx, arg.inputs, s.newObjectInput(at, name.ID, info, strings.TrimPrefix(string(info.Key), prefix)), recursive)
 	}
 	return arg, nil
 }
@@ -131,6 +134,12 @@ func (o *objectInput) open(ctx context.Context) (*objectReader, error) {
 		return nil, objectError(err)
 	}
 	return &objectReader{ctx: ctx, store: o.store, info: info}, nil
+}
+
+// openFile returns the object's own file if its bucket is on this node, and otherwise nil.
+func (o *objectInput) openFile(ctx context.Context) *client.LocalObject {
+	file, _ := o.client.LocalObject(ctx, o.id, o.key, client.LocalOptions{IfMatch: []objects.Sum{o.sum}, NoFetch: true})
+	return file
 }
 
 // verify returns an error if the object is no longer the one that was read.

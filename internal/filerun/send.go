@@ -73,6 +73,7 @@ func Send(ctx context.Context, c *client.Client, o Options, r Reporter) (*Summar
 	}
 
 	isRun, err := feed.needsRun(ctx, inputs)
+	defer feed.opened.close() // in case the feeder never reaches it
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -84,11 +85,43 @@ func (m fileMeta) String() string {
 type openedVideo struct {
 	video.File
 	path   string
-	object *objectReader // nil for a file
+	object *objectReader       // nil for a file
+	local  *client.LocalObject // the file of an object, or nil
 }
 
-// openVideo reads the header of a video.
+// close may be called for nil.
+func (v *openedVideo) close() {
+	if v != nil && v.local != nil {
+		v.local.Close()
+	}
+}
+
+// openLocalVideo lets ffmpeg read the file of an object on this node. It returns nil if the object
+// must be read by ranges. That also suits a period, because the agent verifies a file as a whole.
+func (o *Options) openLocalVideo(ctx context.Context, in ingestInput) *openedVideo {
+	if in.object == nil || o.Period != (video.Period{}) {
+		return nil
+	}
+
+	local := in.object.openFile(ctx)
+	if local == nil {
+		return nil
+	}
+
+	file, err := video.Probe(ctx, "", local.Path)
+	if err != nil {
+		local.Close()
+		return nil
+	}
+	return &openedVideo{File: file, path: in.path, local: local}
+}
+
+// openVideo reads the header of a video. After a success, the caller must close it.
 func (o *Options) openVideo(ctx context.Context, in ingestInput) (v *openedVideo, err error) {
+	if v = o.openLocalVideo(ctx, in); v != nil {
+		return v, nil
+	}
+
 	v = &openedVideo{path: in.path}
 	if in.object == nil {
 		v.File, err = video.Probe(ctx, "", in.path)
@@ -116,10 +149,13 @@ func videoError(err error) error {
 func (f *feeder) video(ctx context.Context, in ingestInput) error {
 	v, err := f.opened, error(nil)
 	if f.opened = nil; v == nil || v.path != in.path {
+		v.close()
 		if v, err = f.opts.openVideo(ctx, in); err != nil {
 			return err
 		}
 	}
+	defer v.close()
+
 	if f.writer == nil {
 		return errors.New("the file has changed since the command began: run it again")
 	}
