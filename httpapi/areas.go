@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
@@ -14,6 +15,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/frameapi"
 	"github.com/framedb/framedb/httpapi/internal/groupapi"
 	"github.com/framedb/framedb/httpapi/internal/ingestapi"
+	"github.com/framedb/framedb/httpapi/internal/jobapi"
 	"github.com/framedb/framedb/httpapi/internal/objectapi"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/recordingapi"
@@ -118,6 +120,7 @@ type areas struct {
 	ingest    *ingestapi.Service
 	objects   *objectapi.Service
 	bodies    *bodyapi.Service
+	jobs      *jobapi.Service
 	recorded  *recordingapi.Service
 	buckets   *s3.Handler // has a listener of its own
 }
@@ -162,6 +165,10 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		ingest: ingest, buckets: buckets,
 		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: s.bucketFiles}),
+		jobs: jobapi.New(jobapi.Config{
+			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: s.bucketFiles, Logger: cfg.Logger,
+			Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
+		}),
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 			Control: s.control, Activity: samples,

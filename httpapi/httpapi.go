@@ -138,6 +138,9 @@ func New(cfg Config) (*Server, error) {
 	if err := s.ingest.RegisterMetrics(cfg.Registerer); err != nil {
 		return nil, err
 	}
+	if err := s.jobs.RegisterMetrics(cfg.Registerer); err != nil {
+		return nil, err
+	}
 	s.http = cfg.newHTTPServer(s.engine())
 	s.s3 = cfg.newHTTPServer(s.buckets)
 	return s, nil
@@ -213,6 +216,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		})
 	}
 	err := servers.Wait()
+	s.jobs.Close()
 	s.clusters.Close()
 	s.peerClient.CloseIdleConnections()
 	return err

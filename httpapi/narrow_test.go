@@ -61,18 +61,18 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	gone, leave := context.WithCancel(httpapi.AsUser(t.Context(), 0)) // a canceled request fails at once, with another code
 	leave()
 	const (
-		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`
-		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session)$`
+		publicRoutes = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume|v1/jobs)$`
+		noFrames     = `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/jobs)$`
 		frames       = `/v1/(frames/|recordings/|runs/|ingest$|ingest/|newest)|GET /v1/sources`
-		stored       = `/(objects|tar$)`
+		stored       = `/(objects|tar$|jobs/)`
 	)
 	for _, c := range []struct{ role, patterns, allowed string }{
 		{"writer", "sources=* instances=*", publicRoutes + "|" + frames + "|" + stored},
 		{"writer", "sources=*", publicRoutes + "|" + frames},
 		{"writer", "sources=other instances=*", publicRoutes + "|" + stored},
 		{"writer", "sources=other instances=other", publicRoutes},
-		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|" + stored + ")|GET /v1/sources"},
-		{"consumer", "sources=*", publicRoutes},
+		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|:name/results|jobs/:bucket/:name$))|GET /v1/sources"},
+		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`},
 	} {
 		tokens.grant(c.role, c.patterns)
 		for _, e := range endpoints() {

@@ -41,6 +41,7 @@ tags:
 - {name: leases, description: references that are released if their holder dies}
 - {name: recordings, description: video that sources have recorded in persistent instances}
 - {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
+- {name: jobs, description: "programs that process the objects of a bucket, and whose results lie beside those"}
 - {name: backups, description: 'copies of the objects of an instance in S3-compatible storage'}
 - {name: nodes}
 - {name: agent}
@@ -1801,6 +1802,102 @@ paths:
       responses:
         '204': {description: the file is synced; X-Framedb-Checksum has its checksum}
         default: *failure
+  /v1/framedbs/{framedb_id}/job-link:
+    get:
+      operationId: linkJob
+      tags: [jobs]
+      summary: Connect a worker's agent to a job's coordinator (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters: [{name: framedb_id, in: path, required: true, description: a bucket that this node owns, schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      responses:
+        '101': {description: the connection is upgraded}
+        default: *failure
+  /v1/jobs:
+    get:
+      operationId: listJobs
+      tags: [jobs]
+      summary: List jobs with their counts
+      description: A job that is not running costs a listing of its inputs and results.
+      parameters: [{name: bucket, in: query, description: 'a bucket or a set; by default all that the token allows', schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      responses:
+        '200':
+          description: the jobs, by bucket and name
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [jobs]
+                properties:
+                  jobs: {type: array, items: {$ref: '#/components/schemas/Job'}}
+                  unreachable: {type: array, description: buckets and sets whose jobs are missing, items: {type: string}}
+        default: *failure
+  /v1/jobs/{bucket}/{name}:
+    parameters: &job
+    - {name: bucket, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    - {name: name, in: path, required: true, description: the job, schema: {type: string, maxLength: 63}}
+    get:
+      operationId: getJob
+      tags: [jobs]
+      summary: Show a job with its objects in work and its first failures
+      responses:
+        '200': {description: the job, content: {application/json: {schema: {$ref: '#/components/schemas/Job'}}}}
+        default: *failure
+    delete:
+      operationId: removeJob
+      tags: [jobs]
+      summary: Delete a job with its results and failures
+      description: It is refused while the job has workers. The inputs stay.
+      responses:
+        '200': &changedJob {description: what was changed, content: {application/json: {schema: {$ref: '#/components/schemas/ChangedJob'}}}}
+        default: *failure
+  /v1/jobs/{bucket}/{name}/results:
+    parameters: *job
+    get:
+      operationId: getJobResults
+      tags: [jobs]
+      summary: Stream the results of the present inputs and version
+      description: The body has messages as in docs/job-protocol.md. The last is `end` or `error`; a body without either was truncated.
+      parameters: [{name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}]
+      responses:
+        '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        default: *failure
+  /v1/jobs/{bucket}/{name}/work:
+    parameters: *job
+    get:
+      operationId: workOnJob
+      tags: [jobs]
+      summary: Connect a worker, which creates the job if it is new
+      description: 'It needs the header `Upgrade: framedb-job`. docs/job-protocol.md describes the messages.'
+      responses:
+        '101': {description: the connection is upgraded}
+        default: *failure
+  /v1/jobs/{bucket}/{name}/retry:
+    parameters: *job
+    post:
+      operationId: retryJob
+      tags: [jobs]
+      summary: Let all failed objects be tried again, or go back to a former version
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                version: {type: string, description: a version that the job has had; workers of any other stop}
+      responses:
+        '200': *changedJob
+        default: *failure
+  /v1/jobs/{bucket}/{name}/prune:
+    parameters: *job
+    post:
+      operationId: pruneJob
+      tags: [jobs]
+      summary: Delete the results and failures of deleted inputs
+      responses:
+        '200': *changedJob
+        default: *failure
   /v1/backup-targets:
     get:
       operationId: listBackupTargets
@@ -3208,6 +3305,51 @@ components:
         schedule: {type: string, description: 'a cron line of five fields in UTC, or @every 6h, @daily and the like'}
         target: {type: string, description: "a backup target of the agents' configuration"}
         keep: {type: integer, minimum: 0, description: how many complete backups stay; 0 keeps all}
+    Job:
+      type: object
+      required: [bucket, name, folder, version, done, left, failed, read_locally, read_remotely, workers]
+      properties:
+        bucket: {$ref: '#/components/schemas/FrameDBID'}
+        name: {type: string}
+        folder: {type: string, description: the prefix of the inputs' keys}
+        include: {type: array, items: {type: string}}
+        version: {type: string}
+        done: {type: integer}
+        left: {type: integer}
+        failed: {type: integer}
+        counting: {type: boolean, description: not all objects have been counted yet}
+        paused: {type: string, description: 'what holds the job up, such as a full disk'}
+        read_locally: {type: integer, description: done objects whose worker ran on their node}
+        read_remotely: {type: integer, description: done objects whose worker ran on another node}
+        workers: {type: integer}
+        in_work:
+          type: array
+          description: at most 100, the longest running first
+          items:
+            type: object
+            required: [bucket, key, node, running_ms]
+            properties: {bucket: {type: string}, key: {type: string}, node: {type: string}, running_ms: {type: integer}}
+        failures:
+          type: array
+          description: at most 100
+          items:
+            type: object
+            required: [bucket, key, message, time]
+            properties:
+              bucket: {type: string}
+              key: {type: string}
+              message: {type: string}
+              traceback: {type: string}
+              node: {type: string, description: where the last attempt ran}
+              time: {type: string, format: date-time}
+              crashes: {type: integer, description: workers that died while they processed this object}
+        unreachable: {type: array, description: buckets of a set whose objects are missing from the counts, items: {type: string}}
+    ChangedJob:
+      type: object
+      required: [results, failures]
+      properties:
+        results: {type: integer, description: deleted results}
+        failures: {type: integer, description: 'failures that were deleted, or will be tried again'}
     Bodies:
       type: object
       additionalProperties: false

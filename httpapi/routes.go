@@ -172,6 +172,14 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath),
 		web.Writer.Delete("/v1/framedbs/:framedb_id/objects/*key", s.objects.DeleteObject).Narrow(web.InstanceInPath),
 
+		web.Reader.Get("/v1/jobs", s.jobs.ListJobs).Narrow(web.AnyScope),
+		web.Reader.Get("/v1/jobs/:bucket/:name", s.jobs.GetJob).Narrow(s.jobs.BucketInPath),
+		web.Writer.Delete("/v1/jobs/:bucket/:name", s.jobs.RemoveJob).Narrow(s.jobs.BucketInPath),
+		web.Reader.Get("/v1/jobs/:bucket/:name/results", s.jobs.Results).Narrow(s.jobs.BucketInPath),
+		web.Writer.Get("/v1/jobs/:bucket/:name/work", s.jobs.Work).Narrow(s.jobs.BucketInPath),
+		web.Writer.Post("/v1/jobs/:bucket/:name/retry", web.Strict(s.jobs.RetryJob)).Narrow(s.jobs.BucketInPath),
+		web.Writer.Post("/v1/jobs/:bucket/:name/prune", s.jobs.PruneJob).Narrow(s.jobs.BucketInPath),
+
 		web.Reader.Get("/v1/backup-targets", s.objects.ListBackupTargets),
 		web.Reader.Get("/v1/framedbs/:framedb_id/backups", s.objects.ListBackups),
 		web.Admin.Post("/v1/framedbs/:framedb_id/backups", web.Strict(s.objects.CreateBackup, "target")),
@@ -204,8 +212,9 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
-		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these two admit only agents
+		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these three admit only agents
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody),
+		web.Anyone.Get("/v1/framedbs/:framedb_id/job-link", s.jobs.Link),
 		web.Early("/healthz", s.status.Health),
 		web.Early("/readyz", s.status.Ready),
 		web.Early("/metrics", s.status.MetricsPage()),

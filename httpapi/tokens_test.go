@@ -56,7 +56,7 @@ func rewrite(t testing.TB, file, text string) {
 var (
 	forAnyone = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"}
 	// These need no token, and refuse every caller who lacks another proof.
-	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body"}
+	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body", "GET /v1/framedbs/:framedb_id/job-link"}
 	forReaders   = []string{
 		"POST /cluster/getClusterInfo",
 		"POST /discovery/getMaster", "POST /discovery/getSlaves", "POST /discovery/getClusterInfo", "POST /discovery/getClusterMaster",
@@ -65,6 +65,7 @@ var (
 		"POST /nodes/getFramedbPods", "POST /nodes/getFramedbNodes",
 	}
 	forWriters = []string{"GET /v1/consume",
+		"GET /v1/jobs/:bucket/:name/work", "DELETE /v1/jobs/:bucket/:name", "POST /v1/jobs/:bucket/:name/retry", "POST /v1/jobs/:bucket/:name/prune",
 		"POST /v1/ingest/:source", "PUT /v1/runs/:source",
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",
@@ -170,7 +171,8 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 		t.Run(e.String(), func(t *testing.T) {
 			r := a.do(e.method, real.Replace(e.path), real.Replace(e.body))
 			searched := strings.Contains(r.body, "no recording of cam was found") // disk-1 has no database
-			if r.status != 200 && !searched && !slices.Contains(withOwnGuard, e.String()) && !strings.HasSuffix(e.route, "/backups") {
+			isJob := strings.HasPrefix(e.route, "/v1/jobs/")                      // there is no bucket here
+			if r.status != 200 && !searched && !isJob && !slices.Contains(withOwnGuard, e.String()) && !strings.HasSuffix(e.route, "/backups") {
 				t.Errorf("it did not come to its end: %d %s", r.status, r.body)
 			}
 			if len(a.actors.synced) > 0 || len(a.raft.forgot) > 0 || a.raft.leader != "n1" {

@@ -101,6 +101,7 @@ type Entry struct {
 // Catalog is what the agent asks of a bucket's database, beyond the methods of objects.Store. Its
 // methods can return the errors of objects.Backend.
 type Catalog interface {
+	Batches
 	Checker
 
 	// Find returns an object's current version, and reads none of its bytes.

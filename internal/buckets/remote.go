@@ -113,3 +113,32 @@ func (r remote) send(req *http.Request) (*http.Response, error) {
 
 // FieldDisk is the Field of an ErrUnavailable between agents that comes from the disk. Nobody waits for it.
 const FieldDisk = "bodies"
+
+// Upgrade opens a connection to a route of another agent that admits only those who may open the bucket.
+// ctx limits only the opening.
+func (s *Service) Upgrade(ctx context.Context, node wire.NodeName, id wire.FrameDBID, path, protocol string) (io.ReadWriteCloser, error) {
+	peer, registered := s.cfg.View().Node(node)
+	if !registered {
+		return nil, transient("node %s is not registered", node)
+	}
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+peer.Address+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Connection", "Upgrade")
+	req.Header.Set("Upgrade", protocol)
+
+	transport := peerauth.Transport{Passwords: s.Passwords(id), Next: s.peers}
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+
+	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
+	if !isUpgraded {
+		res.Body.Close()
+		return nil, transient("node %s answers with status %d", node, res.StatusCode)
+	}
+	return conn, nil
+}

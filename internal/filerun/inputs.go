@@ -176,7 +176,7 @@ func (s *session) listPath(ctx context.Context, path string, recursive bool) (ar
 
 // ifIncluded returns a list of one input, or of none if --include leaves it out.
 func (s *session) ifIncluded(in ingestInput) []ingestInput {
-	if !s.include.match(in.name) {
+	if !s.include.Match(in.name) {
 		return nil
 	}
 	return []ingestInput{in}
@@ -184,7 +184,7 @@ func (s *session) ifIncluded(in ingestInput) []ingestInput {
 
 // wouldSend reports whether a file is of the kind that the command sends.
 func (s *session) wouldSend(ctx context.Context, in ingestInput) bool {
-	return s.include.match(in.name) && (s.isData || kindOf(ctx, in) != inputOther)
+	return s.include.Match(in.name) && (s.isData || kindOf(ctx, in) != inputOther)
 }
 
 var errHidden = errors.New("it is hidden, and is not sent: pass it as an argument")
@@ -200,7 +200,7 @@ func (s *session) subdirectoryError() error {
 // skipsHidden reports whether an entry whose name begins with a dot is left out without an error.
 // Any file can be data, so there it gets a note: folders often have hidden files of other programs.
 func (s *session) skipsHidden(ctx context.Context, in ingestInput) bool {
-	if !s.include.match(in.name) {
+	if !s.include.Match(in.name) {
 		return true
 	}
 	if s.isData {
@@ -244,7 +244,7 @@ func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir in
 				continue
 			}
 			in.leftOut = errHidden
-		case (errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir())) && !s.include.match(in.name):
+		case (errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir())) && !s.include.Match(in.name):
 			continue
 		case err != nil:
 			in.leftOut = err

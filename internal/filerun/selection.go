@@ -4,43 +4,16 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/objectdir"
 )
 
-// Patterns selects files with the syntax of [path.Match]. A pattern with a slash is compared with
-// the path below the argument, and any other with the last element. No patterns select all files.
-type Patterns []string
-
-// Check returns an error that names the first invalid pattern.
-func (p Patterns) Check() error {
-	for _, pattern := range p {
-		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
-			return fmt.Errorf("%q is not a pattern: give one such as '*.txt'", pattern)
-		}
-		if strings.Contains(pattern, "**") { // it would silently match one level only
-			return fmt.Errorf("%q has **, which is not supported: a pattern without a slash, such as '*.txt', matches at any depth", pattern)
-		}
-	}
-	return nil
-}
-
-func (p Patterns) match(name string) bool {
-	for _, pattern := range p {
-		subject := name
-		if !strings.Contains(pattern, "/") {
-			subject = path.Base(name)
-		}
-		if matches, _ := path.Match(pattern, subject); matches {
-			return true
-		}
-	}
-	return len(p) == 0
-}
+// Patterns selects files.
+type Patterns = objectdir.Patterns
 
 // Shard is one of several parts of the inputs, counted from 1. The zero value is the whole.
 type Shard struct{ Part, Of uint64 }

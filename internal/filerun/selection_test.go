@@ -8,7 +8,7 @@ import (
 
 func TestPatternsMatchNamesOrPaths(t *testing.T) {
 	for pattern, want := range map[string]bool{"*.txt": true, "c.*": true, "a/*/*.txt": true, "a/*.txt": false, "b": false, "*.TXT": false} {
-		if got := (Patterns{"none", pattern}).match("a/b/c.txt"); got != want {
+		if got := (Patterns{"none", pattern}).Match("a/b/c.txt"); got != want {
 			t.Errorf("%s: got %v, want %v", pattern, got, want)
 		}
 	}

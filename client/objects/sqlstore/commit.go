@@ -73,6 +73,9 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	if err := h.check(ctx, opts.Condition); err != nil {
 		return err
 	}
+	if err := m.swap.check(h.version); err != nil {
+		return err
+	}
 	m.stamp(h.now, opts.TTL)
 	if h.exists() && !h.damaged && !h.expired(h.now) {
 		m.created = h.created

@@ -34,6 +34,8 @@ type meta struct {
 	damaged bool
 	// flaw is the error of a read that found this version's bytes damaged; see bucket_damage.go.
 	flaw string
+	// swap belongs to the put of this version, and is not stored.
+	swap swap
 }
 
 func (m *meta) exists() bool { return m.version != version{} }
@@ -42,7 +44,7 @@ func (m *meta) expired(now int64) bool { return m.expires > 0 && m.expires <= no
 
 // stamp sets the times of an object that is created now.
 func (m *meta) stamp(now int64, ttl time.Duration) {
-	m.modified, m.created, m.expires = now, now, 0
+	m.modified, m.created, m.expires = now, now, m.swap.expires
 	if ttl > 0 {
 		m.expires = now + int64((ttl+time.Millisecond-1)/time.Millisecond)
 	}

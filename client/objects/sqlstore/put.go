@@ -50,6 +50,7 @@ type upload struct {
 	src     *objects.Source
 	opts    objects.PutOptions
 	version version
+	swap    swap
 
 	pooled *buffers.Buffer // holds buf
 	buf    []byte          // bytes that were read and not stored yet, at most a batch
@@ -159,7 +160,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 func (u *upload) meta() meta {
 	return meta{
 		version: u.version, size: u.src.Size(), sum: u.src.Sum(),
-		contentType: u.opts.ContentType, user: u.opts.User,
+		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap,
 	}
 }
 

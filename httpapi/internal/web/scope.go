@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/keysource"
 )
 
 // Scope holds the patterns of a narrow token. A nil *Scope allows everything. Its methods
@@ -130,24 +130,13 @@ func (s *Scope) Instance(id wire.FrameDBID) error {
 	return checkCovered("instances", s.instances, string(id))
 }
 
-// frameKey matches more than wire.ParseDataKey, because writers that use Redis directly can
-// give a size any name.
-var frameKey = regexp.MustCompile(`(?s)^([^?]*)\?[^?]*\?.*__`)
-
-// Key checks the source of an object that is a frame, a frame's reference count, or a segment
-// of a recording.
+// Key checks the source of an object that belongs to one, such as a frame or a segment of a recording.
 func (s *Scope) Key(key objects.Key) error {
 	if s == nil {
 		return nil
 	}
-	if source, isSegment := recording.SourceOf(key); isSegment {
-		return s.Source(string(source))
-	}
-	if frame, isCount := wire.ParseCountKey(string(key)); isCount {
-		return s.Source(string(frame.Source()))
-	}
-	if parts := frameKey.FindStringSubmatch(string(key)); parts != nil && wire.SourceID(parts[1]).Validate() == nil {
-		return s.Source(parts[1])
+	if source, found := keysource.Of(key); found {
+		return s.Source(source)
 	}
 	return nil
 }

@@ -174,7 +174,9 @@ func (a *API) Persistent(id wire.FrameDBID, s *mysqltest.Server) *sql.DB {
 // SetStorageAddress records the address of a persistent instance.
 func (a *API) SetStorageAddress(id wire.FrameDBID, s *mysqltest.Server) {
 	a.t.Helper()
+	row, _ := a.store.View().Persistent(id)
 	a.Propose(state.ReportStorage{ID: id, Status: wire.StorageStatus{
+		Owner: row.Status.Owner, OwnerEpoch: row.Status.OwnerEpoch,
 		Phase: wire.PhaseReady, ObservedGeneration: 1, URL: "mysql://" + address(s), Node: "n1", Socket: s.Socket,
 	}})
 }

@@ -39,6 +39,7 @@ func (a *API) BucketWith(id wire.FrameDBID, s *mysqltest.Server, bodies wire.Bod
 		a.t.Fatal(err)
 	}
 
+	a.Propose(state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
 	a.SetStorageAddress(id, s)
 	return buckettest.FilesOf(a.t, dsn, a.Buckets.Dir(row))
 }

@@ -1,0 +1,121 @@
+package sqlstore
+
+import (
+	"context"
+	"io"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+)
+
+// unexpired subtracts, so that the server cannot prefer the index by_expiry to the order of the keys.
+const unexpired = "(expires = 0 OR expires - " + nowMS + " > 0)"
+
+func (c catalog) List(ctx context.Context, prefix, from string, limit int) ([]bodies.Entry, error) {
+	condition, args := where[[]byte]("k", span{">=", max(prefix, from), upperBound(prefix)})
+	return c.selectEntries(ctx, condition+" AND "+unexpired+" ORDER BY k LIMIT ?", append(args, limit))
+}
+
+func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+
+	args := keyArguments[[]byte](keys)
+	entries, err := c.selectEntries(ctx, "k "+inList(args)+" AND "+unexpired, args)
+
+	found := make(map[objects.Key]bodies.Entry, len(entries))
+	for _, entry := range entries {
+		found[entry.Key] = entry
+	}
+	return found, err
+}
+
+func keyArguments[T string | []byte](keys []objects.Key) []any {
+	args := make([]any, len(keys))
+	for i, key := range keys {
+		args[i] = T(key)
+	}
+	return args
+}
+
+func (c catalog) selectEntries(ctx context.Context, condition string, args []any) ([]bodies.Entry, error) {
+	var metas []listed
+	err := c.b.withRetries(ctx, "list", func(ctx context.Context) (err error) {
+		metas, _, err = c.b.selectMeta(ctx, c.b.db, condition, args)
+		return err
+	})
+
+	entries := make([]bodies.Entry, len(metas))
+	for i, m := range metas {
+		entries[i] = bodies.Entry{Info: m.info(objects.Key(m.key)), Name: bodies.Name(m.version), HasBody: m.hasBody()}
+	}
+	return entries, err
+}
+
+func (c catalog) ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+
+	found := make(map[objects.Key][]byte, len(keys))
+	args := keyArguments[string](keys)
+	err := c.b.withRetries(ctx, "read", func(ctx context.Context) error {
+		rows, err := c.b.db.QueryContext(ctx, "SELECT `key`, data FROM data_table WHERE `key` "+inList(args), args...)
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+
+		for rows.Next() {
+			var key string
+			var data []byte
+			if err := rows.Scan(&key, &data); err != nil {
+				return err
+			}
+			found[objects.Key(key)] = data
+		}
+		return rows.Err()
+	})
+	return found, err
+}
+
+func (c catalog) Swap(ctx context.Context, key objects.Key, r io.Reader, opts bodies.SwapOptions) (objects.Info, error) {
+	put := opts.PutOptions
+	put.IfAbsent = opts.Old == bodies.Name{}
+	put.IfPresent = !put.IfAbsent
+
+	return objects.New(swapper{c.b, opts}).Put(ctx, key, r, put)
+}
+
+// swapper is a backend whose puts have the further options of a swap.
+type swapper struct {
+	*Backend
+	opts bodies.SwapOptions
+}
+
+func (s swapper) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
+	u := &upload{b: s.Backend, key: key, src: src, opts: opts, version: newVersion()}
+	defer func() { s.bufs.Put(u.pooled) }()
+
+	u.swap.old = version(s.opts.Old)
+	if !s.opts.Expires.IsZero() {
+		u.swap.expires = s.opts.Expires.UnixMilli()
+	}
+	return u.putInBucket(ctx)
+}
+
+// swap is what a put asks beyond objects.PutOptions. The zero value asks nothing.
+type swap struct {
+	old     version // that the key must have
+	expires int64   // replaces the TTL
+}
+
+// check returns ErrPrecondition unless the key has the version that the swap is to replace.
+func (s swap) check(current version) error {
+	if s.old != (version{}) && s.old != current {
+		return wire.Errorf(wire.CodePrecondition, "the object under this key has another version")
+	}
+	return nil
+}

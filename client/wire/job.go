@@ -1,0 +1,98 @@
+package wire
+
+import (
+	"regexp"
+	"time"
+)
+
+// JobName names a job within a bucket. Its results lie below "results/NAME/".
+type JobName string
+
+// MaxJobName is the length of the longest JobName.
+const MaxJobName = 63
+
+var jobName = regexp.MustCompile(`^[A-Za-z0-9][-A-Za-z0-9_]*$`)
+
+// Validate returns an ErrInvalidArgument that states the rule when the name breaks it.
+func (n JobName) Validate() error {
+	return checkName("job name", string(n), MaxJobName, jobName.MatchString,
+		"letters, digits, '-' and '_', starting with a letter or digit, without dots or slashes")
+}
+
+// Job is the state of a job. Its work is the objects of its folder that have no result for their
+// content and the job's version.
+type Job struct {
+	// Bucket is a bucket, or the name of a set of buckets.
+	Bucket FrameDBID `json:"bucket"`
+	Name   JobName   `json:"name"`
+	// Folder is the prefix of the inputs' keys. It is empty or ends with a slash.
+	Folder  string   `json:"folder"`
+	Include []string `json:"include,omitempty"`
+	Version string   `json:"version"`
+	JobProgress
+	// ReadLocally and ReadRemotely count the done objects whose worker ran on their node, or on
+	// another one. Objects in a store count as neither.
+	ReadLocally  int64 `json:"read_locally"`
+	ReadRemotely int64 `json:"read_remotely"`
+	// Workers is the number of connected workers.
+	Workers int `json:"workers"`
+	// InWork and Failures have the first objects of their kind. A list of jobs has neither.
+	InWork   []JobWork    `json:"in_work,omitempty"`
+	Failures []JobFailure `json:"failures,omitempty"`
+	// Unreachable lists the buckets of a set whose objects are missing from the counts.
+	Unreachable []FrameDBID `json:"unreachable,omitempty"`
+}
+
+// Jobs is the answer of GET /v1/jobs.
+type Jobs struct {
+	Jobs []Job `json:"jobs"`
+	// Unreachable lists the buckets and sets whose jobs are missing.
+	Unreachable []FrameDBID `json:"unreachable,omitempty"`
+}
+
+// JobProgress counts the objects of a job, over all its workers.
+type JobProgress struct {
+	Done   int64 `json:"done"`
+	Left   int64 `json:"left"`
+	Failed int64 `json:"failed"`
+	// Counting is true while not all objects have been counted.
+	Counting bool `json:"counting,omitempty"`
+	// Paused says what holds the job up, such as a full disk. No object is blamed for that.
+	Paused string `json:"paused,omitempty"`
+}
+
+// JobWork is an object that a worker is processing.
+type JobWork struct {
+	Bucket FrameDBID `json:"bucket"`
+	Key    string    `json:"key"`
+	Node   NodeName  `json:"node"`
+	// RunningMS is how long ago the worker began, in milliseconds.
+	RunningMS int64 `json:"running_ms"`
+}
+
+// JobFailure says why an object has no result.
+type JobFailure struct {
+	Bucket    FrameDBID `json:"bucket"`
+	Key       string    `json:"key"`
+	Message   string    `json:"message"`
+	Traceback string    `json:"traceback,omitempty"`
+	// Node is where the last attempt ran.
+	Node NodeName  `json:"node,omitempty"`
+	Time time.Time `json:"time"`
+	// Crashes counts the workers that died while they processed this object.
+	Crashes int `json:"crashes,omitempty"`
+}
+
+// RetryJob is the body of POST /v1/jobs/{bucket}/{name}/retry.
+type RetryJob struct {
+	// Version makes the job go back to a version that it has had. Workers of any other then stop.
+	Version string `json:"version,omitempty"`
+}
+
+// ChangedJob says what a retry, a prune or a removal has changed.
+type ChangedJob struct {
+	// Results counts the deleted results.
+	Results int64 `json:"results"`
+	// Failures counts the failures that were deleted, or that will be tried again.
+	Failures int64 `json:"failures"`
+}

@@ -1,0 +1,189 @@
+// Package jobapi serves the routes of jobs. internal/jobs does the work.
+package jobapi
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// scopeOf returns the keys that the request's token may use.
+func scopeOf(c *gin.Context) jobs.Scope {
+	scope := web.ScopeOf(c)
+	if scope == nil {
+		return jobs.Scope{}
+	}
+	return jobs.Scope{Narrow: true, Sources: scope.Sources()}
+}
+
+// checkBucket lets a narrow token use a set only if it allows all members. It tells such a token
+// nothing about other names.
+func (s *Service) checkBucket(scope *web.Scope, id wire.FrameDBID) error {
+	members := s.cfg.View().BucketsOf(id)
+	if len(members) == 0 {
+		return scope.Instance(id)
+	}
+
+	for _, member := range members {
+		if err := scope.Instance(member.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// BucketInPath is the web.ScopeCheck of the routes that name a job.
+func (s *Service) BucketInPath(c *gin.Context, scope *web.Scope) error {
+	return s.checkBucket(scope, wire.FrameDBID(c.Param("bucket")))
+}
+
+func jobOf(c *gin.Context) (id jobs.ID, err error) {
+	if id.Bucket, err = web.PathName[wire.FrameDBID](c, "bucket"); err != nil {
+		return id, err
+	}
+
+	id.Name, err = web.PathName[wire.JobName](c, "name")
+	return id, err
+}
+
+// scan answers with the result of f, which may take as long as a job has objects.
+func (s *Service) scan(c *gin.Context, f func(context.Context) (any, error)) (web.Reply, error) {
+	reserved, err := s.scans.Take(1)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer reserved.Release()
+
+	ctx, cancel := context.WithCancel(c.Request.Context())
+	defer cancel()
+	defer context.AfterFunc(s.cfg.Stopping, cancel)()
+	defer context.AfterFunc(web.Revoked(c), cancel)()
+
+	control := http.NewResponseController(web.Unwrap(c.Writer))
+	control.SetReadDeadline(time.Time{}) // the body has been read
+	control.SetWriteDeadline(time.Time{})
+
+	body, err := f(ctx)
+	control.SetWriteDeadline(time.Now().Add(web.WriteTimeout))
+	return web.Reply{Body: body, Written: c.Writer.Written()}, err
+}
+
+// scanJob is like scan, for the job of the path.
+func scanJob[T any](s *Service, c *gin.Context, f func(context.Context, jobs.ID, jobs.Scope) (T, error)) (web.Reply, error) {
+	id, err := jobOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	return s.scan(c, func(ctx context.Context) (any, error) { return f(ctx, id, scopeOf(c)) })
+}
+
+// ListJobs lists the jobs of ?bucket=, or of all buckets that the token allows.
+func (s *Service) ListJobs(c *gin.Context) (web.Reply, error) {
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	if !query.Has("bucket") {
+		return s.scan(c, func(ctx context.Context) (any, error) { return s.listAll(ctx, c), ctx.Err() })
+	}
+
+	bucket := wire.FrameDBID(query.Get("bucket"))
+	if err := web.FirstError(web.Check("bucket", bucket), s.checkBucket(web.ScopeOf(c), bucket)); err != nil {
+		return web.Reply{}, err
+	}
+	return s.scan(c, func(ctx context.Context) (any, error) {
+		all, err := s.jobs.List(ctx, bucket, scopeOf(c))
+		return wire.Jobs{Jobs: all}, err
+	})
+}
+
+func (s *Service) listAll(ctx context.Context, c *gin.Context) wire.Jobs {
+	isReady := map[wire.FrameDBID]bool{}
+	for _, p := range s.cfg.View().PersistentInstances() {
+		if p.Bodies == nil || p.Status.Phase == wire.PhaseRemoving || web.ScopeOf(c).Instance(p.ID) != nil {
+			continue
+		}
+
+		name := cmp.Or(p.Bodies.Set, p.ID)
+		if s.checkBucket(web.ScopeOf(c), name) != nil {
+			name = p.ID
+		}
+		isReady[name] = isReady[name] || findings.Answers(p)
+	}
+
+	list := wire.Jobs{Jobs: []wire.Job{}}
+	for _, name := range slices.Sorted(maps.Keys(isReady)) {
+		if isReady[name] {
+			if found, err := s.jobs.List(ctx, name, scopeOf(c)); err == nil {
+				list.Jobs = append(list.Jobs, found...)
+				continue
+			}
+		}
+		list.Unreachable = append(list.Unreachable, name)
+	}
+	return list
+}
+
+// GetJob returns the state of a job.
+func (s *Service) GetJob(c *gin.Context) (web.Reply, error) { return scanJob(s, c, s.jobs.Status) }
+
+// PruneJob deletes the results of deleted inputs.
+func (s *Service) PruneJob(c *gin.Context) (web.Reply, error) {
+	c.Set(web.Changed, true)
+	return scanJob(s, c, s.jobs.Prune)
+}
+
+// RemoveJob deletes a job with its results.
+func (s *Service) RemoveJob(c *gin.Context) (web.Reply, error) {
+	c.Set(web.Changed, true)
+	return scanJob(s, c, s.jobs.Remove)
+}
+
+// RetryJob lets the failed objects be tried again.
+func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error) {
+	c.Set(web.Changed, true)
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
+		return s.jobs.Retry(ctx, id, scope, in.Version)
+	})
+}
+
+// Results streams a job's results as items. The last message is an end or an error.
+func (s *Service) Results(c *gin.Context) (web.Reply, error) {
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
+		out := bufio.NewWriterSize(web.NewSender(c.Writer, func() { c.Header("Content-Type", "application/octet-stream") }), 64<<10)
+		hasItems := false
+
+		err := s.jobs.Results(ctx, id, scope, query.Get("after"), func(m *jobwire.Message) error {
+			hasItems = true
+			return jobwire.Write(out, m)
+		})
+		if err != nil && !hasItems {
+			return nil, err
+		}
+
+		last := &jobwire.Message{Op: jobwire.OpEnd}
+		if err != nil {
+			last = &jobwire.Message{Op: jobwire.OpError, Error: s.cfg.Web.ToWire(c, err)}
+		}
+		jobwire.Write(out, last)
+		return nil, out.Flush()
+	})
+}

@@ -1,0 +1,91 @@
+package jobapi
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// linkProtocol is the value of the header Upgrade between agents.
+const linkProtocol = "framedb-job-link"
+
+// Work serves a worker.
+func (s *Service) Work(c *gin.Context) (web.Reply, error) {
+	id, err := jobOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if _, err := s.jobs.Members(id.Bucket); err != nil {
+		return web.Reply{}, err
+	}
+
+	scope := web.ScopeOf(c)
+	admit := func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error) {
+		room, err := s.cfg.Guard.Reserve(ctx, scope, bucket, size)
+		return room.Reader(result), room.Release, err
+	}
+
+	defer web.WatchPeer(c.Request)()
+	return s.upgrade(c, jobwire.Protocol, func(conn net.Conn, in *bufio.Reader) {
+		ctx, cancel := context.WithCancel(s.cfg.Stopping)
+		defer cancel()
+		defer context.AfterFunc(web.Revoked(c), cancel)()
+
+		s.jobs.Serve(ctx, jobs.Worker{Job: id, Conn: conn, In: in, Scope: scopeOf(c), AllowsBucket: scope.Instance, Admit: admit})
+	})
+}
+
+// Link serves the agent of a worker. That proves that it has the password of the bucket's database.
+func (s *Service) Link(c *gin.Context) (web.Reply, error) {
+	bucket := wire.FrameDBID(c.Param("framedb_id"))
+	row, found := s.cfg.View().Persistent(bucket)
+	if !found || row.Bodies == nil || s.cfg.Buckets == nil || !s.cfg.Buckets.Passwords(bucket).Verify(c.Request) {
+		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only agents use this route: workers use /v1/jobs/BUCKET/NAME/work")
+	}
+
+	return s.upgrade(c, linkProtocol, func(conn net.Conn, in *bufio.Reader) {
+		s.jobs.ServeLink(bucket, struct {
+			io.Reader
+			io.WriteCloser
+		}{in, conn})
+	})
+}
+
+// upgrade hands the connection to serve, which must close it.
+func (s *Service) upgrade(c *gin.Context, protocol string, serve func(net.Conn, *bufio.Reader)) (web.Reply, error) {
+	if !strings.EqualFold(c.GetHeader("Upgrade"), protocol) || c.Request.ProtoMajor != 1 {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this route needs HTTP/1.1 and the header Upgrade: %s; a proxy must pass that on", protocol)
+	}
+
+	done, err := s.cfg.Web.OpenStream()
+	if err != nil {
+		return web.Reply{}, err
+	}
+	defer done()
+
+	c.Status(http.StatusSwitchingProtocols)
+	conn, buffered, err := c.Writer.Hijack()
+	if err != nil {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this connection cannot be upgraded: %v", err)
+	}
+
+	conn.SetDeadline(time.Time{})
+	if _, err := io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: "+protocol+"\r\n\r\n"); err != nil {
+		conn.Close()
+		return web.Reply{Written: true}, nil
+	}
+
+	serve(conn, buffered.Reader)
+	return web.Reply{Written: true}, nil
+}

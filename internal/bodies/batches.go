@@ -1,0 +1,36 @@
+package bodies
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+)
+
+// Batches is the part of a Catalog that jobs use. It handles many objects in one statement, and
+// knows their versions. It leaves out expired objects.
+type Batches interface {
+	// List returns the first objects that have the prefix, and whose keys are from or follow it. Only
+	// the last page has fewer than limit.
+	List(ctx context.Context, prefix, from string, limit int) ([]Entry, error)
+	// FindAll returns those of the objects that exist. It takes up to objects.MaxPage keys.
+	FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]Entry, error)
+	// ReadRows returns the bytes of those of the objects that are in the database. The caller must
+	// verify them.
+	ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error)
+	// Swap is like objects.Store.Put, on the condition that the key still has a version.
+	//
+	// Errors: those of Put. ErrPrecondition means that the key has another version.
+	Swap(ctx context.Context, key objects.Key, r io.Reader, opts SwapOptions) (objects.Info, error)
+}
+
+// SwapOptions configures Batches.Swap.
+type SwapOptions struct {
+	// PutOptions must have no TTL and no condition.
+	objects.PutOptions
+	// Old is the version to replace. The zero value demands that there is no object.
+	Old Name
+	// Expires is by the database's clock, as in objects.Info. The zero value means never.
+	Expires time.Time
+}

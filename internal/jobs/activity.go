@@ -1,0 +1,115 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// maxListed bounds the objects in work, and the failures, that the status of a job names.
+const maxListed = 100
+
+// activity is what only the coordinators of a job know.
+type activity struct {
+	// Job has the workers, the objects in work, and the reason for a pause.
+	Job wire.Job `json:"job"`
+	// HasCounts is true if Job also has the counts for the scope that asks, and for this version.
+	HasCounts bool `json:"has_counts,omitempty"`
+}
+
+// inspect answers noteInspect and noteRefresh.
+func (s *Service) inspect(ask note) *activity {
+	all := &activity{}
+	for _, c := range s.coordinatorsOf(ask.Job) {
+		c.inspect(ask, all)
+	}
+	return all
+}
+
+func (c *coordinator) inspect(ask note, all *activity) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return
+	}
+
+	if ask.Kind == noteRefresh {
+		c.beginRunLocked()
+		c.settleLocked()
+	}
+
+	summary, before := c.summaryLocked(), all.Job
+	if c.key.scope == scopeOfFolder(ask.Scope, c.definition.Folder).String() && !summary.Counting {
+		all.Job, all.HasCounts = summary, true
+	}
+	all.Job.Workers = before.Workers + len(c.workers)
+	all.Job.Paused = cmp.Or(before.Paused, summary.Paused)
+
+	all.Job.InWork = before.InWork
+	for _, work := range c.scheduler.InWork() {
+		if len(all.Job.InWork) < maxListed && ask.Scope.Allows(work.Key) {
+			all.Job.InWork = append(all.Job.InWork, wire.JobWork{
+				Bucket: work.Bucket, Key: string(work.Key), Node: work.Node, RunningMS: time.Since(work.Since).Milliseconds(),
+			})
+		}
+	}
+}
+
+// summaryLocked returns the job's counts, and the reason for a pause.
+func (c *coordinator) summaryLocked() wire.Job {
+	job := wire.Job{Bucket: c.key.Bucket, Name: c.key.Name, Version: c.definition.Version, Workers: len(c.workers)}
+	job.Paused = c.writeError
+
+	for _, sc := range c.scanners {
+		n := sc.countsLocked()
+		n.addTo(&job)
+		job.Counting = job.Counting || !sc.isCounted
+		job.Paused = cmp.Or(job.Paused, sc.trouble)
+	}
+
+	// The lowest text, so that it does not change with the order of the map.
+	for _, w := range c.workers {
+		if w.paused != "" && c.scheduler.Holds(w.id) > 0 && (job.Paused == "" || w.paused < job.Paused) {
+			job.Paused = w.paused
+		}
+	}
+	return job
+}
+
+func (c *coordinator) summary() wire.Job {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	return c.summaryLocked()
+}
+
+func (c *coordinator) workerCount() int { return c.summary().Workers }
+
+// askCoordinator sends noteInspect or noteRefresh to the agent that coordinates a job.
+func (s *Service) askCoordinator(ctx context.Context, ask note) (*activity, error) {
+	home, err := s.home(ask.Job.Bucket)
+	if err != nil {
+		return nil, err
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+	l, err := s.dial(ctx, home)
+	if err != nil {
+		return nil, err
+	}
+	defer l.close()
+	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
+
+	l.send(ask)
+	answer, err := l.receive()
+	switch {
+	case err != nil:
+		return nil, err
+	case answer.Error != nil:
+		return nil, answer.Error
+	}
+	return cmp.Or(answer.Activity, &activity{}), nil
+}

@@ -1,0 +1,213 @@
+package jobs
+
+import (
+	"context"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// memberTimeout is how long a bucket of a set may take to answer before the others are asked.
+const memberTimeout = 5 * time.Second
+
+// activeKey names a coordinator. Workers whose tokens allow different objects of the folder have one each.
+type activeKey struct {
+	ID
+	scope string
+}
+
+// ServeLink serves a connection that another Service has dialed for a bucket, and closes it.
+func (s *Service) ServeLink(bucket wire.FrameDBID, conn io.ReadWriteCloser) {
+	l := newLink(conn)
+	defer l.close()
+	if !s.enter() {
+		return
+	}
+	defer s.work.Done()
+	defer context.AfterFunc(s.ctx, func() { conn.Close() })()
+
+	first, err := l.receive()
+	if err != nil {
+		return
+	}
+	defer s.contain(first.Job, l.finish)
+
+	members, err := s.Members(first.Job.Bucket)
+	if err == nil && !slices.ContainsFunc(members, func(p *wire.PersistentInstance) bool { return p.ID == bucket }) {
+		err = wire.Errorf(wire.CodeUnavailable, "%s is not a bucket of %s", bucket, first.Job.Bucket)
+	}
+
+	switch {
+	case err != nil:
+		err = wire.Errorf(wire.CodeUnavailable, "%s", wire.AsError(err).Message) // the other agent knows better, or soon will
+	case first.Kind == noteJoin && first.Join != nil:
+		err = s.serveJoin(l, first, members)
+	default:
+		l.send(note{Kind: noteActivity, Activity: s.inspect(first)})
+	}
+	if err != nil {
+		l.send(note{Kind: noteError, Error: wire.AsError(err)})
+	}
+}
+
+// serveJoin returns when the worker has left, or with the reason why it cannot join.
+func (s *Service) serveJoin(l *link, first note, members []*wire.PersistentInstance) error {
+	c, w, err := s.admit(l, first, members)
+	if err != nil {
+		return err
+	}
+	defer c.leave(w)
+
+	for {
+		n, err := l.receive()
+		if err != nil {
+			return nil
+		}
+		c.report(w, n)
+	}
+}
+
+// admit adds a worker to the job's coordinator, which it starts if there is none.
+func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance) (*coordinator, *worker, error) {
+	id, join := first.Job, first.Join
+	admission := &s.admissions[xxh3.HashString(id.String())%uint64(len(s.admissions))]
+	admission.Lock()
+	defer admission.Unlock()
+
+	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
+	key := activeKey{id, scope.String()}
+	others := s.coordinatorsOf(id)
+	for _, c := range others {
+		if c.key == key && c.definition.isSameWork(&join.Definition) {
+			if w := c.join(l, join); w != nil {
+				return c, w, nil
+			}
+		}
+	}
+
+	if err := s.checkNewRun(id, join, scope, members, others); err != nil {
+		return nil, nil, err
+	}
+	if err := s.claimInAny(id, join.Definition, members); err != nil {
+		return nil, nil, err
+	}
+	for _, c := range others {
+		if c.definition.Version != join.Definition.Version {
+			c.end(errSuperseded(id, c.definition.Version, join.Definition.Version))
+		}
+	}
+
+	return s.startCoordinator(key, scope, members, l, join)
+}
+
+// scopeOfFolder returns the scope that a coordinator applies. Only a folder with recordings needs one,
+// so that the workers of any other folder share the work, whatever their tokens. Each worker's agent
+// still checks each key.
+func scopeOfFolder(scope Scope, folder string) Scope {
+	for {
+		_, inner, isResult := jobwire.SplitResult(folder)
+		if !isResult {
+			break
+		}
+		folder = inner
+	}
+
+	if folder == "" || strings.HasPrefix(folder, "recordings/") {
+		return scope
+	}
+	return Scope{}
+}
+
+func (s *Service) coordinatorsOf(id ID) []*coordinator {
+	return slices.DeleteFunc(s.coordinators(), func(c *coordinator) bool { return c.key.ID != id })
+}
+
+func (s *Service) coordinators() []*coordinator {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.Collect(maps.Values(s.active))
+}
+
+// checkNewRun refuses a worker before anything is stored for it.
+func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*wire.PersistentInstance, others []*coordinator) error {
+	wanted := &join.Definition
+	for _, c := range others {
+		differs := c.definition.Version == wanted.Version && c.definition.Folder == wanted.Folder && !c.definition.isSameWork(wanted)
+		if differs && c.workerCount() > 0 {
+			return wire.InField("include", wire.Errorf(wire.CodeConflict,
+				"workers of job %s are running with the patterns %q: give the same ones, or stop those workers first", id.Name, []string(c.definition.Include)))
+		}
+	}
+	if join.Follow || join.Resumed {
+		return nil
+	}
+
+	for _, member := range members {
+		if s.mayHaveInputs(selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope}) {
+			return nil
+		}
+	}
+	return errEmptyFolder(id, wanted)
+}
+
+// mayHaveInputs is also true if the bucket does not answer.
+func (s *Service) mayHaveInputs(sel selection) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+	defer cancel()
+
+	for range sel.inputs(ctx) {
+		return true
+	}
+	return false
+}
+
+func errEmptyFolder(id ID, d *definition) error {
+	folder := string(id.Bucket) + "/" + d.Folder
+
+	if len(d.Include) > 0 {
+		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
+			"no object in %q matches %q: framedb object list shows the keys; with follow, the job waits for objects", folder, []string(d.Include)))
+	}
+	if parent, _, isChained := jobwire.SplitResult(d.Folder); isChained {
+		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
+			"%q has no results of job %s: run that job first; with follow, this one waits for its results", folder, parent))
+	}
+	return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
+		"%q has no objects: check the folder with framedb object list, or fill it with framedb object put; with follow, the job waits for objects", folder))
+}
+
+// claimInAny claims the definition in the first bucket that answers. The coordinator does the same
+// in each bucket before it lists that.
+func (s *Service) claimInAny(id ID, wanted definition, members []*wire.PersistentInstance) (err error) {
+	for _, member := range members {
+		if owner := member.Status.Owner; len(members) > 1 && owner != s.cfg.Node && !s.cfg.Alive(owner) {
+			continue
+		}
+
+		ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+		_, err = s.bucket(member.ID).claim(ctx, id, wanted)
+		cancel()
+
+		if err == nil || isVerdict(err) {
+			return err
+		}
+	}
+
+	if err == nil {
+		return wire.Errorf(wire.CodeUnavailable, "the nodes of %s are down", id.Bucket)
+	}
+	return wire.Errorf(wire.CodeUnavailable, "%s", wire.AsError(err).Message)
+}
+
+// isVerdict reports whether an error is about the job itself, so that waiting cannot help.
+func isVerdict(err error) bool {
+	return err != nil && !isPassing(err) && slices.Contains([]string{"name", "version", "folder", "include", "bucket"}, wire.AsError(err).Field)
+}

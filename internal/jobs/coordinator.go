@@ -1,0 +1,352 @@
+package jobs
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// progressInterval is how often workers learn of the progress.
+	progressInterval = 250 * time.Millisecond
+	// resumeGrace is how long a coordinator that replaces another waits before it gives out objects.
+	// The other workers bring what they hold in that time.
+	resumeGrace = 2 * time.Second
+	// recordWriters is how many failures are stored at the same time.
+	recordWriters = 8
+	// recordGrace is how long a coordinator without workers tries to store its last failures.
+	recordGrace = time.Minute
+)
+
+// coordinator runs one job while that has workers. It lists the buckets, lets a scheduler decide,
+// and stores the failures. It keeps nothing that a successor needs.
+type coordinator struct {
+	service    *Service
+	key        activeKey
+	definition definition
+	scope      Scope
+	ctx        context.Context
+	cancel     context.CancelFunc
+	goroutines sync.WaitGroup
+	writeTurns chan struct{} // has an element for each failure that is being stored
+
+	mu sync.Mutex
+	// The remaining fields are guarded by mu.
+	scheduler *schedule.Scheduler
+	scanners  []*scanner
+	workers   map[schedule.WorkerID]*worker
+	// run marks the failures that are not tried again for now.
+	run string
+	// clock orders the joins of workers and the beginnings of passes.
+	clock      uint64
+	unwritten  int       // failures that are not stored yet
+	writeError string    // why that is so
+	deserted   time.Time // when the last worker left
+}
+
+// worker is a worker as its coordinator sees it.
+type worker struct {
+	id     schedule.WorkerID
+	link   *link
+	follow bool
+	joined uint64 // by coordinator.clock
+	paused string // why its agent cannot store results
+	told   *wire.JobProgress
+}
+
+func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.PersistentInstance, l *link, join *joinRequest) (*coordinator, *worker, error) {
+	if !s.enter() {
+		return nil, nil, errStopping()
+	}
+
+	c := &coordinator{
+		service: s, key: key, definition: join.Definition, scope: scope, writeTurns: make(chan struct{}, recordWriters),
+		scheduler: schedule.New(), workers: map[schedule.WorkerID]*worker{},
+	}
+	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	for _, member := range members {
+		c.scheduler.AddBucket(member.ID, member.Bodies.Node)
+		c.scanners = append(c.scanners, newScanner(c, member, len(members)))
+	}
+	w := c.join(l, join)
+
+	s.mu.Lock()
+	former := s.active[key]
+	s.active[key] = c
+	s.mu.Unlock()
+	if former != nil {
+		former.end(errReplaced())
+	}
+
+	go c.supervise(join.Resumed)
+	if w == nil {
+		return nil, nil, errStopping()
+	}
+	return c, w, nil
+}
+
+func errReplaced() error {
+	return wire.Errorf(wire.CodeUnavailable, "the job's coordinator starts again")
+}
+
+// supervise runs the coordinator's goroutines until it ends.
+func (c *coordinator) supervise(isResumed bool) {
+	s := c.service
+	defer s.work.Done()
+
+	for _, sc := range c.scanners {
+		c.spawn(func() {
+			if !isResumed || retry.Sleep(c.ctx, resumeGrace) {
+				sc.run()
+			}
+		})
+	}
+	c.spawn(func() {
+		for retry.Sleep(c.ctx, progressInterval) {
+			c.tick()
+		}
+	})
+
+	<-c.ctx.Done()
+	c.end(errStopping())
+	c.goroutines.Wait()
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.active[c.key] == c {
+		delete(s.active, c.key)
+	}
+}
+
+func (c *coordinator) spawn(f func()) {
+	c.goroutines.Go(func() {
+		defer c.service.contain(c.key.ID, func() { c.end(errReplaced()) })
+		f()
+	})
+}
+
+// end sends all workers away. After a passing error, their agents look for a coordinator again.
+func (c *coordinator) end(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.cancel()
+	for _, w := range c.workers {
+		c.dismissLocked(w, note{Kind: noteError, Error: wire.AsError(cause)})
+	}
+}
+
+func (c *coordinator) dismissLocked(w *worker, last note) {
+	w.link.send(last)
+	w.link.finish()
+	c.removeLocked(w)
+}
+
+func (c *coordinator) removeLocked(w *worker) {
+	if c.workers[w.id] == w {
+		delete(c.workers, w.id)
+		c.scheduler.Leave(w.id)
+		c.deserted = time.Now()
+	}
+}
+
+// join returns nil if the coordinator has ended.
+func (c *coordinator) join(l *link, join *joinRequest) *worker {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ctx.Err() != nil {
+		return nil
+	}
+
+	// A worker that comes after the others have left or finished begins a later run.
+	isIdle := !slices.ContainsFunc(c.scanners, func(sc *scanner) bool { return !sc.isIdleLocked() })
+	if len(c.workers) == 0 || (isIdle && !join.Resumed) {
+		c.beginRunLocked()
+	}
+
+	c.clock++
+	w := &worker{id: schedule.WorkerID(c.clock), link: l, follow: join.Follow, joined: c.clock}
+	c.workers[w.id] = w
+	for _, ref := range c.scheduler.Join(w.id, join.Node, join.Batch, join.Proven, join.Holding) {
+		l.send(note{Kind: noteRevoke, Ref: ref})
+	}
+
+	c.tellLocked(w, c.summaryLocked().JobProgress)
+	c.settleLocked()
+	return w
+}
+
+// beginRunLocked makes the stored failures due again.
+func (c *coordinator) beginRunLocked() {
+	c.run = rand.Text()
+	for _, sc := range c.scanners {
+		sc.isOutdated = true
+	}
+}
+
+func (c *coordinator) leave(w *worker) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	c.removeLocked(w)
+	c.settleLocked()
+}
+
+// report applies a note of a worker's agent.
+func (c *coordinator) report(w *worker, n note) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	switch n.Kind {
+	case noteStart:
+		c.scheduler.Start(w.id, n.Refs, time.Now())
+	case noteAnswer:
+		c.scheduler.Answer(w.id, n.Ref)
+	case noteStored:
+		c.scheduler.Stored(w.id, n.Ref)
+		if sc := c.scannerOf(n.Ref.Bucket); sc != nil {
+			sc.trouble = ""
+		}
+	case noteFail:
+		c.scheduler.Fail(w.id, n.Ref, n.Cause)
+	case noteReturn:
+		c.scheduler.Return(w.id, n.Ref)
+	case noteDrop:
+		c.scheduler.Drop(w.id, n.Ref)
+		if sc := c.scannerOf(n.Ref.Bucket); sc != nil && n.Reason != "" {
+			sc.interruptLocked(n.Reason)
+		}
+	case noteTimeOut:
+		c.scheduler.TimeOut(w.id, n.Cause)
+	case noteResume:
+		c.scheduler.Resume(w.id)
+	case noteCrash:
+		c.scheduler.Crash(w.id)
+		c.removeLocked(w)
+	case notePause:
+		w.paused = n.Reason
+	}
+	c.settleLocked()
+}
+
+// scannerOf returns nil for an unknown bucket.
+func (c *coordinator) scannerOf(bucket wire.FrameDBID) *scanner {
+	for _, sc := range c.scanners {
+		if sc.member.ID == bucket {
+			return sc
+		}
+	}
+	return nil
+}
+
+// settleLocked does all that follows from a change. It never blocks.
+func (c *coordinator) settleLocked() {
+	if c.ctx.Err() != nil {
+		return
+	}
+
+	plan := c.scheduler.Plan()
+	for _, a := range plan.Assign {
+		c.workers[a.Worker].link.send(note{Kind: noteAssign, Tasks: a.Tasks})
+	}
+	for _, lease := range plan.Recall {
+		c.workers[lease.Worker].link.send(note{Kind: noteRecall, Ref: lease.Ref})
+	}
+	for _, stop := range plan.Stop {
+		c.dismissLocked(c.workers[stop.Worker], note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress, Reason: stop.Reason, Ref: stop.Last, Cause: stop.Cause})
+	}
+	for _, record := range plan.Write {
+		c.unwritten++
+		run := c.run
+		c.spawn(func() { c.writeRecord(record, run) })
+	}
+
+	c.releaseFinishedLocked()
+	for _, sc := range c.scanners {
+		sc.nudgeLocked()
+	}
+	if len(c.workers) == 0 && c.unwritten == 0 {
+		c.cancel()
+	}
+}
+
+// releaseFinishedLocked ends each worker since whose join all buckets were found without work.
+func (c *coordinator) releaseFinishedLocked() {
+	cleanSince := c.clock
+	for _, sc := range c.scanners {
+		cleanSince = min(cleanSince, sc.cleanSince)
+	}
+
+	for _, w := range c.workers {
+		if !w.follow && w.joined < cleanSince && c.scheduler.Holds(w.id) == 0 {
+			c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
+		}
+	}
+}
+
+// writeRecord stores a failure, and keeps trying while the coordinator lasts.
+func (c *coordinator) writeRecord(record schedule.Record, run string) {
+	c.writeTurns <- struct{}{}
+	defer func() { <-c.writeTurns }()
+
+	for pause := retry.NewBackoff(100*time.Millisecond, 2*time.Second); c.ctx.Err() == nil; pause.Sleep(c.ctx) {
+		err := c.service.bucket(record.Task.Bucket).writeRecord(c.ctx, &c.definition, run, record)
+		c.noteWritten(record, err)
+		if err == nil {
+			return
+		}
+	}
+}
+
+func (c *coordinator) noteWritten(record schedule.Record, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if err != nil {
+		c.writeError = wire.AsError(err).Message
+		return
+	}
+
+	c.unwritten--
+	c.writeError = ""
+	c.scheduler.Written(record.Task.Ref)
+	c.settleLocked()
+}
+
+// tick tells the workers of the progress, and does what is due by the time.
+func (c *coordinator) tick() {
+	members, err := c.service.Members(c.key.Bucket)
+	isSame := func(p *wire.PersistentInstance, sc *scanner) bool {
+		return p.Bodies.Identity == sc.member.Bodies.Identity
+	}
+	if err != nil || !slices.EqualFunc(members, c.scanners, isSame) {
+		c.end(errReplaced())
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	progress := c.summaryLocked().JobProgress
+	for _, w := range c.workers {
+		c.tellLocked(w, progress)
+	}
+
+	if len(c.workers) == 0 && time.Since(c.deserted) > recordGrace {
+		c.cancel()
+	}
+	c.settleLocked()
+}
+
+func (c *coordinator) tellLocked(w *worker, progress wire.JobProgress) {
+	if w.told == nil || *w.told != progress {
+		w.told = &progress
+		w.link.send(note{Kind: noteProgress, Progress: progress})
+	}
+}

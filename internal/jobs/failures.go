@@ -1,0 +1,174 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"strconv"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/keysource"
+)
+
+// The further metadata of a failure. Its content is a wire.JobFailure.
+const (
+	metaState   = "job-state"   // a schedule.State
+	metaCrashes = "job-crashes" // a number
+	metaRun     = "job-run"     // the run that has stored it, and does not try it again
+)
+
+// failurePage is how many failures are read together.
+const failurePage = 200
+
+func failureKey(name wire.JobName, input objects.Key) objects.Key {
+	folder, hash := jobwire.FailuresFolder(name), objects.SumOf([]byte(input)).String()
+
+	source, hasSource := keysource.Of(input)
+	if !hasSource {
+		return objects.Key(folder + hash)
+	}
+
+	key := objects.Key(folder + source + "/" + hash)
+	if key.Validate() != nil {
+		key = objects.Key(folder + "-/" + hash) // no source has this name, so only a token for all sources reads it
+	}
+	return key
+}
+
+func stateOf(failure *bodies.Entry) schedule.State { return schedule.State(failure.User[metaState]) }
+
+func crashesOf(failure *bodies.Entry) int {
+	n, _ := strconv.Atoi(failure.User[metaCrashes])
+	return n
+}
+
+// writeRecord stores or deletes the failure of an object.
+func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r schedule.Record) error {
+	key := failureKey(d.Name, r.Task.Key)
+	if r.State == schedule.Cleared {
+		return ignore(b.store().Delete(ctx, key, objects.Condition{}), wire.ErrNotFound)
+	}
+
+	found, err := b.findAll(ctx, []objects.Key{key})
+	if err != nil {
+		return err
+	}
+
+	failure := wire.JobFailure{
+		Bucket: b.id, Key: string(r.Task.Key), Message: r.Cause.Message, Traceback: r.Cause.Traceback, Node: r.Cause.Node,
+		Time: time.Now().UTC().Truncate(time.Millisecond), Crashes: r.Task.Crashes,
+	}
+	user := map[string]string{
+		metaInput: r.Task.Sum.String(), metaVersion: d.Version,
+		metaState: string(r.State), metaCrashes: strconv.Itoa(r.Task.Crashes), metaRun: run,
+	}
+	return b.swapFailure(ctx, key, failure, user, bodies.SwapOptions{Old: found[key].Name, Expires: r.Task.Expires})
+}
+
+// swapFailure leaves it at another writer's failure, if there is a newer one.
+func (b bucket) swapFailure(ctx context.Context, key objects.Key, failure wire.JobFailure, user map[string]string, opts bodies.SwapOptions) error {
+	text, err := json.Marshal(failure)
+	if err != nil {
+		return err
+	}
+
+	opts.ContentType, opts.User = "application/json", user
+	return ignore(b.swap(ctx, key, bytes.NewReader(append(text, '\n')), opts), wire.ErrPrecondition)
+}
+
+func ignore(err, harmless error) error {
+	if errors.Is(err, harmless) {
+		return nil
+	}
+	return err
+}
+
+// storedFailure is a failure with the object that it concerns.
+type storedFailure struct {
+	wire.JobFailure
+	entry *bodies.Entry
+	input *bodies.Entry // nil if it is gone
+	// isCurrent is true if the failure is why the input has no result.
+	isCurrent bool
+}
+
+// isFinal reports whether the failure counts as one. Other objects count as left.
+func (f *storedFailure) isFinal() bool {
+	return f.isCurrent && (stateOf(f.entry) == schedule.Failed || stateOf(f.entry) == schedule.Killer)
+}
+
+// failures calls f for each stored failure that the scope allows, until f returns an error.
+func (s selection) failures(ctx context.Context, f func(*storedFailure) error) error {
+	for from := ""; ; {
+		page, err := s.bucket.list(ctx, jobwire.FailuresFolder(s.definition.Name), from, failurePage)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+
+		failures, err := s.readFailures(ctx, page)
+		if err != nil {
+			return err
+		}
+		for _, failure := range failures {
+			if err := f(failure); err != nil {
+				return err
+			}
+		}
+		from = after(page[len(page)-1].Key)
+	}
+}
+
+// readFailures leaves out what is not a failure of this job.
+func (s selection) readFailures(ctx context.Context, page []bodies.Entry) ([]*storedFailure, error) {
+	sums := map[objects.Key]objects.Sum{}
+	for _, entry := range page {
+		sums[entry.Key] = entry.Sum
+	}
+	texts, err := s.bucket.readSmall(ctx, sums)
+	if err != nil {
+		return nil, err
+	}
+
+	var failures []*storedFailure
+	var related []objects.Key
+	results := objects.Key(jobwire.ResultsFolder(s.definition.Name))
+	for i, entry := range page {
+		failure := &storedFailure{entry: &page[i]}
+		if json.Unmarshal(texts[entry.Key], &failure.JobFailure) != nil {
+			continue
+		}
+
+		if key := objects.Key(failure.Key); failureKey(s.definition.Name, key) == entry.Key && s.scope.Allows(key) {
+			failure.Bucket = s.bucket.id // it may have been restored into another
+			failures = append(failures, failure)
+			related = append(related, key, results+key)
+		}
+	}
+
+	found, err := s.bucket.findAll(ctx, related)
+	for _, failure := range failures {
+		if input, exists := found[objects.Key(failure.Key)]; exists {
+			result := found[results+input.Key]
+			failure.input = &input
+			failure.isCurrent = s.selects(&input) && s.definition.isCurrent(failure.entry, &input) && !s.definition.isCurrent(&result, &input)
+		}
+	}
+	return failures, err
+}
+
+// forgive makes a failure provisional, and forgets its crashes.
+func (b bucket) forgive(ctx context.Context, failure *storedFailure) error {
+	user := maps.Clone(failure.entry.User)
+	user[metaState], user[metaCrashes] = string(schedule.Provisional), "0"
+
+	content := failure.JobFailure
+	content.Crashes = 0
+	return b.swapFailure(ctx, failure.entry.Key, content, user, bodies.SwapOptions{Old: failure.entry.Name, Expires: failure.entry.Expires})
+}

@@ -1,0 +1,152 @@
+package jobs
+
+import (
+	"context"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/objectdir"
+)
+
+// The metadata of results and failures.
+const (
+	metaInput   = "job-input"   // the checksum of the input
+	metaVersion = "job-version" // of the job
+	metaRead    = "job-read"    // of a result: "local" or "remote"; absent for a bucket in a store
+)
+
+// maxChain bounds how many jobs may lie between an object and a result. No key has room for more,
+// so it only ends a circle of definitions.
+const maxChain = 25
+
+// selection is a part of a job's objects in one bucket.
+type selection struct {
+	bucket     bucket
+	definition *definition
+	scope      Scope
+	// within is a prefix of the inputs' keys, and from is the lowest of them.
+	within, from string
+	depth        int
+}
+
+// selects reports whether an object of the folder is an input.
+func (s selection) selects(input *bodies.Entry) bool {
+	name, isInFolder := strings.CutPrefix(string(input.Key), s.definition.Folder)
+	return isInFolder && !objectdir.IsFolder(input.Info) && s.definition.Include.Match(name) && s.scope.Allows(input.Key)
+}
+
+// inputs yields the job's inputs.
+func (s selection) inputs(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		for input, err := range s.folder(ctx) {
+			if (err != nil || s.selects(input)) && !yield(input, err) {
+				return
+			}
+		}
+	}
+}
+
+// folder yields the objects of the job's folder. Of another job's results it yields only the present ones.
+func (s selection) folder(ctx context.Context) entries {
+	prefix := s.definition.Folder
+	if strings.HasPrefix(s.within, prefix) {
+		prefix = s.within
+	} else if !strings.HasPrefix(prefix, s.within) {
+		return func(func(*bodies.Entry, error) bool) {}
+	}
+
+	parent, _, isChained := jobwire.SplitResult(s.definition.Folder)
+	if isChained {
+		return s.resultsOf(ctx, parent, prefix)
+	}
+
+	return s.bucket.objects(ctx, prefix, s.from, func(key string) string {
+		if strings.HasPrefix(key, jobwire.Root) {
+			return jobwire.Root
+		}
+		return ""
+	})
+}
+
+// resultsOf yields those present results of another job whose keys have the prefix.
+func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix string) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		parent, err := s.bucket.definition(ctx, name)
+		if s.depth >= maxChain {
+			err = wire.InField("folder", wire.Errorf(wire.CodeConflict, "job %s depends on its own results: remove one of the jobs in that circle", name))
+		}
+		if err != nil {
+			if !isUnknownJob(err) {
+				yield(nil, err)
+			}
+			return
+		}
+
+		folder := jobwire.ResultsFolder(name)
+		inner := selection{bucket: s.bucket, definition: &parent.definition, scope: s.scope, within: strings.TrimPrefix(prefix, folder), depth: s.depth + 1}
+		if from, isInFolder := strings.CutPrefix(s.from, folder); isInFolder {
+			inner.from = from
+		}
+		inner.results(ctx)(yield)
+	}
+}
+
+// pair is an input and its result, which is nil if there is none. The result may be outdated.
+type pair struct{ input, result *bodies.Entry }
+
+// pairs calls f for each input, until f returns an error.
+func (s selection) pairs(ctx context.Context, f func(pair) error) error {
+	folder := jobwire.ResultsFolder(s.definition.Name)
+	results := cursor{bucket: s.bucket, prefix: folder}
+
+	for input, err := range s.inputs(ctx) {
+		if err != nil {
+			return err
+		}
+
+		result, err := results.find(ctx, folder+string(input.Key))
+		if err != nil {
+			return err
+		}
+		if err := f(pair{input, result}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// results yields the results of the present inputs and version.
+func (s selection) results(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		err := s.pairs(ctx, func(p pair) error {
+			if s.definition.isCurrent(p.result, p.input) && !yield(p.result, nil) {
+				return errEnough
+			}
+			return nil
+		})
+
+		if err != nil && err != errEnough {
+			yield(nil, err)
+		}
+	}
+}
+
+// errEnough ends a walk early.
+var errEnough = wire.Errorf(wire.CodeInternal, "the walk was ended")
+
+// isCurrent reports whether a result or a failure is for the input's content and the job's version.
+// A damaged object has no metadata, so it is not.
+func (d *definition) isCurrent(outcome, input *bodies.Entry) bool {
+	return outcome != nil && !outcome.Damaged && outcome.User[metaVersion] == d.Version && outcome.User[metaInput] == sumOf(input).String()
+}
+
+// sumOf returns the zero checksum for a damaged input. Its result is thus left out, and it fails by name.
+func sumOf(input *bodies.Entry) objects.Sum {
+	if input.Damaged {
+		return objects.Sum{}
+	}
+	return input.Sum
+}

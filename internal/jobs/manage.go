@@ -1,0 +1,258 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// deleters is how many objects are deleted at the same time.
+const deleters = 8
+
+// loadAll is like load, but changes nothing unless all buckets answer.
+func (s *Service) loadAll(ctx context.Context, id ID) (*storedJob, error) {
+	job, err := s.load(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	return job, job.incomplete("nothing was changed")
+}
+
+// Retry makes all failed objects of a job count as left, also those that have killed their workers.
+// Running workers try them now, and otherwise the next run does. A version that is not empty must be
+// one that the job has had, and becomes its version again.
+//
+// Errors: those of Status; ErrInvalidArgument with Field "version".
+func (s *Service) Retry(ctx context.Context, id ID, scope Scope, version string) (changed wire.ChangedJob, err error) {
+	job, err := s.loadAll(ctx, id)
+	if err != nil {
+		return changed, err
+	}
+
+	// Without a coordinator, nobody needs to be told.
+	defer s.askCoordinator(ctx, note{Kind: noteRefresh, Job: id})
+
+	if version != "" {
+		if err := s.goBack(ctx, job, version); err != nil {
+			return changed, err
+		}
+	}
+
+	for _, member := range job.members {
+		sel := s.selectionOf(job, member, scope)
+		err := sel.failures(ctx, func(failure *storedFailure) error {
+			if !failure.isFinal() {
+				return nil
+			}
+			changed.Failures++
+			return sel.bucket.forgive(ctx, failure)
+		})
+		if err != nil {
+			return changed, err
+		}
+	}
+	return changed, nil
+}
+
+func (s *Service) goBack(ctx context.Context, job *storedJob, version string) error {
+	d := job.definition
+	if version != d.Version && !slices.Contains(d.Former, version) {
+		return wire.InField("version", wire.Errorf(wire.CodeInvalidArgument,
+			"job %s has never had the version %.120q: give one of %v, or start a worker with the new version", job.Name, version, append(d.Former, d.Version)))
+	}
+
+	job.definition = d.withVersion(version)
+	for _, member := range job.members {
+		b := s.bucket(member.ID)
+		stored, err := b.definition(ctx, job.Name)
+		if isUnknownJob(err) {
+			continue
+		} else if err != nil {
+			return err
+		}
+
+		if err := b.swapDefinition(ctx, job.definition, stored.name); errors.Is(err, wire.ErrPrecondition) {
+			return wire.Errorf(wire.CodeConflict, "a worker has just changed the version of job %s: look at it, and retry", job.Name)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Prune deletes the results and the failures whose inputs are gone.
+//
+// Errors: those of Status.
+func (s *Service) Prune(ctx context.Context, id ID, scope Scope) (changed wire.ChangedJob, err error) {
+	job, err := s.loadAll(ctx, id)
+	if err != nil {
+		return changed, err
+	}
+
+	for _, member := range job.members {
+		sel := s.selectionOf(job, member, scope)
+
+		results, err := sel.bucket.deleteAll(ctx, sel.orphans(ctx))
+		changed.Results += results
+		if err != nil {
+			return changed, err
+		}
+
+		failures, err := sel.bucket.deleteAll(ctx, sel.orphanedFailures(ctx))
+		changed.Failures += failures
+		if err != nil {
+			return changed, err
+		}
+	}
+	return changed, nil
+}
+
+// orphans yields the results whose inputs are gone. It never yields what another program has put there.
+func (s selection) orphans(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		folder := jobwire.ResultsFolder(s.definition.Name)
+		inputs := cursor{bucket: s.bucket, prefix: s.definition.Folder}
+
+		for result, err := range s.bucket.objects(ctx, folder+s.definition.Folder, "", nil) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+
+			// The cursor's page may be older than the result, so a missing input is looked up again.
+			key := strings.TrimPrefix(string(result.Key), folder)
+			input, err := inputs.find(ctx, key)
+			if err == nil && (input != nil || result.User[metaInput] == "" || !s.scope.Allows(result.Key)) {
+				continue
+			}
+
+			var found map[objects.Key]bodies.Entry
+			if err == nil {
+				found, err = s.bucket.findAll(ctx, []objects.Key{objects.Key(key)})
+			}
+			if (err != nil || len(found) == 0) && (!yield(result, err) || err != nil) {
+				return
+			}
+		}
+	}
+}
+
+func (s selection) orphanedFailures(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		err := s.failures(ctx, func(failure *storedFailure) error {
+			if failure.input == nil && !yield(failure.entry, nil) {
+				return errEnough
+			}
+			return nil
+		})
+
+		if err != nil && err != errEnough {
+			yield(nil, err)
+		}
+	}
+}
+
+// deleteAll deletes objects unless their bytes have changed since they were listed, and counts them.
+func (b bucket) deleteAll(ctx context.Context, doomed entries) (int64, error) {
+	var deleted atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(deleters)
+
+	for entry, err := range doomed {
+		if err != nil || ctx.Err() != nil {
+			group.Go(func() error { return errors.Join(err, ctx.Err()) })
+			break
+		}
+
+		var condition objects.Condition
+		if !entry.Damaged {
+			condition.IfMatch = []objects.Sum{entry.Sum}
+		}
+		group.Go(func() error {
+			err := b.store().Delete(ctx, entry.Key, condition)
+			if err == nil {
+				deleted.Add(1)
+			}
+			return ignore(ignore(err, wire.ErrNotFound), wire.ErrPrecondition)
+		})
+	}
+
+	err := group.Wait()
+	return deleted.Load(), err
+}
+
+// Remove deletes a job with its results and failures. The definition goes last, so that a removal
+// that was interrupted can be repeated.
+//
+// Errors: those of Status; ErrConflict while the job has workers; ErrForbidden if the scope does not
+// allow all its objects.
+func (s *Service) Remove(ctx context.Context, id ID, scope Scope) (changed wire.ChangedJob, err error) {
+	job, err := s.loadAll(ctx, id)
+	if err != nil {
+		return changed, err
+	}
+	if err := s.checkRemovable(ctx, job, scope); err != nil {
+		return changed, err
+	}
+
+	for _, member := range job.members {
+		b := s.bucket(member.ID)
+		if _, err := b.definition(ctx, id.Name); isUnknownJob(err) {
+			continue // whatever lies in its folders is not the job's
+		} else if err != nil {
+			return changed, err
+		}
+
+		for folder, count := range map[string]*int64{jobwire.ResultsFolder(id.Name): &changed.Results, jobwire.FailuresFolder(id.Name): &changed.Failures} {
+			n, err := b.deleteAll(ctx, b.objects(ctx, folder, "", nil))
+			*count += n
+			if err != nil {
+				return changed, err
+			}
+		}
+
+		err := b.store().Delete(ctx, objects.Key(jobwire.DefinitionKey(id.Name)), objects.Condition{})
+		if ignore(err, wire.ErrNotFound) != nil {
+			return changed, err
+		}
+	}
+
+	s.metrics.forget(id)
+	return changed, nil
+}
+
+func (s *Service) checkRemovable(ctx context.Context, job *storedJob, scope Scope) error {
+	active, err := s.askCoordinator(ctx, note{Kind: noteInspect, Job: job.ID})
+	if err != nil {
+		return err
+	}
+	if workers := active.Job.Workers; workers > 0 {
+		return wire.Errorf(wire.CodeConflict, "job %s has %d workers: stop them first", job.Name, workers)
+	}
+	if !scope.Narrow {
+		return nil
+	}
+
+	for _, member := range job.members {
+		for _, folder := range []string{jobwire.ResultsFolder(job.Name), jobwire.FailuresFolder(job.Name)} {
+			for entry, err := range s.bucket(member.ID).objects(ctx, folder, "", nil) {
+				if err != nil {
+					return err
+				}
+				if !scope.Allows(entry.Key) {
+					return wire.Errorf(wire.CodeForbidden, "job %s has results for sources that the token does not allow: remove it with another token", job.Name)
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,181 @@
+package jobs
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+)
+
+// pass goes through a bucket. It counts all objects first, and offers as many as fit the window on the
+// way. It then offers the rest as the workers take them, and last those that have failed before.
+type pass struct {
+	*scanner
+	ctx   context.Context
+	began uint64
+	runID string
+	// carried has the objects that were unfinished at the beginning. The pass leaves them alone, because
+	// its listing may be older than their results.
+	carried map[objects.Key]bool
+	tallied schedule.Tally
+
+	definition definition
+	offered    int
+	countTook  time.Duration
+	pending    []candidate // fresh or last, and not offered yet
+}
+
+func (p *pass) run() (err error) {
+	id, b := p.c.key.ID, p.c.service.bucket(p.member.ID)
+	if p.isClaimed {
+		p.definition, err = b.confirm(p.ctx, id, p.c.definition)
+	} else {
+		p.definition, err = b.claim(p.ctx, id, p.c.definition)
+	}
+	if err != nil {
+		return err
+	}
+	p.isClaimed = true
+
+	overflow, hasLast, err := p.count()
+	if err == nil && overflow != "" {
+		err = p.offerAll(verdictFresh, overflow)
+	}
+	if err == nil && hasLast {
+		err = p.offerAll(verdictLast, "")
+	}
+	return err
+}
+
+func (p *pass) walk(from string, f func(candidate, verdict) error) error {
+	sel := selection{bucket: p.c.service.bucket(p.member.ID), definition: &p.definition, scope: p.c.scope, from: from}
+	known := map[string]bool{}
+
+	return sel.walk(p.ctx, func(c candidate) error {
+		if err := p.checkResultVersion(c, known); err != nil {
+			return err
+		}
+
+		if p.carried[c.input.Key] {
+			return f(c, verdictCarried)
+		}
+		return f(c, p.definition.judge(c, p.runID))
+	})
+}
+
+// checkResultVersion reads the definition again when it meets a version that it does not know. Another
+// coordinator may have taken the job over, and this one must not replace the newer results.
+func (p *pass) checkResultVersion(c candidate, known map[string]bool) error {
+	if c.result == nil {
+		return nil
+	}
+
+	version := c.result.User[metaVersion]
+	if version == p.definition.Version || known[version] {
+		return nil
+	}
+	if len(known) < maxFormer {
+		known[version] = true
+	}
+
+	if slices.Contains(p.definition.Former, version) {
+		return nil
+	}
+	_, err := p.c.service.bucket(p.member.ID).confirm(p.ctx, p.c.key.ID, p.definition)
+	return err
+}
+
+// count returns the first fresh key that did not fit the window, and whether any object goes last.
+func (p *pass) count() (overflow string, hasLast bool, err error) {
+	start := time.Now()
+	var n counts
+	seen := 0
+
+	err = p.walk("", func(c candidate, v verdict) error {
+		n.count(c, v)
+		hasLast = hasLast || v == verdictLast
+
+		if v == verdictFresh && overflow == "" {
+			if len(p.pending) == 0 && !p.hasRoom() {
+				overflow = string(c.input.Key)
+			} else {
+				p.pending = append(p.pending, c)
+			}
+		}
+
+		seen++
+		if seen%pageSize == 0 {
+			p.flush(verdictFresh)
+		}
+		return nil
+	})
+	if err != nil {
+		return "", false, err
+	}
+
+	p.c.mu.Lock()
+	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
+	p.c.mu.Unlock()
+
+	p.flush(verdictFresh)
+	p.countTook = time.Since(start)
+	return overflow, hasLast, nil
+}
+
+// offerAll offers the objects with this verdict, and waits whenever the window is full.
+func (p *pass) offerAll(wanted verdict, from string) error {
+	seen := 0
+	err := p.walk(from, func(c candidate, v verdict) error {
+		if v == wanted {
+			p.pending = append(p.pending, c)
+		}
+
+		seen++
+		if seen%pageSize != 0 {
+			return nil
+		}
+
+		p.flush(wanted)
+		return p.await(p.ctx, p.hasRoomLocked)
+	})
+
+	if err == nil {
+		p.flush(wanted)
+	}
+	return err
+}
+
+func (p *pass) hasRoom() bool {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+
+	return p.hasRoomLocked()
+}
+
+func (p *pass) hasRoomLocked() bool { return p.c.scheduler.Waiting(p.member.ID) < p.window }
+
+// flush offers the pending objects together, so that workers get whole batches.
+func (p *pass) flush(v verdict) {
+	c := p.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	pending := p.pending
+	p.pending = nil
+	if len(pending) == 0 || p.ctx.Err() != nil {
+		return
+	}
+
+	for _, candidate := range pending {
+		task := p.definition.taskOf(p.member, candidate, v)
+		if obstacle := p.definition.obstacle(candidate.input); obstacle != "" {
+			c.scheduler.Refuse(task, schedule.Cause{Message: obstacle})
+		} else {
+			c.scheduler.Offer(task)
+		}
+	}
+	p.offered += len(pending)
+	c.settleLocked()
+}

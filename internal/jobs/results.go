@@ -1,0 +1,96 @@
+package jobs
+
+import (
+	"context"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// resultsPageBytes bounds the small results that are read together.
+const resultsPageBytes = 2 << 20
+
+// Results calls f for each result of the present inputs and version, bucket by bucket and in the order
+// of the keys. Each message is an item, whose key is that of the result. position is empty, or
+// "BUCKET/KEY" of the last item that the caller has.
+//
+// Errors: those of Status, and f's. If a bucket of a set does not answer, the error follows the
+// results of the others.
+func (s *Service) Results(ctx context.Context, id ID, scope Scope, position string, f func(*jobwire.Message) error) error {
+	job, err := s.load(ctx, id)
+	if err != nil {
+		return err
+	}
+
+	lastBucket, lastKey, _ := strings.Cut(position, "/")
+	name, lastInput, _ := jobwire.SplitResult(lastKey)
+	if position != "" && name != id.Name {
+		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
+	}
+
+	for _, member := range job.members {
+		sel := s.selectionOf(job, member, scope)
+		if string(member.ID) < lastBucket {
+			continue
+		} else if string(member.ID) == lastBucket {
+			sel.from = after(objects.Key(lastInput))
+		}
+
+		if err := sel.sendResults(ctx, f); err != nil {
+			return err
+		}
+	}
+	return job.incomplete("results may be missing")
+}
+
+func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) error) error {
+	var page []*bodies.Entry
+	var inline int64
+
+	for result, err := range s.results(ctx) {
+		if err != nil {
+			return err
+		}
+
+		page = append(page, result)
+		if !result.HasBody {
+			inline += result.Size
+		}
+		if len(page) < pageSize && inline < resultsPageBytes {
+			continue
+		}
+
+		if err := s.bucket.sendPage(ctx, page, f); err != nil {
+			return err
+		}
+		page, inline = nil, 0
+	}
+	return s.bucket.sendPage(ctx, page, f)
+}
+
+func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, f func(*jobwire.Message) error) error {
+	sums := map[objects.Key]objects.Sum{}
+	for _, result := range page {
+		if !result.HasBody {
+			sums[result.Key] = result.Sum
+		}
+	}
+	small, err := b.readSmall(ctx, sums)
+	if err != nil {
+		return err
+	}
+
+	for _, result := range page {
+		data, isInline := small[result.Key]
+		item := &jobwire.Item{
+			Bucket: b.id, Key: string(result.Key), Size: result.Size, Checksum: result.Sum.String(), ContentType: result.ContentType, Inline: isInline,
+		}
+		if err := f(&jobwire.Message{Op: jobwire.OpItem, Item: item, Data: data}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

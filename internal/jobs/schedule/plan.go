@@ -1,0 +1,154 @@
+package schedule
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Plan gives out what can be given, and returns all that is to be done since the last call.
+func (s *Scheduler) Plan() Plan {
+	hungry := slices.DeleteFunc(slices.Clone(s.workers), func(w *worker) bool { return w.room() <= 0 })
+	slices.SortStableFunc(hungry, func(a, b *worker) int { return cmp.Compare(len(a.tasks), len(b.tasks)) })
+
+	given := map[*worker][]Task{}
+	s.share(hungry, given, s.nextAgain)
+	s.share(hungry, given, s.nextOwn)
+	s.share(hungry, given, s.nextForeign)
+
+	for _, w := range hungry {
+		if len(given[w]) > 0 {
+			s.plan.Assign = append(s.plan.Assign, Assignment{Worker: w.id, Tasks: given[w]})
+		}
+	}
+	s.recall(hungry)
+
+	plan := s.plan
+	s.plan = Plan{}
+	return plan
+}
+
+// share gives the workers a batch each, in turn, until they are full or next has no more for them.
+func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func(*worker) *task) {
+	for active := slices.Clone(workers); len(active) > 0; {
+		active = slices.DeleteFunc(active, func(w *worker) (isServed bool) {
+			for range min(w.batch, w.room()) {
+				t := next(w)
+				if t == nil {
+					return true
+				}
+
+				s.buckets[t.Bucket].queued--
+				s.lease(w, t)
+				given[w] = append(given[w], t.Task)
+			}
+			return w.room() <= 0
+		})
+	}
+}
+
+func (s *Scheduler) nextAgain(w *worker) *task {
+	i := slices.IndexFunc(s.again, func(t *task) bool { return s.mayTry(w, t) })
+	if i < 0 {
+		return nil
+	}
+
+	t := s.again[i]
+	s.again = slices.Delete(s.again, i, i+1)
+	return t
+}
+
+// mayTry keeps a task from a worker on which it has failed, while another worker can try it.
+func (s *Scheduler) mayTry(w *worker, t *task) bool {
+	if !slices.Contains(t.failedOn, w.id) {
+		return true
+	}
+	if slices.ContainsFunc(s.workers, func(other *worker) bool { return !other.stuck && !slices.Contains(t.failedOn, other.id) }) {
+		return false
+	}
+
+	// A worker that has never succeeded may be broken. It first shows that with other objects.
+	return w.proven || t.Retry || !s.hasUntried(w)
+}
+
+// hasUntried reports whether the worker has, or may get, an object that has not failed yet.
+func (s *Scheduler) hasUntried(w *worker) bool {
+	for _, t := range w.tasks {
+		if len(t.failedOn) == 0 {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.supplying || len(b.fresh) > 0 }) ||
+		slices.ContainsFunc(s.again, func(t *task) bool { return len(t.failedOn) == 0 })
+}
+
+func (s *Scheduler) nextOwn(w *worker) *task {
+	for _, b := range s.ordered {
+		if b.node == w.node && len(b.fresh) > 0 {
+			return b.pop()
+		}
+	}
+	return nil
+}
+
+// nextForeign takes from the longest queue, once the worker's own node has nothing left.
+func (s *Scheduler) nextForeign(w *worker) *task {
+	if len(s.ordered) == 0 || s.expectsOwn(w.node) {
+		return nil
+	}
+
+	longest := slices.MaxFunc(s.ordered, func(a, b *bucket) int { return cmp.Compare(len(a.fresh), len(b.fresh)) })
+	if len(longest.fresh) == 0 {
+		return nil
+	}
+	return longest.pop()
+}
+
+func (s *Scheduler) expectsOwn(node wire.NodeName) bool {
+	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.node == node && b.supplying })
+}
+
+func (b *bucket) pop() *task {
+	t := b.fresh[0]
+	b.fresh[0] = nil
+	b.fresh = b.fresh[1:]
+	return t
+}
+
+// recall asks busy workers for what they have fetched ahead, a batch for each idle worker. Otherwise
+// one worker would keep four long videos while three have none.
+func (s *Scheduler) recall(hungry []*worker) {
+	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return len(w.tasks) > 0 || s.expectsOwn(w.node) })
+	if len(idle) == 0 {
+		return
+	}
+
+	wanted := 0
+	for _, w := range idle {
+		wanted += w.batch
+	}
+
+	var spare []*task
+	for _, w := range s.workers {
+		if len(w.tasksIn(running)) == 0 {
+			continue // it is about to start what it has
+		}
+
+		for _, t := range w.tasksIn(held) {
+			if t.recalled {
+				wanted--
+			} else if slices.ContainsFunc(idle, func(other *worker) bool { return s.mayTry(other, t) }) {
+				spare = append(spare, t)
+			}
+		}
+	}
+
+	// The newest would have started last.
+	slices.SortFunc(spare, func(a, b *task) int { return cmp.Compare(b.order, a.order) })
+	for _, t := range spare[:max(min(wanted, len(spare)), 0)] {
+		t.recalled = true
+		s.plan.Recall = append(s.plan.Recall, Lease{Worker: t.worker.id, Ref: t.Ref})
+	}
+}

@@ -1,0 +1,225 @@
+package schedule
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Start reports which tasks a worker's function has now.
+func (s *Scheduler) Start(id WorkerID, refs []Ref, now time.Time) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	w.stuck = false
+	for _, t := range w.tasks {
+		if t.phase == running {
+			t.phase = held
+		}
+	}
+
+	for _, ref := range refs {
+		if t := w.tasks[ref]; t != nil && t.phase == held {
+			t.phase, t.since, t.recalled = running, now, false
+		}
+	}
+}
+
+// Answer reports that the function has returned a result, which is not stored yet.
+func (s *Scheduler) Answer(id WorkerID, ref Ref) {
+	w := s.byID[id]
+	if w == nil || w.tasks[ref] == nil {
+		return
+	}
+
+	t := w.tasks[ref]
+	t.phase = answered
+	w.proven, w.failures, w.refuted = true, 0, 0
+	w.streak++
+
+	accuser := t.accuser
+	t.accuser = nil
+	if accuser == nil || accuser.streak != t.streak || s.byID[accuser.id] != accuser {
+		return
+	}
+
+	accuser.refuted++
+	if accuser.refuted >= MaxStreak {
+		s.stop(accuser, fmt.Sprintf("%d objects in a row have failed on this worker, and other workers have finished them", MaxStreak))
+	}
+}
+
+// Stored reports that a task's result is stored.
+func (s *Scheduler) Stored(id WorkerID, ref Ref) {
+	w, t := s.release(id, ref)
+	if t == nil {
+		return
+	}
+
+	tally := &s.buckets[t.Bucket].tally
+	tally.Done++
+	if t.Node == w.node {
+		tally.ReadLocally++
+	} else if t.Node != "" {
+		tally.ReadRemotely++
+	}
+
+	if t.HasRecord {
+		s.write(t, Cleared)
+	} else {
+		s.forget(t)
+	}
+}
+
+// Fail reports that an attempt has failed.
+func (s *Scheduler) Fail(id WorkerID, ref Ref, cause Cause) {
+	w, t := s.release(id, ref)
+	if t == nil {
+		return
+	}
+
+	isFirstAttempt := !t.Retry && len(t.failedOn) == 0
+	cause.Node = w.node
+	t.failedOn, t.cause = append(t.failedOn, id), cause
+	if len(t.failedOn) >= MaxAttempts {
+		s.write(t, Failed)
+	} else {
+		s.requeue(t)
+	}
+
+	// An object that has failed before says nothing about this worker.
+	if !isFirstAttempt {
+		return
+	}
+
+	t.accuser, t.streak = w, w.streak
+	w.last, w.lastCause = ref, cause
+	w.failures++
+	if !w.proven && w.failures >= MaxStreak {
+		s.stop(w, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
+	}
+}
+
+// stop ends a worker that seems to be broken. What it has failed goes last, unless others are at it.
+func (s *Scheduler) stop(w *worker, reason string) {
+	s.plan.Stop = append(s.plan.Stop, Stop{Worker: w.id, Reason: reason, Last: w.last, Cause: w.lastCause})
+
+	s.again = slices.DeleteFunc(s.again, func(t *task) bool {
+		isSuspect := t.accuser == w && t.streak == w.streak
+		if isSuspect {
+			s.buckets[t.Bucket].queued--
+			s.write(t, Provisional)
+		}
+		return isSuspect
+	})
+
+	s.Leave(w.id)
+}
+
+// Return takes a task back without blame.
+func (s *Scheduler) Return(id WorkerID, ref Ref) {
+	if _, t := s.release(id, ref); t != nil {
+		s.requeue(t)
+	}
+}
+
+// Drop forgets a task whose object or result has changed. The caller offers it again if it still
+// needs a result.
+func (s *Scheduler) Drop(id WorkerID, ref Ref) {
+	if _, t := s.release(id, ref); t != nil {
+		s.forget(t)
+	}
+}
+
+// TimeOut takes away all that a hanging worker has not answered. It gets no more until Resume or Start.
+func (s *Scheduler) TimeOut(id WorkerID, cause Cause) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	w.stuck = true
+	hanging := w.tasksIn(running)
+	for _, t := range w.tasksIn(held) {
+		s.Return(id, t.Ref)
+	}
+
+	if len(hanging) == 1 {
+		s.Fail(id, hanging[0].Ref, cause)
+		return
+	}
+	for _, t := range hanging {
+		t.Alone = true
+		s.Return(id, t.Ref)
+	}
+}
+
+// Resume reports that the function of a worker has returned after its timeout.
+func (s *Scheduler) Resume(id WorkerID) {
+	if w := s.byID[id]; w != nil {
+		w.stuck = false
+	}
+}
+
+// Crash removes a worker that has died. Only what was running is blamed. Of a batch, nobody knows
+// which object is at fault, so each is tried alone.
+func (s *Scheduler) Crash(id WorkerID) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	suspects := w.tasksIn(running)
+	for _, t := range suspects {
+		s.release(id, t.Ref)
+		t.Alone, t.HasRecord = true, true
+		t.cause = Cause{Message: "a worker died while it processed a batch with this object", Node: w.node}
+
+		if len(suspects) == 1 {
+			t.Crashes++
+			t.cause.Message = fmt.Sprintf("a worker died while it processed this object (%d of %d times)", t.Crashes, MaxCrashes)
+		}
+		if t.Crashes >= MaxCrashes {
+			s.write(t, Killer)
+		} else {
+			s.write(t, Crashed)
+		}
+	}
+
+	s.Leave(id)
+}
+
+// Leave removes a worker, and blames nothing.
+func (s *Scheduler) Leave(id WorkerID) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	for _, t := range w.tasksIn(held, running, answered) {
+		s.Return(id, t.Ref)
+	}
+	delete(s.byID, id)
+	s.workers = slices.DeleteFunc(s.workers, func(other *worker) bool { return other == w })
+}
+
+// Written reports that a Record of a Plan is stored, or deleted.
+func (s *Scheduler) Written(ref Ref) {
+	b := s.buckets[ref.Bucket]
+	t := b.tasks[ref.Key]
+	if t == nil || t.phase != recording {
+		return
+	}
+
+	b.recording--
+	switch t.record {
+	case Crashed:
+		s.requeue(t)
+		return
+	case Failed, Killer:
+		b.tally.Failed++
+	}
+	s.forget(t)
+}

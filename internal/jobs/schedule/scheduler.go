@@ -1,0 +1,257 @@
+package schedule
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// phase is where a task is:
+//
+//	offered ─► queued ─► held ─► running ─► answered ─► finished
+//	             ▲        │         │          │           ▲
+//	             ├────────┴─────────┴──────────┤           │
+//	             └───────── recording ◄────────┘           │
+//	                            └──────────────────────────┘
+type phase int
+
+const (
+	queued    phase = iota // in its bucket's queue, or among those to try again
+	held                   // a worker has fetched it ahead
+	running                // the worker's function has it
+	answered               // the worker's agent is storing its result
+	recording              // its failure is being stored or deleted
+)
+
+type task struct {
+	Task
+	order uint64 // of its offer
+	phase phase
+
+	worker   *worker // while it is held, running or answered
+	since    time.Time
+	recalled bool
+
+	failedOn []WorkerID // the workers of this run's failed attempts
+	cause    Cause      // of the last of them
+	// accuser is the worker whose streak this task's first failure belongs to, and streak is that streak's number.
+	accuser *worker
+	streak  int
+	record  State // while it is recording
+}
+
+type worker struct {
+	id    WorkerID
+	node  wire.NodeName
+	batch int
+	tasks map[Ref]*task
+	// stuck is true from a timeout until the worker's function returns.
+	stuck bool
+
+	// proven is true once the worker has finished an object.
+	proven bool
+	// streak counts its results. failures counts its failed first attempts since the last result,
+	// and refuted those among them that other workers have finished.
+	streak, failures, refuted int
+	last                      Ref
+	lastCause                 Cause
+}
+
+// room returns how many more tasks the worker can take. One batch runs, one is fetched ahead, and
+// the results of one are being stored.
+func (w *worker) room() int {
+	if w.stuck {
+		return 0
+	}
+	return 3*w.batch + 1 - len(w.tasks)
+}
+
+// tasksIn returns the worker's tasks of these phases, oldest first.
+func (w *worker) tasksIn(phases ...phase) []*task {
+	var found []*task
+	for _, t := range w.tasks {
+		if slices.Contains(phases, t.phase) {
+			found = append(found, t)
+		}
+	}
+
+	slices.SortFunc(found, func(a, b *task) int { return cmp.Compare(a.order, b.order) })
+	return found
+}
+
+type bucket struct {
+	node  wire.NodeName
+	fresh []*task // the queue of those that no worker has had
+	// supplying is true while more tasks may be offered soon.
+	supplying bool
+
+	tasks  map[objects.Key]*task
+	queued int
+	// recording counts the tasks of that phase.
+	recording int
+	tally     Tally
+}
+
+// Scheduler is not safe for concurrent use. Its methods ignore unknown workers, and reports about
+// tasks that the worker does not hold. Call Plan after any of them.
+type Scheduler struct {
+	buckets map[wire.FrameDBID]*bucket
+	ordered []*bucket // as they were added
+	workers []*worker // as they have joined
+	byID    map[WorkerID]*worker
+	again   []*task // queued tasks that a worker has had; they go first
+	offers  uint64
+	plan    Plan
+}
+
+// New returns a Scheduler without buckets and workers.
+func New() *Scheduler {
+	return &Scheduler{buckets: map[wire.FrameDBID]*bucket{}, byID: map[WorkerID]*worker{}}
+}
+
+// AddBucket adds a bucket whose bytes are on a node, or in a store if node is empty. It counts as supplying.
+func (s *Scheduler) AddBucket(id wire.FrameDBID, node wire.NodeName) {
+	b := &bucket{node: node, supplying: true, tasks: map[objects.Key]*task{}}
+	s.buckets[id] = b
+	s.ordered = append(s.ordered, b)
+}
+
+// SetSupplying says whether more tasks of a bucket may be offered soon. The workers on its node wait
+// for those, and take no others.
+func (s *Scheduler) SetSupplying(id wire.FrameDBID, supplying bool) {
+	s.buckets[id].supplying = supplying
+}
+
+// Offer queues a task, unless its object is already known.
+func (s *Scheduler) Offer(offered Task) {
+	if t := s.add(offered); t != nil {
+		b := s.buckets[t.Bucket]
+		b.fresh = append(b.fresh, t)
+		b.queued++
+	}
+}
+
+// Refuse fails a task that no worker could finish.
+func (s *Scheduler) Refuse(offered Task, cause Cause) {
+	if t := s.add(offered); t != nil {
+		t.cause = cause
+		s.write(t, Failed)
+	}
+}
+
+// add returns nil if the bucket is unknown, or the object is known.
+func (s *Scheduler) add(offered Task) *task {
+	b := s.buckets[offered.Bucket]
+	if b == nil || b.tasks[offered.Key] != nil {
+		return nil
+	}
+
+	s.offers++
+	t := &task{Task: offered, order: s.offers}
+	b.tasks[t.Key] = t
+	return t
+}
+
+// Withdraw forgets the queued tasks of a bucket that cannot be reached, so that they hold up no worker.
+func (s *Scheduler) Withdraw(id wire.FrameDBID) {
+	b := s.buckets[id]
+	maps.DeleteFunc(b.tasks, func(_ objects.Key, t *task) bool { return t.phase == queued })
+	s.again = slices.DeleteFunc(s.again, func(t *task) bool { return t.Bucket == id })
+	b.fresh, b.queued = nil, 0
+}
+
+// Join adds a worker, with the tasks that another scheduler has given it. It returns those that the
+// worker must give up, because they are known here.
+func (s *Scheduler) Join(id WorkerID, node wire.NodeName, batch int, proven bool, holding []Task) (lost []Ref) {
+	w := &worker{id: id, node: node, batch: batch, proven: proven, tasks: map[Ref]*task{}}
+	s.workers = append(s.workers, w)
+	s.byID[id] = w
+
+	for _, brought := range holding {
+		if t := s.add(brought); t != nil {
+			s.lease(w, t)
+		} else {
+			lost = append(lost, brought.Ref)
+		}
+	}
+	return lost
+}
+
+func (s *Scheduler) lease(w *worker, t *task) {
+	t.phase, t.worker, t.recalled = held, w, false
+	w.tasks[t.Ref] = t
+}
+
+// release takes a task from its worker. It returns nil if the worker does not hold it.
+func (s *Scheduler) release(id WorkerID, ref Ref) (*worker, *task) {
+	w := s.byID[id]
+	if w == nil || w.tasks[ref] == nil {
+		return nil, nil
+	}
+
+	t := w.tasks[ref]
+	delete(w.tasks, ref)
+	t.worker = nil
+	return w, t
+}
+
+func (s *Scheduler) requeue(t *task) {
+	t.phase = queued
+	s.buckets[t.Bucket].queued++
+	s.again = append(s.again, t)
+}
+
+func (s *Scheduler) forget(t *task) { delete(s.buckets[t.Bucket].tasks, t.Key) }
+
+func (s *Scheduler) write(t *task, state State) {
+	t.phase, t.record = recording, state
+	s.buckets[t.Bucket].recording++
+	s.plan.Write = append(s.plan.Write, Record{Task: t.Task, State: state, Cause: t.cause})
+}
+
+// Queued returns how many tasks of a bucket wait for a worker.
+func (s *Scheduler) Queued(id wire.FrameDBID) int { return s.buckets[id].queued }
+
+// Waiting returns how many tasks of a bucket no worker holds. The caller bounds that number.
+func (s *Scheduler) Waiting(id wire.FrameDBID) int {
+	return s.buckets[id].queued + s.buckets[id].recording
+}
+
+// Open returns how many tasks of a bucket are not finished.
+func (s *Scheduler) Open(id wire.FrameDBID) int { return len(s.buckets[id].tasks) }
+
+// Keys returns the keys of a bucket's unfinished tasks.
+func (s *Scheduler) Keys(id wire.FrameDBID) map[objects.Key]bool {
+	keys := map[objects.Key]bool{}
+	for key := range s.buckets[id].tasks {
+		keys[key] = true
+	}
+	return keys
+}
+
+// Tally returns what has become of a bucket's tasks so far.
+func (s *Scheduler) Tally(id wire.FrameDBID) Tally { return s.buckets[id].tally }
+
+// Holds returns how many tasks a worker holds.
+func (s *Scheduler) Holds(id WorkerID) int {
+	if w := s.byID[id]; w != nil {
+		return len(w.tasks)
+	}
+	return 0
+}
+
+// InWork returns the running tasks, the longest running first.
+func (s *Scheduler) InWork() (all []Work) {
+	for _, w := range s.workers {
+		for _, t := range w.tasksIn(running) {
+			all = append(all, Work{Ref: t.Ref, Node: w.node, Since: t.since})
+		}
+	}
+
+	slices.SortStableFunc(all, func(a, b Work) int { return a.Since.Compare(b.Since) })
+	return all
+}

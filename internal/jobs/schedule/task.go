@@ -1,0 +1,127 @@
+// Package schedule decides which worker of a job gets which object, and what a failure means. It is
+// a pure state machine: it has no clock, no goroutine and no I/O. It knows only the objects that are
+// offered to it and not finished yet. See ../DESIGN.md.
+package schedule
+
+import (
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Limits that users see.
+const (
+	// MaxAttempts is how often an object is tried in one run before its failure is stored.
+	MaxAttempts = 3
+	// MaxCrashes is how many workers an object may kill before it waits for a retry.
+	MaxCrashes = 3
+	// MaxStreak is how many failures in a row show that the worker is at fault.
+	MaxStreak = 20
+)
+
+// Ref names an object.
+type Ref struct {
+	Bucket wire.FrameDBID `json:"bucket"`
+	Key    objects.Key    `json:"key"`
+}
+
+// Task is an object that needs a result. It has all that a worker's agent needs, so that this agent
+// can bring the task to another scheduler.
+type Task struct {
+	Ref
+	// Node has the object's bytes. It is empty if they are in a store.
+	Node        wire.NodeName     `json:"node,omitempty"`
+	Size        int64             `json:"size"`
+	Sum         objects.Sum       `json:"sum"`
+	ContentType string            `json:"content_type,omitempty"`
+	User        map[string]string `json:"user,omitempty"`
+	Expires     time.Time         `json:"expires,omitzero"`
+	// OldResult names the version of the outdated result, if there is one.
+	OldResult string `json:"old_result,omitempty"`
+
+	// HasRecord is true if a failure is stored for the key, which a result makes obsolete.
+	HasRecord bool `json:"has_record,omitempty"`
+	// Retry is true if the object has failed in an earlier run. It says nothing about its worker then.
+	Retry bool `json:"retry,omitempty"`
+	// Alone is true once a batch with this object has died or hung.
+	Alone   bool `json:"alone,omitempty"`
+	Crashes int  `json:"crashes,omitempty"`
+}
+
+// Cause says why an attempt has failed.
+type Cause struct {
+	Message   string        `json:"message"`
+	Traceback string        `json:"traceback,omitempty"`
+	Node      wire.NodeName `json:"node,omitempty"`
+}
+
+// State is what a stored failure means for later runs. Its values are stored.
+type State string
+
+const (
+	// Failed objects are tried again by a later run, after all others.
+	Failed State = "failed"
+	// Provisional failures may be the worker's fault. The objects count as left, and go last.
+	Provisional State = "provisional"
+	// Crashed objects were in work when a worker died. They count as left, and are tried alone.
+	Crashed State = "crashed"
+	// Killer objects have killed MaxCrashes workers. They wait for a retry.
+	Killer State = "killer"
+	// Cleared is never stored: it asks to delete the failure.
+	Cleared State = ""
+)
+
+// Record is a failure to store or to delete. The task waits until Scheduler.Written is called.
+type Record struct {
+	Task  Task
+	State State
+	Cause Cause
+}
+
+// WorkerID names a worker within one Scheduler.
+type WorkerID uint64
+
+// Plan is what the caller must do, in the order of the fields.
+type Plan struct {
+	Assign []Assignment
+	Recall []Lease
+	// Stop lists the workers that are broken. The Scheduler has already let them leave.
+	Stop  []Stop
+	Write []Record
+}
+
+// Assignment gives tasks to a worker.
+type Assignment struct {
+	Worker WorkerID
+	Tasks  []Task
+}
+
+// Lease is a task that a worker holds.
+type Lease struct {
+	Worker WorkerID
+	Ref
+}
+
+// Stop ends a worker.
+type Stop struct {
+	Worker WorkerID
+	Reason string
+	// Last is the worker's last failure.
+	Last  Ref
+	Cause Cause
+}
+
+// Tally counts the finished tasks of a bucket. A provisional failure is in none of the counts.
+type Tally struct {
+	Done, Failed int64
+	// ReadLocally and ReadRemotely are those of wire.Job.
+	ReadLocally, ReadRemotely int64
+}
+
+// Work is a task that has started.
+type Work struct {
+	Ref
+	Node  wire.NodeName
+	Since time.Time
+}

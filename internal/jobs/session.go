@@ -1,0 +1,297 @@
+package jobs
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+const (
+	// helloTimeout is how long a worker may take for its first message.
+	helloTimeout = 30 * time.Second
+	// crashGrace is how long the results of a dead worker may take to be stored. Its other objects wait
+	// for that. byeGrace is the same for a worker that has said goodbye.
+	crashGrace = 3 * time.Second
+	byeGrace   = 30 * time.Second
+	// lingerTimeout is how long a worker has to read the last message.
+	lingerTimeout = 10 * time.Second
+
+	// maxInlineBytes bounds the objects that travel with a worker's items, and maxResultBytes the
+	// results that wait to be stored.
+	maxInlineBytes = 16 << 20
+	maxResultBytes = 16 << 20
+
+	maxTimeout = 365 * 24 * time.Hour
+)
+
+// Worker is the connection of a worker, after its upgrade.
+type Worker struct {
+	Job   ID
+	Conn  net.Conn
+	In    *bufio.Reader // reads Conn
+	Scope Scope
+	// AllowsBucket is asked for each bucket of a set, also for those that are added later.
+	AllowsBucket func(wire.FrameDBID) error
+	// Admit gets each result before it is stored, with its size or -1. It returns what is stored in its
+	// place, and a function to call afterwards.
+	Admit func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error)
+}
+
+// session is a worker as its own agent sees it. It gets the worker's objects from the coordinator,
+// and stores the results itself. See DESIGN.md for its goroutines.
+type session struct {
+	Worker
+	service    *Service
+	hello      *jobwire.Hello
+	definition definition
+
+	// ctx ends with the session. storing ends earlier, when no more results are stored.
+	ctx, storing        context.Context
+	cancel, stopStoring context.CancelFunc
+	goroutines, stores  sync.WaitGroup
+
+	out         *queue[outgoing]
+	prefetches  *queue[*lease]
+	resultBytes *semaphore.Weighted
+	stream      *resultStream // the result of which more will come; only the reader uses it
+	// ended gets the first reason to end the session.
+	ended chan ending
+
+	mu sync.Mutex
+	// The remaining fields are guarded by mu.
+	link     *link // nil while there is no coordinator
+	isEnding bool
+	isJoined bool // a coordinator has accepted the worker
+	isProven bool // the worker has returned a result
+	leases   map[uint64]*lease
+	byRef    map[schedule.Ref]*lease
+	lastID   uint64
+	inline   int64 // bytes of the leases
+	stored   int64
+	paused   string
+	progress wire.JobProgress
+	watch    watch
+}
+
+// lease is an object that the worker holds.
+type lease struct {
+	id       uint64
+	task     schedule.Task
+	isInline bool
+	// The remaining fields are guarded by session.mu.
+	isRunning, isAnswered bool
+}
+
+// ending says why a session ends.
+type ending struct {
+	// hasCrashed is true if the worker is gone without a word. Otherwise nothing is blamed.
+	hasCrashed bool
+	// last is the message for the worker, or nil if it gets none and should connect again.
+	last *jobwire.Message
+}
+
+// Serve runs a worker until it has finished, has left, or ctx ends. It closes the connection.
+func (s *Service) Serve(ctx context.Context, w Worker) {
+	defer w.Conn.Close()
+	if !s.enter() {
+		return
+	}
+	defer s.work.Done()
+	defer s.contain(w.Job, func() {})
+
+	se := &session{
+		Worker: w, service: s, out: newQueue[outgoing](), prefetches: newQueue[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
+		ended: make(chan ending, 1), leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
+	}
+	se.ctx, se.cancel = context.WithCancel(ctx)
+	se.storing, se.stopStoring = context.WithCancel(se.ctx)
+	defer se.goroutines.Wait()
+	defer se.cancel()
+	defer context.AfterFunc(s.ctx, se.cancel)()
+	context.AfterFunc(se.ctx, func() { w.Conn.Close() })
+
+	written := make(chan struct{})
+	se.spawn(func() {
+		defer close(written)
+		se.write()
+	})
+
+	if err := se.greet(); err != nil {
+		se.fail(err)
+	} else {
+		se.spawn(se.stayLinked)
+		se.spawn(se.prefetch)
+	}
+
+	read := make(chan struct{})
+	se.spawn(func() {
+		defer close(read)
+		se.read()
+	})
+
+	var reason ending
+	select {
+	case reason = <-se.ended:
+	case <-se.ctx.Done():
+	}
+	se.conclude(reason)
+
+	// Closing a connection with unread bytes resets it, and the worker might lose the last message.
+	if reason.last != nil {
+		w.Conn.SetDeadline(time.Now().Add(lingerTimeout))
+		<-written
+		<-read
+	}
+}
+
+func (se *session) spawn(f func()) {
+	se.goroutines.Go(func() {
+		defer se.service.contain(se.Job, se.cancel)
+		f()
+	})
+}
+
+// greet reads and checks the worker's first message.
+func (se *session) greet() error {
+	se.Conn.SetDeadline(time.Now().Add(helloTimeout))
+	defer se.Conn.SetDeadline(time.Time{})
+
+	m, err := jobwire.Read(se.In)
+	switch {
+	case err != nil:
+		return wire.Errorf(wire.CodeMalformed, "the first message could not be read: %s", wire.AsError(err).Message)
+	case m.Op != jobwire.OpHello || m.Hello == nil:
+		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "the first message must be hello, with the field hello"))
+	case m.Hello.Batch < 0 || m.Hello.Batch > jobwire.MaxBatch:
+		return wire.InField("batch", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", m.Hello.Batch, jobwire.MaxBatch))
+	case m.Hello.TimeoutMS < 0 || m.Hello.TimeoutMS > maxTimeout.Milliseconds():
+		return wire.InField("timeout_ms", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give up to a year, or 0 for no limit", m.Hello.TimeoutMS))
+	}
+
+	se.hello = m.Hello
+	se.hello.Batch = max(se.hello.Batch, 1)
+	se.definition, err = definitionOf(se.Job.Name, se.hello)
+	return err
+}
+
+// end keeps the first reason. From then on, the worker gets no items and its messages are ignored.
+func (se *session) end(reason ending) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	if !se.isEnding {
+		se.isEnding = true
+		se.watch.stop()
+		se.ended <- reason
+	}
+}
+
+func (se *session) fail(err error) {
+	se.end(ending{last: &jobwire.Message{Op: jobwire.OpError, Error: wire.AsError(err)}})
+}
+
+// conclude stores the results that have arrived, leaves the job, and queues the last message.
+func (se *session) conclude(reason ending) {
+	se.end(reason) // so that no further store begins
+
+	grace := byeGrace
+	if reason.hasCrashed {
+		grace = crashGrace
+	}
+	patience := time.AfterFunc(grace, se.stopStoring)
+	se.stores.Wait()
+	patience.Stop()
+	se.stopStoring()
+
+	stored, progress := se.leave(reason.hasCrashed && se.ctx.Err() == nil)
+	if last := reason.last; last != nil {
+		if last.Op == jobwire.OpEnd {
+			se.completeEnd(last, stored, progress)
+		}
+		se.out.push(outgoing{message: last})
+	}
+	se.out.close()
+}
+
+// leave returns when the coordinator has got the session's last notes, or cannot get them.
+func (se *session) leave(hasCrashed bool) (stored int64, progress wire.JobProgress) {
+	se.mu.Lock()
+	l := se.link
+	if hasCrashed {
+		se.reportLocked(note{Kind: noteCrash})
+	}
+	se.link = nil
+	stored, progress = se.stored, se.progress
+	se.mu.Unlock()
+
+	if l != nil {
+		l.close()
+	}
+	return stored, progress
+}
+
+// firstFailures is how many causes a worker gets at its end.
+const firstFailures = 10
+
+func (se *session) completeEnd(end *jobwire.Message, stored int64, progress wire.JobProgress) {
+	end.Stored, end.Progress = stored, &progress
+	if progress.Failed == 0 || len(end.Failures) > 0 {
+		return
+	}
+
+	// Without the causes, the count still says that the job has failed.
+	members, _ := se.service.Members(se.Job.Bucket)
+	end.Failures = se.service.firstFailures(se.ctx, members, &se.definition, se.Scope, firstFailures)
+}
+
+// reportLocked sends a note to the coordinator. If there is none, the next one learns from the leases.
+func (se *session) reportLocked(n note) {
+	if se.link != nil {
+		se.link.send(n)
+	}
+}
+
+// releaseLocked ends a lease. It returns false if that has ended before.
+func (se *session) releaseLocked(l *lease) bool {
+	if se.leases[l.id] != l {
+		return false
+	}
+
+	delete(se.leases, l.id)
+	delete(se.byRef, l.task.Ref)
+	if l.isInline {
+		se.inline -= l.task.Size
+	}
+	return true
+}
+
+// settle ends a lease with a report about it.
+func (se *session) settle(l *lease, n note) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	se.settleLocked(l, n)
+}
+
+func (se *session) settleLocked(l *lease, n note) {
+	if se.releaseLocked(l) {
+		n.Ref = l.task.Ref
+		se.reportLocked(n)
+	}
+}
+
+func (se *session) holds(l *lease) bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	return se.leases[l.id] == l
+}

@@ -1,0 +1,230 @@
+package jobs
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// stayLinked connects the worker with the job's coordinator, and with each of its successors.
+func (se *session) stayLinked() {
+	pause := retry.NewBackoff(100*time.Millisecond, time.Second)
+
+	for attempts := 1; ; attempts++ {
+		err := se.followCoordinator()
+		if se.hasEnded() {
+			return
+		}
+		if !isPassing(err) {
+			se.fail(err)
+			return
+		}
+
+		// The first attempt after a change of the coordinator is not worth a word.
+		if attempts > 1 {
+			se.pauseWorker(wire.AsError(err).Message)
+		}
+		if !pause.Sleep(se.ctx) {
+			return
+		}
+	}
+}
+
+func (se *session) hasEnded() bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	return se.isEnding || se.ctx.Err() != nil
+}
+
+func (se *session) pauseWorker(reason string) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	progress := se.progress
+	progress.Paused, progress.Counting = reason, progress.Counting || !se.isJoined
+	se.tellLocked(progress)
+}
+
+func (se *session) tellLocked(progress wire.JobProgress) {
+	se.progress = progress
+	se.out.push(outgoing{isProgress: true})
+}
+
+// followCoordinator serves one link, and returns why that has ended.
+func (se *session) followCoordinator() error {
+	home, err := se.home()
+	if err != nil {
+		return err
+	}
+
+	dialing, cancel := context.WithTimeout(se.ctx, memberTimeout)
+	defer cancel()
+	l, err := se.service.dial(dialing, home)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+
+	if !se.attach(l) {
+		return nil
+	}
+	defer se.detach(l)
+
+	watching, stopWatching := context.WithCancel(se.ctx)
+	defer stopWatching()
+	se.spawn(func() { se.watchHome(watching, home, l) })
+
+	for {
+		n, err := l.receive()
+		if err != nil {
+			return err
+		}
+		if n.Kind == noteError && n.Error != nil {
+			return n.Error
+		}
+		se.obey(n)
+	}
+}
+
+// home also checks that the worker may use all buckets of the job.
+func (se *session) home() (*wire.PersistentInstance, error) {
+	members, err := se.service.Members(se.Job.Bucket)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, member := range members {
+		if err := se.AllowsBucket(member.ID); err != nil {
+			return nil, err
+		}
+	}
+	return se.service.home(se.Job.Bucket)
+}
+
+// watchHome ends a link when another agent should coordinate the job.
+func (se *session) watchHome(ctx context.Context, home *wire.PersistentInstance, l *link) {
+	for retry.Sleep(ctx, time.Second) {
+		if now, err := se.service.home(se.Job.Bucket); err == nil && now.Status.Owner != home.Status.Owner {
+			l.finish()
+			return
+		}
+	}
+}
+
+// attach joins the job, with all that the worker holds. It returns false if the session is ending.
+func (se *session) attach(l *link) bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	if se.isEnding {
+		return false
+	}
+
+	join := &joinRequest{
+		Definition: se.definition, Node: se.service.cfg.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
+		Resumed: se.isJoined, Proven: se.isProven,
+	}
+	var running, answered []schedule.Ref
+	for _, held := range se.leases {
+		join.Holding = append(join.Holding, held.task)
+		if held.isAnswered {
+			answered = append(answered, held.task.Ref)
+		} else if held.isRunning {
+			running = append(running, held.task.Ref)
+		}
+	}
+
+	se.link, se.paused = l, ""
+	l.send(note{Kind: noteJoin, Job: se.Job, Scope: se.Scope, Join: join})
+	l.send(note{Kind: noteStart, Refs: running})
+	for _, ref := range answered {
+		l.send(note{Kind: noteAnswer, Ref: ref})
+	}
+	if se.watch.hanging != nil {
+		l.send(note{Kind: noteTimeOut})
+	}
+	return true
+}
+
+func (se *session) detach(l *link) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	if se.link == l {
+		se.link = nil
+	}
+}
+
+// obey applies a note of the coordinator.
+func (se *session) obey(n note) {
+	if n.Kind == noteEnd {
+		defer se.end(ending{last: endMessage(n)})
+	}
+
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.isJoined = true
+
+	held := se.byRef[n.Ref]
+	switch {
+	case n.Kind == noteProgress, n.Kind == noteEnd:
+		se.tellLocked(n.Progress)
+	case n.Kind == noteAssign && !se.isEnding:
+		se.assignLocked(n.Tasks)
+	case n.Kind == noteRecall && held != nil:
+		se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
+	case n.Kind == noteRevoke && held != nil:
+		se.revokeLocked(held)
+	}
+}
+
+func endMessage(n note) *jobwire.Message {
+	end := &jobwire.Message{Op: jobwire.OpEnd, Message: n.Reason}
+	if n.Reason != "" {
+		end.Failures = []wire.JobFailure{{
+			Bucket: n.Ref.Bucket, Key: string(n.Ref.Key), Message: n.Cause.Message, Traceback: n.Cause.Traceback, Node: n.Cause.Node, Time: time.Now().UTC(),
+		}}
+	}
+	return end
+}
+
+func (se *session) revokeLocked(l *lease) {
+	se.releaseLocked(l)
+	se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRevoke, ID: l.id}})
+}
+
+func (se *session) assignLocked(tasks []schedule.Task) {
+	var items []*lease
+	for _, task := range tasks {
+		switch {
+		case se.byRef[task.Ref] != nil:
+			continue
+		case se.watch.hanging != nil: // the coordinator had not learned of the timeout yet
+			se.reportLocked(note{Kind: noteReturn, Ref: task.Ref})
+			continue
+		case !se.Scope.Allows(task.Key) || se.AllowsBucket(task.Bucket) != nil:
+			se.reportLocked(note{Kind: noteFail, Ref: task.Ref, Cause: schedule.Cause{Message: "the worker's token does not allow this object"}})
+			continue
+		}
+
+		se.lastID++
+		l := &lease{id: se.lastID, task: task, isInline: task.Size <= bodies.MaxInline && se.inline+task.Size <= maxInlineBytes}
+		se.leases[l.id], se.byRef[task.Ref] = l, l
+		items = append(items, l)
+
+		if l.isInline {
+			se.inline += task.Size
+		} else if task.Size > bodies.MaxInline {
+			se.prefetches.push(l)
+		}
+	}
+
+	if len(items) > 0 {
+		se.out.push(outgoing{items: items})
+	}
+}

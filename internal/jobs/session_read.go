@@ -1,0 +1,192 @@
+package jobs
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// The bytes that are kept of a failure's message and traceback.
+const maxMessage, maxTraceback = 2 << 10, 16 << 10
+
+// read handles the worker's messages until the connection ends.
+func (se *session) read() {
+	defer se.abandonStream()
+
+	for !se.hasEnded() {
+		m, err := jobwire.Read(se.In)
+		if err == nil {
+			err = se.handle(m)
+		}
+
+		if _, hasCode := errors.AsType[*wire.Error](err); hasCode {
+			se.fail(err)
+		} else if err != nil {
+			se.end(ending{hasCrashed: true})
+			return
+		}
+	}
+
+	se.abandonStream()
+	io.Copy(io.Discard, se.In)
+}
+
+// handle ignores an answer for an item that the worker has lost.
+func (se *session) handle(m *jobwire.Message) error {
+	switch m.Op {
+	case jobwire.OpStart:
+		se.start(m.IDs)
+	case jobwire.OpResult:
+		return se.takeResult(m)
+	case jobwire.OpFail, jobwire.OpReturn:
+		if se.stream != nil && se.stream.id == m.ID {
+			se.abandonStream()
+		}
+		se.giveUp(m)
+	case jobwire.OpBye:
+		se.abandonStream()
+		se.end(ending{last: &jobwire.Message{Op: jobwire.OpEnd}})
+	default:
+		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "%.40q is unknown: send start, result, fail, return or bye", m.Op))
+	}
+	return nil
+}
+
+func (se *session) start(ids []uint64) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	for _, l := range se.watch.running {
+		l.isRunning = false
+	}
+	se.watch.running, se.watch.hanging = nil, nil
+
+	var refs []schedule.Ref
+	for _, id := range ids {
+		if l := se.leases[id]; l != nil && !l.isAnswered && !l.isRunning {
+			l.isRunning = true
+			se.watch.running = append(se.watch.running, l)
+			refs = append(refs, l.task.Ref)
+		}
+	}
+
+	se.reportLocked(note{Kind: noteStart, Refs: refs})
+	se.restartWatchLocked()
+}
+
+// answeredLocked returns the lease that the worker answers, or nil if it has lost it.
+func (se *session) answeredLocked(id uint64) *lease {
+	if slices.Contains(se.watch.hanging, id) {
+		se.watch.hanging = nil
+		se.reportLocked(note{Kind: noteResume})
+	}
+
+	l := se.leases[id]
+	if l != nil {
+		l.isRunning = false
+	}
+	return l
+}
+
+// giveUp handles an item for which the worker has no result.
+func (se *session) giveUp(m *jobwire.Message) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	l := se.answeredLocked(m.ID)
+	switch {
+	case l == nil:
+	case m.Op == jobwire.OpFail:
+		message := cmp.Or(clip(m.Message, maxMessage), "the worker has given no reason")
+		se.service.metrics.count(se.Job, outcomeFailed)
+		se.settleLocked(l, note{Kind: noteFail, Cause: schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback)}})
+	case m.Changed, m.Message != "":
+		se.settleLocked(l, note{Kind: noteDrop, Reason: clip(m.Message, maxMessage)})
+	default:
+		se.settleLocked(l, note{Kind: noteReturn})
+	}
+}
+
+// clip shortens a text in its middle, because a traceback may have its cause at either end.
+func clip(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit/2]+" … "+text[len(text)-limit/2:], "")
+}
+
+// watch takes the running items away from a worker that exceeds its timeout.
+type watch struct {
+	running []*lease // of the latest start
+	timer   *time.Timer
+	// generation tells a timer that has fired too late from the current one.
+	generation int
+	// hanging has the IDs that have timed out, until the worker's function returns.
+	hanging []uint64
+}
+
+func (w *watch) stop() {
+	w.generation++
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+}
+
+func (se *session) restartWatchLocked() {
+	se.watch.stop()
+	if se.hello.TimeoutMS == 0 || len(se.watch.running) == 0 || se.isEnding {
+		return
+	}
+
+	each := time.Duration(se.hello.TimeoutMS) * time.Millisecond
+	generation := se.watch.generation
+	limit := time.Duration(min(float64(each)*float64(len(se.watch.running)), float64(maxTimeout)))
+	se.watch.timer = time.AfterFunc(limit, func() { se.timeOut(generation, each) })
+}
+
+// unwatched runs f, which keeps the reader waiting. The worker's answer may be stuck behind that
+// for no fault of its own, so the timeout begins again afterwards.
+func (se *session) unwatched(f func()) {
+	se.mu.Lock()
+	se.watch.stop()
+	se.mu.Unlock()
+
+	f()
+
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.restartWatchLocked()
+}
+
+func (se *session) timeOut(generation int, limit time.Duration) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	if generation != se.watch.generation {
+		return
+	}
+
+	for _, l := range se.watch.running {
+		if l.isRunning && se.leases[l.id] == l {
+			se.watch.hanging = append(se.watch.hanging, l.id)
+		}
+	}
+	if se.watch.hanging == nil {
+		return
+	}
+
+	for _, l := range se.leases {
+		if !l.isAnswered {
+			se.revokeLocked(l)
+		}
+	}
+	se.service.metrics.count(se.Job, outcomeTimedOut)
+	se.reportLocked(note{Kind: noteTimeOut, Cause: schedule.Cause{Message: fmt.Sprintf("it took longer than the timeout of %v", limit)}})
+}

@@ -1,0 +1,209 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// storePatience is how long a result waits for its bucket. It is then given up, so that the worker
+// can turn to the other buckets of a set.
+const storePatience = time.Minute
+
+var (
+	errLeaseLost = wire.Errorf(wire.CodePrecondition, "the worker no longer holds the object")
+	errAbandoned = errors.New("the worker has not sent all of the result")
+)
+
+// resultStream is a result that arrives in several messages.
+type resultStream struct {
+	id   uint64
+	pipe *io.PipeWriter // nil if the result is discarded
+}
+
+// takeResult handles a whole result, or a part of one.
+func (se *session) takeResult(m *jobwire.Message) error {
+	switch {
+	case se.stream != nil && se.stream.id != m.ID:
+		return wire.InField("id", wire.Errorf(wire.CodeInvalidArgument, "the result of item %d is not complete: send one result after the other", se.stream.id))
+	case se.stream == nil && !m.More:
+		se.takeWhole(m)
+		return nil
+	case se.stream == nil:
+		se.beginStream(m)
+	}
+
+	pipe := se.stream.pipe
+	if pipe != nil {
+		se.unwatched(func() { pipe.Write(m.Data) }) // an error means that the store has ended, and reports that
+	}
+	if !m.More {
+		se.stream = nil
+		if pipe != nil {
+			pipe.Close()
+		}
+	}
+	return nil
+}
+
+// accept marks an item as answered, and registers its store. It returns nil if the result is not wanted.
+func (se *session) accept(id uint64) *lease {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	l := se.answeredLocked(id)
+	if l == nil || l.isAnswered || se.isEnding {
+		return nil
+	}
+
+	l.isAnswered, se.isProven = true, true
+	se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
+	se.stores.Add(1)
+	return l
+}
+
+func (se *session) takeWhole(m *jobwire.Message) {
+	l := se.accept(m.ID)
+	if l == nil {
+		return
+	}
+
+	size := int64(len(m.Data))
+	isReserved := se.resultBytes.TryAcquire(size)
+	if !isReserved {
+		se.unwatched(func() { isReserved = se.resultBytes.Acquire(se.storing, size) == nil })
+	}
+
+	se.spawn(func() {
+		defer se.stores.Done()
+		if isReserved {
+			defer se.resultBytes.Release(size)
+			se.finishStore(l, se.storePatiently(l, m))
+		}
+	})
+}
+
+// storePatiently waits for a bucket that is full or unreachable.
+func (se *session) storePatiently(l *lease, m *jobwire.Message) error {
+	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
+
+	for start := time.Now(); ; {
+		err := se.store(l, m.ContentType, bytes.NewReader(m.Data), int64(len(m.Data)))
+		if err == nil || !isPassing(err) || time.Since(start) > storePatience || se.storing.Err() != nil {
+			return err
+		}
+
+		se.setPaused(pauseReason(l, err))
+		pause.Sleep(se.storing)
+	}
+}
+
+func (se *session) beginStream(m *jobwire.Message) {
+	se.stream = &resultStream{id: m.ID}
+	l := se.accept(m.ID)
+	if l == nil {
+		return
+	}
+
+	r, w := io.Pipe()
+	se.stream.pipe = w
+	se.spawn(func() {
+		defer se.stores.Done()
+		defer r.Close()
+		defer context.AfterFunc(se.storing, func() { r.CloseWithError(errAbandoned) })()
+
+		se.finishStore(l, se.store(l, m.ContentType, r, -1))
+	})
+}
+
+// abandonStream makes sure that a part of a result is never stored.
+func (se *session) abandonStream() {
+	if se.stream != nil && se.stream.pipe != nil {
+		se.stream.pipe.CloseWithError(errAbandoned)
+	}
+	se.stream = nil
+}
+
+// store stores a result, if the worker still holds the object and the former result is still there.
+func (se *session) store(l *lease, contentType string, result io.Reader, size int64) error {
+	t := &l.task
+	result, done, err := se.Admit(se.storing, t.Bucket, result, size)
+	if err != nil {
+		return err
+	}
+	defer done()
+
+	opts := bodies.SwapOptions{Expires: t.Expires}
+	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
+	opts.ContentType = contentType
+	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: se.definition.Version}
+	if t.Node == se.service.cfg.Node {
+		opts.User[metaRead] = readLocally
+	} else if t.Node != "" {
+		opts.User[metaRead] = readRemotely
+	}
+
+	if size >= 0 {
+		opts.Size = &size
+	}
+	opts.ChecksumAtEnd = func() (*objects.Sum, error) {
+		if !se.holds(l) {
+			return nil, errLeaseLost
+		}
+		return nil, nil
+	}
+
+	key := objects.Key(jobwire.ResultsFolder(se.Job.Name)) + t.Key
+	return se.service.bucket(t.Bucket).swap(se.storing, key, result, opts)
+}
+
+// finishStore reports what has become of a result.
+func (se *session) finishStore(l *lease, err error) {
+	switch {
+	case err == nil:
+		se.setPaused("")
+		se.noteStored(l)
+	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
+		// The worker says why, or the end of the session returns the object.
+	case errors.Is(err, wire.ErrPrecondition):
+		se.settle(l, note{Kind: noteDrop})
+	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
+		se.service.metrics.count(se.Job, outcomeFailed)
+		se.settle(l, note{Kind: noteFail, Cause: schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message}})
+	default:
+		se.settle(l, note{Kind: noteDrop, Reason: pauseReason(l, err)})
+	}
+}
+
+func (se *session) noteStored(l *lease) {
+	se.service.metrics.count(se.Job, outcomeDone)
+
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.stored++
+	se.settleLocked(l, note{Kind: noteStored})
+}
+
+func pauseReason(l *lease, err error) string {
+	return fmt.Sprintf("results cannot be stored in bucket %s: %s", l.task.Bucket, wire.AsError(err).Message)
+}
+
+func (se *session) setPaused(reason string) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	if reason != se.paused {
+		se.paused = reason
+		se.reportLocked(note{Kind: notePause, Reason: reason})
+	}
+}

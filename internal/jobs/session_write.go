@@ -1,0 +1,128 @@
+package jobs
+
+import (
+	"bufio"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// outgoing is something for the worker. One of its fields is set.
+type outgoing struct {
+	items   []*lease
+	message *jobwire.Message
+	// isProgress stands for the progress at the time of writing.
+	isProgress bool
+}
+
+// write sends the worker all that is queued for it.
+func (se *session) write() {
+	w := bufio.NewWriterSize(se.Conn, 64<<10)
+	var told *wire.JobProgress
+
+	for {
+		select {
+		case <-se.out.ready:
+		case <-se.ctx.Done():
+			return
+		}
+
+		queued, isLast := se.out.take()
+		var items []*lease
+		for i, next := range queued {
+			// Items that follow each other share a statement, and reach the worker as one batch.
+			items = append(items, next.items...)
+			if i+1 < len(queued) && queued[i+1].items != nil && next.items != nil {
+				continue
+			}
+			se.writeItems(w, items)
+			items = nil
+
+			if next.isProgress {
+				told = se.writeProgress(w, told)
+			} else if next.message != nil {
+				jobwire.Write(w, next.message)
+			}
+		}
+
+		// w keeps the first error. The reader learns of a broken connection too, and ends the session.
+		if w.Flush() != nil || isLast {
+			se.out.close()
+			return
+		}
+	}
+}
+
+func (se *session) writeProgress(w *bufio.Writer, told *wire.JobProgress) *wire.JobProgress {
+	se.mu.Lock()
+	progress := se.progress
+	se.mu.Unlock()
+
+	if told == nil || *told != progress {
+		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpProgress, Progress: &progress})
+	}
+	return &progress
+}
+
+func (se *session) writeItems(w *bufio.Writer, items []*lease) {
+	data := se.readInline(items)
+
+	for i, l := range items {
+		t := &l.task
+		bytes, isInline := data[t.Bucket][t.Key]
+		item := &jobwire.Item{
+			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
+			Inline: isInline, Alone: t.Alone,
+		}
+		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
+	}
+}
+
+// readInline reads the small objects. It leaves out those that have changed or cannot be read: the
+// worker asks for them itself, and so learns why.
+func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key][]byte {
+	wanted := map[wire.FrameDBID]map[objects.Key]objects.Sum{}
+	for _, l := range items {
+		if !l.isInline {
+			continue
+		}
+
+		if wanted[l.task.Bucket] == nil {
+			wanted[l.task.Bucket] = map[objects.Key]objects.Sum{}
+		}
+		wanted[l.task.Bucket][l.task.Key] = l.task.Sum
+	}
+
+	data := map[wire.FrameDBID]map[objects.Key][]byte{}
+	for id, sums := range wanted {
+		data[id], _ = se.service.bucket(id).readSmall(se.storing, sums)
+	}
+	return data
+}
+
+// prefetch makes the large objects ready as files, in the order of their items.
+func (se *session) prefetch() {
+	for {
+		select {
+		case <-se.prefetches.ready:
+		case <-se.storing.Done():
+			return
+		}
+
+		queued, _ := se.prefetches.take()
+		for _, l := range queued {
+			if se.isAhead(l) {
+				se.service.cfg.Prefetch(se.storing, l.task.Bucket, l.task.Key, l.task.Sum)
+			}
+		}
+	}
+}
+
+// isAhead reports whether the worker holds an item and has not started it.
+func (se *session) isAhead(l *lease) bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	return se.leases[l.id] == l && !l.isRunning && !l.isAnswered
+}

@@ -1,0 +1,221 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// storedJob is a job as its buckets have it.
+type storedJob struct {
+	ID
+	// definition is the newest of those in the buckets.
+	definition  definition
+	members     []*wire.PersistentInstance // those that answer
+	unreachable []wire.FrameDBID
+	// cause is why the first of those does not answer.
+	cause error
+}
+
+// load reads a job's definition from all its buckets.
+//
+// Errors: those of Members, ErrNotFound, ErrConflict, and that of a bucket if none has the job.
+func (s *Service) load(ctx context.Context, id ID) (*storedJob, error) {
+	members, err := s.Members(id.Bucket)
+	if err != nil {
+		return nil, err
+	}
+
+	found, errs := make([]storedDefinition, len(members)), make([]error, len(members))
+	eachMember(ctx, members, func(ctx context.Context, i int) {
+		found[i], errs[i] = s.bucket(members[i].ID).definition(ctx, id.Name)
+	})
+
+	job := &storedJob{ID: id}
+	for i, member := range members {
+		switch err := errs[i]; {
+		case err == nil:
+			if job.definition.Format == "" || slices.Contains(found[i].Former, job.definition.Version) {
+				job.definition = found[i].definition
+			}
+		case isUnknownJob(err): // it has not been listed yet
+		case isVerdict(err):
+			return nil, err
+		default:
+			job.unreachable, job.cause = append(job.unreachable, member.ID), cmp.Or(job.cause, err)
+			continue
+		}
+		job.members = append(job.members, member)
+	}
+
+	if job.definition.Format == "" {
+		return nil, cmp.Or(job.cause, errUnknownJob(id))
+	}
+	return job, nil
+}
+
+// eachMember calls f for all buckets at once, for something that is quick.
+func eachMember(ctx context.Context, members []*wire.PersistentInstance, f func(ctx context.Context, i int)) {
+	if len(members) == 1 {
+		f(ctx, 0)
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+	defer cancel()
+
+	var all sync.WaitGroup
+	for i := range members {
+		all.Go(func() { f(ctx, i) })
+	}
+	all.Wait()
+}
+
+// incomplete returns an error if a bucket does not answer. what says what follows from that.
+func (j *storedJob) incomplete(what string) error {
+	if j.cause == nil {
+		return nil
+	}
+	return wire.Errorf(wire.CodeUnavailable, "%s, because the buckets %v do not answer: %s", what, j.unreachable, wire.AsError(j.cause).Message)
+}
+
+func (s *Service) selectionOf(j *storedJob, member *wire.PersistentInstance, scope Scope) selection {
+	return selection{bucket: s.bucket(member.ID), definition: &j.definition, scope: scope}
+}
+
+// Status returns the state of a job, with its objects in work and its first failures. Unless the job
+// is running, that costs a listing of its inputs and results.
+//
+// Errors: those of Members; ErrNotFound with Field "name"; those of the bucket.
+func (s *Service) Status(ctx context.Context, id ID, scope Scope) (wire.Job, error) {
+	stored, err := s.load(ctx, id)
+	if err != nil {
+		return wire.Job{}, err
+	}
+
+	job, err := s.summarize(ctx, stored, scope)
+	if err == nil && job.Failed > 0 {
+		job.Failures = s.firstFailures(ctx, stored.members, &stored.definition, scope, maxListed)
+	}
+	return job, err
+}
+
+func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope) (wire.Job, error) {
+	// If the coordinator's agent does not answer, no worker is at work either.
+	active, _ := s.askCoordinator(ctx, note{Kind: noteInspect, Job: stored.ID, Scope: scope})
+	active = cmp.Or(active, &activity{})
+
+	d, job := &stored.definition, active.Job
+	isCounted := active.HasCounts && job.Version == d.Version
+	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
+	if isCounted {
+		return job, nil
+	}
+
+	job.JobProgress, job.ReadLocally, job.ReadRemotely = wire.JobProgress{Paused: job.Paused}, 0, 0
+	job.Unreachable = stored.unreachable
+	for _, member := range stored.members {
+		var n counts
+		err := s.selectionOf(stored, member, scope).walk(ctx, func(c candidate) error {
+			n.count(c, d.judge(c, noRun))
+			return nil
+		})
+		if err != nil {
+			return job, err
+		}
+		n.addTo(&job)
+	}
+	return job, nil
+}
+
+// firstFailures returns what it can read of the final failures, by key.
+func (s *Service) firstFailures(ctx context.Context, members []*wire.PersistentInstance, d *definition, scope Scope, limit int) []wire.JobFailure {
+	found := make([][]wire.JobFailure, len(members))
+	eachMember(ctx, members, func(ctx context.Context, i int) {
+		sel := selection{bucket: s.bucket(members[i].ID), definition: d, scope: scope}
+
+		sel.failures(ctx, func(failure *storedFailure) error {
+			if failure.isFinal() {
+				found[i] = append(found[i], failure.JobFailure)
+			}
+			if len(found[i]) == max(limit, maxListed) {
+				return errEnough
+			}
+			return nil
+		})
+	})
+
+	all := slices.Concat(found...)
+	slices.SortStableFunc(all, func(a, b wire.JobFailure) int { return cmp.Compare(a.Key, b.Key) })
+	return all[:min(len(all), limit)]
+}
+
+// List returns the jobs of a bucket or a set, by name.
+//
+// Errors: those of Members, and that of a bucket if none answers.
+func (s *Service) List(ctx context.Context, bucket wire.FrameDBID, scope Scope) ([]wire.Job, error) {
+	names, err := s.names(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+
+	all := []wire.Job{}
+	for _, name := range names {
+		stored, err := s.load(ctx, ID{bucket, name})
+		if isVerdict(err) {
+			continue // it is another program's object, or was just removed
+		} else if err != nil {
+			return nil, err
+		}
+
+		job, err := s.summarize(ctx, stored, scope)
+		if err != nil {
+			return nil, err
+		}
+		job.InWork = nil
+		all = append(all, job)
+	}
+	return all, nil
+}
+
+func (s *Service) names(ctx context.Context, bucket wire.FrameDBID) ([]wire.JobName, error) {
+	members, err := s.Members(bucket)
+	if err != nil {
+		return nil, err
+	}
+
+	found, errs := make([][]wire.JobName, len(members)), make([]error, len(members))
+	eachMember(ctx, members, func(ctx context.Context, i int) { found[i], errs[i] = s.bucket(members[i].ID).jobNames(ctx) })
+	if !slices.Contains(errs, nil) {
+		return nil, errs[0]
+	}
+
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...)))), nil
+}
+
+// jobNames returns the names that objects directly in results/ suggest.
+func (b bucket) jobNames(ctx context.Context) (names []wire.JobName, err error) {
+	subfolder := func(key string) string {
+		if folder, _, isInFolder := strings.Cut(strings.TrimPrefix(key, jobwire.Root), "/"); isInFolder {
+			return jobwire.Root + folder + "/"
+		}
+		return ""
+	}
+
+	for entry, err := range b.objects(ctx, jobwire.Root, "", subfolder) {
+		if err != nil {
+			return nil, err
+		}
+
+		name := wire.JobName(strings.TrimSuffix(strings.TrimPrefix(string(entry.Key), jobwire.Root), ".json"))
+		if name.Validate() == nil && jobwire.DefinitionKey(name) == string(entry.Key) {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}

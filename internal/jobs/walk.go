@@ -1,0 +1,174 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// candidate is an input with all that the job has stored about it.
+type candidate struct {
+	pair
+	failure *bodies.Entry // nil if there is none; it may be outdated
+}
+
+// walk calls f for each input in the order of the keys, until f returns an error. It costs a listing
+// of the inputs and one of the results. Failures are named by a hash, so they are looked up, and only
+// if there are any.
+func (s selection) walk(ctx context.Context, f func(candidate) error) error {
+	hasNoFailures, err := s.bucket.isEmpty(ctx, jobwire.FailuresFolder(s.definition.Name))
+	if err != nil {
+		return err
+	}
+	if hasNoFailures {
+		return s.pairs(ctx, func(p pair) error { return f(candidate{pair: p}) })
+	}
+
+	var waiting []pair
+	err = s.pairs(ctx, func(p pair) error {
+		waiting = append(waiting, p)
+		if len(waiting) < pageSize {
+			return nil
+		}
+
+		page := waiting
+		waiting = nil
+		return s.addFailures(ctx, page, f)
+	})
+	if err != nil {
+		return err
+	}
+	return s.addFailures(ctx, waiting, f)
+}
+
+func (s selection) addFailures(ctx context.Context, page []pair, f func(candidate) error) error {
+	var keys []objects.Key
+	wanted := make([]objects.Key, len(page))
+	for i, p := range page {
+		if !s.definition.isCurrent(p.result, p.input) {
+			wanted[i] = failureKey(s.definition.Name, p.input.Key)
+			keys = append(keys, wanted[i])
+		}
+	}
+
+	failures, err := s.bucket.findAll(ctx, keys)
+	if err != nil {
+		return err
+	}
+
+	for i, p := range page {
+		c := candidate{pair: p}
+		if failure, found := failures[wanted[i]]; found {
+			c.failure = &failure
+		}
+		if err := f(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// verdict is what a run does about an input.
+type verdict int
+
+const (
+	verdictDone    verdict = iota
+	verdictFresh           // it is processed in the order of the keys
+	verdictLast            // it is tried again after all others
+	verdictFailed          // this run leaves it alone
+	verdictCarried         // it is in work already
+)
+
+// noRun is the run of those who only look. To them, each final failure stands.
+const noRun = ""
+
+func (d *definition) judge(c candidate, run string) verdict {
+	switch {
+	case d.isCurrent(c.result, c.input):
+		return verdictDone
+	case !d.isCurrent(c.failure, c.input):
+		return verdictFresh
+	}
+
+	switch stateOf(c.failure) {
+	case schedule.Crashed:
+		return verdictFresh
+	case schedule.Killer:
+		return verdictFailed
+	case schedule.Failed:
+		if run == noRun || run == c.failure.User[metaRun] {
+			return verdictFailed
+		}
+	}
+	return verdictLast
+}
+
+// counts is the result of a walk over a bucket.
+type counts struct {
+	schedule.Tally
+	left int64
+}
+
+func (n *counts) count(c candidate, v verdict) {
+	switch v {
+	case verdictFailed:
+		n.Failed++
+	case verdictFresh, verdictLast, verdictCarried:
+		n.left++
+	case verdictDone:
+		n.Done++
+		switch c.result.User[metaRead] {
+		case readLocally:
+			n.ReadLocally++
+		case readRemotely:
+			n.ReadRemotely++
+		}
+	}
+}
+
+// The values of metaRead.
+const readLocally, readRemotely = "local", "remote"
+
+func (n *counts) addTo(job *wire.Job) {
+	job.Done += n.Done
+	job.Left += n.left
+	job.Failed += n.Failed
+	job.ReadLocally += n.ReadLocally
+	job.ReadRemotely += n.ReadRemotely
+}
+
+// taskOf returns the task for an input that needs a result.
+func (d *definition) taskOf(member *wire.PersistentInstance, c candidate, v verdict) schedule.Task {
+	in := c.input
+	t := schedule.Task{
+		Ref: schedule.Ref{Bucket: member.ID, Key: in.Key}, Node: member.Bodies.Node,
+		Size: in.Size, Sum: sumOf(in), ContentType: in.ContentType, User: in.User, Expires: in.Expires,
+		HasRecord: c.failure != nil, Retry: v == verdictLast,
+	}
+
+	if c.result != nil {
+		t.OldResult = c.result.Name.String()
+	}
+	if d.isCurrent(c.failure, in) {
+		t.Crashes = crashesOf(c.failure)
+		t.Alone = t.Crashes > 0 || stateOf(c.failure) == schedule.Crashed
+	}
+	return t
+}
+
+// obstacle returns why no worker could finish an input, or "".
+func (d *definition) obstacle(input *bodies.Entry) string {
+	if input.Damaged {
+		return "the object is damaged: restore, replace or delete it"
+	}
+
+	if excess := len(jobwire.ResultsFolder(d.Name)) + len(input.Key) - objects.MaxKey; excess > 0 {
+		return fmt.Sprintf("the key of its result would be %d bytes longer than the %d that a key may have: give the object or the job a shorter name", excess, objects.MaxKey)
+	}
+	return ""
+}

@@ -1,0 +1,172 @@
+// Package jobwire has the messages between a job's worker and its agent, and the keys under which
+// a job stores things. docs/job-protocol.md describes both.
+package jobwire
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"io"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Protocol is the value of the header Upgrade.
+const Protocol = "framedb-job"
+
+// Limits of the protocol.
+const (
+	// MaxLine bounds the JSON of a message, and MaxData the bytes after it.
+	MaxLine = 1 << 20
+	MaxData = 1 << 20
+	// MaxBatch bounds Hello.Batch.
+	MaxBatch = 1024
+)
+
+// Op is the kind of a message.
+type Op string
+
+// What a worker sends.
+const (
+	OpHello  Op = "hello"  // Hello; the first message
+	OpStart  Op = "start"  // IDs; the worker is about to process these items, and no others
+	OpResult Op = "result" // ID, ContentType, Data; More if further data of this result follows
+	OpFail   Op = "fail"   // ID, Message, Traceback
+	OpReturn Op = "return" // ID, without blame; Changed if the object has, or Message if it cannot be reached
+	OpBye    Op = "bye"    // the worker stops, and nothing is blamed
+)
+
+// What an agent sends.
+const (
+	OpItem     Op = "item"     // ID, Item, Data if Item.Inline; More if further items follow at once
+	OpRecall   Op = "recall"   // ID; another worker is idle, so return this item unless it has started
+	OpRevoke   Op = "revoke"   // ID; the worker has lost this item, and its answer will be ignored
+	OpProgress Op = "progress" // Progress
+	OpEnd      Op = "end"      // Progress, Stored, Failures; Message if the worker is stopped as broken
+	OpError    Op = "error"    // Error
+)
+
+// Message is one line of JSON, and the Bytes after it. Its Op says which fields it has.
+type Message struct {
+	Op  Op       `json:"op"`
+	ID  uint64   `json:"id,omitempty"`
+	IDs []uint64 `json:"ids,omitempty"`
+
+	Hello *Hello `json:"hello,omitempty"`
+	Item  *Item  `json:"item,omitempty"`
+
+	ContentType string `json:"content_type,omitempty"`
+	More        bool   `json:"more,omitempty"`
+	Changed     bool   `json:"changed,omitempty"`
+	Message     string `json:"message,omitempty"`
+	Traceback   string `json:"traceback,omitempty"`
+
+	Progress *wire.JobProgress `json:"progress,omitempty"`
+	// Stored counts the results of this connection.
+	Stored   int64             `json:"stored,omitempty"`
+	Failures []wire.JobFailure `json:"failures,omitempty"`
+	Error    *wire.Error       `json:"error,omitempty"`
+
+	// Bytes is the length of Data. Write sets it.
+	Bytes int    `json:"bytes,omitempty"`
+	Data  []byte `json:"-"`
+}
+
+// Hello says what a worker wants to do.
+type Hello struct {
+	Folder  string   `json:"folder"`
+	Include []string `json:"include,omitempty"`
+	// Version defaults to DefaultVersion.
+	Version string `json:"version,omitempty"`
+	// Batch is how many items the worker processes together. It defaults to 1.
+	Batch  int  `json:"batch,omitempty"`
+	Follow bool `json:"follow,omitempty"`
+	// TimeoutMS is how long one item may take, or 0 for no limit. A batch has that much for each item.
+	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+}
+
+// DefaultVersion is the version of a job whose workers name none.
+const DefaultVersion = "1"
+
+// Item is an object to process, or a result that is read.
+type Item struct {
+	Bucket      wire.FrameDBID    `json:"bucket"`
+	Key         string            `json:"key"`
+	Size        int64             `json:"size"`
+	Checksum    string            `json:"checksum"`
+	ContentType string            `json:"content_type,omitempty"`
+	User        map[string]string `json:"user,omitempty"`
+	// Inline is true if the message's data is the object. Otherwise the worker reads it with If-Match.
+	Inline bool `json:"inline,omitempty"`
+	// Alone forbids to put the item into a batch, because a batch with it has died or hung.
+	Alone bool `json:"alone,omitempty"`
+}
+
+// Write writes a message. It does not flush.
+func Write(w *bufio.Writer, m *Message) error {
+	m.Bytes = len(m.Data)
+	if err := json.NewEncoder(w).Encode(m); err != nil {
+		return err
+	}
+
+	_, err := w.Write(m.Data)
+	return err
+}
+
+// Read reads a message. It ignores unknown fields.
+//
+// Errors: io.EOF between two messages, CodeMalformed, ErrTooLarge, and those of r.
+func Read(r *bufio.Reader) (*Message, error) {
+	line, err := readLine(r)
+	if err != nil {
+		return nil, err
+	}
+
+	m := &Message{}
+	if err := json.Unmarshal(line, m); err != nil {
+		return nil, wire.Errorf(wire.CodeMalformed, "a message is not a line of JSON with the fields of the protocol: %.200v", err)
+	}
+	if m.Bytes < 0 || m.Bytes > MaxData {
+		return nil, wire.InField("bytes", wire.Errorf(wire.CodeTooLarge, "%d is out of range: send at most %d in one message, with more", m.Bytes, MaxData))
+	}
+
+	if m.Bytes > 0 {
+		m.Data = make([]byte, m.Bytes)
+		if _, err := io.ReadFull(r, m.Data); err != nil {
+			return nil, unexpected(err)
+		}
+	}
+	return m, nil
+}
+
+// readLine returns bytes that are valid until the next read.
+func readLine(r *bufio.Reader) ([]byte, error) {
+	var line []byte
+	for {
+		part, err := r.ReadSlice('\n')
+		if len(line)+len(part) > MaxLine {
+			return nil, wire.Errorf(wire.CodeTooLarge, "a message has more than %d bytes of JSON: shorten it", MaxLine)
+		}
+		if err == nil && line == nil {
+			return part, nil
+		}
+
+		line = append(line, part...)
+		switch {
+		case err == nil:
+			return line, nil
+		case errors.Is(err, bufio.ErrBufferFull):
+		case len(line) > 0:
+			return nil, unexpected(err)
+		default:
+			return nil, err
+		}
+	}
+}
+
+func unexpected(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}

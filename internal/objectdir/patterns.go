@@ -1,0 +1,38 @@
+package objectdir
+
+import (
+	"fmt"
+	"path"
+	"strings"
+)
+
+// Patterns selects files with the syntax of [path.Match]. A pattern with a slash is compared with
+// the path below the argument, and any other with the last element. No patterns select all files.
+type Patterns []string
+
+// Check returns an error that names the first invalid pattern.
+func (p Patterns) Check() error {
+	for _, pattern := range p {
+		if _, err := path.Match(pattern, ""); err != nil || pattern == "" {
+			return fmt.Errorf("%q is not a pattern: give one such as '*.txt'", pattern)
+		}
+		if strings.Contains(pattern, "**") { // it would silently match one level only
+			return fmt.Errorf("%q has **, which is not supported: a pattern without a slash, such as '*.txt', matches at any depth", pattern)
+		}
+	}
+	return nil
+}
+
+// Match reports whether a path is selected.
+func (p Patterns) Match(name string) bool {
+	for _, pattern := range p {
+		subject := name
+		if !strings.Contains(pattern, "/") {
+			subject = path.Base(name)
+		}
+		if matches, _ := path.Match(pattern, subject); matches {
+			return true
+		}
+	}
+	return len(p) == 0
+}
