@@ -184,7 +184,7 @@ func (s *session) awaitChanges(ctx context.Context, changes []manifest.Change, w
 			if row, err = s.client.Cluster(ctx, wire.ClusterName(c.Name)); err == nil {
 				_, err = await(ctx, s.client, wire.TableClusters, row, clusterState, time.Until(end), func(*wire.Cluster) {})
 			}
-		case c.Kind == manifest.KindStorage:
+		case c.Kind == manifest.KindStorage, c.Kind == manifest.KindBucket:
 			var row wire.PersistentInstance
 			if row, err = s.client.PersistentInstance(ctx, wire.FrameDBID(c.Name)); err == nil {
 				_, err = await(ctx, s.client, wire.TablePersistent, row, storageState, time.Until(end), func(*wire.PersistentInstance) {})

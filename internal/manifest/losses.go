@@ -206,15 +206,27 @@ func evictable(spec wire.ClusterSpec) int {
 	return 2
 }
 
+// limitOf returns the setting that bounds an instance's recordings, and its bytes.
+func limitOf(spec wire.StorageSpec) (field string, bytes int64) {
+	switch {
+	case spec.Bodies != nil:
+		return "size", yamlfile.StorageBytes(spec.Bodies.Size)
+	case spec.External != nil:
+		return "", math.MaxInt64
+	}
+	return "storage_size", yamlfile.StorageBytes(spec.StorageSize)
+}
+
 func storageRisks(id wire.FrameDBID, old, wanted wire.StorageSpec) (risks []risk) {
-	if size := yamlfile.StorageBytes(wanted.StorageSize); wanted.External == nil && size < yamlfile.StorageBytes(old.StorageSize) {
-		risks = append(risks, risk{"storage_size", func(ctx context.Context, inv *inventory) (string, error) {
+	field, size := limitOf(wanted)
+	if _, before := limitOf(old); size < before {
+		risks = append(risks, risk{field, func(ctx context.Context, inv *inventory) (string, error) {
 			held, err := inv.contentOf(ctx, id)
 			n := excess(held.segments, held.segmentBytes, held.bytes-int64(nearlyFull*float64(size)))
 			return quantity(n, "segment", "of recordings, of average size"), err
 		}})
 	}
-	if wanted.External == nil && wanted.Replicas.TiKV < old.Replicas.TiKV { // fewer volumes hold less, by an amount that only TiKV knows
+	if wanted.External == nil && wanted.Bodies == nil && wanted.Replicas.TiKV < old.Replicas.TiKV { // fewer volumes hold less, by an amount that only TiKV knows
 		risks = append(risks, risk{"replicas.tikv", func(ctx context.Context, inv *inventory) (string, error) {
 			if !slices.ContainsFunc(inv.live.storage, func(s wire.PersistentInstance) bool { return s.ID == id && s.Status.Engine == wire.EngineTiDB }) {
 				return "", nil

@@ -40,7 +40,7 @@ func stored() Data {
 		}
 		content["db"] = append(content["db"], objects.Info{Key: objects.Key(fmt.Sprintf("recordings/cam/2026-12-25/10/00-0%d.000.ts", n)), Size: 100 << 20})
 	}
-	content["wide"] = content["db"]
+	content["wide"], content["files"] = content["db"], content["db"]
 	content["b"] = []objects.Info{{Key: "g.cam?0?0__1__8x8"}, {Key: "g.cam?0?0__2__8x8"}}
 	return Data{
 		Objects: func(_ context.Context, id wire.FrameDBID) (*objects.Store, error) {
@@ -56,6 +56,8 @@ func stored() Data {
 func busy() *Deployment {
 	d := running()
 	d.clusters[0].Backup = true
+	files := wire.StorageSpec{NodeTag: "t", Exclusive: true, Bodies: &wire.Bodies{Node: "n"}}
+	d.storage = append(d.storage, wire.PersistentInstance{ID: "files", StorageSpec: normalizeStorage(files)})
 	d.storage = append(d.storage, wire.PersistentInstance{ID: "wide", StorageSpec: normalizeStorage(wire.StorageSpec{NodeTag: "t", Replicas: wire.StorageReplicas{TiKV: 2}})})
 	d.stages = []mapping{{Source: "g.cam", NodeTag: "t", Cluster: "b"}}
 	d.mappings[0].Metadata = json.RawMessage(`{"groups":true,"history":8}`)
@@ -124,6 +126,10 @@ var lossCases = map[string]string{
 	storageDB + "backup: {schedule: '@daily', target: s3, keep: 2}}]":                               "backup.keep deletes 2 backups after the next one",
 	storageDB + "backup: {schedule: '@daily', target: s3, keep: 4}}]":                               "",
 	"storage: [{framedb_id: lost, node_tag: t, backup: {schedule: '@daily', target: s3, keep: 1}}]": "backup.keep deletes 3 backups after the next one",
+
+	"buckets: [{name: files, node_tag: t, size: 500MiB}]":                                      "size deletes 6 segments of recordings, of average size",
+	"buckets: [{name: files, node_tag: t, size: 2G, storage_size: 500Mi}]":                     "",
+	"buckets: [{name: files, node_tag: t, backup: {schedule: '@daily', target: s3, keep: 2}}]": "backup.keep deletes 2 backups after the next one",
 }
 
 func TestMeasureCountsWhatEachFieldDeletes(t *testing.T) {
@@ -151,7 +157,8 @@ func TestMeasureTakesUnseenDataForLost(t *testing.T) {
 // harmless lists the fields whose new value deletes nothing that exists, or that cannot change.
 var harmless = map[string]string{
 	"clusters":   "name node_tag node across_nodes replicas quorum enable_metrics down_after_ms failover_timeout_ms parallel_syncs tls settings metadata kubernetes",
-	"storage":    "framedb_id node_tag parameters external exclusive kubernetes password_file",
+	"storage":    "framedb_id node_tag parameters external exclusive kubernetes password_file bodies",
+	"buckets":    "name node_tag node each_node store external password_file storage_size replicas parameters kubernetes",
 	"mappings":   "source_id node_tag",
 	"ingestions": "source_id target sizes ref_count ack batch_frames batch_bytes linger_ms ttl_ms queue directory camera camera_file fps pixels keyframes rotate fit on_demand",
 	"groups":     "group spread forward",

@@ -1,4 +1,4 @@
-// Package manifest describes a deployment's clusters, persistent instances, mappings,
+// Package manifest describes a deployment's clusters, persistent instances, buckets, mappings,
 // ingestions, permanent groups and recorded stages in one file, and makes a deployment match such a file.
 //
 // [Observe] reads the deployment, [Read] reads the file, and [NewPlan] compares them without
@@ -27,6 +27,7 @@ import (
 type Manifest struct {
 	Clusters   []cluster          `json:"clusters,omitempty"`
 	Storage    []storage          `json:"storage,omitempty"`
+	Buckets    []bucket           `json:"buckets,omitempty"`
 	Mappings   []mapping          `json:"mappings,omitempty"`
 	Ingestions []ingestion        `json:"ingestions,omitempty"`
 	Groups     []wire.CreateGroup `json:"groups,omitempty"`
@@ -93,6 +94,11 @@ func Read(text []byte, dir string) (*Manifest, error) {
 	for i := range m.Storage {
 		if s := &m.Storage[i]; s.PasswordFile != "" {
 			s.password, s.passwordErr = readPassword(dir, s.PasswordFile)
+		}
+	}
+	for i := range m.Buckets {
+		if b := &m.Buckets[i]; b.PasswordFile != "" {
+			b.password, b.passwordErr = readPassword(dir, b.PasswordFile)
 		}
 	}
 	for i := range m.Ingestions {

@@ -26,7 +26,7 @@ type Deployment struct {
 	stages []mapping
 	// queues has all recorded groups, also those that are not permanent, and what waits for them.
 	queues wire.GroupList
-	// password is the deployment's. passwords has that of each persistent instance, and is
+	// password is the deployment's. passwords has that of each instance but the buckets, and is
 	// nil if the caller may not read passwords.
 	password  string
 	passwords map[wire.FrameDBID]string
@@ -89,7 +89,7 @@ func (d *Deployment) readPasswords(ctx context.Context, c *client.Client) (err e
 	}
 	d.passwords = map[wire.FrameDBID]string{}
 	for _, s := range d.storage {
-		if s.Status.Phase == wire.PhaseRemoving {
+		if s.Status.Phase == wire.PhaseRemoving || s.Bodies != nil {
 			continue
 		}
 		credentials, err := c.CredentialsOf(ctx, s.ID)
@@ -115,7 +115,7 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 		}
 	}
 	for _, s := range d.storage {
-		if s.Status.Phase == wire.PhaseRemoving {
+		if s.Status.Phase == wire.PhaseRemoving || s.Bodies != nil {
 			continue
 		}
 		entry := storage{ID: s.ID, StorageSpec: normalizeStorage(s.StorageSpec)}
@@ -129,5 +129,8 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 		}
 		m.Storage = append(m.Storage, entry)
 	}
-	return m, append(notes, m.nameCameraFiles()...)
+
+	var bucketNotes []string
+	m.Buckets, bucketNotes = d.exportBuckets()
+	return m, slices.Concat(notes, bucketNotes, m.nameCameraFiles())
 }

@@ -15,6 +15,7 @@ type Kind string
 const (
 	KindCluster   Kind = "cluster"
 	KindStorage   Kind = "storage"
+	KindBucket    Kind = "bucket"
 	KindMapping   Kind = "mapping"
 	KindIngestion Kind = "ingestion"
 	KindGroup     Kind = "group"
@@ -120,7 +121,10 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 		}
 	}
 	for _, s := range d.storage {
-		p.existing[entryID{KindStorage, string(s.ID)}] = s.Status.Phase
+		p.existing[entryID{kindOf(&s), string(s.ID)}] = s.Status.Phase
+		if s.Bodies != nil && s.Bodies.Set != "" {
+			p.existing[entryID{KindBucket, string(s.Bodies.Set)}] = s.Status.Phase
+		}
 		p.storage[s.ID] = !prune && s.Status.Phase != wire.PhaseRemoving
 		if p.storage[s.ID] {
 			p.noteSet(s.Bodies)
@@ -128,6 +132,7 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	}
 	p.planClusters()
 	p.planStorage()
+	p.planBuckets()
 	p.planRecordedStages()
 	p.planGroups() // before the mappings, so that a group gets a new source's first frame
 	p.planMappings()
@@ -225,10 +230,10 @@ func (p *planner) prune() {
 	}
 	for _, s := range p.live.storage {
 		var risks []risk
-		if s.External == nil { // the tables of an external database stay
+		if s.External == nil || s.Bodies != nil { // the tables of an external database stay, but no files
 			risks = []risk{instanceRemoval}
 		}
-		remove(KindStorage, string(s.ID), risks, func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveStorage(ctx, s.ID, 0)) })
+		remove(kindOf(&s), string(s.ID), risks, func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveStorage(ctx, s.ID, 0)) })
 	}
 	for _, old := range p.live.clusters {
 		remove(KindCluster, string(old.Name), []risk{instanceRemoval}, func(ctx context.Context, c *client.Client) error { return errorOf(c.RemoveCluster(ctx, old.Name, 0)) })

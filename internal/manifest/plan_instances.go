@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
@@ -28,7 +29,7 @@ func (p *planner) planClusters() {
 		case exists && p.check(e, p.checkExisting(e, old.NodeTag, c.NodeTag), checkSameNode(old.Node, c.Node), wanted.CheckFor(&old.ClusterSpec),
 			(&wire.UpdateCluster{AcrossNodes: &spec.AcrossNodes}).CheckFixed(&old.ClusterSpec), p.checkKubernetes(&spec)):
 			p.updateCluster(e, old, wanted)
-		case !exists && p.check(e, p.checkNew(e, KindStorage, c.NodeTag), spec.CheckNew(), p.checkNode(&spec),
+		case !exists && p.check(e, p.checkNew(e, c.NodeTag), spec.CheckNew(), p.checkNode(&spec),
 			spec.CheckNodes(wire.UsableNodes(p.live.members, c.NodeTag)), p.checkKubernetes(&spec)):
 			p.create(e, nil, wanted.create)
 		}
@@ -115,22 +116,35 @@ func (p *planner) planStorage() {
 		e := entry{entryID{KindStorage, string(s.ID)}, "storage", i}
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
-		p.noteSet(s.Bodies)
-		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), s.Validate(), p.checkFallbacks(s.External)) {
+		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate(), p.checkFallbacks(s.External)) {
 			continue
 		}
-		if old, exists := live[s.ID]; exists {
+		if old, exists := live[s.ID]; exists && old.Bodies == nil {
 			p.updateStorage(e, normalizeStorage(old.StorageSpec), s)
-			continue
-		}
-		hasPassword := p.check(e, inField("password_file", s.passwordErr)) // reported beside any other problem
-		if p.check(e, p.checkNew(e, KindCluster, s.NodeTag), p.checkBackup(s.Backup), kubernetes.CheckStorageSpec(p.live.driver, nil, &s.StorageSpec)) && hasPassword {
-			p.create(e, storageRisks(s.ID, wire.StorageSpec{StorageSize: s.StorageSize}, s.StorageSpec), func(ctx context.Context, c *client.Client) error {
-				return errorOf(c.CreateStorage(ctx, wire.CreateStorage{ID: s.ID, StorageSpec: s.StorageSpec, Password: s.password}, 0))
-			})
+		} else {
+			p.createStorage(e, s)
 		}
 	}
 }
+
+func checkNoBucket(s storage) error {
+	if s.Bodies != nil {
+		return invalid("bodies", "it makes a bucket: list it under buckets")
+	}
+	return nil
+}
+
+func (p *planner) createStorage(e entry, s storage) {
+	hasPassword := p.check(e, inField("password_file", s.passwordErr)) // reported beside any other problem
+	if p.check(e, p.checkNew(e, s.NodeTag), p.checkBackup(s.Backup), kubernetes.CheckStorageSpec(p.live.driver, nil, &s.StorageSpec)) && hasPassword {
+		p.create(e, storageRisks(s.ID, wire.StorageSpec{StorageSize: s.StorageSize, Bodies: s.Bodies}, s.StorageSpec), func(ctx context.Context, c *client.Client) error {
+			return errorOf(c.CreateStorage(ctx, wire.CreateStorage{ID: s.ID, StorageSpec: s.StorageSpec, Password: s.password}, 0))
+		})
+	}
+}
+
+// inBucket spells a text that begins with a field of a spec as the entry of a bucket does.
+func inBucket(text string) string { return strings.TrimPrefix(text, "bodies.") }
 
 func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	p.check(e, p.checkExisting(e, old.NodeTag, s.NodeTag))
@@ -139,9 +153,15 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	}
 	p.check(e, kubernetes.CheckStorageSpec(p.live.driver, &old, &s.StorageSpec))
 	values := changedValues(old, s.StorageSpec)
+	for i := range values {
+		values[i].Field = inBucket(values[i].Field)
+	}
 	fields := fieldsOf(values)
 	u := wire.UpdateStorage{StorageSize: &s.StorageSize, Replicas: &s.Replicas, External: s.External, Exclusive: &s.Exclusive,
 		Parameters: &wire.StorageParameters{PD: orEmpty(s.Parameters.PD), TiKV: orEmpty(s.Parameters.TiKV), TiDB: orEmpty(s.Parameters.TiDB)}}
+	if s.Bodies != nil {
+		u.Bodies = &wire.UpdateBodies{Size: &s.Bodies.Size}
+	}
 	if slices.Contains(fields, "kubernetes") { // older agents refuse the field
 		u.Kubernetes = &s.Kubernetes
 	}
@@ -153,6 +173,8 @@ func (p *planner) updateStorage(e entry, old wire.StorageSpec, s storage) {
 	case missing:
 		p.note(e, invalid("password_file", "%v; the password stays as it is", s.passwordErr))
 	case s.PasswordFile == "" || !p.check(e, inField("password_file", s.passwordErr)):
+	case s.Bodies != nil:
+		p.note(e, invalid("password_file", "the password stays as it is, because only agents know it; to change it, use framedb bucket update"))
 	case !known:
 		p.note(e, invalid("password_file", "the password stays as it is, because it can be compared only on the agent's socket; to change it, use framedb storage password"))
 	case password != s.password:
@@ -190,15 +212,25 @@ func (p *planner) checkBackup(plan *wire.BackupPlan) error {
 	return nil
 }
 
-// checkNew checks a cluster or persistent instance that does not exist yet. It shares its
-// names with the other kind.
-func (p *planner) checkNew(e entry, other Kind, tag wire.NodeTag) error {
+// checkName checks the name of a cluster, a persistent instance or a set of buckets, which all share their names.
+func (p *planner) checkName(e entry) error {
 	if _, _, member := wire.FrameDBID(e.name).SplitMember(); member {
 		return errors.New("the name has the form of a member ID: choose another")
 	}
-	conflicting := entryID{other, e.name}
-	if _, exists := p.existing[conflicting]; exists || p.declared[conflicting] {
-		return errors.New(string(other) + " " + e.name + " has the same name: choose another")
+
+	for _, other := range []Kind{KindCluster, KindStorage, KindBucket} {
+		conflicting := entryID{other, e.name}
+		if _, exists := p.existing[conflicting]; other != e.kind && (exists || p.declared[conflicting]) {
+			return errors.New(string(other) + " " + e.name + " has the same name: choose another")
+		}
+	}
+	return nil
+}
+
+// checkNew checks a cluster or persistent instance that does not exist yet.
+func (p *planner) checkNew(e entry, tag wire.NodeTag) error {
+	if err := p.checkName(e); err != nil {
+		return err
 	}
 	if !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Alive && slices.Contains(m.Tags, tag) }) {
 		return invalid("node_tag", "no live node carries %q: label one, or start an agent with that tag", tag)

@@ -1,0 +1,98 @@
+package manifest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// withBuckets returns a deployment with a single bucket, one in a store, and a set on two nodes, of which one is down.
+func withBuckets() *Deployment {
+	d := &Deployment{driver: "process", members: []wire.Member{{Name: "n", Alive: true, Tags: []wire.NodeTag{"t"}}, {Name: "dead", Tags: []wire.NodeTag{"t"}}}}
+	add := func(id wire.FrameDBID, bodies wire.Bodies, external *wire.ExternalStorage) {
+		bodies.Identity = "0123456789abcdef"
+		spec := wire.StorageSpec{NodeTag: "t", Exclusive: true, Bodies: &bodies, External: external}
+		d.storage = append(d.storage, wire.PersistentInstance{ID: id, StorageSpec: normalizeStorage(spec)})
+	}
+
+	add("far", wire.Bodies{Store: "ceph"}, &wire.ExternalStorage{Address: "db:1", Database: "framedb_far_0123456789abcdef"})
+	add("one", wire.Bodies{Node: "n", Size: "5Gi"}, nil)
+	add("set-dead", wire.Bodies{Node: "dead", Set: "set"}, nil)
+	add("set-n", wire.Bodies{Node: "n", Set: "set"}, nil)
+	return d
+}
+
+func TestBucketsSurviveExportAndApply(t *testing.T) {
+	m, notes := withBuckets().Export()
+	text, err := m.YAML()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(m.Buckets) != 3 || len(m.Storage) != 0 || strings.Contains(string(text), "0123") || len(notes) != 1 {
+		t.Errorf("got\n%s%q\nwant three buckets without an identity, and a note on a password", text, notes)
+	}
+
+	if plan, err := planOf(t, string(text), withBuckets(), true); err != nil || len(plan.Changes) != 0 {
+		t.Errorf("in the same deployment: got %v and %v, want no change", plan, err)
+	}
+
+	empty := withBuckets()
+	empty.storage = nil
+	plan, err := planOf(t, strings.Replace(string(text), "secrets/far.password", "new", 1), empty, true)
+	if want := "[create bucket far create bucket one create bucket set-n]"; err != nil || fmt.Sprint(plan.Changes) != want {
+		t.Errorf("in an empty deployment: got %v and %v, want %s", plan, err, want)
+	}
+}
+
+func TestBucketChangesArePlanned(t *testing.T) {
+	for entry, want := range map[string]string{
+		"{name: one, node_tag: t, size: 5GiB}":                                  "[]",
+		"{name: one, node_tag: t}":                                              "[update bucket one: size]",
+		"{name: set, node_tag: t, each_node: true, size: 1Ti}":                  "[update bucket set-dead: size update bucket set-n: size]",
+		"{name: far, node_tag: t, store: ceph, external: {address: 'other:1'}}": "[update bucket far: external]",
+
+		"{name: one, node_tag: t, size: much}":            `line 1: bucket "one": size: "much" is not a size`,
+		"{name: one, node_tag: t, node: dead}":            `its files stay on the node "n"`,
+		"{name: one, node_tag: t, store: ceph}":           `its files stay on the node "n"`,
+		"{name: one, node_tag: t, each_node: true}":       "it is a single bucket",
+		"{name: set, node_tag: t}":                        "it is a set of buckets",
+		"{name: set-n, node_tag: t}":                      `it belongs to the set "set"`,
+		"{name: new, node_tag: t, node: dead}":            "is unknown, down or draining",
+		"{name: new, node_tag: u, each_node: true}":       "no live node",
+		"]\nstorage: [{framedb_id: one, node_tag: t}":     "bucket one has the same name",
+		"]\nclusters: [{name: set, node_tag: t}":          "bucket set has the same name",
+		"]\nstorage: [{framedb_id: x, bodies: {size: 1}}": "list it under buckets",
+	} {
+		plan, err := planOf(t, "buckets: ["+entry+"]", withBuckets(), false)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(plan.Changes)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", entry, got, want)
+		}
+	}
+}
+
+func TestBucketLossesAreNamed(t *testing.T) {
+	plan, err := planOf(t, "buckets: [{name: one, node_tag: t, size: 1Gi}, {name: set, node_tag: t, each_node: true}]", withBuckets(), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	inv := &inventory{live: plan.live, contents: map[wire.FrameDBID]listed{"one": {content: content{bytes: 2 << 30, segments: 100, segmentBytes: 2 << 30}}}}
+	var got []string
+	for _, c := range plan.Changes {
+		for _, r := range c.risks {
+			amount, _ := r.measure(t.Context(), inv)
+			got = append(got, c.Name+": "+Loss{r.field, amount}.String())
+		}
+	}
+
+	want := "one: size deletes 56 segments of recordings, of average size; far: deletes all its frames and objects"
+	if strings.Join(got, "; ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
