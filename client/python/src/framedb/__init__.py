@@ -8,6 +8,7 @@
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
+from ._buckets import Bucket
 from ._cameras import Camera
 from ._consumer import Consumer
 from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume
@@ -31,6 +32,7 @@ from ._version import installed_version as _installed_version
 __version__ = _installed_version()
 
 __all__ = [
+    "Bucket",
     "Camera",
     "Clip",
     "Cluster",

@@ -9,6 +9,7 @@ from functools import cache
 from types import TracebackType
 from typing import Any
 
+from ._buckets import BucketCalls
 from ._cameras import CameraCalls
 from ._client import Client, path
 from ._consumer import Consumer
@@ -68,7 +69,7 @@ class Group:
     forward: bool = False
 
 
-class FrameDB(CameraCalls):
+class FrameDB(BucketCalls, CameraCalls):
     """A thread-safe client of a deployment, returned by `framedb.connect`."""
 
     def __init__(self, settings: Settings) -> None:
@@ -222,7 +223,7 @@ class FrameDB(CameraCalls):
             raise
 
     def objects(self, framedb_id: str) -> Objects:
-        """Return the objects of a persistent instance or of a cluster."""
+        """Return the objects of a bucket, of another persistent instance or of a cluster."""
         return Objects(self._client, framedb_id)
 
     def recording(self, source: str) -> Recording:

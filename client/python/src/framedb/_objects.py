@@ -15,7 +15,7 @@ from typing import IO, Any, TypeAlias
 from urllib.parse import quote
 
 from ._client import Client, path
-from ._errors import invalid
+from ._errors import Error, invalid
 from ._folder import Folder
 from ._http import DESCRIPTOR_HEADER, Agent, Response, read_body
 from ._object_file import ObjectFile
@@ -194,6 +194,15 @@ class Objects:
                     copy.writelines(self._stream(key, found.headers["ETag"] if checksum else "", 0, None))
             yield str(local_path)
 
+    def _head(self, target: str, headers: Mapping[str, str]) -> Response:
+        """Send a HEAD request. Its refusal has no message, so a listing says what is wrong with the instance."""
+        try:
+            return self._client.request("HEAD", target, headers=headers)
+        except Error as e:
+            if e.field == "framedb_id":
+                self._client.request("GET", self._base, query={"limit": 1})
+            raise
+
     def _find_file(self, key: str, checksum: str, wish: str) -> Response:
         """Return the answer to a HEAD request, with the object's file if the agent passes one."""
         if checksum and not re.fullmatch("[0-9a-f]{32}", checksum):
@@ -201,7 +210,7 @@ class Objects:
         target, condition = self._object_path(key), {"If-Match": f'"{checksum}"'} if checksum else {}
 
         while True:
-            response = self._client.request("HEAD", target, headers={**condition, DESCRIPTOR_HEADER: wish})
+            response = self._head(target, {**condition, DESCRIPTOR_HEADER: wish})
             if response.headers.get(DESCRIPTOR_HEADER) != "pending":
                 return response
 
@@ -235,7 +244,7 @@ class Objects:
 
     def stat(self, key: str) -> ObjectInfo:
         """Return an object's metadata. Raises NotFoundError."""
-        headers = self._client.request("HEAD", self._object_path(key)).headers
+        headers = self._head(self._object_path(key), {}).headers
         user = {
             name.lower().removeprefix("x-framedb-meta-"): header_text(value)
             for name, value in headers.items()
