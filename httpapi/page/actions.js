@@ -10,6 +10,7 @@ const sizes = { MiB: 2 ** 20, GiB: 2 ** 30 };
 const inBytes = (text) => { const [, n, unit] = /^([0-9.]+)(MiB|GiB)$/.exec(text); return Math.round(n * sizes[unit]); };
 const size = { pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB)', hint: 'Such as 512MiB or 4GiB' };
 const members = { name: 'replicas', label: 'Members', type: 'number', min: 1, max: 100, required: true, hint: 'Redis servers, including the master' };
+const nameField = { name: 'name', label: 'Name', hint: 'Lower-case letters, digits and -', pattern: '[a-z0-9]([a-z0-9\\-]*[a-z0-9])?', maxlength: 40, required: true };
 const tagsOf = (status) => [...new Set(status.members.filter((m) => m.alive).flatMap((m) => m.tags))].sort();
 const majority = (replicas) => Math.floor(replicas / 2) + 1;
 
@@ -21,11 +22,20 @@ const withStatus = (dialog) => async () => runAction(dialog(await retry(() => ge
 
 export const createCluster = withStatus((status) => ({
 	title: 'Create a cluster', text: 'Redis with its Sentinels, on the node that carries the tag. Sources can write to it as soon as it is ready.',
-	fields: [{ name: 'name', label: 'Name', hint: 'Lower-case letters, digits and -', pattern: '[a-z0-9]([a-z0-9\\-]*[a-z0-9])?', maxlength: 40, required: true }, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
+	fields: [nameField, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
 		{ ...members, value: 3 }, { name: 'memory', label: 'Memory of each', ...size, hint: 'Empty: a part of the node’s memory' }],
 	line: (v) => `framedb cluster create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'} --replicas ${v.replicas}${v.memory && ` --max-memory ${v.memory}`}`,
 	confirm: 'Create the cluster',
 	done: (v) => change('POST', 'v1/clusters?wait=0', { name: v.name, node_tag: v.tag, replicas: +v.replicas, quorum: majority(v.replicas), ...(v.memory && { max_memory: inBytes(v.memory) }) }),
+	success: (v) => `${v.name} is being created.`,
+}));
+export const createBucket = withStatus((status) => ({
+	title: 'Create a bucket', text: 'It keeps one copy of its objects and recordings, on a node that carries the tag.',
+	fields: [nameField, { name: 'tag', label: 'Node tag', options: tagsOf(status) },
+		{ name: 'size', label: 'Size', pattern: '[0-9]+(\\.[0-9]+)?(MiB|GiB|TiB)', hint: 'Such as 500GiB. Empty: it may fill its disk' }],
+	line: (v) => `framedb bucket create ${v.name || 'NAME'} --node-tag ${v.tag ?? 'TAG'}${v.size && ` --size ${v.size}`}`,
+	confirm: 'Create the bucket',
+	done: (v) => change('POST', 'v1/buckets?wait=0', { name: v.name, node_tag: v.tag, size: v.size }),
 	success: (v) => `${v.name} is being created.`,
 }));
 // A quorum that was a majority stays a majority. Any other is kept as far as it fits.

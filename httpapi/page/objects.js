@@ -1,6 +1,7 @@
 // Objects by folder.
 import { setCurrent, empty, h, head, icon, replaceIfChanged, table } from './dom.js';
 import { Failure, get, hasRole, path, retry } from './api.js';
+import { createBucket } from './actions.js';
 import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
 import { preview, typeOf } from './preview.js';
@@ -38,13 +39,13 @@ export function objects(id = '', ...folder) {
 		id ||= ids[0];
 		tools.hidden = !id;
 		if (!id) {
-			replaceIfChanged(body, '', () => empty('There is nowhere to keep objects', 'Create a persistent instance.', `framedb storage create archive --node-tag ${status.members[0]?.tags[0] ?? 'TAG'} --size 10Gi`));
+			replaceIfChanged(body, '', () => empty('There is nowhere to keep objects', 'Create a bucket.', 'framedb bucket create archive'));
 			return;
 		}
 		replaceIfChanged(choose, ids.join(), () => (ids.includes(id) ? ids : [id, ...ids]).map((i) => h('option', { selected: i === id }, i)));
 		if (!listing) list();
 	});
-	return [head('Objects', tools), body];
+	return [head('Objects', tools, button('Create a bucket', createBucket, { needs: 'admin' })), body];
 }
 
 const link = (id, to) => `#/objects/${encodeURIComponent(id)}/${to.split('/').map(encodeURIComponent).join('/')}`;

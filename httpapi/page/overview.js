@@ -118,8 +118,11 @@ export function memoryBar(usage, limit) {
 		chart('', '0 0 100 4', h('rect.whole', { width: 100, height: 4 }), h('rect.part', { width: Math.min(100, part * 100), height: 4 })));
 }
 
-// The size of an external database is not known.
-const storageBar = (s, usage) => (s.external && usage && !usage.unreachable ? h('span.memory', `${memory(usage.used_bytes)}, external`) : memoryBar(usage, quantity(s.storage_size)));
+// A bucket has a size of its own, or none. The size of an external database is not known.
+function storageBar(s, usage) {
+	if (s.bodies) return memoryBar(usage, s.bodies.size && quantity(s.bodies.size));
+	return s.external && usage && !usage.unreachable ? h('span.memory', `${memory(usage.used_bytes)}, external`) : memoryBar(usage, quantity(s.storage_size));
+}
 
 function tables(status, activity) {
 	const usage = new Map(activity?.clusters.map((c) => [c.cluster, c]));

@@ -197,6 +197,20 @@ func TestPageShowsStorageUse(t *testing.T) {
 	b.waitUntil("its picture is previewed", "pictures('.preview')")
 }
 
+func TestPageCreatesABucket(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/objects")
+	b.click("Create a bucket")
+	b.fill("name", "corpus")
+	b.fill("size", "2GiB")
+	b.confirm("Create the bucket", "framedb bucket create corpus --node-tag node-1 --size 2GiB")
+
+	b.visit(n.url())
+	b.waitUntil("its size is shown", `/^0 \S+ of 2\.0 GiB$/.test(visible('td .memory')[0].textContent)`)
+}
+
 // drop drops a text file on the list of objects.
 func (b *browser) drop(name, text string) {
 	b.t.Helper()
