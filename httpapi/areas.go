@@ -175,7 +175,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: s.bucketFiles,
+			Buckets: s.bucketFiles, Node: cfg.Node, Control: s.control,
 		}),
 	}
 }

@@ -120,6 +120,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
 		{"PATCH", "/v1/buckets/:name", "/v1/buckets/nobody", `{"size":"20Gi","password":"x","backup":{"schedule":"@daily","target":"s3"}}`, nil, 404},
 		{method: "DELETE", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
+		{method: "POST", route: "/v1/buckets/:name/check", path: "/v1/buckets/nobody/check", status: 404},
 
 		{method: "GET", route: "/v1/ingestions", path: "/v1/ingestions", status: 200},
 		{method: "GET", route: "/v1/ingestions/:source", path: "/v1/ingestions/cam-1", status: 200},

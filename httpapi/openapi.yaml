@@ -983,6 +983,19 @@ paths:
       summary: Remove a bucket or the members of a set with their objects, and wait until they are gone
       parameters: *mutating
       responses: {'200': *someBuckets, default: *failure}
+  /v1/buckets/{name}/check:
+    parameters:
+      - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    post:
+      operationId: checkBucket
+      tags: [storage]
+      summary: Read all objects of a bucket or a set, and name those that are damaged
+      description: >-
+        Lines of progress come first, as for a backup. The last line has `result`, with a report for each bucket, or `failure`.
+        Damage is no failure of the request. The check ends if the client disconnects.
+      responses:
+        '200': {description: 'lines, each a BucketCheckLine', content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/BucketCheckLine'}}}}
+        default: *failure
   /v1/ingestions:
     get:
       operationId: listIngestions
@@ -3741,7 +3754,7 @@ components:
       type: object
       description: one response line; the form of result depends on the operation
       properties:
-        progress:
+        progress: &workProgress
           type: object
           required: [name, objects, bytes, total_objects, total_bytes, moved]
           properties:
@@ -3763,5 +3776,31 @@ components:
             expired: {type: integer, description: objects skipped because they have expired}
             damaged: {type: [integer, string], description: 'of a verification: how many objects cannot be restored'}
             first_damaged: *leftOut
+        failure: {type: object, additionalProperties: true, description: the standard failure object}
+    BucketCheckLine:
+      type: object
+      properties:
+        progress: *workProgress
+        result:
+          type: array
+          items:
+            type: object
+            required: [bucket, objects, bytes, mended, damaged, unchecked, strays, stray_bytes, correction]
+            description: each list names the first 100 of its kind
+            properties:
+              bucket: {$ref: '#/components/schemas/FrameDBID'}
+              objects: {type: integer, description: the intact objects}
+              bytes: {type: integer, description: of the intact objects}
+              mended: {type: integer, description: intact objects that had been marked as damaged}
+              damaged: {type: integer}
+              first_damaged: *leftOut
+              unchecked: {type: integer, description: objects whose disk or store did not answer}
+              first_unchecked: *leftOut
+              strays: {type: integer, description: files that belong to no object or upload; they are kept}
+              stray_bytes: {type: integer}
+              first_strays: {type: array, items: {type: string}}
+              strays_unchecked: {type: string, description: why strays were not looked for}
+              correction: {type: integer, description: what was added to the bucket's count of bytes}
+              incomplete: {type: string, description: why the check ended early or did not begin}
         failure: {type: object, additionalProperties: true, description: the standard failure object}
     HealthReport: {type: object, required: [status], properties: {status: {enum: [ok, ready]}}}

@@ -110,6 +110,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/buckets/:name", s.resources.GetBucket),
 		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
 		web.Admin.Delete("/v1/buckets/:name", s.resources.RemoveBucket),
+		web.Admin.Post("/v1/buckets/:name/check", s.objects.CheckBucket),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),

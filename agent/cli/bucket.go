@@ -13,8 +13,8 @@ import (
 )
 
 func (a *app) bucketCommand() *cobra.Command {
-	return group("bucket", "Create, list, change and remove buckets, which keep large objects as files",
-		a.bucketCreate(), a.bucketUpdate())
+	return group("bucket", "Create, list, change, check and remove buckets, which keep large objects as files",
+		a.bucketCreate(), a.bucketUpdate(), a.bucketCheck())
 }
 
 func listBuckets(ctx context.Context, s *session, _ []string) error {

@@ -25,6 +25,8 @@ type BucketCheck struct {
 
 	// Correction is what was added to the bucket's count of bytes. It may be negative.
 	Correction int64 `json:"correction"`
+	// Incomplete says why the check ended early or did not begin, or is empty.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // Err returns an ErrCorrupt if objects are damaged, an ErrUnavailable if some could not be checked,
@@ -33,6 +35,8 @@ func (c BucketCheck) Err() error {
 	switch total := c.Objects + c.Damaged + c.Unchecked; {
 	case c.Damaged > 0:
 		return Errorf(CodeCorrupt, "bucket %s has damage in %d of %d objects: restore, replace or delete them", c.Bucket, c.Damaged, total)
+	case c.Incomplete != "":
+		return Errorf(CodeUnavailable, "bucket %s could not be checked: %s", c.Bucket, c.Incomplete)
 	case c.Unchecked > 0:
 		return Errorf(CodeUnavailable, "%d of %d objects of bucket %s could not be checked: remove the cause, and check again", c.Unchecked, total, c.Bucket)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -76,44 +77,61 @@ func (s *Service) forwardTo(caller *http.Request, to wire.NodeName, path string,
 
 // forward is like forwardTo for any method. The query of uri must prevent further forwarding.
 func (s *Service) forward(caller *http.Request, to wire.NodeName, method, uri string, body, answer any) error {
-	node, known := s.cfg.Store.View().Node(to)
-	if !known {
-		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is not registered", to)
-	}
 	ctx, cancel := context.WithTimeout(caller.Context(), forwardTimeout)
 	defer cancel()
-	text, err := json.Marshal(body)
+
+	response, err := s.sendTo(ctx, caller, to, method, uri, body)
 	if err != nil {
 		return err
+	}
+	defer response.Close()
+
+	return json.NewDecoder(response).Decode(answer)
+}
+
+// ForwardStream is like forwardTo, for a POST without a body whose response lasts until ctx ends.
+func (s *Service) ForwardStream(ctx context.Context, caller *http.Request, to wire.NodeName, path string) (io.ReadCloser, error) {
+	return s.sendTo(ctx, caller, to, http.MethodPost, path+"?local", nil)
+}
+
+// sendTo returns the body of a successful response.
+func (s *Service) sendTo(ctx context.Context, caller *http.Request, to wire.NodeName, method, uri string, body any) (io.ReadCloser, error) {
+	node, known := s.cfg.Store.View().Node(to)
+	if !known {
+		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is not registered", to)
+	}
+	text, err := json.Marshal(body)
+	if err != nil {
+		return nil, err
 	}
 	if body == nil {
 		text = nil
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+node.Address+uri, bytes.NewReader(text))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	req.Header.Set(wire.HeaderDeployment, s.cfg.Store.Deployment())
 	s.cfg.Tokens.Forward(req, caller)
 	res, err := s.cfg.Others.Do(req)
 	if err != nil {
-		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q does not answer: %v", to, err)
+		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q does not answer: %v", to, err)
+	}
+	if res.StatusCode < http.StatusMultipleChoices {
+		return res.Body, nil
 	}
 	defer res.Body.Close()
-	if res.StatusCode < http.StatusMultipleChoices {
-		return json.NewDecoder(res.Body).Decode(answer)
-	}
 	var failure wire.Failure
 	if json.NewDecoder(res.Body).Decode(&failure) != nil || failure.Code == "" {
-		return wire.Errorf(wire.CodeUnavailable, "node %q answers with status %d", to, res.StatusCode)
+		return nil, wire.Errorf(wire.CodeUnavailable, "node %q answers with status %d", to, res.StatusCode)
 	}
 	switch failure.Code { // these errors are not the caller's fault
 	case wire.CodeWrongDeployment:
-		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
+		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q is no longer at %s: %s", to, node.Address, failure.Message)
 	case wire.CodeUnauthorized, wire.CodeForbidden:
-		return wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q has other API tokens: give all agents the same ones (%s)", to, failure.Message)
+		return nil, wire.Errorf(wire.CodeUnavailable, "cannot forward the request: node %q has other API tokens: give all agents the same ones (%s)", to, failure.Message)
 	}
-	return &failure.Error
+	return nil, &failure.Error
 }
 
 // SyncCluster updates the stored state of a cluster to match its running members.

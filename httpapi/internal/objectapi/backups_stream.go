@@ -27,7 +27,12 @@ const (
 // if the client disconnects or stops reading, or if the server stops. Finished work is
 // kept, so a repeated request resumes it.
 func streamJob[Report any](s *Service, c *gin.Context, name wire.BackupName, work func(context.Context, func(backup.Progress)) (Report, error)) (web.Reply, error) {
-	reserved, err := s.backupWork.Take(1)
+	return streamWork(s, s.backupWork, c, name, work)
+}
+
+// streamWork is like streamJob, for a job that counts against any budget.
+func streamWork[Report any](s *Service, budget *web.Budget, c *gin.Context, name wire.BackupName, work func(context.Context, func(backup.Progress)) (Report, error)) (web.Reply, error) {
+	reserved, err := budget.Take(1)
 	if err != nil {
 		return web.Reply{}, err
 	}

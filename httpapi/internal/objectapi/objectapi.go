@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -17,7 +18,10 @@ type Config struct {
 	Objects Objects
 	Backups control.Backups
 	Logger  *slog.Logger
-	// Buckets gives programs on the node their files. It may be nil.
+
+	Node    wire.NodeName
+	Control *control.Service
+	// Buckets gives programs on the node their files, and checks them. It may be nil.
 	Buckets *buckets.Service
 
 	Web *web.Server
@@ -32,11 +36,13 @@ type Service struct {
 	cfg            Config
 	objectListings *web.Budget
 	backupWork     *web.Budget // backups, restores and verifications
+	checks         *web.Budget // of buckets
 	// ProgressEvery is the interval between the progress lines of a backup.
 	ProgressEvery time.Duration
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), ProgressEvery: progressInterval}
+	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), checks: web.NewBudget(maxChecks),
+		ProgressEvery: progressInterval}
 }

@@ -8,6 +8,7 @@
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
+from ._bucket_check import BucketCheck
 from ._buckets import Bucket
 from ._cameras import Camera
 from ._consumer import Consumer
@@ -33,6 +34,7 @@ __version__ = _installed_version()
 
 __all__ = [
     "Bucket",
+    "BucketCheck",
     "Camera",
     "Clip",
     "Cluster",

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from ._bucket_check import BucketCheck, check_bucket
 from ._client import Client, path
 
 
@@ -93,6 +95,14 @@ class BucketCalls:
     def remove_bucket(self, name: str, *, wait: float = 60.0) -> None:
         """Remove a bucket with its objects, and wait until it is gone."""
         self._change_buckets("DELETE", path("buckets", name), None, wait)
+
+    def check_bucket(self, name: str, progress: Callable[[int, int], object] | None = None) -> list[BucketCheck]:
+        """Read all objects of a bucket, or of each member of a set, and return a report for each bucket.
+
+        Damage raises nothing: look at each report's `ok`. `progress` gets the bytes that were checked, and their total.
+        Raises NotFoundError.
+        """
+        return check_bucket(self._client, name, progress)
 
     def _change_buckets(self, method: str, target: str, body: dict[str, Any] | None, wait: float) -> Any:
         query = {"wait": f"{round(wait * 1000)}ms"}

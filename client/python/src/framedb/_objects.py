@@ -250,7 +250,8 @@ class Objects:
             for name, value in headers.items()
             if name.lower().startswith("x-framedb-meta-")
         }
-        fields = {name: headers.get(f"X-Framedb-{name}", "") for name in ("checksum", "created", "modified", "expires")}
+        names = ("checksum", "created", "modified", "expires")
+        fields: dict[str, Any] = {name: headers.get(f"X-Framedb-{name}", "") for name in names}
         content_type = header_text(headers.get("Content-Type", ""))
         return ObjectInfo(key, int(headers["Content-Length"]), content_type=content_type, meta=user, **fields)
 

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) bucketCheck() *cobra.Command {
+	return &cobra.Command{
+		Use:   "check NAME",
+		Short: "Read all objects of a bucket, and name those that are damaged",
+		Long: `Read all objects of a bucket, or of each member of a set, on the node that has
+their files. The command fails if an object is damaged or could not be checked.
+A damaged object stays marked until it is restored, replaced or deleted, or until
+a check finds it whole again. Files that belong to no object are named and kept.`,
+		Example:           "  framedb bucket check corpus",
+		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			draw, done := s.progressBar("checking")
+			reports, err := s.client.CheckBucket(ctx, wire.FrameDBID(args[0]), draw)
+			done()
+			if reports == nil {
+				return err
+			}
+
+			printed := s.print(reports, func() {
+				for _, report := range reports {
+					s.bucketReport(report)
+				}
+			})
+			return errors.Join(err, printed)
+		}),
+	}
+}
+
+func (s *session) bucketReport(r wire.BucketCheck) {
+	line := func(format string, args ...any) {
+		fmt.Fprintf(s.out, "%s: %s\n", r.Bucket, printable(fmt.Sprintf(format, args...)))
+	}
+	rest := func(total int64, named int, what string) {
+		if more := total - int64(named); more > 0 {
+			line("%d more %s", more, what)
+		}
+	}
+
+	if r.Incomplete == "" || r.Objects > 0 {
+		line("%s intact, %s", plural(int(r.Objects), "object"), formatBytes(r.Bytes))
+	}
+	if r.Mended > 0 {
+		line("%s whole again", plural(int(r.Mended), "object"))
+	}
+	if r.Correction != 0 {
+		line("corrected its count of bytes by %+d", r.Correction)
+	}
+
+	for _, o := range r.FirstDamaged {
+		line("damaged: %s: %s", o.Key, o.Why)
+	}
+	rest(r.Damaged, len(r.FirstDamaged), "are damaged; framedb object list shows all")
+
+	for _, o := range r.FirstUnchecked {
+		line("not checked: %s: %s", o.Key, o.Why)
+	}
+	rest(r.Unchecked, len(r.FirstUnchecked), "were not checked")
+
+	for _, path := range r.FirstStrays {
+		line("stray: %s", path)
+	}
+	if r.Strays > 0 {
+		line("kept %s without an object, %s", plural(int(r.Strays), "file"), formatBytes(r.StrayBytes))
+	}
+	if r.StraysUnchecked != "" {
+		line("not checked for strays: %s", r.StraysUnchecked)
+	}
+	if r.Incomplete != "" {
+		line("the check is incomplete: %s", r.Incomplete)
+	}
+}

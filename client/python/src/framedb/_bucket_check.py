@@ -1,0 +1,81 @@
+"""Checking all objects of a bucket."""
+
+from __future__ import annotations
+
+import http.client
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, fields
+from typing import Any
+
+from ._client import Client, path
+from ._errors import error_from_json
+from ._http import Agent, NoResponseError
+
+_HEARTBEAT = 15.0  # the longest pause between an agent's lines, in seconds
+
+
+@dataclass(frozen=True)
+class BucketCheck:
+    """The result of reading all objects of a bucket.
+
+    `objects` and `bytes` count what is intact. `first_damaged` and `first_unchecked` give the reasons for up to 100
+    keys. Strays are files that belong to no object; they are kept. `incomplete` says why the check ended early.
+    """
+
+    bucket: str
+    objects: int = 0
+    bytes: int = 0
+    mended: int = 0
+    damaged: int = 0
+    first_damaged: Mapping[str, str] = field(default_factory=dict)
+    unchecked: int = 0
+    first_unchecked: Mapping[str, str] = field(default_factory=dict)
+    strays: int = 0
+    stray_bytes: int = 0
+    first_strays: list[str] = field(default_factory=list)
+    strays_unchecked: str = ""
+    correction: int = 0
+    incomplete: str = ""
+
+    @property
+    def ok(self) -> bool:
+        """Whether each object was read, and is intact."""
+        return not (self.damaged or self.unchecked or self.incomplete)
+
+    @classmethod
+    def of(cls, answer: Mapping[str, Any]) -> BucketCheck:
+        """Read an agent's answer."""
+        values = {f.name: answer[f.name] for f in fields(cls) if f.name in answer}
+        for name in ("first_damaged", "first_unchecked"):
+            values[name] = {entry["key"]: entry["why"] for entry in answer.get(name, ())}
+        return cls(**values)
+
+
+def check_bucket(client: Client, name: str, progress: Callable[[int, int], object] | None) -> list[BucketCheck]:
+    """Run a check. It begins again if its agent fails."""
+    target = path("buckets", name, "check")
+
+    def attempt(agent: Agent) -> list[BucketCheck]:
+        connection, response = agent.open("POST", target, None, {}, client.settings.timeout + _HEARTBEAT)
+        try:
+            while True:
+                line = _read_line(agent, response)
+                if "failure" in line:
+                    raise error_from_json(line["failure"])
+                if "result" in line:
+                    return [BucketCheck.of(report) for report in line["result"]]
+                if progress:
+                    progress(line["progress"]["bytes"], line["progress"]["total_bytes"])
+        finally:
+            connection.close()
+
+    return client.run(attempt)
+
+
+def _read_line(agent: Agent, response: http.client.HTTPResponse) -> dict[str, Any]:
+    try:
+        line: dict[str, Any] = json.loads(response.readline())
+    except (OSError, http.client.HTTPException, ValueError) as e:
+        raise NoResponseError(agent, e, sent=True) from e
+    return line

@@ -1,0 +1,128 @@
+package objectapi
+
+import (
+	"context"
+	"encoding/json"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/gin-gonic/gin"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/backup"
+)
+
+const (
+	// maxChecks limits the concurrent checks requested from an agent.
+	maxChecks = 4
+	// parallelMembers is how many members of a set are checked at once, each on its own node.
+	parallelMembers = 32
+	// maxSilence is how long another agent's check may send no line.
+	maxSilence = 3 * web.Heartbeat
+)
+
+// CheckBucket checks a bucket, or all members of a set. One that cannot be checked does not fail
+// the others: its report says why.
+func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
+	name, err := web.PathName[wire.FrameDBID](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	members, err := s.cfg.Control.BucketsNamed(c, name)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if s.cfg.Buckets == nil {
+		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only an agent checks a bucket")
+	}
+
+	check := func(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
+		if node := p.Bodies.Node; node != "" && node != s.cfg.Node && !query.Has("local") {
+			return s.checkOnItsNode(ctx, c, p, progress)
+		}
+		return s.cfg.Buckets.Check(ctx, p, progress)
+	}
+
+	return streamWork(s, s.checks, c, wire.BackupName(name), func(ctx context.Context, show func(backup.Progress)) ([]wire.BucketCheck, error) {
+		reports := make([]wire.BucketCheck, len(members))
+		sum := progressSum{show: show}
+
+		var group errgroup.Group
+		group.SetLimit(parallelMembers)
+		for i, p := range members {
+			group.Go(func() error {
+				report, err := check(ctx, p, sum.part())
+				if err != nil {
+					report.Bucket, report.Incomplete = p.ID, wire.AsError(err).Message
+				}
+
+				reports[i] = report
+				return ctx.Err()
+			})
+		}
+		return reports, group.Wait()
+	})
+}
+
+// checkOnItsNode forwards the check to the agent that has the files.
+func (s *Service) checkOnItsNode(ctx context.Context, c *gin.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	watchdog := time.AfterFunc(maxSilence, cancel)
+	defer watchdog.Stop()
+
+	body, err := s.cfg.Control.ForwardStream(ctx, c.Request, p.Bodies.Node, "/v1/buckets/"+url.PathEscape(string(p.ID))+"/check")
+	if err != nil {
+		return wire.BucketCheck{}, err
+	}
+	defer body.Close()
+
+	for lines := json.NewDecoder(body); ; watchdog.Reset(maxSilence) {
+		var line wire.BackupLine[[]wire.BucketCheck]
+		err := lines.Decode(&line)
+
+		switch {
+		case err != nil:
+			return wire.BucketCheck{}, wire.Errorf(wire.CodeUnavailable, "node %s has stopped answering: %v", p.Bodies.Node, err)
+		case line.Failure != nil:
+			return wire.BucketCheck{}, &line.Failure.Error
+		case line.Result != nil && len(*line.Result) == 1:
+			return (*line.Result)[0], nil
+		case line.Progress != nil:
+			progress(*line.Progress)
+		}
+	}
+}
+
+// progressSum adds up the progress of concurrent parts.
+type progressSum struct {
+	show func(backup.Progress)
+
+	mu  sync.Mutex
+	sum backup.Progress // guarded by mu
+}
+
+// part returns the function with which one more part reports.
+func (s *progressSum) part() func(wire.BackupProgress) {
+	var last wire.BackupProgress
+
+	return func(now wire.BackupProgress) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+
+		s.sum.Objects += now.Objects - last.Objects
+		s.sum.Bytes += now.Bytes - last.Bytes
+		s.sum.TotalObjects += now.TotalObjects - last.TotalObjects
+		s.sum.TotalBytes += now.TotalBytes - last.TotalBytes
+		last = now
+		s.show(s.sum)
+	}
+}
