@@ -253,7 +253,8 @@ class Objects:
         names = ("checksum", "created", "modified", "expires")
         fields: dict[str, Any] = {name: headers.get(f"X-Framedb-{name}", "") for name in names}
         content_type = header_text(headers.get("Content-Type", ""))
-        return ObjectInfo(key, int(headers["Content-Length"]), content_type=content_type, meta=user, **fields)
+        size = int(headers["Content-Length"])
+        return ObjectInfo(key, size, content_type=content_type, meta=user, damaged=False, **fields)
 
     def list(self, prefix: str = "") -> Iterator[ObjectInfo]:
         """Yield the objects whose keys begin with the prefix."""
