@@ -53,7 +53,7 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 				t.Errorf("%s: %s", args[0], o.stdout)
 			}
 		}
-		if got := read(t, filepath.Join(back, "7")); requests.Load() != 3 || string(got) != "new" { // PUT, HEAD and GET
+		if got := read(t, filepath.Join(back, "7")); requests.Load() != 2 || string(got) != "new" { // PUT and GET
 			t.Errorf("%d requests for single objects; the file has %q", requests.Load(), got)
 		}
 	})

@@ -96,11 +96,11 @@ func TestObjectGetReadsAFolderFromTars(t *testing.T) {
 		},
 		"deleted": {
 			proxy:   &tarProxy{before: func() { rdb.Del(t.Context(), "deleted/1/0") }},
-			missing: "1/0", tars: 1, sent: count - 1,
+			missing: "1/0", tars: 1, singles: 1, sent: count - 1,
 		},
 		"damaged": {
 			proxy:   &tarProxy{before: func() { rdb.HSet(t.Context(), "framedb:object:damaged/1/0", "size", "?") }},
-			missing: "1/0", stderr: "hot/damaged/1/0: ", tars: 2, sent: count - 1,
+			missing: "1/0", stderr: "hot/damaged/1/0: ", tars: 2, singles: 1, sent: count - 1,
 		},
 	} {
 		t.Run(label, func(t *testing.T) {
