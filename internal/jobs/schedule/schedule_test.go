@@ -1,0 +1,304 @@
+package schedule_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+)
+
+// world follows a Scheduler's plans, as a coordinator and its workers would.
+type world struct {
+	*schedule.Scheduler
+	holds    map[schedule.WorkerID][]schedule.Task
+	recalled []schedule.Lease
+	stopped  map[schedule.WorkerID]string
+	stored   map[objects.Key]schedule.Record
+}
+
+// newWorld has a bucket on each node, named as the node.
+func newWorld(nodes ...wire.NodeName) *world {
+	w := &world{
+		Scheduler: schedule.New(), holds: map[schedule.WorkerID][]schedule.Task{},
+		stopped: map[schedule.WorkerID]string{}, stored: map[objects.Key]schedule.Record{},
+	}
+	for _, node := range nodes {
+		w.AddBucket(wire.FrameDBID(node), node)
+		w.SetSupplying(wire.FrameDBID(node), false)
+	}
+	return w
+}
+
+func (w *world) offer(node wire.NodeName, prefix string, count int, isRetry bool) {
+	for i := range count {
+		ref := schedule.Ref{Bucket: wire.FrameDBID(node), Key: objects.Key(fmt.Sprint(prefix, i))}
+		w.Offer(schedule.Task{Ref: ref, Node: node, Retry: isRetry})
+	}
+}
+
+// settle carries out plans until there is nothing to do.
+func (w *world) settle() {
+	for {
+		plan := w.Plan()
+		for _, a := range plan.Assign {
+			w.holds[a.Worker] = append(w.holds[a.Worker], a.Tasks...)
+		}
+		w.recalled = append(w.recalled, plan.Recall...)
+		for _, stop := range plan.Stop {
+			w.stopped[stop.Worker] = stop.Reason
+			delete(w.holds, stop.Worker)
+		}
+
+		for _, record := range plan.Write {
+			w.stored[record.Task.Key] = record
+			if record.State == schedule.Cleared {
+				delete(w.stored, record.Task.Key)
+			}
+			w.Written(record.Task.Ref)
+		}
+		if len(plan.Write) == 0 {
+			return
+		}
+	}
+}
+
+func (w *world) join(id schedule.WorkerID, node wire.NodeName, batch int) {
+	w.Join(id, node, batch, false, nil)
+	w.settle()
+}
+
+// start begins a worker's next tasks.
+func (w *world) start(id schedule.WorkerID, count int) (refs []schedule.Ref) {
+	for _, task := range w.holds[id][:count] {
+		refs = append(refs, task.Ref)
+	}
+	w.holds[id] = w.holds[id][count:]
+
+	w.Start(id, refs, time.Time{})
+	w.settle()
+	return refs
+}
+
+// step processes a worker's next task, if it has one. A key with "bad" in it fails.
+func (w *world) step(id schedule.WorkerID, isBroken bool) (key objects.Key) {
+	if len(w.holds[id]) == 0 {
+		return ""
+	}
+
+	ref := w.start(id, 1)[0]
+	if isBroken || strings.Contains(string(ref.Key), "bad") {
+		w.Fail(id, ref, schedule.Cause{Message: "no"})
+	} else {
+		w.Answer(id, ref)
+		w.Stored(id, ref)
+	}
+	w.settle()
+	return ref.Key
+}
+
+func (w *world) drain(id schedule.WorkerID) (keys []objects.Key) {
+	for key := w.step(id, false); key != ""; key = w.step(id, false) {
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+func (w *world) count(state schedule.State) (n int) {
+	for _, record := range w.stored {
+		if record.State == state {
+			n++
+		}
+	}
+	return n
+}
+
+func TestFailureIsTriedThreeTimesOnOtherWorkersFirst(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "bad", 1, false)
+	w.join(1, "n1", 1)
+	w.join(2, "n1", 1)
+
+	if first, again := w.step(1, false), w.step(1, false); first != "bad0" || again != "" {
+		t.Fatalf("got %q and %q on worker 1, want one attempt before worker 2 has had one", first, again)
+	}
+	if attempts := len(w.drain(2)) + len(w.drain(1)); attempts != 2 {
+		t.Errorf("got %d further attempts, want 2", attempts)
+	}
+	if got := w.stored["bad0"]; got.State != schedule.Failed || got.Cause.Node != "n1" || w.Tally("n1").Failed != 1 || w.Open("n1") != 0 {
+		t.Errorf("got %+v and %+v, want one stored failure", got, w.Tally("n1"))
+	}
+}
+
+func TestWorkerWhoseFirstObjectsFailIsStoppedAndBlamesNone(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "bad", 30, false)
+	w.join(1, "n1", 1)
+
+	if attempts := len(w.drain(1)); attempts != schedule.MaxStreak || w.stopped[1] == "" {
+		t.Errorf("got %d attempts and the stop %q, want a stop after %d", attempts, w.stopped[1], schedule.MaxStreak)
+	}
+	if w.count(schedule.Provisional) != schedule.MaxStreak || len(w.stored) != schedule.MaxStreak || w.Tally("n1").Failed != 0 {
+		t.Errorf("got %v, want only provisional failures", w.stored)
+	}
+}
+
+func TestWorkerIsNotStoppedByRetriesOrAfterASuccess(t *testing.T) {
+	for name, offer := range map[string]func(*world){
+		"retries":         func(w *world) { w.offer("n1", "bad", 30, true) },
+		"after a success": func(w *world) { w.offer("n1", "good", 1, false); w.offer("n1", "bad", 30, false) },
+	} {
+		w := newWorld("n1")
+		offer(w)
+		w.join(1, "n1", 1)
+		w.drain(1)
+
+		if len(w.stopped) > 0 || w.count(schedule.Failed) != 30 {
+			t.Errorf("%s: got the stops %v and %d failures, want none and 30", name, w.stopped, w.count(schedule.Failed))
+		}
+	}
+}
+
+func TestWorkerIsStoppedIfOthersFinishWhatItFails(t *testing.T) {
+	for _, c := range []struct {
+		succeedsEvery int
+		isStopped     bool
+	}{{1000, true}, {schedule.MaxStreak - 5, false}} {
+		w := newWorld("n1")
+		w.offer("n1", "good", 200, false)
+		w.join(1, "n1", 1)
+		w.join(2, "n1", 1)
+
+		for i := 0; w.Open("n1") > 0; i++ {
+			w.step(1, i%c.succeedsEvery != 0)
+			w.step(2, false)
+			w.step(2, false)
+		}
+		if isStopped := w.stopped[1] != ""; isStopped != c.isStopped || w.stopped[2] != "" || w.count(schedule.Failed) > 0 {
+			t.Errorf("a success every %d: got the stops %v and %d failures", c.succeedsEvery, w.stopped, w.count(schedule.Failed))
+		}
+	}
+}
+
+func TestCrashBlamesOnlyWhatRanAlone(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 6, false)
+	w.join(1, "n1", 2)
+	w.start(1, 2)
+	w.Crash(1)
+	w.settle()
+
+	if got := w.stored["a0"]; len(w.stored) != 2 || got.State != schedule.Crashed || got.Task.Crashes != 0 || !got.Task.Alone {
+		t.Fatalf("got %v after the death of a batch, want its two objects marked to run alone", w.stored)
+	}
+
+	for id := schedule.WorkerID(2); id < 2+schedule.MaxCrashes; id++ {
+		w.join(id, "n1", 2)
+		slices.SortFunc(w.holds[id], func(a, b schedule.Task) int { return strings.Compare(string(a.Key), string(b.Key)) })
+		if first := w.holds[id][0]; first.Key != "a0" || !first.Alone {
+			t.Fatalf("got %+v, want a0 alone", first)
+		}
+		w.start(id, 1)
+		w.Crash(id)
+		w.settle()
+	}
+
+	w.join(9, "n1", 2)
+	if done := w.drain(9); len(done) != 5 || len(w.stored) != 1 || w.stored["a0"].State != schedule.Killer {
+		t.Errorf("got %v done and the failures %v, want all but a0 done", done, w.stored)
+	}
+}
+
+func TestLeaveBlamesNothing(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 3, false)
+	w.join(1, "n1", 1)
+	w.start(1, 1)
+	w.Leave(1)
+	w.join(2, "n1", 1)
+
+	if len(w.stored) > 0 || len(w.drain(2)) != 3 {
+		t.Errorf("got the failures %v and %d open objects, want none", w.stored, w.Open("n1"))
+	}
+}
+
+func TestTimeOutTakesAllFromAWorkerUntilItResumes(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 3, false)
+	w.join(1, "n1", 1)
+
+	for attempt := range schedule.MaxAttempts {
+		w.Start(1, []schedule.Ref{{Bucket: "n1", Key: "a0"}}, time.Time{})
+		w.TimeOut(1, schedule.Cause{Message: "too long"})
+		delete(w.holds, 1)
+		w.settle()
+		if w.Holds(1) != 0 {
+			t.Fatalf("attempt %d: got %d objects on a hanging worker", attempt, w.Holds(1))
+		}
+
+		w.Resume(1)
+		w.settle()
+		for len(w.holds[1]) > 0 && w.holds[1][0].Key != "a0" {
+			w.step(1, false)
+		}
+	}
+
+	if got := w.stored["a0"]; got.State != schedule.Failed || got.Cause.Message != "too long" || w.Tally("n1").Done != 2 {
+		t.Errorf("got %+v and %+v, want a0 failed and the others done", got, w.Tally("n1"))
+	}
+}
+
+func TestIdleWorkerGetsWhatAnotherHasFetchedAhead(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "video", 3, false)
+	w.join(1, "n1", 1)
+	w.start(1, 1)
+	w.join(2, "n2", 1)
+	w.settle()
+
+	if len(w.recalled) != 1 || w.recalled[0].Key != "video2" {
+		t.Fatalf("got the recalls %v, want one of the last video", w.recalled)
+	}
+
+	w.Return(1, w.recalled[0].Ref)
+	w.settle()
+	if w.Holds(1) != 2 || w.Holds(2) != 1 {
+		t.Errorf("got %d and %d objects, want 2 and 1", w.Holds(1), w.Holds(2))
+	}
+}
+
+func TestWorkerTakesItsOwnNodeFirst(t *testing.T) {
+	w := newWorld("n1", "n2")
+	w.offer("n2", "far", 2, false)
+	w.SetSupplying("n1", true)
+	w.join(1, "n1", 1)
+	if w.Holds(1) > 0 {
+		t.Fatalf("got %v while the worker's own bucket is being listed", w.holds[1])
+	}
+
+	w.offer("n1", "near", 5, false)
+	w.SetSupplying("n1", false)
+	w.settle()
+
+	want := []objects.Key{"near0", "near1", "near2", "near3", "near4", "far0", "far1"}
+	if got := w.drain(1); !slices.Equal(got, want) || w.Tally("n1").ReadLocally != 5 || w.Tally("n2").ReadRemotely != 2 {
+		t.Errorf("got %v, %+v and %+v, want %v", got, w.Tally("n1"), w.Tally("n2"), want)
+	}
+}
+
+func TestWorkerKeepsWhatItBringsUnlessThatIsKnown(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 1, false)
+
+	known, brought := schedule.Ref{Bucket: "n1", Key: "a0"}, schedule.Ref{Bucket: "n1", Key: "b0"}
+	lost := w.Join(1, "n1", 1, true, []schedule.Task{{Ref: known}, {Ref: brought}})
+	w.offer("n1", "b", 1, false)
+
+	if !slices.Equal(lost, []schedule.Ref{known}) || w.Holds(1) != 1 || w.Queued("n1") != 1 {
+		t.Errorf("got %v lost, %d held and %d queued, want a0 lost and queued, and b0 held", lost, w.Holds(1), w.Queued("n1"))
+	}
+}
