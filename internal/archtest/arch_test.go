@@ -39,10 +39,10 @@ var layers = []struct {
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
 	{"internal/testkit", []string{"internal/jobwire", "client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "internal/objectcache", "raftstore"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
-	{"internal/backup", []string{"client", "internal/textfile"}, "it copies objects, whatever keeps them"},
+	{"internal/backup", []string{"client", "internal/s3client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video"}, "it measures what a user's program sees"},
 	{"internal/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
-	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/findings", "internal/objectcache", "internal/peerauth", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
+	{"internal/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/bodies", "internal/buffers", "internal/findings", "internal/objectcache", "internal/peerauth", "internal/s3client", "raftstore/state"}, "it reaches the bodies, and leaves HTTP routes to the API"},
 	{"internal/jobwire", []string{"client/wire"}, "workers and agents speak the same protocol"},
 	{"internal/jobs/schedule", []string{"client/objects", "client/wire"}, "it only decides, from what it is told"},
 	{"internal/jobs", []string{"client/objects", "client/wire", "internal/bodies", "internal/jobwire", "internal/keysource", "internal/objectdir", "raftstore/state"}, "a job uses neither Redis nor the groups, and leaves HTTP to the API"},
@@ -77,6 +77,7 @@ var layers = []struct {
 	{"internal/leanread", nil, "the API asks for what the object stores do"},
 	{"internal/peerauth", nil, "it signs requests, whatever they mean"},
 	{"internal/retry", nil, "every package may import it"},
+	{"internal/s3client", []string{"client/wire", "internal/textfile"}, "it reaches S3, whatever is stored there"},
 	{"internal/textfile", nil, "it reads files, whatever they mean"},
 	{"internal/units", nil, "every package may import it"},
 	{"internal/sqlconn", nil, "it connects to a database, whatever is stored there"},
@@ -100,7 +101,7 @@ var restrictedImports = []struct{ library, folder, reason string }{
 	{"k8s.io", "deploy/kubernetes", "nobody else inherits Kubernetes' modules"},
 	{"sigs.k8s.io/kustomize", "deploy/kustomize", "manifests are rendered in one place"},
 	{"github.com/spf13/cobra", "agent/cli", "commands are in one place"},
-	{"github.com/minio/minio-go", "internal/backup", "backups are the only client of S3; tests and benchmarks use it to call the S3 endpoint"},
+	{"github.com/minio/minio-go", "internal/s3client", "keys and errors of S3 are handled in one place; backups add their calls, and tests and benchmarks use it to call the S3 endpoint"},
 }
 
 func TestImportsPointDownwards(t *testing.T) {
@@ -169,7 +170,7 @@ func checkAPI(t *testing.T, file, folder, path string) {
 func checkRestricted(t *testing.T, file, folder, path string) {
 	for _, k := range restrictedImports {
 		alsoAllowed := k.library == "github.com/spf13/cobra" && (folder == "agent" || folder == "agent/internal/commands" || isBelow(folder, "internal/systemtest")) || isBelow(folder, "internal/testkit")
-		if k.library == "github.com/minio/minio-go" && (strings.HasSuffix(file, "_test.go") || folder == "internal/bench") {
+		if k.library == "github.com/minio/minio-go" && (strings.HasSuffix(file, "_test.go") || folder == "internal/backup" || folder == "internal/bench") {
 			continue
 		}
 		if isBelow(path, k.library) && !isBelow(folder, k.folder) && !alsoAllowed {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/s3client"
 )
 
 // Config holds the optional dependencies of a Repository.
@@ -35,37 +36,24 @@ type Repository struct {
 //
 // Errors: those of Target.Validate.
 func New(t Target, cfg Config) (*Repository, error) {
-	if err := t.Validate(); err != nil {
-		return nil, err
-	}
-	core, transport, err := t.client()
+	client, err := s3client.New(t, requestTries)
 	if err != nil {
 		return nil, err
 	}
 	r := &Repository{
-		s3:  &bucket{core: core, transport: transport, name: t.Bucket},
+		s3: &bucket{client}, root: client.Root,
 		log: cfg.Logger, metrics: cfg.Metrics,
 	}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
 	r.log = r.log.With("target", t.Name)
-	if t.Prefix != "" {
-		r.root = trimSlash(t.Prefix) + "/"
-	}
 	r.bufs.New = func() any { b := make([]byte, PieceSize); return &b }
 	return r, nil
 }
 
-func trimSlash(s string) string {
-	if s[len(s)-1] == '/' {
-		return s[:len(s)-1]
-	}
-	return s
-}
-
 // Close closes idle connections.
-func (r *Repository) Close() { r.s3.close() }
+func (r *Repository) Close() { r.s3.Close() }
 
 // Check tests the target by writing, reading, listing and removing an object.
 func (r *Repository) Check(ctx context.Context) error {

@@ -3,10 +3,8 @@ package backup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"iter"
-	"net/http"
 	"path"
 	"time"
 
@@ -15,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/s3client"
 )
 
 // requestTries limits the attempts at a request that gets a server error or no response.
@@ -24,11 +23,7 @@ const requestTries = 12
 // bucket reads and writes whole S3 objects. Each upload is small (see PieceSize) and
 // carries its MD5, so S3 rejects damage in transit. There are no multipart uploads, so
 // none can be abandoned.
-type bucket struct {
-	core      *minio.Core
-	transport *http.Transport
-	name      string
-}
+type bucket struct{ *s3client.Client }
 
 // stored is one object of a listing.
 type stored struct {
@@ -48,7 +43,7 @@ func (b *bucket) put(ctx context.Context, key string, data []byte, ifAbsent bool
 		if err == nil {
 			return tag, nil
 		}
-		failure := b.fail(ctx, key, err)
+		failure := b.Fail(ctx, key, err)
 		if !retryableCodes[minio.ToErrorResponse(err).Code] {
 			failure = backoff.Permanent(failure)
 		}
@@ -67,7 +62,7 @@ func (b *bucket) putOnce(ctx context.Context, key string, data []byte, ifAbsent 
 	if ifAbsent {
 		opts.SetMatchETagExcept("*")
 	}
-	info, err := b.core.Client.PutObject(ctx, b.name, key, bytes.NewReader(data), int64(len(data)), opts)
+	info, err := b.Core.Client.PutObject(ctx, b.Bucket, key, bytes.NewReader(data), int64(len(data)), opts)
 	if ifAbsent && minio.ToErrorResponse(err).Code == "NotImplemented" {
 		return b.putOnce(ctx, key, data, false)
 	}
@@ -98,13 +93,13 @@ func (b *bucket) get(ctx context.Context, key string, buf []byte, limit int64) (
 			break
 		}
 	}
-	return data, modified, b.fail(ctx, key, err)
+	return data, modified, b.Fail(ctx, key, err)
 }
 
 // getOnce makes one attempt. complete is false if the body was interrupted, so that a retry
 // may help.
 func (b *bucket) getOnce(ctx context.Context, key string, buf []byte, limit int64) (_ []byte, _ time.Time, complete bool, _ error) {
-	body, info, _, err := b.core.GetObject(ctx, b.name, key, minio.GetObjectOptions{})
+	body, info, _, err := b.Core.GetObject(ctx, b.Bucket, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, time.Time{}, true, err
 	}
@@ -127,9 +122,9 @@ func (b *bucket) list(ctx context.Context, prefix string) iter.Seq2[stored, erro
 	return func(yield func(stored, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		for o := range b.core.Client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		for o := range b.Core.Client.ListObjectsIter(ctx, b.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
 			if o.Err != nil {
-				yield(stored{}, b.fail(ctx, prefix, o.Err))
+				yield(stored{}, b.Fail(ctx, prefix, o.Err))
 				return
 			}
 			s := stored{key: o.Key[min(len(prefix), len(o.Key)):], size: o.Size, etag: parseETag(o.ETag), modified: o.LastModified}
@@ -143,9 +138,9 @@ func (b *bucket) list(ctx context.Context, prefix string) iter.Seq2[stored, erro
 // folders returns the names of the folders directly under prefix.
 func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 	var names []string
-	for o := range b.core.Client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix}) {
+	for o := range b.Core.Client.ListObjectsIter(ctx, b.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		if o.Err != nil {
-			return nil, b.fail(ctx, prefix, o.Err)
+			return nil, b.Fail(ctx, prefix, o.Err)
 		}
 		if o.Key != prefix && o.Key[len(o.Key)-1] == '/' {
 			names = append(names, path.Base(o.Key))
@@ -156,28 +151,13 @@ func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 
 // remove deletes an object. A missing object is not an error.
 func (b *bucket) remove(ctx context.Context, key string) error {
-	err := b.fail(ctx, key, b.core.RemoveObject(ctx, b.name, key, minio.RemoveObjectOptions{}))
+	err := b.Fail(ctx, key, b.Core.RemoveObject(ctx, b.Bucket, key, minio.RemoveObjectOptions{}))
 	if wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "" {
 		return nil
 	}
 	return err
 }
 
-func (b *bucket) close() { b.transport.CloseIdleConnections() }
-
-// fail converts an error of the S3 client to a *wire.Error, whose Field names the field of
-// Target to check, if any.
-func (b *bucket) fail(ctx context.Context, key string, err error) error {
-	var known *wire.Error
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return wire.Errorf(wire.CodeTimeout, "%s: timed out", key)
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case errors.As(err, &known):
-		return err
-	}
-	return b.translate(key, err)
-}
+// retryableCodes holds the 409 codes with which S3 asks for a retry. The S3 client does not
+// retry them, and they do not imply that the key exists.
+var retryableCodes = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true}

@@ -1,4 +1,4 @@
-package backup
+package s3client
 
 import (
 	"crypto/tls"
@@ -46,10 +46,6 @@ var faults = map[string]fault{
 	"XMinioAdminBucketQuotaExceeded": {wire.CodeDiskFull, "bucket", "the quota of the bucket is used up"},
 }
 
-// retryableCodes holds the 409 codes with which S3 asks for a retry. The S3 client does not
-// retry them, and they do not imply that the key exists.
-var retryableCodes = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true}
-
 func byStatus(status int) fault {
 	switch {
 	case status == http.StatusInsufficientStorage:
@@ -68,7 +64,7 @@ func byStatus(status int) fault {
 
 // translate assigns a code to an error of the S3 client. Such errors contain bucket names
 // and keys, but never a secret.
-func (b *bucket) translate(key string, err error) error {
+func (c *Client) translate(key string, err error) error {
 	var res minio.ErrorResponse
 	var untrusted *tls.CertificateVerificationError
 	f := fault{wire.CodeUnavailable, "endpoint", "S3 does not answer"}
@@ -81,7 +77,7 @@ func (b *bucket) translate(key string, err error) error {
 	case errors.As(err, &untrusted):
 		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
 	}
-	e := wire.Errorf(f.code, "%s (bucket %q, key %q: %v)", f.message, b.name, key, err)
+	e := wire.Errorf(f.code, "%s (bucket %q, key %q: %v)", f.message, c.Bucket, key, err)
 	if f.field == "" {
 		return e
 	}

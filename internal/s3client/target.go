@@ -1,0 +1,197 @@
+package s3client
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/textfile"
+)
+
+// Target is a location in S3-compatible storage. It holds the paths of the key files
+// rather than the keys. The files are read for each request, so the keys can be rotated.
+// The keys never appear in errors or logs.
+type Target struct {
+	// Name identifies the target: 1 to 63 lower-case letters, digits and '-'.
+	Name string `json:"name"`
+	// Endpoint is host or host:port of the S3 server.
+	Endpoint string `json:"endpoint"`
+	// Bucket must exist, and must not expire or archive objects.
+	Bucket string `json:"bucket"`
+	// Prefix is put before all keys in the bucket; empty for none.
+	Prefix string `json:"prefix,omitempty"`
+	// Region is the bucket's region. The default is us-east-1, which most servers other than
+	// Amazon's accept.
+	Region string `json:"region,omitempty"`
+	// AccessKeyFile and SecretKeyFile are the paths of files that hold one key each. White
+	// space around the key is ignored.
+	AccessKeyFile string `json:"access_key_file"`
+	SecretKeyFile string `json:"secret_key_file"`
+	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
+	CAFile string `json:"ca_file,omitempty"`
+	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
+	// change whatever request signatures do not cover.
+	Insecure bool `json:"insecure,omitempty"`
+}
+
+const (
+	defaultRegion = "us-east-1"
+	maxPrefix     = 512
+	maxKeyFile    = 4 << 10
+)
+
+var (
+	targetName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	regionName = regexp.MustCompile(`^[A-Za-z0-9][-A-Za-z0-9_]{0,62}$`)
+)
+
+// Validate checks only the syntax.
+//
+// Errors: ErrInvalidArgument, with Field set to the JSON name of the invalid field.
+func (t Target) Validate() error {
+	switch {
+	case !targetName.MatchString(t.Name):
+		return invalid("name", "give 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit")
+	case t.checkEndpoint() != "":
+		return invalid("endpoint", "%s", t.checkEndpoint())
+	case t.Bucket == "":
+		return invalid("bucket", "give the name of an existing bucket")
+	case t.Region != "" && !regionName.MatchString(t.Region):
+		return invalid("region", "%q is not the name of a region, such as %s", t.Region, defaultRegion)
+	case t.AccessKeyFile == "":
+		return invalid("access_key_file", "give the path of a file that holds the access key")
+	case t.SecretKeyFile == "":
+		return invalid("secret_key_file", "give the path of a file that holds the secret key")
+	case t.CAFile != "" && t.Insecure:
+		return invalid("ca_file", "plain HTTP uses no CA: remove either ca_file or insecure")
+	}
+	if err := s3utils.CheckValidBucketNameStrict(t.Bucket); err != nil {
+		return invalid("bucket", "%q is not a valid bucket name: %v", t.Bucket, err)
+	}
+	return checkPrefix(t.Prefix)
+}
+
+func (t Target) checkEndpoint() string {
+	if strings.Contains(t.Endpoint, "://") || strings.Contains(t.Endpoint, "/") {
+		return "give host or host:port without a scheme or path; set insecure for plain HTTP"
+	}
+	u, err := url.Parse("https://" + t.Endpoint)
+	if err != nil || u.Host != t.Endpoint || u.Hostname() == "" || u.User != nil {
+		return "give host or host:port"
+	}
+	if _, port, err := net.SplitHostPort(t.Endpoint); err == nil && port == "" {
+		return "give a port after the ':'"
+	}
+	return ""
+}
+
+func checkPrefix(p string) error {
+	if len(p) > maxPrefix || !utf8.ValidString(p) || strings.IndexFunc(p, unicode.IsControl) >= 0 {
+		return invalid("prefix", "give at most %d bytes of printable UTF-8", maxPrefix)
+	}
+	if p == "" {
+		return nil
+	}
+	for part := range strings.SplitSeq(strings.TrimSuffix(p, "/"), "/") {
+		if part == "" || part == "." || part == ".." {
+			return invalid("prefix", "%q has a segment that is empty, '.' or '..'", p)
+		}
+	}
+	return nil
+}
+
+func invalid(field, format string, args ...any) error {
+	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, format, args...))
+}
+
+// client makes the S3 client; it does not dial.
+func (t Target) client(tries int) (*minio.Core, *http.Transport, error) {
+	transport, err := minio.DefaultTransport(!t.Insecure)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t.CAFile != "" {
+		pool, err := t.roots()
+		if err != nil {
+			return nil, nil, err
+		}
+		if transport.TLSClientConfig == nil {
+			transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
+		}
+		transport.TLSClientConfig.RootCAs = pool
+	}
+	region := t.Region
+	if region == "" {
+		region = defaultRegion
+	}
+	core, err := minio.NewCore(t.Endpoint, &minio.Options{
+		Creds: credentials.New(keyFiles{t}), Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
+	})
+	if err != nil {
+		return nil, nil, invalid("endpoint", "%v", err)
+	}
+	return core, transport, nil
+}
+
+func (t Target) roots() (*x509.CertPool, error) {
+	pool, err := x509.SystemCertPool()
+	if err != nil {
+		pool = x509.NewCertPool()
+	}
+	pem, err := textfile.Read(t.CAFile)
+	if err != nil {
+		return nil, invalid("ca_file", "%v", err)
+	}
+	if !pool.AppendCertsFromPEM(pem) {
+		return nil, invalid("ca_file", "the file contains no PEM certificate")
+	}
+	return pool, nil
+}
+
+// keyFiles reads the keys for each request.
+type keyFiles struct{ target Target }
+
+func (k keyFiles) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return k.Retrieve()
+}
+
+func (k keyFiles) Retrieve() (credentials.Value, error) {
+	access, err := readKey("access_key_file", k.target.AccessKeyFile)
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	secret, err := readKey("secret_key_file", k.target.SecretKeyFile)
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	return credentials.Value{AccessKeyID: access, SecretAccessKey: secret, SignerType: credentials.SignatureV4}, nil
+}
+
+// IsExpired always returns true, so that the S3 client reads the keys for each request.
+func (k keyFiles) IsExpired() bool { return true }
+
+func readKey(field, path string) (string, error) {
+	data, err := textfile.Read(path)
+	if err != nil {
+		return "", invalid(field, "%v", err)
+	}
+	word := bytes.TrimSpace(data)
+	if len(data) > maxKeyFile || len(word) == 0 || bytes.ContainsFunc(word, notInKey) {
+		return "", invalid(field, "%s does not hold one word of printable ASCII", path)
+	}
+	return string(word), nil
+}
+
+func notInKey(r rune) bool { return r <= ' ' || r > '~' }
