@@ -12,6 +12,11 @@ import (
 )
 
 func (a *agent) openBuckets(context.Context) error {
+	stores, err := buckets.NewStores(a.cfg.Stores)
+	if err != nil {
+		return err
+	}
+
 	cache, err := a.loadCache()
 	if err != nil {
 		return err
@@ -20,7 +25,7 @@ func (a *agent) openBuckets(context.Context) error {
 	network := a.network()
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
-		Password: a.password, Cache: cache,
+		Password: a.password, Cache: cache, Stores: stores,
 	})
 
 	a.lifecycle.started("buckets", func(context.Context) error {

@@ -929,7 +929,10 @@ paths:
       operationId: removeStorage
       tags: [storage]
       summary: Remove a persistent instance with its data and wait until it is gone
-      parameters: *mutating
+      parameters:
+        - {$ref: '#/components/parameters/key'}
+        - {$ref: '#/components/parameters/wait'}
+        - &keepData {name: keep_data, in: query, schema: {type: boolean}, description: "leave a bucket's bodies and its external tables where they are; it also ends a removal that cannot reach them"}
       responses: {'200': *oneStorage, default: *failure}
   /v1/buckets:
     get:
@@ -3418,6 +3421,7 @@ components:
             version: {type: string}
             url: {type: string, description: 'mysql://host:port, without credentials; of several external addresses, the active one'}
             address_reason: {type: string, description: 'which of several external addresses are down, and why'}
+            keep_data: {type: boolean, description: a bucket is being removed without its bodies and its external tables}
             socket: {type: string, description: "the server's unix socket on node"}
             node: {$ref: '#/components/schemas/NodeName'}
             ready: {$ref: '#/components/schemas/StorageReplicas'}

@@ -186,7 +186,7 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 		w.backUp(*in.Row.Backup)
 		return nil
 	case Purge:
-		return w.purge(ctx, &in.Row)
+		return w.purge(ctx, in, secret)
 	}
 	return fmt.Errorf("unknown action %T", a)
 }
@@ -216,11 +216,9 @@ func (p *Past) failed(err error) {
 	}
 }
 
-func (w *worker) purge(ctx context.Context, row *wire.PersistentInstance) error {
-	if buckets := w.bucketsFor(row); buckets != nil {
-		if err := buckets.RemoveBucket(ctx, row); err != nil {
-			return err
-		}
+func (w *worker) purge(ctx context.Context, in *Input, secret state.Secret) error {
+	if err := w.removeBucket(ctx, in, secret); err != nil {
+		return err
 	}
 	if err := w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID); err != nil {
 		return err

@@ -152,6 +152,8 @@ type StorageStatus struct {
 	URL string `json:"url,omitempty"`
 	// AddressReason names the external addresses that are down, and why, if there are several.
 	AddressReason string `json:"address_reason,omitempty"`
+	// KeepData says that a bucket is being removed without its bodies and its external tables.
+	KeepData bool `json:"keep_data,omitempty"`
 	// Socket is the server's unix socket on Node, empty where there is none.
 	Socket string `json:"socket,omitempty"`
 	// Node is the server's node, if it runs on a single one.

@@ -213,7 +213,7 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 			return Report{}, exists(br.id, h.Name)
 		}
 	}
-	if err := br.location.s3.remove(ctx, br.location.runDir()+br.run.String()); err != nil {
+	if err := br.location.s3.Delete(ctx, br.location.runDir()+br.run.String()); err != nil {
 		br.repo.log.Warn("cannot remove the heartbeat of a finished backup; a sweep will remove it", "error", err)
 	}
 	return Report{Summary: h.Summary, Sent: br.tracker.snapshot().Transferred, Gone: br.gone.Load()}, nil

@@ -105,7 +105,7 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 	if code := wire.CodeOf(err); err != nil && code != wire.CodeCorrupt && code != wire.CodeConflict {
 		return err
 	}
-	if err := loc.s3.remove(ctx, loc.headKey(name)); err != nil {
+	if err := loc.s3.Delete(ctx, loc.headKey(name)); err != nil {
 		return err
 	}
 	r.log.Info("backup deleted", "framedb", id, "backup", name)

@@ -70,7 +70,7 @@ func (r *Repository) Check(ctx context.Context) error {
 			err = lerr
 		}
 	}
-	if rerr := r.s3.remove(ctx, key); err == nil {
+	if rerr := r.s3.Delete(ctx, key); err == nil {
 		err = rerr
 	}
 	return err

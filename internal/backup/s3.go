@@ -149,15 +149,6 @@ func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 	return names, nil
 }
 
-// remove deletes an object. A missing object is not an error.
-func (b *bucket) remove(ctx context.Context, key string) error {
-	err := b.Fail(ctx, key, b.Core.RemoveObject(ctx, b.Bucket, key, minio.RemoveObjectOptions{}))
-	if wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "" {
-		return nil
-	}
-	return err
-}
-
 // retryableCodes holds the 409 codes with which S3 asks for a retry. The S3 client does not
 // retry them, and they do not imply that the key exists.
 var retryableCodes = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true}

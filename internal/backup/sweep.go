@@ -53,7 +53,7 @@ func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, gr
 		s.Marked += len(batch)
 	}
 	err = each(ctx, DefaultParallel, func(send func(piece) error) error { return sendAll(toDrop, send) },
-		func(ctx context.Context, pc piece) error { return loc.s3.remove(ctx, loc.data()+pc.key()) })
+		func(ctx context.Context, pc piece) error { return loc.s3.Delete(ctx, loc.data()+pc.key()) })
 	if err != nil {
 		return s, err
 	}
@@ -66,7 +66,7 @@ func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, gr
 	}
 	// Remove marks after their pieces, so that an interrupted sweep can be resumed.
 	err = each(ctx, DefaultParallel, func(send func(string) error) error { return sendAll(done, send) },
-		func(ctx context.Context, key string) error { return loc.s3.remove(ctx, loc.dir+key) })
+		func(ctx context.Context, key string) error { return loc.s3.Delete(ctx, loc.dir+key) })
 	return s, err
 }
 

@@ -8,6 +8,10 @@ type Attachment struct {
 	Bucket Bucket
 	// Catalog is set when the database is open.
 	Catalog Catalog
+
+	// Bare opens the database as it is: nothing is checked or created, and only Tables may be used.
+	Bare   bool
+	Tables Tables
 }
 
 type attachmentKey struct{}

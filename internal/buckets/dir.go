@@ -63,14 +63,30 @@ func (d *Dir) Create() error {
 
 // Probe returns an ErrUnavailable unless the folder has the bucket's marker.
 func (d *Dir) Probe() error {
-	marker, err := os.ReadFile(filepath.Join(d.path, markerFile))
-	switch {
-	case errors.Is(err, fs.ErrNotExist), err == nil && string(marker) != d.marker:
-		return wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are not in %s on node %s: mount their disk, or correct the setting bodies_dir", d.id, d.path, d.node)
-	case err != nil:
-		return d.explain(err)
+	isMarked, err := d.hasMarker()
+	if err != nil || isMarked {
+		return err
 	}
-	return nil
+	return wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are not in %s on node %s: mount their disk, or correct the setting bodies_dir", d.id, d.path, d.node)
+}
+
+func (d *Dir) hasMarker() (bool, error) {
+	marker, err := os.ReadFile(filepath.Join(d.path, markerFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return string(marker) == d.marker, d.explain(err)
+}
+
+// hasBodies is also true if the folder cannot be read.
+func (d *Dir) hasBodies() bool {
+	for i := range 256 {
+		files, err := os.ReadDir(filepath.Join(d.path, fmt.Sprintf("%02x", i)))
+		if len(files) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)) {
+			return true
+		}
+	}
+	return false
 }
 
 // Destroy deletes the folder with all bodies.

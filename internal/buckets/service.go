@@ -28,6 +28,8 @@ type Config struct {
 	// MinFree is the disk space in bytes that bodies leave free.
 	MinFree int64
 	View    func() *state.View
+	// Stores may be nil.
+	Stores *Stores
 	// Password is the deployment's password, the default of an external database.
 	Password string
 	// Dial connects to another agent's API.
@@ -68,10 +70,11 @@ func New(cfg Config) *Service {
 	}}
 }
 
-// Close ends the verifications and fetches, and closes the idle connections to other agents.
+// Close ends the verifications and fetches, and closes the idle connections to other agents and stores.
 func (s *Service) Close() {
 	s.flights.close()
 	s.peers.CloseIdleConnections()
+	s.cfg.Stores.close()
 }
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open
@@ -103,7 +106,11 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Limit: Limit(p)}
 	switch node := p.Bodies.Node; node {
 	case "":
-		return nil, wire.Errorf(wire.CodeUnavailable, "node %s has no store %q: add it to that agent's setting stores", s.cfg.Node, p.Bodies.Store)
+		folder, err := s.storeFolder(p)
+		if err != nil {
+			return nil, err
+		}
+		bucket.Store, bucket.Keep = folder.watched(), storeKeep
 	case s.cfg.Node:
 		bucket.Store = s.Dir(p)
 	default:
@@ -125,10 +132,17 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 	}
 
 	return &Dir{
-		path:   filepath.Join(s.cfg.Dir, fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)),
-		marker: fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity),
+		path:   filepath.Join(s.cfg.Dir, folderName(p)),
+		marker: markerOf(p),
 		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
 	}
+}
+
+func folderName(p *wire.PersistentInstance) string {
+	return fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)
+}
+func markerOf(p *wire.PersistentInstance) string {
+	return fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity)
 }
 
 // Limit returns the bytes of objects that a bucket may hold, or 0 if it has no size.

@@ -115,6 +115,18 @@ func (s *watchedSource) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// progress tells the watchdog that the store is sending bytes that it has read earlier.
+func (s *watchedSource) progress() {
+	if !s.mu.TryLock() {
+		return // a read is in progress, which has paused the watchdog
+	}
+	defer s.mu.Unlock()
+
+	if s.r != nil {
+		s.dog.resume()
+	}
+}
+
 // withdraw waits for a read in progress, refuses further ones, and returns the reader's error.
 func (s *watchedSource) withdraw() error {
 	s.mu.Lock()

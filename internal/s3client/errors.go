@@ -71,7 +71,8 @@ func (c *Client) translate(key string, err error) error {
 	switch {
 	case errors.As(err, &res) && res.StatusCode != 0:
 		known, ok := faults[res.Code]
-		if f = known; !ok {
+		isGuessed := res.Code == minio.NoSuchKey && res.XMLName.Local == "" // from a bare 404, as a proxy sends
+		if f = known; !ok || isGuessed {
 			f = byStatus(res.StatusCode)
 		}
 	case errors.As(err, &untrusted):

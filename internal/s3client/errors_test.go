@@ -1,6 +1,7 @@
 package s3client
 
 import (
+	"encoding/xml"
 	"errors"
 	"net/http"
 	"testing"
@@ -32,7 +33,7 @@ func TestS3ErrorsAreTranslated(t *testing.T) {
 		{507, "", wire.CodeDiskFull, "endpoint"},
 		{502, "", wire.CodeUnavailable, "endpoint"},
 	} {
-		err := b.translate("k", minio.ErrorResponse{StatusCode: c.status, Code: c.s3})
+		err := b.translate("k", minio.ErrorResponse{XMLName: xml.Name{Local: "Error"}, StatusCode: c.status, Code: c.s3})
 		if wire.CodeOf(err) != c.code || wire.AsError(err).Field != c.field {
 			t.Errorf("%d %s: %v", c.status, c.s3, err)
 		}

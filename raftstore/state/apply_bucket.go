@@ -79,3 +79,16 @@ func (t *tx) checkNotASet(name wire.FrameDBID) error {
 	}
 	return nil
 }
+
+// checkKeepData refuses to promise what a removal cannot keep: a database of FrameDB's own is always
+// deleted. That is the lesser evil once a removal is stuck.
+func checkKeepData(row *wire.PersistentInstance) error {
+	switch {
+	case row.Bodies == nil:
+		return wire.InField("keep_data", wire.Errorf(wire.CodeInvalidArgument, "persistent instance %q is not a bucket: leave it out", row.ID))
+	case row.External == nil && row.Status.Phase != wire.PhaseRemoving:
+		return wire.InField("keep_data", wire.Errorf(wire.CodeConflict, "the names of bucket %q are in a database of FrameDB's own, "+
+			"which a removal deletes: back the bucket up, and remove it without this option", row.ID))
+	}
+	return nil
+}

@@ -126,7 +126,10 @@ func (t *tx) openStorage(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 
 func (c RemoveStorage) apply(t *tx) (any, error) {
 	old, err := t.storage(c.ID)
-	if err != nil || old.Status.Phase == wire.PhaseRemoving {
+	if err == nil && c.KeepData {
+		err = checkKeepData(old)
+	}
+	if err != nil || (old.Status.Phase == wire.PhaseRemoving && !c.KeepData) {
 		return old, err
 	}
 	names := t.namesLostWith(old)
@@ -149,6 +152,7 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	}
 	row := *old
 	row.Status.Phase, row.Status.Reason = wire.PhaseRemoving, ""
+	row.Status.KeepData = c.KeepData
 	t.putStorage(&row)
 	return &row, nil
 }
@@ -181,7 +185,7 @@ func (c ReportStorage) apply(t *tx) (any, error) {
 		return nil, epochError(Item{Storage: c.ID}, old.Status.Owner, old.Status.OwnerEpoch, s.OwnerEpoch)
 	}
 	if old.Status.Phase == wire.PhaseRemoving {
-		s.Phase = wire.PhaseRemoving
+		s.Phase, s.KeepData = wire.PhaseRemoving, old.Status.KeepData
 	}
 	keepAddress(&s, old)
 	if secret, ok := t.Secret(c.ID); ok && secret.Changing && s.ObservedGeneration == old.Generation {

@@ -262,6 +262,8 @@ type UpdateStorage struct {
 // an ingestion).
 type RemoveStorage struct {
 	ID wire.FrameDBID `json:"framedb_id"`
+	// KeepData leaves a bucket's data where it is, also if its removal has begun. It needs data format 6.
+	KeepData bool `json:"keep_data,omitempty"`
 }
 
 // PurgeStorage deletes a persistent instance in PhaseRemoving, after it has stopped. Epoch

@@ -68,7 +68,10 @@ func (w *Watcher) Run(ctx context.Context) {
 }
 
 func (w *Watcher) watches(row *wire.PersistentInstance) bool {
-	if row.External == nil || row.External.Fallbacks == "" || row.Status.Phase == wire.PhaseRemoving {
+	if row.External == nil || row.External.Fallbacks == "" {
+		return false
+	}
+	if row.Status.Phase == wire.PhaseRemoving && row.Bodies == nil { // a bucket's removal needs its database
 		return false
 	}
 

@@ -14,26 +14,30 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 )
 
-const backupTargetsKey = "backup_targets"
+// The keys whose values are lists of locations in S3.
+const (
+	backupTargetsKey = "backup_targets"
+	storesKey        = "stores"
+)
 
-// takeBackupTargets removes the targets from k and decodes them strictly. Inside a list,
+// takeTargets removes the targets under key from k and decodes them strictly. Inside a list,
 // koanf would accept unknown keys, and numbers in place of strings.
 //
 // Errors: ErrInvalidArgument and CodeUnknownField, with the key.
-func takeBackupTargets(k *koanf.Koanf) ([]backup.Target, error) {
-	given := k.Get(backupTargetsKey)
-	k.Delete(backupTargetsKey)
+func takeTargets(k *koanf.Koanf, key string) ([]backup.Target, error) {
+	given := k.Get(key)
+	k.Delete(key)
 	if given == nil {
 		return nil, nil
 	}
 	list, isList := given.([]any)
 	if !isList {
-		return nil, wire.InField(backupTargetsKey, wire.Errorf(wire.CodeInvalidArgument, "invalid value: give a list of targets"))
+		return nil, wire.InField(key, wire.Errorf(wire.CodeInvalidArgument, "invalid value: give a list of targets"))
 	}
 	targets := make([]backup.Target, len(list))
 	for i, item := range list {
 		if err := readTarget(item, &targets[i]); err != nil {
-			return nil, InTarget(i, err)
+			return nil, inTarget(key, i, err)
 		}
 	}
 	return targets, nil
@@ -81,9 +85,11 @@ func targetKeys() string {
 	return strings.Join(keys, " ")
 }
 
-// InTarget prefixes the field of err with the configuration key of target i.
-func InTarget(i int, err error) error {
-	at := fmt.Sprintf("%s[%d]", backupTargetsKey, i)
+// InTarget prefixes the field of err with the configuration key of backup target i.
+func InTarget(i int, err error) error { return inTarget(backupTargetsKey, i, err) }
+
+func inTarget(key string, i int, err error) error {
+	at := fmt.Sprintf("%s[%d]", key, i)
 	e := *wire.AsError(err)
 	e.Message = strings.TrimPrefix(e.Message, e.Field+": ")
 	if e.Field != "" {
@@ -93,14 +99,14 @@ func InTarget(i int, err error) error {
 	return wire.InField(at, &e)
 }
 
-// checkBackupTargets validates the targets, their key files and the uniqueness of their
+// checkTargets validates the targets, their key files and the uniqueness of their
 // names. It opens no connections.
-func checkBackupTargets(targets []backup.Target) []error {
+func checkTargets(key string, targets []backup.Target) []error {
 	var wrong []error
 	seen := map[string]bool{}
 	for i, t := range targets {
 		if err := checkTarget(t, seen[t.Name]); err != nil {
-			wrong = append(wrong, InTarget(i, err))
+			wrong = append(wrong, inTarget(key, i, err))
 		}
 		seen[t.Name] = true
 	}

@@ -56,3 +56,29 @@ func TestBackupTargetsAreChecked(t *testing.T) {
 		t.Errorf("in the environment: %v", err)
 	}
 }
+
+func TestStoresAreCheckedLikeBackupTargets(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	key := filepath.Join(dir, "key")
+	if err := os.WriteFile(key, []byte("word"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	entry := "- {name: ceph, endpoint: 'h:1', bucket: bodies, access_key_file: " + key + ", secret_key_file: " + key + "}\n"
+
+	c, err := load(t, []string{"--data-dir", dir}, nil, "stores:\n"+entry)
+	if err != nil || len(c.Stores) != 1 || c.Stores[0].Bucket != "bodies" || len(c.BackupTargets) != 0 {
+		t.Fatalf("got %+v and %v, want one store", c.Stores, err)
+	}
+
+	for file, field := range map[string]string{
+		"stores: ceph":              "stores",
+		"stores:\n" + entry + entry: "stores[1].name",
+		"stores:\n" + strings.Replace(entry, "bucket:", "buckets:", 1): "stores[0].buckets",
+		"stores:\n" + strings.Replace(entry, key, "/nonexistent", 1):   "stores[0].access_key_file",
+	} {
+		if _, err := load(t, []string{"--data-dir", dir}, nil, file); err == nil || wire.AsError(err).Field != field {
+			t.Errorf("%q: got %v, want an error in %s", file, err, field)
+		}
+	}
+}

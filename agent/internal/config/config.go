@@ -25,7 +25,7 @@ const (
 )
 
 // Config is the agent's configuration. Every key can be set in the file. All except
-// BackupTargets can be set in the environment, in upper case with the prefix FRAMEDB_ and
+// BackupTargets and Stores can be set in the environment, in upper case with the prefix FRAMEDB_ and
 // with commas between list elements. [Flags] defines flags for some. Flags override the
 // environment, which overrides the file. No key holds a secret: secrets are in the files
 // that the *_file keys name.
@@ -211,6 +211,9 @@ type Config struct {
 	// All agents need the same targets, because an instance's owner makes its scheduled
 	// backups.
 	BackupTargets []backup.Target `koanf:"backup_targets"`
+	// Stores are S3-compatible locations for the bodies of buckets, and can only be set in the file.
+	// All agents need the same stores, because each reads and writes them itself.
+	Stores []backup.Target `koanf:"stores"`
 
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `koanf:"log_level"`

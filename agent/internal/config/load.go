@@ -83,7 +83,10 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory, FFmpegDirectRead: true,
 		ObjectCache: objectcache.Automatic}
 	var err error
-	if c.BackupTargets, err = takeBackupTargets(k); err != nil {
+	if c.BackupTargets, err = takeTargets(k, backupTargetsKey); err != nil {
+		return Config{}, err
+	}
+	if c.Stores, err = takeTargets(k, storesKey); err != nil {
 		return Config{}, err
 	}
 	if err := k.Unmarshal("", &c); err != nil {

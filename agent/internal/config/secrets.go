@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
@@ -62,7 +63,7 @@ func ReadPasswords(c *Config) (p redisacl.Passwords, err error) {
 // not configured is empty.
 func SecretFiles(c *Config) []string {
 	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile, c.RedisTLSKeyFile}
-	for _, t := range c.BackupTargets {
+	for _, t := range slices.Concat(c.BackupTargets, c.Stores) {
 		files = append(files, t.SecretKeyFile)
 	}
 	return files

@@ -86,7 +86,8 @@ func (c *Config) Validate() error {
 		wrong = append(wrong, err)
 	}
 	wrong = append(wrong, c.checkTLS()...)
-	return errors.Join(append(wrong, checkBackupTargets(c.BackupTargets)...)...)
+	wrong = append(wrong, checkTargets(backupTargetsKey, c.BackupTargets)...)
+	return errors.Join(append(wrong, checkTargets(storesKey, c.Stores)...)...)
 }
 
 // checkTLS requires either all TLS files or none.

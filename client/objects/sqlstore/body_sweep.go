@@ -27,7 +27,7 @@ func (b *Backend) sweepBucket(ctx context.Context, ages objects.SweepAges, s *ob
 		if err != nil || len(dead) == 0 {
 			return err
 		}
-		if err := b.removeBodies(ctx, dead, s); err != nil {
+		if err := b.removeBodies(ctx, b.bucket.Store, dead, s); err != nil {
 			return err
 		}
 	}
@@ -51,13 +51,13 @@ func (b *Backend) versionsOlder(ctx context.Context, dead bool, age time.Duratio
 	return list[any](ctx, b, query, dead, milliseconds(age), sweepBodies)
 }
 
-func (b *Backend) removeBodies(ctx context.Context, versions []any, s *objects.Swept) error {
+func (b *Backend) removeBodies(ctx context.Context, store bodies.Store, versions []any, s *objects.Swept) error {
 	names := make([]bodies.Name, len(versions))
 	for i, v := range versions {
 		column, _ := v.([]byte)
 		copy(names[i][:], column)
 	}
-	if err := b.bucket.Store.Remove(ctx, names); err != nil {
+	if err := store.Remove(ctx, names); err != nil {
 		return err
 	}
 

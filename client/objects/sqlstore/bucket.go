@@ -2,8 +2,6 @@ package sqlstore
 
 import (
 	"context"
-	"database/sql"
-	"errors"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -25,46 +23,56 @@ var bucketTables = [...]string{
 	"CREATE TABLE IF NOT EXISTS framedb_bucket (id TINYINT NOT NULL PRIMARY KEY, name VARCHAR(255) NOT NULL, identity CHAR(16) NOT NULL)",
 }
 
-// attach makes the database that of a bucket, unless a is nil.
-func (b *Backend) attach(a *bodies.Attachment) {
-	if a != nil {
-		b.bucket, b.exclusive = &a.Bucket, true
-		a.Catalog = catalog{b}
+// attach makes the database that of a bucket, unless a is nil. It returns what is left to open it.
+func (b *Backend) attach(a *bodies.Attachment) (prepare func(context.Context) error) {
+	if a == nil {
+		return b.prepare
 	}
+
+	b.bucket, b.exclusive = &a.Bucket, true
+	if a.Bare {
+		a.Tables = bareTables{b}
+		return func(ctx context.Context) error { return b.withRetries(ctx, "connect", b.db.PingContext) }
+	}
+
+	a.Catalog = catalog{b}
+	return b.prepare
+}
+
+func isBare(ctx context.Context) bool {
+	a := bodies.AttachmentOf(ctx)
+	return a != nil && a.Bare
 }
 
 // checkStamp makes sure that the database belongs to the bucket. It stamps that of a new bucket.
 //
 // Errors: ErrConflict (it belongs to another bucket or instance), ErrUnavailable (it has no stamp).
 func (b *Backend) checkStamp(ctx context.Context) error {
-	var name, identity string
-	err := b.db.QueryRowContext(ctx, "SELECT name, identity FROM framedb_bucket WHERE id = 1").Scan(&name, &identity)
-	isBlank := errors.Is(err, sql.ErrNoRows) || noSuchTable(err)
+	found, err := b.readStamp(ctx)
 
 	switch {
-	case isBlank && b.bucket.Creating:
-		return b.stamp(ctx)
-	case isBlank:
-		return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s is not prepared. If the bucket has been ready before, "+
-			"its database was lost or replaced: restore that, or remove the bucket", b.bucket.ID)
 	case err != nil:
 		return err
-	case identity != b.bucket.Identity:
+	case found.claim == bodies.Unclaimed && b.bucket.Creating:
+		return b.stamp(ctx)
+	case found.claim == bodies.Unclaimed:
+		return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s is not prepared. If the bucket has been ready before, "+
+			"its database was lost or replaced: restore that, or remove the bucket", b.bucket.ID)
+	case found.claim == bodies.Foreign:
 		return wire.Errorf(wire.CodeConflict, "the database of bucket %s belongs to another bucket, %.100q with the identity %.100q: "+
-			"give each bucket a database of its own", b.bucket.ID, name, identity)
+			"give each bucket a database of its own. If that bucket's deployment is lost, remove this one, "+
+			"and create it under that name with --identity", b.bucket.ID, found.name, found.identity)
+	case found.claim == bodies.Removing:
+		return wire.Errorf(wire.CodeConflict, "the removal of bucket %s has begun to delete its data: remove it to delete the rest", b.bucket.ID)
 	}
 	return nil
 }
 
 func (b *Backend) stamp(ctx context.Context) error {
-	for _, table := range []string{visibleTables.rows, visibleTables.metadata} {
-		var one int
-		switch err := b.db.QueryRowContext(ctx, "SELECT 1 FROM "+table+" LIMIT 1").Scan(&one); {
-		case err == nil:
-			return wire.Errorf(wire.CodeConflict, "the database of bucket %s already has objects: give each bucket a database of its own", b.bucket.ID)
-		case !errors.Is(err, sql.ErrNoRows) && !noSuchTable(err):
-			return err
-		}
+	if hasObjects, err := b.hasRows(ctx, visibleTables.rows, visibleTables.metadata); err != nil {
+		return err
+	} else if hasObjects {
+		return wire.Errorf(wire.CodeConflict, "the database of bucket %s already has objects: give each bucket a database of its own", b.bucket.ID)
 	}
 
 	for _, create := range bucketTables {
@@ -79,7 +87,7 @@ func (b *Backend) stamp(ctx context.Context) error {
 	}
 
 	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
-	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (1, ?, ?)", string(b.bucket.ID), b.bucket.Identity)
+	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (?, ?, ?)", stampInUse, string(b.bucket.ID), b.bucket.Identity)
 	return err
 }
 

@@ -163,8 +163,8 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
-	b.attach(bodies.AttachmentOf(ctx))
-	if err := b.prepare(ctx); err != nil {
+	prepare := b.attach(bodies.AttachmentOf(ctx))
+	if err := prepare(ctx); err != nil {
 		db.Close()
 		return nil, err
 	}

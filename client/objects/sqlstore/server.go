@@ -41,7 +41,7 @@ func OpenServer(ctx context.Context, s Server, cfg Config) (*Backend, error) {
 	}
 	cfg.Connector = connector
 	b, err := Open(ctx, cfg)
-	if !errors.Is(err, wire.ErrNotFound) {
+	if !errors.Is(err, wire.ErrNotFound) || isBare(ctx) {
 		return b, err
 	}
 	if err := s.createDatabase(ctx); err != nil {

@@ -57,7 +57,7 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 func (s *Service) proposeBuckets(c *gin.Context, in *wire.CreateBucket, missing []wire.CreateStorage) (rows []wire.PersistentInstance, err error) {
 	commands := make([]state.CreateStorage, len(missing))
 	for i := range missing {
-		if _, commands[i], err = s.planStorage(missing[i]); err != nil {
+		if _, commands[i], err = s.planStorage(c.Request.Context(), missing[i]); err != nil {
 			return nil, err
 		}
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"slices"
@@ -25,7 +26,7 @@ func normalizeBucket(spec *wire.StorageSpec) {
 // completeBucket fills in what the agent chooses for a new bucket. The spec has passed Validate.
 // namesDatabase says whether the request has named the external database. Any other instance
 // stays as it is.
-func (s *Service) completeBucket(v *state.View, cmd *state.CreateStorage, namesDatabase bool) (err error) {
+func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.CreateStorage, namesDatabase bool) (err error) {
 	spec := &cmd.Spec
 	if spec.Bodies == nil {
 		return nil
@@ -38,13 +39,15 @@ func (s *Service) completeBucket(v *state.View, cmd *state.CreateStorage, namesD
 	spec.Bodies, spec.Exclusive = &bodies, true
 	bodies.Identity = cmp.Or(bodies.Identity, newIdentity())
 
-	if bodies.Store != "" {
-		return wire.InField("bodies.store", wire.Errorf(wire.CodeInvalidArgument, "the store %q is unknown: add it to the setting stores of all agents", bodies.Store))
+	switch {
+	case isNameTaken(v, cmd.ID): // Raft refuses the name, or recognizes a retry
+	case bodies.Store != "":
+		err = s.checkStore(ctx, bodies.Store)
+	default:
+		bodies.Node, err = s.nodeOfBucket(v, spec)
 	}
-	if !isNameTaken(v, cmd.ID) { // otherwise the store refuses the name, or recognizes a retry
-		if bodies.Node, err = s.nodeOfBucket(v, spec); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
 
 	switch {
@@ -54,6 +57,18 @@ func (s *Service) completeBucket(v *state.View, cmd *state.CreateStorage, namesD
 		external := *spec.External
 		external.Database = databaseOf(cmd.ID, bodies.Identity)
 		spec.External = &external
+	}
+	return nil
+}
+
+// checkStore refuses a store that this agent does not know, or cannot use.
+func (s *Service) checkStore(ctx context.Context, name string) error {
+	if s.cfg.Buckets == nil {
+		return wire.InField("bodies.store", wire.Errorf(wire.CodeInvalidArgument, "this server has no stores: leave it out"))
+	}
+
+	if err := s.cfg.Buckets.CheckStore(ctx, name); err != nil {
+		return wire.InField("bodies.store", err)
 	}
 	return nil
 }

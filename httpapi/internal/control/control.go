@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
@@ -49,6 +50,7 @@ type Config struct {
 	Sync         Synchronizer
 	Specs        Specs
 	CheckStorage func(old, spec *wire.StorageSpec) error
+	Buckets      *buckets.Service // nil has no stores
 	Sentinels    *sentinel.Client
 	Backups      Backups
 	Nodes        Nodes

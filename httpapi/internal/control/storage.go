@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"encoding/json"
 	"strings"
 
@@ -23,7 +24,7 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 	}
 	defer cancel()
 
-	requested, cmd, err := s.planStorage(in)
+	requested, cmd, err := s.planStorage(c.Request.Context(), in)
 	if err != nil {
 		return wire.PersistentInstance{}, err
 	}
@@ -31,7 +32,7 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 }
 
 // planStorage checks a request. It returns the command without and with what the agent has chosen.
-func (s *Service) planStorage(in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
+func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
 	if err := s.checkExternal(in.External); err != nil {
 		return requested, cmd, err
 	}
@@ -51,7 +52,7 @@ func (s *Service) planStorage(in wire.CreateStorage) (requested, cmd state.Creat
 
 	requested = state.CreateStorage{ID: in.ID, Spec: in.StorageSpec, Password: in.Password}
 	cmd = requested
-	if err := s.completeBucket(v, &cmd, namesDatabase); err != nil {
+	if err := s.completeBucket(ctx, v, &cmd, namesDatabase); err != nil {
 		return requested, cmd, err
 	}
 	return requested, cmd, nil
@@ -152,7 +153,11 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 	if err := RefuseSet(s.cfg.Store.View(), id); err != nil {
 		return row, false, err
 	}
-	row, index, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: id})
+	keepData, err := s.keepsData(c)
+	if err != nil {
+		return row, false, err
+	}
+	row, index, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: id, KeepData: keepData})
 	if err != nil {
 		return row, false, err
 	}
@@ -162,6 +167,20 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 		return gone
 	})
 	return row, gone, err
+}
+
+// keepsData reads ?keep_data= of a removal.
+func (s *Service) keepsData(c *gin.Context) (bool, error) {
+	q, err := web.QueryOf(c)
+	if err != nil {
+		return false, err
+	}
+
+	keepData, err := web.ParseFlag(q, "keep_data")
+	if err != nil || !keepData {
+		return false, err
+	}
+	return true, s.Require(feature.Buckets, "keep_data")
 }
 
 // PersistentIn finds a persistent instance, or returns ErrNotFound or the error of RefuseSet.

@@ -39,6 +39,8 @@ type Backend struct {
 	Direct bool
 	// Exclusive means that a row which another program has changed counts as damaged.
 	Exclusive bool
+	// InHeap means that the stored bytes are in the test's own heap, so its memory says nothing.
+	InHeap bool
 }
 
 // RawAccess accesses a Store's database directly, as another program would.
@@ -59,11 +61,13 @@ type RawAccess interface {
 
 // Run runs the suite. The tests of memory do not run in parallel with the others.
 func Run(t *testing.T, b Backend) {
-	t.Run("Memory", func(t *testing.T) {
-		store, raw := b.Open(t)
-		testMemory(t, &env{Backend: b, Store: store, RawAccess: raw, ctx: t.Context()})
-	})
-	if b.Direct {
+	if !b.InHeap {
+		t.Run("Memory", func(t *testing.T) {
+			store, raw := b.Open(t)
+			testMemory(t, &env{Backend: b, Store: store, RawAccess: raw, ctx: t.Context()})
+		})
+	}
+	if b.Direct && !b.InHeap {
 		t.Run("LeanReaders", func(t *testing.T) {
 			store, raw := b.Open(t)
 			testLeanReaders(t, &env{Backend: b, Store: store, RawAccess: raw, ctx: t.Context()})
