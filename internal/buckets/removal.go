@@ -10,8 +10,12 @@ import (
 	"github.com/framedb/framedb/internal/bodies"
 )
 
-// removalSlice is how long one round deletes bodies from a store. The next one goes on.
-const removalSlice = 20 * time.Second
+const (
+	// removalSlice is how long one round deletes bodies from a store. The next one goes on.
+	removalSlice = 20 * time.Second
+	// removalTimeout ends an attempt while its round can still report why.
+	removalTimeout = 90 * time.Second
+)
 
 // errUnfinished ends a round of a removal that makes progress.
 var errUnfinished = wire.Errorf(wire.CodeUnavailable, "its bodies are being deleted from the store")
@@ -34,7 +38,10 @@ func (s *Service) remove(ctx context.Context, p *wire.PersistentInstance, databa
 	}
 
 	r := &removal{service: s, row: p, slice: slice}
-	err := r.run(ctx, database)
+	limited, cancel := context.WithTimeout(ctx, removalTimeout)
+	defer cancel()
+
+	err := r.run(limited, database)
 	switch {
 	case err == nil || err == errUnfinished:
 		return err

@@ -74,7 +74,7 @@ func (b *inStore) useNewDatabase(database *mysqltest.Server) {
 	cfg, err := mysql.ParseDSN(b.dsn)
 	noError(b.t, err)
 
-	b.at = sqlstore.Server{Address: cfg.Addr, User: cfg.User, Password: cfg.Passwd, Database: cfg.DBName}
+	b.at = sqlstore.Server{Socket: cfg.Addr, User: cfg.User, Password: cfg.Passwd, Database: cfg.DBName}
 	b.Files = buckettest.FilesOf(b.t, b.dsn, nil)
 }
 

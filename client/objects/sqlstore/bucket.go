@@ -32,7 +32,8 @@ func (b *Backend) attach(a *bodies.Attachment) (prepare func(context.Context) er
 	b.bucket, b.exclusive = &a.Bucket, true
 	if a.Bare {
 		a.Tables = bareTables{b}
-		return func(ctx context.Context) error { return b.withRetries(ctx, "connect", b.db.PingContext) }
+		never := func() bool { return false }
+		return func(ctx context.Context) error { return b.retry(ctx, never, "connect", b.db.PingContext) }
 	}
 
 	a.Catalog = catalog{b}

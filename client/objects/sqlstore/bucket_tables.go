@@ -109,10 +109,9 @@ func (t bareTables) RemoveBodies(ctx context.Context, store bodies.Store) (int, 
 func (t bareTables) Drop(ctx context.Context) error {
 	const stampTable = "framedb_bucket"
 
-	names := []string{hiddenTables.rows, hiddenTables.metadata}
+	names := []string{hiddenTables.rows, hiddenTables.metadata, tableOf(createRoom)}
 	for _, create := range slices.Concat(tables[:], bucketTables[:]) {
-		name, _, _ := strings.Cut(strings.TrimPrefix(create, "CREATE TABLE IF NOT EXISTS "), " ")
-		if name != stampTable {
+		if name := tableOf(create); name != stampTable {
 			names = append(names, name)
 		}
 	}

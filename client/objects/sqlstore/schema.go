@@ -74,12 +74,17 @@ func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 // createMissing runs a CREATE TABLE IF NOT EXISTS, unless the table exists. On Galera, even one that
 // changes nothing stops the writes of all nodes, and aborts the table's transactions.
 func createMissing(ctx context.Context, db *sql.DB, create string) error {
-	name, _, _ := strings.Cut(strings.TrimPrefix(create, "CREATE TABLE IF NOT EXISTS "), " ")
-	_, err := db.ExecContext(ctx, "SELECT 1 FROM "+name+" LIMIT 0")
+	_, err := db.ExecContext(ctx, "SELECT 1 FROM "+tableOf(create)+" LIMIT 0")
 	if noSuchTable(err) {
 		_, err = db.ExecContext(ctx, create)
 	}
 	return err
+}
+
+// tableOf returns the table that a CREATE TABLE IF NOT EXISTS names.
+func tableOf(create string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(create, "CREATE TABLE IF NOT EXISTS "), " ")
+	return name
 }
 
 // nowMS is the server's clock in milliseconds; the session's zone is UTC.
