@@ -45,3 +45,11 @@ func (c *Client) UpdateBucket(ctx context.Context, name wire.FrameDBID, update w
 func (c *Client) RemoveBucket(ctx context.Context, name wire.FrameDBID, wait time.Duration) ([]wire.Bucket, error) {
 	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodDelete, bucketsPath).at(name).waiting(wait))
 }
+
+// ForgetBucket is like RemoveBucket, but leaves the bodies and an external database as they are.
+// It also ends a removal that cannot reach them. CreateBucket.Identity takes such data up again.
+//
+// Errors: those of RemoveBucket; ErrConflict (the database is not external, and no removal has begun).
+func (c *Client) ForgetBucket(ctx context.Context, name wire.FrameDBID, wait time.Duration) ([]wire.Bucket, error) {
+	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodDelete, bucketsPath).at(name).with("keep_data", "true").waiting(wait))
+}

@@ -43,7 +43,7 @@ func (c *Client) UpdateStorage(ctx context.Context, id wire.FrameDBID, update wi
 
 // RemoveStorage removes a persistent instance and its data, and returns its last state. It
 // waits up to wait; after that, removal continues in the background. Data on an external
-// server is not deleted.
+// server is not deleted, unless the instance is a bucket.
 //
 // Errors: ErrNotFound, ErrConflict (it is the target of an ingestion), ErrOutcomeUnknown.
 func (c *Client) RemoveStorage(ctx context.Context, id wire.FrameDBID, wait time.Duration) (wire.PersistentInstance, error) {

@@ -929,10 +929,10 @@ paths:
       operationId: removeStorage
       tags: [storage]
       summary: Remove a persistent instance with its data and wait until it is gone
-      parameters:
-        - {$ref: '#/components/parameters/key'}
+      parameters: &removingStorage
         - {$ref: '#/components/parameters/wait'}
-        - &keepData {name: keep_data, in: query, schema: {type: boolean}, description: "leave a bucket's bodies and its external tables where they are; it also ends a removal that cannot reach them"}
+        - {$ref: '#/components/parameters/key'}
+        - {name: keep_data, in: query, schema: {type: boolean}, description: "leave a bucket's bodies and its external tables where they are; it also ends a removal that cannot reach them"}
       responses: {'200': *oneStorage, default: *failure}
   /v1/buckets:
     get:
@@ -984,7 +984,7 @@ paths:
       operationId: removeBucket
       tags: [storage]
       summary: Remove a bucket or the members of a set with their objects, and wait until they are gone
-      parameters: *mutating
+      parameters: *removingStorage
       responses: {'200': *someBuckets, default: *failure}
   /v1/buckets/{name}/check:
     parameters:
@@ -3449,6 +3449,7 @@ components:
         node_tag: {type: string, description: "by default the first tag of this agent, whose node then gets the bucket"}
         node: {type: string, description: the node that keeps the files}
         store: {type: string, description: "an entry of the agents' setting stores, which keeps the files instead of a node"}
+        identity: {type: string, description: creates a bucket again on the external database and the files that it had}
         each_node: {type: boolean, description: creates NAME-NODE on each live node of the tag that is not draining and has none yet}
         <<: &bucketSettings
           size: {type: string, description: 'limits the bytes of all objects; empty, 0 and none mean no limit', examples: [500Gi]}

@@ -99,6 +99,28 @@ func TestBucketIsCreatedChangedAndRemoved(t *testing.T) {
 	fx.wantBuckets("corpus n1 creating", "far n2 1Ti creating", "first n1 removing")
 }
 
+func TestBucketIsRemovedWithoutItsData(t *testing.T) {
+	fx := newBucketFixture(t)
+	fx.run("bucket create corpus --store ceph", 2, `store: node n1 has no store "ceph"`)
+	fx.run("bucket create corpus --identity 0123456789abcdef", 2, "identity: .*external database")
+	fx.wantBuckets()
+
+	fx.create("far --external db:1 --identity 0123456789abcdef")
+	fx.run("bucket remove far --keep-data --wait 1ms", 5, `stay on node n1, in the folder far\.0123456789abcdef`)
+
+	fx.create("own")
+	fx.run("bucket remove own --keep-data", 4, "back the bucket up")
+	fx.run("bucket remove own --wait 1ms", 5)
+	fx.run("bucket remove own --keep-data --wait 1ms", 5)
+
+	for _, id := range []wire.FrameDBID{"far", "own"} {
+		fx.Propose(state.ReportStorage{ID: id, Status: wire.StorageStatus{Reason: "a report from before"}})
+		if row, err := fx.Client().PersistentInstance(t.Context(), id); err != nil || !row.Status.KeepData {
+			t.Errorf("%s: got %+v and %v, want keep_data", id, row.Status, err)
+		}
+	}
+}
+
 func TestBucketCommandsRefuseBadInput(t *testing.T) {
 	fx := newBucketFixture(t)
 	fx.Propose(state.CreateStorage{ID: "plain", Spec: wire.StorageSpec{NodeTag: "site"}})

@@ -78,6 +78,7 @@ If --wait expires, the creation continues and the exit code is 5.`,
 	f.StringVar((*string)(&create.Node), "node", "", "put it on this node")
 	f.BoolVar(&create.EachNode, "each-node", false, "create NAME-NODE on each node of the tag that has none yet")
 	f.StringVar(&create.Store, "store", "", "keep the files in this S3 store of the agents' configuration, instead of on a node")
+	f.StringVar(&create.Identity, "identity", "", "create a bucket again on the external database and the files that it had")
 	o.add(cmd)
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 	return cmd
@@ -159,13 +160,36 @@ stands for all its members, each of which gets the whole --size.`,
 	return cmd
 }
 
-func removeBucket(ctx context.Context, c *client.Client, name string, wait time.Duration) (removeOutput, error) {
-	removed, err := c.RemoveBucket(ctx, wire.FrameDBID(name), wait)
-	if err != nil {
-		return removeOutput{}, err
+func removeBuckets(ctx context.Context, s *session, names []string) error {
+	call := s.client.RemoveBucket
+	if keepsData(s.cmd) {
+		call = s.client.ForgetBucket
 	}
 
-	out := removeOutput{ID: wire.FrameDBID(name)}
+	return removeAll(func(ctx context.Context, c *client.Client, name string, wait time.Duration) (removeOutput, error) {
+		removed, err := call(ctx, wire.FrameDBID(name), wait)
+		if err != nil {
+			return removeOutput{}, err
+		}
+
+		if keepsData(s.cmd) {
+			for _, b := range removed {
+				s.note("the files of %s stay %s, in the folder %[1]s.%[3]s, and an external database stays too", b.ID, placeOfBodies(b.Bodies), b.Bodies.Identity)
+			}
+		}
+		return bucketRemoval(ctx, c, name, removed)
+	})(ctx, s, names)
+}
+
+// keepsData is false for a command that has no --keep-data.
+func keepsData(cmd *cobra.Command) bool {
+	keeps, _ := cmd.Flags().GetBool("keep-data")
+	return keeps
+}
+
+// bucketRemoval finds out how far a removal has come.
+func bucketRemoval(ctx context.Context, c *client.Client, name string, removed []wire.Bucket) (out removeOutput, err error) {
+	out = removeOutput{ID: wire.FrameDBID(name)}
 	for i := 0; i < len(removed) && err == nil; i++ {
 		left, lookupErr := c.PersistentInstance(ctx, removed[i].ID)
 		out.State, err = removalState("storage", string(removed[i].ID), left.Status.Phase, lookupErr)

@@ -21,6 +21,8 @@ type simpleCommand struct {
 	question string
 	// hasWait adds --wait, which removeAll reads.
 	hasWait bool
+	// canKeepData adds --keep-data.
+	canKeepData bool
 }
 
 const removalHelp = `If one removal fails, the others continue. If --wait expires, the removal continues
@@ -35,7 +37,7 @@ func (a *app) simpleCommands() []simpleCommand {
 			long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", run: listBuckets},
 		{group: "bucket", use: "remove NAME...", aliases: "rm delete", short: "Remove buckets with their objects",
 			long:     "The name of a set stands for all its members.\n" + removalHelp,
-			complete: a.completeFrom(-1, bucketNames, nil), question: "Remove %s with all data?", hasWait: true, run: removeAll(removeBucket)},
+			complete: a.completeFrom(-1, bucketNames, nil), question: "Remove %s with all data?", hasWait: true, canKeepData: true, run: removeBuckets},
 
 		{group: "camera", use: "list", aliases: "ls", short: "List the cameras with their nodes, states, rates and recordings", run: listAll(api.Cameras, (*session).cameraList)},
 		{group: "camera", use: "remove SOURCE", aliases: "rm delete", short: "Stop a camera and unmap its source",
@@ -81,7 +83,7 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "storage", use: "list", aliases: "ls", short: "List all persistent instances", run: listAll(api.PersistentInstances, (*session).storageTable)},
 		{group: "storage", use: "info ID", short: "Show a persistent instance", complete: a.completeStorage(1), run: byName(api.PersistentInstance, (*session).printStorage)},
 		{group: "storage", use: "remove ID...", aliases: "rm delete", short: "Remove persistent instances with their data",
-			long:     "Data on an external server is kept.\n" + removalHelp,
+			long:     "Data on an external server is kept, unless the instance is a bucket.\n" + removalHelp,
 			complete: a.completeStorage(-1), question: "Remove %s with all data?", hasWait: true, run: removeAll(removeStorage)},
 	}
 }
@@ -95,6 +97,9 @@ func (a *app) addSimpleCommand(root *cobra.Command, e simpleCommand) {
 	if e.hasWait {
 		cmd.Flags().Duration("wait", defaultWait, "how long to wait for each removal")
 	}
+	if e.canKeepData {
+		cmd.Flags().Bool("keep-data", false, "leave the files and an external database as they are; also ends a removal that cannot reach them")
+	}
 	var yes bool
 	if e.question != "" {
 		cmd.Long += confirmHelp
@@ -102,7 +107,11 @@ func (a *app) addSimpleCommand(root *cobra.Command, e simpleCommand) {
 	}
 	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
 		if e.question != "" && !yes {
-			if err := s.confirm(ctx, fmt.Sprintf(e.question, join(args))); err != nil {
+			question := e.question
+			if keepsData(cmd) {
+				question = "Remove %s, and leave its files and an external database behind?"
+			}
+			if err := s.confirm(ctx, fmt.Sprintf(question, join(args))); err != nil {
 				return err
 			}
 		}

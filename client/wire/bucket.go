@@ -15,7 +15,8 @@ type Bodies struct {
 	// Set is the name that the buckets of several nodes share, one on each. It is empty for a
 	// single bucket.
 	Set FrameDBID `json:"set,omitempty"`
-	// Identity tells the bucket from others that have had its name. The agent chooses it.
+	// Identity tells the bucket from others that have had its name. The agent chooses it, unless
+	// a bucket is created again on its external database and its bodies.
 	Identity string `json:"identity,omitempty"`
 }
 

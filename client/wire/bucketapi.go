@@ -23,6 +23,8 @@ type CreateBucket struct {
 	Node  NodeName `json:"node,omitempty"`
 	Store string   `json:"store,omitempty"`
 	Size  string   `json:"size,omitempty"`
+	// Identity creates a bucket again on the database and the bodies that it had. See Bodies.
+	Identity string `json:"identity,omitempty"`
 	// EachNode creates a set: the bucket NAME-NODE on each live node of the tag that is not draining.
 	// A repeated request adds the missing ones, and leaves the others unchanged.
 	EachNode bool `json:"each_node,omitempty"`

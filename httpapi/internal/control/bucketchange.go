@@ -128,9 +128,14 @@ func (s *Service) RemoveBuckets(c *gin.Context, name wire.FrameDBID) ([]wire.Buc
 		}
 	}
 
+	keepData, err := s.keepsData(c)
+	if err != nil {
+		return nil, err
+	}
+
 	var removed []wire.Bucket
 	for _, member := range members {
-		row, _, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: member.ID})
+		row, _, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: member.ID, KeepData: keepData})
 		if err != nil {
 			return nil, err
 		}
@@ -194,6 +199,7 @@ func bucketError(err error) error {
 	}
 	return web.Respell(err, map[string]string{
 		"framedb_id": "name", "bodies.set": "name", "bodies.node": "node", "bodies.store": "store", "bodies.size": "size",
+		"bodies.identity": "identity",
 	})
 }
 

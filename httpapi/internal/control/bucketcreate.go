@@ -85,6 +85,8 @@ func checkNewBucket(in *wire.CreateBucket) error {
 	}
 
 	switch {
+	case in.Identity != "" && (in.External == nil || in.EachNode):
+		return wire.InField("identity", wire.Errorf(wire.CodeInvalidArgument, "only a single bucket with an external database can be created again: give that database, or leave it out"))
 	case !in.EachNode:
 	case in.Store != "":
 		return wire.InField("each_node", wire.Errorf(wire.CodeInvalidArgument, "a store serves all nodes alike: give only one of them"))
@@ -124,7 +126,7 @@ func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateB
 }
 
 func storageOf(in *wire.CreateBucket) wire.CreateStorage {
-	bodies := &wire.Bodies{Node: in.Node, Store: in.Store, Size: sizeOrNone(in.Size)}
+	bodies := &wire.Bodies{Node: in.Node, Store: in.Store, Size: sizeOrNone(in.Size), Identity: in.Identity}
 	spec := wire.StorageSpec{NodeTag: in.NodeTag, External: in.External, Backup: in.Backup, Bodies: bodies}
 	return wire.CreateStorage{ID: in.Name, StorageSpec: spec, Password: in.Password}
 }
