@@ -72,7 +72,8 @@ type RunOptions struct {
 	// Unordered lets stages with spread hand each frame on at once.
 	Unordered bool
 	// Job is the same for all runs that resume one another: 16 to 64 letters and digits. A run
-	// replaces an earlier one of its job at once. See also [Run.Lead].
+	// replaces an earlier one of its job at once. The unfinished frames of a run that has failed are
+	// discarded, unless its consumers stay to finish them. See also [Run.Lead].
 	Job string
 	// AwaitReaders, if set, extends the default of WaitFor: each awaited stage must have a reader or a
 	// recording. It is called when the stages that lack one change.

@@ -40,8 +40,8 @@ type UpdateRun struct {
 	// reader or a recording.
 	AwaitReaders bool `json:"await_readers,omitempty"`
 	// Job is the same for all runs that resume one another: 16 to 64 letters and digits. A run replaces
-	// an earlier one of its job at once. Its end reaches only the consumers that were connected at one
-	// of its writer's requests.
+	// an earlier one of its job at once. Its frames and its end reach only the consumers that were
+	// connected at one of its writer's requests.
 	Job string `json:"job,omitempty"`
 	// Unordered lets stages with spread hand each frame on at once.
 	Unordered bool `json:"unordered,omitempty"`

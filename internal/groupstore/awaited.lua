@@ -22,12 +22,13 @@ end
 function awaited.clear(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source)
   redis.call('UNLINK', awaited.key(g, source), awaited.given_up(g, source))
-  redis.call('HDEL', 'framedb:group:' .. g, field.data_bytes .. source)
+  redis.call('HDEL', 'framedb:group:' .. g, field.data_bytes .. source, field.job .. source)
 end
 
 function awaited.begin(g, source, run)
   awaited.clear(g, source)
   redis.call('SADD', 'framedb:awaited', g .. ' ' .. source)
+  if run.job then redis.call('HSET', 'framedb:group:' .. g, field.job .. source, run.source .. ' ' .. run.id) end
   if run.unordered then redis.call('HSET', awaited.key(g, source), 'unordered', 1) end
   if run.name_failures then redis.call('HSET', awaited.key(g, source), 'named', 0) end
 end

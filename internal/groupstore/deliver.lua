@@ -10,6 +10,7 @@ local recheck_ms = 50
 
 local order = {} -- see order.lua
 local awaited = {} -- see awaited.lua
+local job = {} -- see job.lua
 
 -- give assigns a source to c, or unassigns it if c is ''.
 local function give(g, source, c)
@@ -52,7 +53,7 @@ end
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
   local fields = {reported(source), field.ends .. source, field.has_gaps .. source, field.results .. source}
-  for letter in ('honwadflrzmquxPHLW'):gmatch('.') do fields[#fields + 1] = letter .. source end
+  for letter in ('honwadflrzmquxPHLWJ'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
   redis.call('DEL', gaps.key(g, source))
 end
@@ -208,14 +209,18 @@ end
 local stands_at_end -- see run_end.lua
 
 -- is_paused reports whether a source delivers nothing for now: it is moving between
--- consumers or clusters, the end of a run comes first, a run has no room for the stage's data, or its first
--- frame was returned with a delay.
+-- consumers or clusters, a job's writer has not seen the consumer, the end of a run comes first, a run has no room
+-- for the stage's data, or its first frame was returned with a delay.
 local function is_paused(t, source)
   local group = 'framedb:group:' .. t.g
-  local handover, pause, origin, data_bytes = unpack(redis.call('HMGET', group,
-    field.handover .. source, field.postponed .. source, field.ends .. source, field.data_bytes .. source))
+  local handover, pause, origin, data_bytes, running = unpack(redis.call('HMGET', group,
+    field.handover .. source, field.postponed .. source, field.ends .. source, field.data_bytes .. source, field.job .. source))
   if handover and t.now < tonumber(handover) then
     t.retry = math.min(t.retry or math.huge, handover - t.now)
+    return true
+  end
+  if running and not job.admits(t.g, source, t.c, running) then
+    t.retry = math.min(t.retry or recheck_ms, recheck_ms)
     return true
   end
   if t.moved and is_held(t.g, source) or origin and stands_at_end(t, source, origin) then return true end

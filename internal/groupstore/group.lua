@@ -62,6 +62,7 @@ local field = {
   postponed = 'u', -- a mark, and until when that frame waits
   restart = 'x', -- 1 if a restart has to be reported, or the mark of the frame that reports it
   ends = 'y', -- the origin of runs whose ends may stand in the queue; see run_end.lua
+  job = 'J', -- see job.lua
   results = 'R', -- see results.lua
   data_bytes = 'W', -- see awaited.lua
   has_gaps = 'i', -- see gaps.lua
@@ -180,6 +181,14 @@ end
 
 local spared -- see run_end.lua
 
+-- drop_entry releases a frame that was taken out of a group's queue, and counts it as dropped.
+local function drop_entry(g, source, entry)
+  local mark, _, dropped, _, frame, sizes = parse(entry)
+  finish(mark, frame, sizes)
+  note(g, field.dropped, source)
+  report_again(g, source, dropped) -- library 6 leaves the report in a returned entry
+end
+
 -- drop releases the oldest waiting frames until keep are left, unless a run protects them. Unless it is
 -- forced, those of a failed run stay as well. The queue's length is optional.
 local function drop(g, source, keep, length, forced)
@@ -192,10 +201,7 @@ local function drop(g, source, keep, length, forced)
   for _ = first + keep + 1, waiting do
     local entry = first == 0 and redis.call('LPOP', list) or redis.call('LINDEX', list, first)
     if first > 0 then redis.call('LREM', list, 1, entry) end
-    local mark, _, dropped, _, frame, sizes = parse(entry)
-    finish(mark, frame, sizes)
-    note(g, field.dropped, source)
-    report_again(g, source, dropped) -- library 6 leaves the report in a returned entry
+    drop_entry(g, source, entry)
   end
 end
 

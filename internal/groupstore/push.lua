@@ -1,6 +1,6 @@
 -- Push: a consumer that finds no frame leaves a credit, and the next announcement delivers
 -- against it. This file continues deliver.lua.
--- luacheck: read globals field deliver digits gaps parse put_back session_of signal source_of
+-- luacheck: read globals field deliver digits gaps job parse put_back session_of signal source_of
 -- luacheck: globals callbacks spend_credit
 -- luacheck: ignore 212/keys (called by Redis)
 --
@@ -17,9 +17,10 @@
 function spend_credit(g, source, mark, entry)
   if redis.call('EXISTS', 'framedb:waiting:' .. g .. ':' .. source, 'framedb:moved:' .. g) > 0 then return false end
   local group = 'framedb:group:' .. g
-  local c, handover, ends, data_bytes, spread = unpack(redis.call('HMGET', group,
-    field.owner .. source, field.handover .. source, field.ends .. source, field.data_bytes .. source, 'spread'))
+  local c, handover, ends, data_bytes, running, spread = unpack(redis.call('HMGET', group,
+    field.owner .. source, field.handover .. source, field.ends .. source, field.data_bytes .. source, field.job .. source, 'spread'))
   if not c or handover or ends or data_bytes or spread == '1' then return false, c or '' end
+  if running and not job.admits(g, source, c, running) then return false, c end
   local credit = redis.call('HGET', group, field.credit .. c) or ''
   local session, number = credit:match('^(%w+) (%d+)$')
   if not session or session_of(redis.call('HGET', 'framedb:members:' .. g, c)) ~= session then return false, c end

@@ -21,6 +21,9 @@ var runEndScript string
 //go:embed run_pace.lua
 var runPaceScript string
 
+//go:embed job.lua
+var jobScript string
+
 //go:embed awaited.lua
 var awaitedScript string
 

@@ -1,7 +1,7 @@
 -- Runs: finite sequences of frames that some groups must get completely. This file has the writer's
 -- side, and continues run_pace.lua. run_end.lua describes the keys.
 -- luacheck: read globals field announced close_leg consumers_of counter drop forget_witnesses leg_of legs_of linger_ms millis notify
--- luacheck: read globals awaited pace receivers runs_of settle_runs store_runs subscriptions unacknowledged witnesses
+-- luacheck: read globals awaited job pace receivers runs_of settle_runs store_runs subscriptions unacknowledged witnesses
 -- luacheck: globals callbacks
 -- luacheck: ignore 211/forget_runs 212/keys (used by later files, and called by Redis)
 --
@@ -35,6 +35,7 @@ end
 
 local function begin_leg(run, leg, groups)
   leg.first, leg.awaited, leg.finished = announced(leg.source), {}, {}
+  leg.before = redis.call('GET', 'framedb:mark') or '0'
   for _, g in ipairs(groups or {}) do
     local base = counter(g, field.acknowledged, leg.source) + unacknowledged(g, leg.source)
     leg.awaited[g] = {base = base, missed_before = leg.first - base}
@@ -258,6 +259,7 @@ function callbacks.group_run(keys, args)
       expire_run(runs, run)
       if not run.over then return redis.error_reply('RUNNING already') end
     end
+    if update.job then job.note_resumed(runs, update.job) end
     run = {id = update.id, source = runs.source, created = millis(), frames = 0}
     run.job, run.unordered, run.name_failures = update.job, update.unordered, update.name_failures
     runs[#runs + 1] = run

@@ -1,7 +1,7 @@
 -- The records of runs, and their ends as groups see them. An end stands in a group's queue behind the
 -- run's last mark: no consumer gets a later frame before it has had the end. This file continues
 -- member.lua, and run.lua has the writer's side.
--- luacheck: read globals field announced count_until first_mark handover_ms mark_at named_by order parse recheck_ms source_of
+-- luacheck: read globals field announced count_until first_mark handover_ms job mark_at millis named_by order parse recheck_ms source_of
 -- luacheck: globals callbacks spared stands_at_end
 -- luacheck: ignore 211/forget_witnesses 212/keys (used by later files, and called by Redis)
 --
@@ -13,18 +13,21 @@
 --    framedb:witnesses:<S>:<R>  set: each C that gets the end of run R, and +C once it has passed it
 --
 -- A run has the fields id, created and beat (when its writer first and last called), and frames
--- (as the writer counts them). From its beginning on it has first (the frames announced before),
+-- (as the writer counts them). From its beginning on it has first (the frames announced before), before (the last mark then),
 -- awaited (by group: base, see finish_group; since when it is alone, without a consumer; and how many
 -- frames are spared after a failure) and finished (by group: its error or ''). When no frame follows,
 -- it has last (a mark) and stored (the frames announced during the run). error concerns all groups,
 -- and missed an awaited one. A run that can be resumed has job, and answered once its writer knows its end.
 --
 -- A *leg* is the part of a run on one source: the run itself, or one of its stages. Those have the
--- fields from first to error, and source, parent and stage. A parent comes before its stages.
+-- fields from first to error, and source, parent and stage. A parent comes before its stages. After the
+-- run, an open leg has alone: since when its stage has no consumer.
 --
 -- Channel framedb:run:<G> names each source whose run has begun, or has ended for G.
 
 local keep_runs = 32 -- of one source
+-- stage_absence_ms is how long the readers of a stage without a consumer wait for the end of a run that is over.
+local stage_absence_ms = 10000
 
 -- runs_of returns the runs of a source, the oldest first. Only the last one may not be over.
 local function runs_of(source)
@@ -185,9 +188,21 @@ local function close_stage(runs, run, leg)
   if not why and parent.last and not takes_part(leg.stage, run, parent) then
     why = 'stage ' .. leg.stage .. ' has expired, was removed, or no longer reads ' .. parent.source
   end
-  if not why then return end
-  close_leg(leg, why ~= '' and why or nil)
-  runs.changed = true
+  if why then
+    close_leg(leg, why ~= '' and why or nil)
+    runs.changed = true
+    return
+  end
+
+  local alone = run.over and #consumers_of(leg.stage, leg.parent) == 0 and (leg.alone or millis()) or nil
+  if alone ~= leg.alone then leg.alone, runs.changed = alone, true end
+end
+
+-- absent_stage returns the stage without a consumer that keeps a leg open, if there is one.
+local function absent_stage(run, leg)
+  if leg.last or not leg.parent then return end
+  if leg.alone and millis() - leg.alone >= stage_absence_ms then return leg.stage end
+  if unacknowledged(leg.stage, leg.parent) == 0 then return absent_stage(run, leg_of(run, leg.parent)) end
 end
 
 -- settle_runs ends the legs of runs for the groups that have finished them.
@@ -195,6 +210,9 @@ local function settle_runs(runs)
   for _, run in ipairs(runs) do
     for _, leg in ipairs(legs_of(run)) do
       if leg.parent and not leg.last then close_stage(runs, run, leg) end
+      for g in pairs(leg.awaited) do
+        if job.is_interrupted(g, run, leg) and job.is_abandoned(g, run, leg) then job.discard(g, runs, run, leg) end
+      end
       for _, g in ipairs(leg.last and receivers(leg.source) or {}) do
         if not leg.finished[g] and takes_part(g, run, leg) and has_finished(g, leg) then finish_group(runs, g, run, leg) end
       end
@@ -222,6 +240,16 @@ local function awaits_pending(t, runs, run, leg)
   return leg.awaited[t.g] and run ~= runs[#runs] or t.now - counter(t.g, field.pending_since, leg.source) < handover_ms
 end
 
+-- withholds_leg discards the frames of an interrupted job that a consumer must not get. It reports whether
+-- further ones are left.
+local function withholds_leg(t, runs, run, leg)
+  if not run.resumed and redis.call('SISMEMBER', witnesses(run, leg), t.c) == 1 then return false end
+
+  local is_left = job.discard(t.g, runs, run, leg)
+  if runs.changed then store_runs(runs) end
+  return is_left
+end
+
 -- stands_at_end reports whether the end of a run comes before a consumer's next frame of a source. t is
 -- as in take. A consumer that gets a frame of a run which awaited its group also gets the end, except in a job.
 function stands_at_end(t, source, origin)
@@ -230,6 +258,16 @@ function stands_at_end(t, source, origin)
     local leg = run.over and leg_of(run, source)
     if leg and not leg.finished[g] then
       local last = tonumber(leg.last) or math.huge
+      if job.is_interrupted(g, run, leg) then
+        if withholds_leg(t, runs, run, leg) then
+          t.retry = 1
+          return true
+        end
+
+        -- The leg stays unfinished, because frames that consumers hold may still come back.
+        if first_mark(g, source, last) == math.huge then return false end
+      end
+
       local inherits = not run.job and leg.awaited[g] and mark_at('framedb:waiting:' .. g .. ':' .. source, 0) <= last
       if inherits and redis.call('SADD', witnesses(run, leg), t.c) == 1 then redis.call('PUBLISH', 'framedb:run:' .. g, origin) end
       if not leg.last or first_mark(g, source, last) <= last then return false end
@@ -252,11 +290,12 @@ end
 -- concern the consumer.
 local function phase_of(g, c, run, leg)
   if run.job and redis.call('SISMEMBER', witnesses(run, leg), c) == 0 then return end
-  if not leg.finished[g] and (not run.over or not leg.last and leg.awaited[g]) then
-    redis.call('SADD', witnesses(run, leg), c)
-    return run.over and 'draining' or 'running'
-  end
+  if not leg.finished[g] and (not run.over or not leg.last and leg.awaited[g]) then redis.call('SADD', witnesses(run, leg), c) end
   if redis.call('SISMEMBER', witnesses(run, leg), c) == 0 then return end
+  if not leg.finished[g] and not run.over then return 'running' end
+
+  local absent = unacknowledged(g, leg.source) == 0 and absent_stage(run, leg)
+  if absent then return 'ended', run.error or 'stage ' .. absent .. ' has unfinished frames and no consumer' end
   if not leg.finished[g] and not has_finished(g, leg) then return 'draining' end
   return 'ended', leg.finished[g] or run.error or leg.error
 end

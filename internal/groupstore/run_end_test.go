@@ -139,3 +139,27 @@ func TestRunEndFollowsItsFramesThroughAStage(t *testing.T) {
 		t.Errorf("got the ends %v, want %v for the stage's source", ends, want)
 	}
 }
+
+func TestRunEndPassesAStageWithoutConsumer(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	stage, next := withStage(t, c)
+	r := beginRun(t, c, throughStage("r1"))
+	r.write(1, 2)
+	forward(t, c, stage, take(t, c, stage, 1)[0].Mark)
+	leave(t, c, stage)
+	r.abort("stopped")
+	wantRuns(t, c, next, "r1 draining")
+
+	const age = `
+		local run = cjson.decode(redis.call('HGET', 'framedb:runs:over', ARGV[1]))
+		run.stages[1].alone = 1
+		return redis.call('HSET', 'framedb:runs:over', ARGV[1], cjson.encode(run))`
+	must(t, rdb.Eval(t.Context(), age, nil, string(source)).Err())
+	wantRuns(t, c, next, "r1 draining")
+	acknowledge(t, c, next, wantTaken(t, c, next, 1))
+	wantRuns(t, c, next, "r1 ended: stopped")
+
+	// The stage keeps its frame for its next consumer.
+	wantCounters(t, c, "stage", counters{Waiting: 1, Acknowledged: 1})
+}

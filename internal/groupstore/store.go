@@ -26,7 +26,7 @@ var Library = newLibrary()
 func newLibrary() *redismaster.Library {
 	l := &redismaster.Library{
 		Name: "framedb_groups", Version: "12", Table: "callbacks",
-		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + skipScript + timesScript + memberScript + runEndScript + awaitedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
+		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + skipScript + timesScript + memberScript + runEndScript + awaitedScript + jobScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
 		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
 			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip,
 			fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
