@@ -39,7 +39,7 @@ def run_job(source: str, folder: Path, store_comes_late: bool) -> tuple[list[int
         embedder = start(sys.executable, EXAMPLES / "corpus" / "embedder.py", source)
         if store_comes_late:
             assert any("reader" in line for line in writer.stderr), "the writer has not waited for a reader"
-        store = start(sys.executable, EXAMPLES / "corpus" / "store.py", f"embedder.{source}", "alpha")
+        store = start(sys.executable, EXAMPLES / "corpus" / "store.py", f"text-embedder.{source}", "alpha")
 
         said = writer.stderr.read()
         return [child.wait(120) for child in (writer, embedder, store)], said
@@ -57,7 +57,7 @@ def check_corpus(agent: Agent, db: framedb.FrameDB, source: str, folder: Path) -
     (folder / "corpus" / "bad.txt").write_text("mended")
     codes, said = run_job(source, folder, store_comes_late=False)
     assert codes == [0, 0, 0], said
-    remove_groups(agent, "store", "embedder")
+    remove_groups(agent, "store", "text-embedder")
 
     archive, results = db.objects("alpha"), []
     for name in DOCUMENTS:

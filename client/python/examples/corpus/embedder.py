@@ -3,7 +3,7 @@
     pip install -r requirements.txt
     framedb source map docs --groups
     python embedder.py docs &
-    python store.py embedder.docs archive &
+    python store.py text-embedder.docs archive &
     framedb ingest --source docs --format data --recursive --include '*.txt' --resume progress.json corpus/
 
 Start this program several times to share the work. After a crash, repeat the last three commands in any order.
@@ -23,7 +23,7 @@ WORDS = 150  # in a chunk; the model reads at most 256 tokens
 def main(sources: str) -> None:
     """Run until the sources end. The model comes from Hugging Face at the first start."""
     model = SentenceTransformer("sentence-transformers/all-MiniLM-L6-v2")
-    for frame in framedb.consume(sources, group="embedder", spread=True, forward=True, until_end=True):
+    for frame in framedb.consume(sources, group="text-embedder", spread=True, forward=True, until_end=True):
         try:
             words = str(frame.data, "utf-8").split()
         except UnicodeDecodeError as e:
