@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,8 +25,8 @@ func (a *app) recordingResults() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "results SOURCE",
 		Short: "Print the recorded results of a stage, or those with a label",
-		Long: `Print the time and the labels of each frame that a stage has forwarded. SOURCE is the stage's source,
-such as detector.gate. With -o json, each line is a whole result.
+		Long: `Print the time, the labels and any file of each frame that a stage has forwarded. SOURCE is the stage's
+source, such as detector.gate. With -o json, each line is a whole result.
 
 Gaps go to stderr. They are the periods in which the stage finished no frame, or results were lost.`,
 		Example:           "  framedb recording results detector.gate --from yesterday --label person",
@@ -55,7 +56,7 @@ func (s *session) printResults(results *client.RecordedResults) error {
 	count := 0
 	for r, err := range results.All() {
 		if err == nil {
-			err = s.printLine(r, "%s  %s", r.Time.Local().Format(resultTime), labelsCell(&r))
+			err = s.printLine(r, "%s", joinSet("  ", r.Time.Local().Format(resultTime), labelsCell(&r), fileCell(&r)))
 		}
 		if err != nil {
 			return err
@@ -101,6 +102,16 @@ func labelsCell(r *wire.RecordedResult) string {
 		}
 	}
 	return printable(strings.Join(labels, ", "))
+}
+
+// fileCell returns the name of the file that a result's frame comes from, or "".
+func fileCell(r *wire.RecordedResult) string {
+	var meta map[string]json.RawMessage
+	var file string
+	if json.Unmarshal(r.Meta, &meta) != nil || json.Unmarshal(meta["file"], &file) != nil {
+		return ""
+	}
+	return printable(file)
 }
 
 // startStageRecording is recording start --stage.
