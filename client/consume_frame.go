@@ -128,31 +128,49 @@ func (f *Frame) isHeld() bool {
 const firstDelay, nextDelay = time.Second, 2 * time.Second
 
 // Nack returns the frame to the group after an error. It is delivered again after one
-// second, and the next time after two; its source pauses until then. The third Nack fails
-// the frame. If ctx or the consumer's context was canceled, Nack acts like Release.
-func (f *Frame) Nack(ctx context.Context) error {
+// second, and the next time after two. Its source pauses until then, unless its frames have
+// no order. The third Nack fails the frame. If ctx or the consumer's context was canceled,
+// Nack acts like Release.
+func (f *Frame) Nack(ctx context.Context) error { return f.NackWithReason(ctx, nil) }
+
+// NackWithReason is like Nack. If the frame fails, its group's events and the writer of its run
+// get the start of the reason's text. reason may be nil.
+func (f *Frame) NackWithReason(ctx context.Context, reason error) error {
+	delay := firstDelay
 	if f.Deliveries > 1 {
-		return f.NackAfter(ctx, nextDelay)
+		delay = nextDelay
 	}
-	return f.NackAfter(ctx, firstDelay)
+
+	r := wire.ConsumeRequest{Backoff: true}
+	if reason != nil {
+		r.Reason = shorten(reason.Error(), wire.MaxReason)
+	}
+	return f.nack(ctx, delay, r)
 }
 
-// NackAfter is like Nack with a delay of 0 to [wire.MaxDelay]. The pause ends early if newer
-// frames displace this one. An older agent cannot pause a source; NackAfter then waits
-// itself, for at most two seconds.
+// NackAfter is like Nack with a delay of 0 to [wire.MaxDelay], which always pauses the source.
+// The pause ends early if newer frames displace this one. An older agent cannot pause a
+// source; NackAfter then waits itself, for at most two seconds.
 //
 // Errors: ErrInvalidArgument, and those of Consumer.Take.
 func (f *Frame) NackAfter(ctx context.Context, delay time.Duration) error {
 	if delay < 0 || delay > wire.MaxDelay {
 		return wire.InField("delay", wire.Errorf(wire.CodeInvalidArgument, "%v is out of range: give 0 to %v", delay, wire.MaxDelay))
 	}
+	return f.nack(ctx, delay, wire.ConsumeRequest{})
+}
+
+// nack completes and sends a request that returns the frame.
+func (f *Frame) nack(ctx context.Context, delay time.Duration, r wire.ConsumeRequest) error {
 	if isOrderlyStop(f.from.ctx) || errors.Is(context.Cause(ctx), context.Canceled) {
 		return f.Release(ctx)
 	}
 	if conn := f.from.current(); conn != nil && !conn.movable {
 		retry.Sleep(ctx, min(delay, nextDelay))
 	}
-	return f.from.ackOrNack(ctx, wire.ConsumeRequest{Nack: []string{f.ID}, Delay: delay.Milliseconds()})
+
+	r.Nack, r.Delay = []string{f.ID}, delay.Milliseconds()
+	return f.from.ackOrNack(ctx, r)
 }
 
 // Release returns a frame that is not at fault, such as one that was fetched ahead and never

@@ -307,11 +307,13 @@ func endReason(err error) string {
 	if err == nil {
 		return ""
 	}
-	text := strings.ToValidUTF8(err.Error(), "?")
-	if text == "" {
-		return "its writer has failed"
-	}
-	return strings.ToValidUTF8(text[:min(len(text), wire.MaxRunError)], "")
+	return cmp.Or(shorten(err.Error(), wire.MaxRunError), "its writer has failed")
+}
+
+// shorten returns at most limit bytes of a text, in valid UTF-8.
+func shorten(text string, limit int) string {
+	text = strings.ToValidUTF8(text, "?")
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
 }
 
 // update sends the run's state and notes the answer. It returns an error if the run has ended,

@@ -2658,6 +2658,7 @@ components:
                   frame: {type: string}
                   group: {type: string}
                   reason: {type: string, enum: [failed, lost, without_size]}
+                  message: {type: string, description: the last reason with which a consumer has returned the frame}
             missed: {type: boolean, description: 'a frame that `failed` does not name has failed or was lost, so others may be unfinished too'}
     CreateGroup:
       type: object
@@ -2725,6 +2726,8 @@ components:
               cluster: {$ref: '#/components/schemas/ClusterName'}
               group: {type: string}
               frame: {type: string, description: the key of the frame that failed}
+              file: {type: string, description: the field `file` of its meta}
+              reason: {type: string, description: the last reason with which a consumer has returned it}
               node: {type: string, description: node of the consumer that left}
               client: {type: string, description: the consumer that left}
               frames: {type: integer, description: how many the consumer held or the agent announced late}
@@ -2763,6 +2766,13 @@ components:
         lag_ms: {type: integer, description: the age of the oldest frame that waits}
         pending: {type: integer, description: given to a consumer and not acknowledged}
         pending_ms: {type: integer, description: the time since the oldest pending frame was delivered}
+        oldest_pending:
+          type: object
+          required: [frame, consumer]
+          properties:
+            frame: {type: string, description: its key}
+            file: {type: string, description: the field `file` of its meta}
+            consumer: {type: string, description: ID of the consumer that has it}
         newest_ms: {type: integer, description: the age of the source's newest frame}
         ended: *runEnded
         acknowledged: {type: integer}

@@ -151,7 +151,7 @@ func (c *Consumer) applyRequest(r wire.ConsumeRequest) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ackLocked(r.Ack)
-	c.returnLocked(r.Nack, groupstore.Return{Unused: r.Unused, Delay: time.Duration(r.Delay) * time.Millisecond})
+	c.returnLocked(r.Nack, groupstore.ReturnOf(&r))
 }
 
 // answer handles one request. It stops waiting for frames when the consumer disconnects or

@@ -125,7 +125,7 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 		}
 		switch err := handle(ctx, frame); {
 		case errors.Is(err, errRedeliver):
-			if err := frame.Nack(ctx); err != nil {
+			if err := frame.NackWithReason(ctx, err); err != nil {
 				return err
 			}
 			continue
@@ -156,8 +156,8 @@ func withJPEGs(pictures *rawjpeg.Reader, handle func(context.Context, *client.Fr
 	}
 }
 
-// errRedeliver is returned by a handler that did not finish a frame.
-var errRedeliver = errors.New("the frame was not processed")
+// errRedeliver is wrapped by a handler that did not finish a frame.
+var errRedeliver = errors.New("--exec failed")
 
 // frameHandler returns the function that processes each frame.
 func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Frame) error, error) {
@@ -270,5 +270,5 @@ func (s *session) execFrame(ctx context.Context, command string, f *client.Frame
 		return fmt.Errorf("the shell cannot run the command of --exec: %w", err)
 	}
 	fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: --exec failed for frame %s: %v\n", f.ID, exit)
-	return errRedeliver
+	return fmt.Errorf("%w: %v", errRedeliver, exit)
 }

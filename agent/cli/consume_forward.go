@@ -35,7 +35,7 @@ func (s *session) forwardFrame(ctx context.Context, command string, f *client.Fr
 		return err
 	}
 	fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: cannot forward frame %s with the output of --exec: %v\n", f.ID, err)
-	return errRedeliver
+	return fmt.Errorf("%w: cannot forward its output: %v", errRedeliver, err)
 }
 
 // printed keeps a command's output up to one byte beyond maxPrinted, and discards the rest.

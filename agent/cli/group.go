@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -41,6 +42,7 @@ and gone from Redis before they were read (LOST). Sources without a group are li
 
 TIME is from a frame's delivery to its acknowledgement, and AGE from its capture. Both give the
 median and the P99 of the last minute. Rates are measured over one second. (!) marks what needs attention.
+NOTES name the file of the oldest pending frame with its consumer, and the last failure with its reason.
 
 More than 50 rows are summed up as one row for each group, unless you give --all. JSON is always complete.
 A source is remote if it is read on another node than the one that has its pixels.`,
@@ -76,6 +78,7 @@ A source is remote if it is read on another node than the one that has its pixel
 // before.
 func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
 	earlier, stages := sourcesByRow(before), stagesIn(list)
+	failures := lastFailures(list.Events)
 	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "NOTES")
 	for _, g := range list.Groups {
 		name := string(g.Name)
@@ -89,9 +92,10 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 				dropped = markIf(dropped+" ("+frameRate(now.Dropped-previous.Dropped, elapsed)+"/s)", g.KeepLast > 1)
 			}
 			took, age := timeCells(now.LastMinute)
+			notes := joinSet("; ", groupNotes(g, now), pendingNote(g, now), failureNote(now, failures[groupRow{g.Name, g.Cluster, now.Source}]))
 			t.row(name, g.NodeTag, g.Cluster, now.Source, consumerCell(g, now.Consumer), frameRate(now.Acknowledged-previous.Acknowledged, elapsed), lastFrameCell(now.NewestMS, now.Ended, stages.write(now.Source)),
 				backlog(now.Waiting, now.LagMS), markIf(backlog(now.Pending, now.PendingMS), now.PendingMS >= stuckMS),
-				now.Acknowledged, dropped, now.Failed, now.Lost, took, age, groupNotes(g, now))
+				now.Acknowledged, dropped, now.Failed, now.Lost, took, age, notes)
 		}
 	}
 	for _, r := range recordsWithoutSources(list) {
@@ -211,6 +215,23 @@ func groupNotes(g wire.Group, source wire.GroupSource) string {
 	return strings.Join(remarks, "; ")
 }
 
+// pendingNote names the oldest pending frame and its consumer, if the frame is of a file or is stuck.
+func pendingNote(g wire.Group, source wire.GroupSource) string {
+	f := source.OldestPending
+	if f == nil || (f.File == "" && source.PendingMS < stuckMS) {
+		return ""
+	}
+	return fmt.Sprintf("oldest pending: %s at %s", cmp.Or(f.File, f.Frame), consumerName(g, f.Consumer))
+}
+
+// failureNote names the frame that has failed last, if its file or the reason is known.
+func failureNote(source wire.GroupSource, last wire.GroupEvent) string {
+	if source.Failed == 0 || (last.File == "" && last.Reason == "") {
+		return ""
+	}
+	return joinSet(": ", "last failed", cmp.Or(last.File, last.Frame), last.Reason)
+}
+
 func pinnedNote(c wire.GroupConsumer) string {
 	return fmt.Sprintf("%s keeps %d MiB of shared memory", c.Client, c.PinnedBytes>>20)
 }
@@ -240,6 +261,10 @@ func consumerCell(g wire.Group, id string) string {
 	if g.Spread && len(g.Consumers) > 0 {
 		return fmt.Sprintf("%d consumers", len(g.Consumers))
 	}
+	return consumerName(g, id)
+}
+
+func consumerName(g wire.Group, id string) string {
 	for _, c := range g.Consumers {
 		if c.ID == id {
 			return fmt.Sprintf("%s %s", c.Node, c.Client)

@@ -32,11 +32,23 @@ func groupEventText(e wire.GroupEvent) string {
 	case wire.GroupEnded:
 		return fmt.Sprintf("group %s ended: it had no consumer for ten minutes", e.Group)
 	case wire.FrameFailed:
-		return fmt.Sprintf("frame %s failed in group %s after three deliveries", e.Frame, e.Group)
+		text := fmt.Sprintf("frame %s failed in group %s after three deliveries", e.Frame, e.Group)
+		return joinSet(": ", text, e.File, e.Reason)
 	case wire.ConsumerLeft:
 		return fmt.Sprintf("consumer %s on %s left group %s; unacknowledged frames: %d", e.Client, e.Node, e.Group, e.Frames)
 	case wire.AnnouncementsInterrupted:
 		return fmt.Sprintf("announcements were interrupted for %s; frames announced late: %d", seconds(e.ForMS), e.Frames)
 	}
 	return string(e.Kind)
+}
+
+// lastFailures returns the newest failure that the events have for each row of groupTable.
+func lastFailures(events []wire.GroupEvent) map[groupRow]wire.GroupEvent {
+	last := map[groupRow]wire.GroupEvent{}
+	for _, e := range events {
+		if key, isKey := wire.ParseFrame(e.Frame); isKey && e.Kind == wire.FrameFailed {
+			last[groupRow{e.Group, e.Cluster, key.Source()}] = e
+		}
+	}
+	return last
 }

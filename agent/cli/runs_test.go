@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -193,4 +194,33 @@ func runThroughShellStage(fx *runtest.Fixture) {
 	if files, _ := os.ReadDir(out); len(files) != 10 {
 		fx.T.Errorf("the last group got %d of 10 frames", len(files))
 	}
+}
+
+func TestFailedFileIsExplained(t *testing.T) {
+	t.Parallel()
+	fx := runtest.StartAgent(t).Fixture(t)
+	folder := runtest.Folder(t, map[string][]byte{"a.txt": []byte("bad"), "b.txt": []byte("good")})
+	c := fx.Join("g", client.Consume{})
+	const why = "no text [2J found"
+	sent := command(fx, "ingest --source SOURCE --format data --wait-for SOURCE-g "+folder, 1, "a.txt: failed in group "+string(fx.Group("g"))+": "+why)
+
+	f := fx.TakeOne(c)
+	command(fx, "group list", 0, "oldest pending: a.txt at", fmt.Sprint("pid ", os.Getpid()))()
+
+	hasGood := false
+	for ; f.Deliveries < 3; f = fx.TakeOne(c) {
+		if string(f.Data) == "good" {
+			hasGood = true
+			continue
+		}
+		fx.Must(f.NackWithReason(t.Context(), errors.New("no text\x1b[2J found"+strings.Repeat(" ü", wire.MaxReason))))
+	}
+	if !hasGood {
+		t.Fatal("the good file has waited for the bad one")
+	}
+
+	fx.Must(f.Nack(t.Context()))
+	sent()
+	command(fx, "group list", 0, "last failed: a.txt: "+why)()
+	command(fx, "group events", 0, "three deliveries: a.txt: "+why)()
 }

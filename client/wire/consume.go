@@ -63,6 +63,8 @@ const (
 	MaxMeta = 4 << 10
 	// MaxDelay bounds ConsumeRequest.Delay.
 	MaxDelay = 10 * time.Minute
+	// MaxReason bounds ConsumeRequest.Reason, in bytes.
+	MaxReason = 500
 )
 
 // AllFrames stands in ConsumeRequest.Nack for every frame that the agent has delivered,
@@ -222,6 +224,11 @@ type ConsumeRequest struct {
 	// Delay pauses the sources of the frames in Nack for this many milliseconds, unless those
 	// frames are dropped first. It has no effect with Unused.
 	Delay int64 `json:"delay_ms,omitempty"`
+	// Backoff means that the program has not chosen Delay. Among frames without an order, the delay then
+	// holds back only the frames in Nack. Older agents ignore it, as they do Reason.
+	Backoff bool `json:"backoff,omitempty"`
+	// Reason says why the frames in Nack are returned. If one fails, its last reason is reported.
+	Reason string `json:"reason,omitempty"`
 	// Idle means that the program has stopped asking for frames. After a second, its sources
 	// go to other consumers of the group, until a request sets Take.
 	Idle bool `json:"idle,omitempty"`
@@ -240,6 +247,8 @@ func (r *ConsumeRequest) Validate() error {
 		return InField("take", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Take, MaxTake))
 	case r.Delay < 0 || r.Delay > MaxDelay.Milliseconds():
 		return InField("delay_ms", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to %d", r.Delay, MaxDelay.Milliseconds()))
+	case len(r.Reason) > MaxReason:
+		return InField("reason", Errorf(CodeInvalidArgument, "%d bytes are too many: give at most %d", len(r.Reason), MaxReason))
 	case r.Get != nil && (r.Forward != nil || r.Idle || r.Take+len(r.Ack)+len(r.Nack) > 0):
 		return InField("get", Errorf(CodeInvalidArgument, "the request has other fields too: send them in a request of their own"))
 	case r.Forward != nil:

@@ -115,6 +115,8 @@ type GroupSource struct {
 	// PendingMS is the time since the oldest pending frame was delivered. A high value
 	// indicates a stuck consumer.
 	PendingMS int64 `json:"pending_ms,omitempty"`
+	// OldestPending is that frame.
+	OldestPending *PendingFrame `json:"oldest_pending,omitempty"`
 	// NewestMS is the age of the source's newest frame; 0 when it is not known.
 	NewestMS     int64 `json:"newest_ms,omitempty"`
 	Acknowledged int64 `json:"acknowledged"`
@@ -131,6 +133,13 @@ type GroupSource struct {
 	Ended bool `json:"ended,omitempty"`
 	// LastMinute is nil if the group has acknowledged no frame in that time.
 	LastMinute *GroupTimes `json:"last_minute,omitempty"`
+}
+
+// PendingFrame is a frame that a consumer has not acknowledged yet.
+type PendingFrame struct {
+	Frame    string `json:"frame"`
+	File     string `json:"file,omitempty"` // the field "file" of its meta
+	Consumer string `json:"consumer"`       // as in GroupConsumer.ID
 }
 
 // GroupTimes describes the frames of one source that a group has acknowledged in the last minute.
@@ -162,7 +171,7 @@ type GroupEventKind string
 // The kinds of events, with the fields that they set.
 const (
 	GroupEnded               GroupEventKind = "group_ended"               // Group
-	FrameFailed              GroupEventKind = "frame_failed"              // Group, Frame
+	FrameFailed              GroupEventKind = "frame_failed"              // Group, Frame, File, Reason
 	ConsumerLeft             GroupEventKind = "consumer_left"             // Group, Node, Client, Frames
 	AnnouncementsInterrupted GroupEventKind = "announcements_interrupted" // ForMS, Frames
 )
@@ -178,4 +187,7 @@ type GroupEvent struct {
 	Client  string         `json:"client,omitempty"`
 	Frames  int            `json:"frames,omitempty"`
 	ForMS   int64          `json:"for_ms,omitempty"`
+	// File is the field "file" of the frame's meta. Reason is the last one with which the frame was returned.
+	File   string `json:"file,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }

@@ -156,6 +156,8 @@ type FailedFrame struct {
 	Group GroupName `json:"group"`
 	// Reason names the group's counter: "failed", "lost" or "without_size".
 	Reason string `json:"reason"`
+	// Message is the last ConsumeRequest.Reason with which the frame was returned.
+	Message string `json:"message,omitempty"`
 }
 
 // RunEnd tells a consumer that its group has finished the frames of a run. It is repeated

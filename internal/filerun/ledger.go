@@ -208,6 +208,9 @@ func (f sentFrame) fail(failures []wire.FailedFrame) (lines []string) {
 		case "without_size":
 			line += ", because it lacks the size that the group reads"
 		}
+		if failure.Message != "" {
+			line += ": " + failure.Message
+		}
 		lines = append(lines, line)
 	}
 	return lines

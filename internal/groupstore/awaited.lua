@@ -1,5 +1,5 @@
 -- What a run asks of a group while it awaits the group on a source. This file continues run_end.lua.
--- luacheck: read globals counter digits field is_awaited receivers source_of stored_bytes unacknowledged
+-- luacheck: read globals counter digits field is_awaited linger_ms receivers source_of stored_bytes unacknowledged
 -- luacheck: globals awaited
 --
 --    framedb:awaited:<G>:<S>   hash: unordered (1 if a stage need not keep the order), named (how many frames
@@ -7,12 +7,16 @@
 --                              and room (the bytes of named data that may be unfinished there)
 --    framedb:given-up:<G>:<S>  hash: the reason for each such frame, by its name without the source, until
 --                              the writer has noted it
+--    framedb:messages:<G>:<S>  hash: likewise, what a consumer has said about the frame. It expires, because
+--                              library 11 does not delete it
 
 awaited.reasons = {[field.failed] = 'failed', [field.lost] = 'lost', [field.without_size] = 'without_size'}
 
 function awaited.key(g, source) return 'framedb:awaited:' .. g .. ':' .. source end
 
 function awaited.given_up(g, source) return 'framedb:given-up:' .. g .. ':' .. source end
+
+function awaited.messages(g, source) return 'framedb:messages:' .. g .. ':' .. source end
 
 -- get returns a field of the hash, or false. Library 9 ends a run without deleting the hash.
 function awaited.get(g, source, name)
@@ -21,7 +25,7 @@ end
 
 function awaited.clear(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source)
-  redis.call('UNLINK', awaited.key(g, source), awaited.given_up(g, source))
+  redis.call('UNLINK', awaited.key(g, source), awaited.given_up(g, source), awaited.messages(g, source))
   redis.call('HDEL', 'framedb:group:' .. g, field.data_bytes .. source, field.job .. source)
 end
 
@@ -34,11 +38,16 @@ function awaited.begin(g, source, run)
 end
 
 -- give_up keeps the name of a frame that the group will not acknowledge. letter is that of its counter.
-function awaited.give_up(g, letter, source, frame)
+-- message is optional.
+function awaited.give_up(g, letter, source, frame, message)
   if source_of(frame) ~= source or not awaited.get(g, source, 'named') then return end
 
   redis.call('HINCRBY', awaited.key(g, source), 'named', 1)
   redis.call('HSET', awaited.given_up(g, source), frame:sub(#source + 1), awaited.reasons[letter])
+  if not message then return end
+
+  redis.call('HSET', awaited.messages(g, source), frame:sub(#source + 1), message)
+  redis.call('PEXPIRE', awaited.messages(g, source), linger_ms)
 end
 
 -- weigh_data notes how much named data a stage has handed on with a frame. The estimate rises at once,

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/redismaster"
@@ -177,15 +178,35 @@ type Return struct {
 	Unused bool
 	// Delay pauses the frames' sources, unless the frames are dropped first.
 	Delay time.Duration
+
+	isBackoff bool
+	reason    string
+}
+
+// ReturnOf returns what a consumer's request says about the frames in its Nack. It is not a method,
+// and sets unexported fields, because client/frames exports Return.
+func ReturnOf(r *wire.ConsumeRequest) Return {
+	oneLine := func(c rune) rune {
+		if unicode.IsControl(c) {
+			return ' '
+		}
+		return c
+	}
+
+	delay := time.Duration(r.Delay) * time.Millisecond
+	return Return{Unused: r.Unused, Delay: delay, isBackoff: r.Backoff, reason: strings.Map(oneLine, r.Reason)}
 }
 
 // ReturnFrames moves frames that the consumer holds back into their queues, in order, and
 // returns their number. A frame that reaches MaxFailures counts as failed instead. It
-// ignores other marks.
+// ignores other marks. In a group with spread, another consumer gets a frame that was not unused.
 //
 // Errors: ErrSuperseded.
 func (st Store) ReturnFrames(ctx context.Context, m Consumer, marks []Mark, ret Return) (int, error) {
-	args := []string{string(m.Group), m.ID, m.Session, redismaster.Bool(ret.Unused), strconv.FormatInt(ret.Delay.Milliseconds(), 10)}
+	args := []string{
+		string(m.Group), m.ID, m.Session, redismaster.Bool(ret.Unused), strconv.FormatInt(ret.Delay.Milliseconds(), 10),
+		redismaster.Bool(ret.isBackoff), ret.reason,
+	}
 	return st.number(ctx, fnNack, withMarks(args, marks))
 }
 

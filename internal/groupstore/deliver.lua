@@ -1,5 +1,5 @@
 -- Delivery of frames to consumers. This file continues group.lua, which describes the keys.
--- luacheck: read globals field count_until digits drop finish gaps is_marked log_result make_ready mark_at micros millis named_by note parse record report_again reported source_of stamp subscriptions
+-- luacheck: read globals field count_until digits drop finish gaps is_marked log_result make_ready mark_at micros millis named_by note parse record report_again reported returned_key source_of stamp subscriptions
 -- luacheck: globals callbacks
 -- luacheck: ignore 211/unreported 211/forget 212/keys 221/stands_at_end (used by later files, and called by Redis)
 
@@ -11,6 +11,7 @@ local recheck_ms = 50
 local order = {} -- see order.lua
 local awaited = {} -- see awaited.lua
 local job = {} -- see job.lua
+local returned = {} -- see returned.lua
 
 -- give assigns a source to c, or unassigns it if c is ''.
 local function give(g, source, c)
@@ -59,9 +60,9 @@ local function forget(g, source)
 end
 
 -- skip counts a frame that the group gives up, as failed, lost or without its size.
-local function skip(g, letter, source, frame)
+local function skip(g, letter, source, frame, reason)
   note(g, letter, source)
-  awaited.give_up(g, letter, source, frame)
+  awaited.give_up(g, letter, source, frame, reason)
   if letter ~= field.lost then report_again(g, source, '1') end
   redis.call('HSET', 'framedb:group:' .. g, field.skipped_at .. source, stamp())
 end
@@ -83,13 +84,18 @@ local function counted(deliveries)
   return deliveries - #zeros, zeros
 end
 
--- fail releases a frame that was delivered too often and records the failure.
-local function fail(g, mark, frame, sizes)
+-- fail releases a frame that was delivered too often and records the failure. Without a reason,
+-- that of an earlier return counts.
+local function fail(g, entry, reason)
+  local mark, _, _, _, frame, sizes = parse(entry)
+  local earlier = returned.forget(g, mark)
+  reason = reason or earlier
+
   finish(mark, frame, sizes)
-  skip(g, field.failed, source_of(frame), frame)
+  skip(g, field.failed, source_of(frame), frame, reason)
   redis.call('RPUSH', 'framedb:failed', cjson.encode({group = g, frame = frame, mark = mark, at = millis()}))
   redis.call('LTRIM', 'framedb:failed', -keep_failed, -1)
-  record({kind = 'frame_failed', group = g, frame = frame})
+  record({kind = 'frame_failed', group = g, frame = frame, file = returned.file_of(entry), reason = reason})
 end
 
 -- requeue inserts an entry into a queue, behind older frames that were returned before it.
@@ -109,25 +115,30 @@ local function postpone(g, source, mark, delay)
 end
 
 -- put_back returns frames of c to the queue and returns their number. If unused is set,
--- their delivery does not count. Otherwise they wait for delay milliseconds, if given.
-local function put_back(g, c, marks, unused, delay)
+-- their delivery does not count. Otherwise the optional table how applies: delay (in milliseconds),
+-- is_backoff (the program has not chosen the delay) and reason.
+local function put_back(g, c, marks, unused, how)
+  how = how or {delay = 0}
   table.sort(marks, function(a, b) return tonumber(a) > tonumber(b) end)
   local held, keep, sources, n = 'framedb:held:' .. c, tonumber(redis.call('HGET', 'framedb:group:' .. g, 'keep')), {}, 0
   local busy = {}
   for _, m in ipairs(marks) do
     local entry = redis.call('HGET', held, m)
     if entry then
-      local mark, deliveries, dropped, _, frame, sizes, tail = parse(entry)
+      local mark, deliveries, dropped, _, frame, _, tail = parse(entry)
       local source = source_of(frame)
       redis.call('HDEL', held, m)
       busy[source] = settle(g, source, mark)
       withdraw(g, source, mark, dropped)
       if unused then deliveries = '0' .. deliveries end
       if counted(deliveries) >= max_deliveries then
-        fail(g, mark, frame, sizes)
+        fail(g, entry, how.reason)
       else
         requeue('framedb:waiting:' .. g .. ':' .. source, mark, mark .. ' ' .. deliveries .. ' 0 ' .. tail)
-        if not unused and (delay or 0) > 0 then postpone(g, source, mark, delay) end
+        if not unused then
+          local is_alone = returned.note(g, c, source, mark, how)
+          if how.delay > 0 and not is_alone then postpone(g, source, mark, how.delay) end
+        end
         sources[#sources + 1] = source
       end
       n = n + 1
@@ -149,9 +160,10 @@ local function ack(g, c, letter, args, first, forwarded)
   for i = first, #args do
     local entry = redis.call('HGET', held, args[i])
     if entry then
-      local mark, _, dropped, time, frame, sizes = parse(entry)
+      local mark, deliveries, dropped, time, frame, sizes = parse(entry)
       local source = source_of(frame)
       redis.call('HDEL', held, args[i])
+      if deliveries ~= '1' then redis.call('DEL', returned_key(g, mark)) end
       finish(mark, frame, sizes)
       busy[source] = settle(g, source, mark)
       if letter == field.acknowledged then
@@ -179,7 +191,8 @@ local function has_moved(info, session) return (session_of(info) or session) ~= 
 
 -- The functions below share the state of one group_take in a table: g, c, now (ms), ready
 -- (a key), names (see named_by; only if the group's consumers share ready), live (keep_last is 1),
--- moved (sources may be held back), and the results:
+-- moved (sources may be held back), last (the last mark of the current source that may overtake a returned
+-- frame), and the results:
 -- taken (entries), restarted (marks), before (marks, each followed by its dropped_before), retry (ms),
 -- drained (ready was emptied), and aside (sources to put back into ready, with their scores).
 
@@ -215,6 +228,7 @@ local function is_paused(t, source)
   local group = 'framedb:group:' .. t.g
   local handover, pause, origin, data_bytes, running = unpack(redis.call('HMGET', group,
     field.handover .. source, field.postponed .. source, field.ends .. source, field.data_bytes .. source, field.job .. source))
+  t.last = t.moved and 0 or math.huge
   if handover and t.now < tonumber(handover) then
     t.retry = math.min(t.retry or math.huge, handover - t.now)
     return true
@@ -247,15 +261,44 @@ local function next_source(t, full)
   end
 end
 
--- next_entry pops the source's next entry, and skips those whose frames are gone.
-local function next_entry(g, source)
+-- behind_returned removes and returns the first entry of a source that is not held back. No notification
+-- announces a frame that arrives behind such entries, so the consumer asks again, the later the more there are.
+local function behind_returned(t, source)
+  local list, passed = 'framedb:waiting:' .. t.g .. ':' .. source, 1
+  while passed < returned.most_passed do
+    local entry = redis.call('LINDEX', list, passed)
+    if not entry then break end
+
+    local mark, deliveries = parse(entry)
+    if tonumber(mark) > t.last then break end
+    if counted(deliveries) == 0 or not returned.is_held_back(t, source, mark) then
+      redis.call('LREM', list, 1, entry)
+      return entry
+    end
+    passed = passed + 1
+  end
+  t.retry = math.min(t.retry or math.huge, 5 + passed)
+end
+
+-- next_entry removes the source's next entry, and skips those whose frames are gone. It also returns
+-- whether the frame may be at fault, and whether only frames that are held back remain.
+local function next_entry(t, source)
+  local list = 'framedb:waiting:' .. t.g .. ':' .. source
   while true do
-    local entry = redis.call('LPOP', 'framedb:waiting:' .. g .. ':' .. source)
+    local entry = redis.call('LPOP', list)
     if not entry then return end
+
     local mark, deliveries, dropped, _, frame = parse(entry)
+    if counted(deliveries) > 0 and returned.is_held_back(t, source, mark) then
+      redis.call('LPUSH', list, entry)
+      entry = behind_returned(t, source)
+      if not entry then return nil, false, true end
+      mark, deliveries, dropped, _, frame = parse(entry)
+    end
+
     if is_marked(frame, mark) then return entry, counted(deliveries) > 0 end
-    skip(g, field.lost, source, frame)
-    report_again(g, source, dropped)
+    skip(t.g, field.lost, source, frame)
+    report_again(t.g, source, dropped)
   end
 end
 
@@ -303,15 +346,19 @@ local function take(t, n, turn, batch)
     t.drained = not source
     if t.drained then return end
     local list = 'framedb:waiting:' .. t.g .. ':' .. source
-    local entry, suspect = next_entry(t.g, source)
+    local entry, suspect, is_stalled = next_entry(t, source)
     if suspect and #t.taken > 0 then
-      redis.call('LPUSH', list, entry)
+      requeue(list, (parse(entry)), entry)
       t.aside[source] = at
       return
     end
     if entry then deliver(t, source, entry) end
     full[source] = t.live
-    if redis.call('EXISTS', list) == 1 then redis.call('ZADD', t.ready, turn + #t.taken, source) end
+    if is_stalled then
+      t.aside[source] = at
+    elseif redis.call('EXISTS', list) == 1 then
+      redis.call('ZADD', t.ready, turn + #t.taken, source)
+    end
     if suspect then return end
   end
 end
@@ -353,12 +400,14 @@ function callbacks.group_ack(keys, args)
   return n
 end
 
--- group_nack calls put_back. ARGV: G, C, its session, unused (0 or 1), the delay, marks.
+-- group_nack calls put_back. ARGV: G, C, its session, unused (0 or 1), the delay, 1 if that is a
+-- backoff, the reason, marks.
 function callbacks.group_nack(keys, args)
   if has_moved(redis.call('HGET', 'framedb:members:' .. args[1], args[2]), args[3]) then
     return redis.error_reply('SUPERSEDED by another session')
   end
   local marks = {}
-  for i = 6, #args do marks[#marks + 1] = args[i] end
-  return put_back(args[1], args[2], marks, args[4] == '1', tonumber(args[5]))
+  for i = 8, #args do marks[#marks + 1] = args[i] end
+  local how = {delay = tonumber(args[5]), is_backoff = args[6] == '1', reason = args[7] ~= '' and args[7] or nil}
+  return put_back(args[1], args[2], marks, args[4] == '1', how)
 end

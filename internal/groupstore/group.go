@@ -31,6 +31,9 @@ var patternsScript string
 //go:embed deliver.lua
 var deliverScript string
 
+//go:embed returned.lua
+var returnedScript string
+
 //go:embed member.lua
 var memberScript string
 

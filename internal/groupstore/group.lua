@@ -181,10 +181,14 @@ end
 
 local spared -- see run_end.lua
 
+-- returned_key returns the key of the hash that returned.lua describes.
+local function returned_key(g, mark) return 'framedb:returned:' .. g .. ':' .. mark end
+
 -- drop_entry releases a frame that was taken out of a group's queue, and counts it as dropped.
 local function drop_entry(g, source, entry)
-  local mark, _, dropped, _, frame, sizes = parse(entry)
+  local mark, deliveries, dropped, _, frame, sizes = parse(entry)
   finish(mark, frame, sizes)
+  if deliveries ~= '0' then redis.call('DEL', returned_key(g, mark)) end
   note(g, field.dropped, source)
   report_again(g, source, dropped) -- library 6 leaves the report in a returned entry
 end

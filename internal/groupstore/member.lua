@@ -1,6 +1,6 @@
 -- Groups and their consumers. This file continues group.lua, which describes the keys.
 -- luacheck: read globals field count_prefix digits finish is_marked make_ready micros millis parse record stamp handover_ms keep_ended linger_ms
--- luacheck: read globals forget give has_moved order put_back reported restart session_of subscriptions unreported
+-- luacheck: read globals forget give has_moved order put_back reported restart returned session_of subscriptions unreported
 -- luacheck: globals callbacks
 -- luacheck: ignore 212/keys (called by Redis)
 
@@ -305,4 +305,24 @@ function callbacks.group_list(keys, args)
   end
   return {fields, redis.call('HGETALL', 'framedb:members:' .. g), sources,
     moved, redis.call('HEXISTS', subscriptions(g), 'permanent')}
+end
+
+-- group_oldest returns the oldest pending frame of each source that has one: the source, the consumer, the
+-- frame and its file. ARGV: G, sources.
+function callbacks.group_oldest(keys, args)
+  local g, answer = args[1], {}
+  local consumers = redis.call('HKEYS', 'framedb:members:' .. g)
+
+  for i = 2, #args do
+    local mark, owner = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.first_pending .. args[i], field.owner .. args[i]))
+    local is_with_owner = mark and owner and redis.call('HEXISTS', 'framedb:held:' .. owner, mark) == 1
+    for _, c in ipairs(is_with_owner and {owner} or consumers) do
+      local entry = mark and redis.call('HGET', 'framedb:held:' .. c, mark)
+      if entry then
+        for _, value in ipairs({args[i], c, (select(5, parse(entry))), returned.file_of(entry) or ''}) do table.insert(answer, value) end
+        break
+      end
+    end
+  end
+  return answer
 end

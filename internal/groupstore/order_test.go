@@ -143,10 +143,12 @@ func TestPoolKeepsParkedFramesWhenItsWorkersDie(t *testing.T) {
 func TestPoolGoesOnWhenTheOldestFrameFails(t *testing.T) {
 	p := newPool(t)
 	p.overtake(2)
+	holder, other := p.slow, p.fast
 	for range groupstore.MaxFailures {
 		p.want()
-		returnFrames(t, p.cluster, p.slow, groupstore.Return{}, p.marks[1])
-		take(t, p.cluster, p.slow, 1)
+		returnFrames(t, p.cluster, holder, groupstore.Return{}, p.marks[1])
+		holder, other = other, holder
+		take(t, p.cluster, holder, 1)
 	}
 	p.want(2)
 }

@@ -270,7 +270,10 @@ function stands_at_end(t, source, origin)
 
       local inherits = not run.job and leg.awaited[g] and mark_at('framedb:waiting:' .. g .. ':' .. source, 0) <= last
       if inherits and redis.call('SADD', witnesses(run, leg), t.c) == 1 then redis.call('PUBLISH', 'framedb:run:' .. g, origin) end
-      if not leg.last or first_mark(g, source, last) <= last then return false end
+      if not leg.last or first_mark(g, source, last) <= last then
+        t.last = math.min(t.last, last)
+        return false
+      end
       if awaits_pending(t, runs, run, leg) then
         t.retry = math.min(t.retry or recheck_ms, recheck_ms)
         return true

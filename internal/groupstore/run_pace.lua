@@ -46,7 +46,10 @@ function pace.add_progress(report, run)
     for g in pairs(leg.awaited) do
       report.missed = report.missed or pace.has_missed(run, leg, g)
       local all = redis.call('HGETALL', awaited.given_up(g, leg.source))
-      for i = 1, #all, 2 do table.insert(given_up, {frame = run.source .. all[i], group = g, reason = all[i + 1]}) end
+      for i = 1, #all, 2 do
+        local message = redis.call('HGET', awaited.messages(g, leg.source), all[i]) or nil
+        table.insert(given_up, {frame = run.source .. all[i], group = g, reason = all[i + 1], message = message})
+      end
     end
   end
 
@@ -57,7 +60,10 @@ end
 function pace.forget_noted(run, frames)
   for _, leg in ipairs(legs_of(run)) do
     for g in pairs(leg.awaited) do
-      for _, frame in ipairs(frames) do redis.call('HDEL', awaited.given_up(g, leg.source), frame:sub(#run.source + 1)) end
+      for _, frame in ipairs(frames) do
+        redis.call('HDEL', awaited.given_up(g, leg.source), frame:sub(#run.source + 1))
+        redis.call('HDEL', awaited.messages(g, leg.source), frame:sub(#run.source + 1))
+      end
     end
   end
 end

@@ -26,14 +26,14 @@ var Library = newLibrary()
 func newLibrary() *redismaster.Library {
 	l := &redismaster.Library{
 		Name: "framedb_groups", Version: "12", Table: "callbacks",
-		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + skipScript + timesScript + memberScript + runEndScript + awaitedScript + jobScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
+		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + skipScript + timesScript + memberScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
 		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
 			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip,
 			fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
 			fnSubscribe, fnImpose, fnClaim, fnNeglect, fnClose, fnRemove, fnBacklogs, fnMissed, fnPosition,
-			fnHold, fnOpen, fnReported, fnRun, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog},
+			fnHold, fnOpen, fnReported, fnRun, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},
 		NeedMemory: []redismaster.Function{fnNoteTimes},
-		ReadOnly:   []redismaster.Function{fnTimes, fnList, fnSources, fnExport, fnBacklogs, fnRunBacklog},
+		ReadOnly:   []redismaster.Function{fnTimes, fnList, fnSources, fnExport, fnBacklogs, fnRunBacklog, fnOldest},
 		Refused:    refused,
 	}
 	// Writers of these versions call two functions in their transaction, where they cannot load

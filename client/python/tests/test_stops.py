@@ -321,3 +321,67 @@ def test_cancelled_loop_releases_sources(
                 pass  # the consumer gets its sources back
 
     asyncio.run(main())
+
+
+def nack_in_handler(frames: framedb.Consumer) -> None:
+    (frame,) = frames.take(timeout=60)
+    try:
+        raise ValueError("bad\nbyte")
+    except ValueError:
+        frame.nack(delay=0)
+
+
+def nack_in_coroutine(frames: framedb.Consumer) -> None:
+    async def work() -> None:
+        async with frames as consumer:
+            (frame,) = await consumer.take(timeout=60)
+            try:
+                raise ValueError("bad\nbyte")
+            except ValueError:
+                await consumer.nack(frame, delay=0)
+
+    asyncio.run(work())
+
+
+def raise_in_loop(frames: framedb.Consumer) -> None:
+    try:
+        for _ in frames:
+            raise ValueError("bad\nbyte")
+    except ValueError:
+        pass
+
+
+def raise_in_with_block(frames: framedb.Consumer) -> None:
+    with contextlib.suppress(ValueError), frames:
+        for _ in frames:
+            raise ValueError("bad\nbyte")
+
+
+def nack_with_long_text(frames: framedb.Consumer) -> None:
+    frames.take(timeout=60)[0].nack(delay=0, reason="ValueError: bad byte \ud800" + "ü" * 1000)
+
+
+@pytest.mark.parametrize(
+    "fail", [nack_in_handler, nack_in_coroutine, raise_in_loop, raise_in_with_block, nack_with_long_text]
+)
+def test_failed_frame_has_its_reason(
+    db: framedb.FrameDB, source: str, group: str, fail: Callable[[framedb.Consumer], None]
+) -> None:
+    db.put(source, {"1x1": b"x"})
+    with db.consume(source, group=group, last=1) as frames:
+        for _ in range(2):
+            frames.take(timeout=60)[0].nack(delay=0)
+        fail(frames)
+
+    assert outcome(db, group) == "failed"
+    events = db._client.request("GET", "/v1/groups").json()["events"]
+    (event,) = (e for e in events if e["kind"] == "frame_failed" and e["group"] == group)
+    assert event["reason"].startswith("ValueError: bad byte")
+
+
+def test_default_delay_holds_back_one_frame_of_a_pool(db: framedb.FrameDB, source: str, group: str) -> None:
+    with db.consume(source, group=group, keep_last=10, spread=True) as frames:
+        written = [db.put(source, {"1x1": b"x"}) for _ in range(2)]
+        while (frame := frames.take(timeout=60)[0]).key == written[0]:
+            assert frame.deliveries < 3, "the second frame has waited until the first one fails"
+            frame.nack()

@@ -104,12 +104,17 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 		if times, err = clusterpool.Groups(to).LastMinute(ctx, g.Group); err != nil {
 			break
 		}
+		var oldest map[wire.SourceID]*wire.PendingFrame
+		if oldest, err = clusterpool.Groups(to).OldestPending(ctx, g.Group, sourcesWithPending(s)); err != nil {
+			break
+		}
 		described := activity.DescribeGroup(cluster, g, s, time.Now())
 		remote := locality.Remote(l.view, cluster, s)
 		for i, source := range s.Sources {
 			described.Sources[i].Remote = remote[source.Source]
 			read[source.Source], described.Sources[i].Ended = true, runs.Ended(source.Source, source.Newest)
 			described.Sources[i].LastMinute = times[source.Source]
+			described.Sources[i].OldestPending = oldest[source.Source]
 		}
 		l.mu.Lock()
 		l.list.Groups = append(l.list.Groups, described)
@@ -126,6 +131,15 @@ func (l *groupLister) query(ctx context.Context, cluster *wire.Cluster) {
 		}
 		l.list.Unreachable[cluster.Name] = err.Error()
 	}
+}
+
+func sourcesWithPending(g groupstore.GroupState) (sources []wire.SourceID) {
+	for _, s := range g.Sources {
+		if s.Pending > 0 {
+			sources = append(sources, s.Source)
+		}
+	}
+	return sources
 }
 
 func (l *groupLister) groupState(ctx context.Context, to *frames.Cluster, g wire.GroupName) (groupstore.GroupState, error) {

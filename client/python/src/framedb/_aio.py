@@ -13,7 +13,7 @@ from operator import itemgetter
 from typing import Any
 
 from ._frame import Frame
-from ._loop_exit import is_orderly, on_loop_exit
+from ._loop_exit import OnExit, is_orderly, on_loop_exit, reason_of
 from ._member import Member
 from ._session import MAX_WAIT
 
@@ -135,9 +135,11 @@ class AsyncConsumer:
         """Fetch the data that an earlier stage has added to the frame; see `Frame.get`."""
         return await asyncio.to_thread(frame.get, name)
 
-    async def nack(self, frame: Frame, delay: float | None = None) -> None:
+    async def nack(self, frame: Frame, delay: float | None = None, reason: BaseException | str | None = None) -> None:
         """Return the frame to the group for redelivery; see `Frame.nack`."""
-        await asyncio.to_thread(frame.nack, delay)
+        if reason is None:
+            reason = sys.exc_info()[1]  # the thread would not see it
+        await asyncio.to_thread(frame.nack, delay, reason)
 
     async def release(self, frame: Frame) -> None:
         """Return a frame that the program has not used; see `Frame.release`."""
@@ -145,15 +147,16 @@ class AsyncConsumer:
 
     async def close(self) -> None:
         """Close the consumer. Its unacknowledged frames go to other consumers of the group."""
-        self._close(is_orderly(sys.exc_info()[1]))
+        error = sys.exc_info()[1]
+        self._close(is_orderly(error), reason_of(error))
 
-    def _close(self, orderly: bool) -> None:
+    def _close(self, orderly: bool, reason: str = "") -> None:
         self._closed = True
         if self._pending is not None and not self._pending.done():
             self._pending.add_done_callback(lambda f: f.exception())  # "closed" is expected
         else:
             self._release_buffered()
-        self._member.leave_group(orderly)
+        self._member.leave_group(orderly, reason)
         self._jobs.put(None)
 
 
@@ -166,7 +169,7 @@ class _Loop(AsyncIterator[Any]):
         n: int,
         linger: float,
         select: Callable[[list[Frame]], Any],
-        on_exit: Callable[[bool], None],
+        on_exit: OnExit,
     ) -> None:
         self._consumer, self._n, self._linger, self._select, self._on_exit = consumer, n, linger, select, on_exit
         self._task: asyncio.Task[Any] | None = None  # the one that runs the loop
@@ -179,7 +182,8 @@ class _Loop(AsyncIterator[Any]):
         """End the loop."""
         on_exit, self._on_exit = self._on_exit, _no_op
         self._consumer._leave_loop()
-        on_exit(is_orderly(sys.exc_info()[1]))
+        error = sys.exc_info()[1]
+        on_exit(is_orderly(error), reason_of(error))
 
     def __del__(self) -> None:
         if self._on_exit is _no_op or sys.is_finalizing():
@@ -187,7 +191,7 @@ class _Loop(AsyncIterator[Any]):
         on_exit, task = self._on_exit, self._task
         self._consumer._leave_loop()
         # A task keeps the CancelledError that ends it, so no handler shows it.
-        tracer = on_loop_exit(lambda orderly: on_exit(orderly or bool(task and task.cancelled())))
+        tracer = on_loop_exit(lambda orderly, reason: on_exit(orderly or bool(task and task.cancelled()), reason))
         self._consumer._call_soon(tracer.resolve, False)
 
 
@@ -199,5 +203,5 @@ async def _next(consumer: AsyncConsumer, n: int, linger: float, select: Callable
     return select(frames)
 
 
-def _no_op(orderly: bool) -> None:
+def _no_op(orderly: bool, reason: str) -> None:
     pass

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._client import Client
 from ._frame import Frame
-from ._loop_exit import is_orderly, on_loop_exit
+from ._loop_exit import is_orderly, on_loop_exit, reason_of
 from ._member import Member
 from ._session import Session
 
@@ -74,7 +74,7 @@ class Consumer:
             if isinstance(e, GeneratorExit):
                 on_loop_exit(self._member.end_loop)
             else:
-                self._member.end_loop(is_orderly(e))
+                self._member.end_loop(is_orderly(e), reason_of(e))
             raise
 
     def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:

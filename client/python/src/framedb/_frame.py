@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from ._boxes import corners_of, from_detections, is_detections, scale_boxes
 from ._errors import NotFoundError, UnavailableError, invalid
 from ._formats import dimensions, identify
+from ._loop_exit import reason_of
 from ._values import meta_text
 
 if TYPE_CHECKING:
@@ -203,16 +204,26 @@ class Frame(FrameData):
         own = {id(corners_of(entry)) for entry in scaled}
         return any(id(corners_of(entry)) in own for entry in boxes)
 
-    def nack(self, delay: float | None = None) -> None:
+    def nack(self, delay: float | None = None, reason: BaseException | str | None = None) -> None:
         """Return the frame to the group, which delivers it again after `delay` seconds; its source waits meanwhile.
 
-        The default is 1 s after the first delivery, and 2 s after others. A frame fails after three deliveries.
+        The default is 1 s after the first delivery, and 2 s after others. With that, frames without an order do not
+        wait for this one. A frame fails after three deliveries, and `framedb ingest` then prints its last `reason`.
+        That is by default the exception that is being handled.
         """
+        is_backoff = delay is None
         if delay is None:
             delay = min(self.deliveries, 2)
         if not 0 <= delay <= _MAX_DELAY:
             raise invalid("delay", f"{delay} is out of range: give 0 to {_MAX_DELAY} seconds")
-        self._end("nack", self.id, {"delay_ms": round(float(delay) * 1000)})
+
+        if reason is None:
+            reason = sys.exc_info()[1]
+        elif not isinstance(reason, (str, BaseException)):
+            raise invalid("reason", f"it is of type {type(reason).__name__}: give a string or an exception")
+
+        options = {"delay_ms": round(float(delay) * 1000), "backoff": is_backoff, "reason": reason_of(reason)}
+        self._end("nack", self.id, options)
 
     def release(self) -> None:
         """Return a frame that the program has not used. This delivery does not count towards the three."""

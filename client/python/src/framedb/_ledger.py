@@ -11,6 +11,7 @@ import logging
 import secrets
 import socket
 import struct
+import sys
 import threading
 import weakref
 from collections import deque
@@ -19,6 +20,7 @@ from typing import NamedTuple
 
 from ._errors import TooLargeError, UnavailableError
 from ._frame import Frame
+from ._loop_exit import reason_of
 from ._member import MAX_FRAMES, Member
 
 _log = logging.getLogger("framedb")
@@ -107,7 +109,7 @@ class Ledger:
         """Return the frames from this one on. If an error is their fault, the delivery of the last one counts."""
         with self._lock:
             ids = [self._pending.pop()[1] for _ in range(sum(n >= first.number for n, _ in self._pending))]
-        self._member.return_frames(ids[:1], unused=not at_fault)
+        self._member.return_frames(ids[:1], unused=not at_fault, reason=reason_of(sys.exc_info()[1]))
         self._member.return_frames(ids[1:], unused=True)
 
     def finish(self) -> None:

@@ -18,6 +18,10 @@ from typing import Any
 
 _REPORT_TIMEOUT = 1.0  # seconds until the interpreter has reported an uncaught exception
 _MAX_CALLS = 100  # finalizers may run before the handler; more calls mean that the program has gone on
+_MAX_REASON = 500  # bytes
+
+OnExit = Callable[[bool, str], None]
+"""Gets whether a loop has ended in an orderly way, and the text of the exception if one is known."""
 
 
 def is_orderly(error: BaseException | None) -> bool:
@@ -25,12 +29,24 @@ def is_orderly(error: BaseException | None) -> bool:
     return error is not None and not isinstance(error, (Exception, GeneratorExit))
 
 
+def reason_of(cause: BaseException | str | None) -> str:
+    """Return the text that tells the agent why a frame goes back."""
+    if isinstance(cause, BaseException):
+        name = type(cause).__name__
+        try:
+            text = str(cause)
+        except Exception:  # its class is broken
+            text = ""
+        cause = f"{name}: {text}" if text else name
+    return (cause or "")[:_MAX_REASON].encode(errors="replace")[:_MAX_REASON].decode(errors="ignore")
+
+
 def uncaught() -> BaseException | None:
     """Return the last exception that the interpreter, or a notebook, has reported."""
     return getattr(sys, "last_value", None)
 
 
-def on_loop_exit(callback: Callable[[bool], None]) -> ExitTracer:
+def on_loop_exit(callback: OnExit) -> ExitTracer:
     """Call `callback` once, with whether the caller's caller is stopping in an orderly way. It must not block."""
     current = sys.gettrace()
     tracer = current if isinstance(current, ExitTracer) else ExitTracer()
@@ -55,13 +71,13 @@ class ExitTracer:
     """A trace function that finds the exception in flight, and then removes itself."""
 
     def __init__(self) -> None:
-        self._callbacks: list[Callable[[bool], None]] = []
+        self._callbacks: list[OnExit] = []
         self._frames: list[FrameType] = []
         self._calls = 0
         self._reported = id(uncaught())
         self._exits = False
 
-    def add(self, callback: Callable[[bool], None]) -> None:
+    def add(self, callback: OnExit) -> None:
         """Add a function to call with the result."""
         self._callbacks.append(callback)
 
@@ -95,16 +111,16 @@ class ExitTracer:
             if self._calls > _MAX_CALLS:
                 self.resolve(False)
         elif event != "return" or instruction.startswith("RETURN"):
-            self.resolve(False)
+            self.resolve(False, error)
         elif frame.f_back is None:  # no handler is left; the interpreter reports every exception but SystemExit
             self.resolve_later(frame.f_code.co_name in ("<module>", "_run_module_as_main"))
 
-    def resolve(self, orderly: bool) -> None:
+    def resolve(self, orderly: bool, error: BaseException | None = None) -> None:
         """Stop tracing, and pass the result on unless that has been done."""
         self._stop()
         callbacks, self._callbacks = self._callbacks, []
         for callback in callbacks:
-            callback(orderly)
+            callback(orderly, reason_of(error))
 
     def resolve_later(self, exits: bool) -> None:
         """Decide by the exception that the interpreter reports. If it reports none, `exits` is the result."""
@@ -117,7 +133,11 @@ class ExitTracer:
             timer.start()
 
     def _resolve_from_report(self) -> None:
-        self.resolve(self._exits if id(uncaught()) == self._reported else is_orderly(uncaught()))
+        error = uncaught()
+        if id(error) == self._reported:
+            self.resolve(self._exits)
+        else:
+            self.resolve(is_orderly(error), error)
         atexit.unregister(self._resolve_from_report)
 
     def _stop(self) -> None:

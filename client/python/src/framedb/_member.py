@@ -12,7 +12,7 @@ from typing import Any
 from ._connection import Request
 from ._errors import Error, UnavailableError, invalid
 from ._frame import Frame
-from ._loop_exit import is_orderly, on_loop_exit, uncaught
+from ._loop_exit import is_orderly, on_loop_exit, reason_of, uncaught
 from ._session import MAX_WAIT, Session, leave_request
 
 MAX_FRAMES = 1000
@@ -77,10 +77,10 @@ class Member:
         if ids := self.session.forget(ids):
             self.session.notify({"ack": ids})
 
-    def return_frames(self, ids: list[str], unused: bool) -> None:
+    def return_frames(self, ids: list[str], unused: bool, reason: str = "") -> None:
         """Return frames to the group at once. The delivery of an unused frame does not count."""
         if ids := self.session.forget(ids):
-            self.session.notify({"nack": ids, "unused": unused})
+            self.session.notify({"nack": ids, "unused": unused, "reason": reason})
 
     def offer_sources(self) -> None:
         """Let other consumers have the sources, until the next request for frames."""
@@ -90,29 +90,31 @@ class Member:
         """Note that a loop has ended, so that its frames are not acknowledged. `end_loop` must follow."""
         self._abandoned, self._current, self._consuming = self._abandoned + self._current, [], False
 
-    def end_loop(self, orderly: bool) -> None:
+    def end_loop(self, orderly: bool, reason: str = "") -> None:
         """Return the frames of a loop that has ended, and offer the sources to other consumers."""
         if not self._consuming:
             self._stopping = orderly
-            self._return_abandoned(orderly)
+            self._return_abandoned(orderly, reason)
             self.offer_sources()
 
-    def _return_abandoned(self, orderly: bool) -> None:
+    def _return_abandoned(self, orderly: bool, reason: str = "") -> None:
         abandoned, self._abandoned = self._abandoned, []
         if orderly or self._auto_ack:  # else the program still answers for them
-            self.return_frames(abandoned, unused=orderly)
+            self.return_frames(abandoned, unused=orderly, reason=reason)
 
     def close(self, error: BaseException | None) -> None:
         """Leave the group. The deliveries of held frames count, unless `error` stops the program in an orderly way."""
         if isinstance(error, GeneratorExit):  # the reason is in the caller of that generator
             on_loop_exit(self.leave_group)
         else:
-            self.leave_group(is_orderly(error))
+            self.leave_group(is_orderly(error), reason_of(error))
 
-    def leave_group(self, orderly: bool) -> None:
+    def leave_group(self, orderly: bool, reason: str = "") -> None:
         """Leave the group. Frames that were under way never count."""
-        harmless = orderly or self._stopping or not self._is_busy()
-        self.session.close(leave_request(self._acking) if harmless else None)
+        if orderly or self._stopping or not self._is_busy():
+            self.session.close(leave_request(self._acking))
+        else:
+            self.session.close({"ack": self._acking, "nack": ["*"], "reason": reason} if reason else None)
 
     def _is_busy(self) -> bool:
         """Report whether the program has frames that it has not finished."""
