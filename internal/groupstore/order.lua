@@ -1,7 +1,7 @@
 
 -- Order: a stage with spread hands a frame on when it has finished the source's older frames. This file
 -- continues forward.lua.
--- luacheck: read globals count_until field give is_awaited mark_at millis note parse source_of stage
+-- luacheck: read globals count_until digits field give is_awaited mark_at millis note parse source_of stage
 -- luacheck: globals callbacks order
 -- luacheck: ignore 212/keys (called by Redis)
 --
@@ -103,13 +103,28 @@ function order.last_overdue(g, source, parked, at)
   return last
 end
 
+-- is_blocked reports whether the frame that the last advance has stopped at is still unfinished, in a run. All
+-- later frames must then wait, and nobody needs to list them.
+function order.is_blocked(g, source, mark)
+  local blocker, first, newest, next_owner = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.blocker .. source,
+    field.first_pending .. source, field.newest_forwarded .. source, field.next_owner .. source))
+  if not blocker or next_owner or tonumber(blocker) >= mark or tonumber(blocker) <= tonumber(newest or 0) then return false end
+  if not is_awaited(g, source) or redis.call('ZSCORE', 'framedb:parked:' .. order.holder(g, source), blocker) then return false end
+
+  if first == blocker then return not order.has_only_parked(g, source) end -- see oldest_unfinished on library 9
+  return redis.call('ZSCORE', 'framedb:pending:' .. g .. ':' .. source, blocker) ~= false or
+    mark_at('framedb:waiting:' .. g .. ':' .. source, 0) == tonumber(blocker)
+end
+
 -- advance hands on the parked frames whose turn has come, or whose wait ends within ahead milliseconds.
 function order.advance(g, source, ahead)
-  local parked = order.parked(g, source)
-  if #parked == 0 then return end
+  if redis.call('EXISTS', 'framedb:parked:' .. order.holder(g, source)) == 0 or order.is_blocked(g, source, math.huge) then return end
 
+  local parked = order.parked(g, source)
   if not is_awaited(g, source) then order.unpark(g, source, parked, order.last_overdue(g, source, parked, millis() + ahead)) end
-  order.unpark(g, source, parked, order.oldest_unfinished(g, source, parked))
+  local oldest = order.oldest_unfinished(g, source, parked)
+  order.unpark(g, source, parked, oldest)
+  if #parked > 0 then redis.call('HSET', 'framedb:group:' .. g, field.blocker .. source, digits(oldest)) end
 
   -- If the stage has given up spread, only the source's next owner can finish the older frames.
   local next_owner = redis.call('HGET', 'framedb:group:' .. g, field.next_owner .. source)
@@ -127,7 +142,8 @@ function order.flush(g, source) order.unpark(g, source, order.parked(g, source),
 -- forward hands a frame on if it is the oldest, and parks it otherwise.
 function order.forward(g, c, entry, step, wait)
   local source = source_of((select(5, parse(entry))))
-  if tonumber(step.mark) <= order.oldest_unfinished(g, source, {}) then
+  local mark = tonumber(step.mark)
+  if not order.is_blocked(g, source, mark) and mark <= order.oldest_unfinished(g, source, {}) then
     order.hand_on(g, source, c, entry, step)
   else
     order.park(g, source, c, entry, step, wait)

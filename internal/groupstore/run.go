@@ -1,7 +1,6 @@
 package groupstore
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
 )
 
 //go:embed run.lua
@@ -29,6 +27,7 @@ var awaitedScript string
 
 const (
 	fnRun        redismaster.Function = "group_run"
+	fnRunListed  redismaster.Function = "group_run_listed"
 	fnTendRuns   redismaster.Function = "group_tend_runs"
 	fnWitness    redismaster.Function = "group_witness"
 	fnPass       redismaster.Function = "group_pass"
@@ -101,7 +100,7 @@ type RunReport struct {
 	Window int `json:"window"`
 	// Share is how many bytes the writer may have stored in them, or 0 for no limit.
 	Share int64 `json:"share"`
-	// Unfinished and Missed are as in wire.RunProgress. The names are keys, because Lua has no empty list.
+	// Unfinished and Missed are as in wire.RunProgress.
 	Unfinished map[string]bool `json:"unfinished"`
 	Missed     bool            `json:"missed"`
 	// GivenUp is wire.RunProgress.Failed.
@@ -120,14 +119,9 @@ type RunGroup struct {
 // UpdateRun creates or updates the run of a source, and counts as its writer's heartbeat.
 //
 // Errors: ErrConflict (the source has another run).
-func (st Store) UpdateRun(ctx context.Context, source wire.SourceID, u RunUpdate) (r RunReport, err error) {
-	text, _ := json.Marshal(u) // cannot fail
-	reply, err := st.call(ctx, fnRun, []string{string(source), string(text)})
-	report, _ := reply.(string)
-	if err != nil || json.Unmarshal([]byte(report), &r) != nil {
-		return RunReport{}, cmp.Or(err, resp.ErrProtocol)
-	}
-	return r, nil
+func (st Store) UpdateRun(ctx context.Context, source wire.SourceID, u RunUpdate) (RunReport, error) {
+	report, _, err := st.UpdateRunAfter(ctx, source, u, Progress{})
+	return report, err
 }
 
 // HasRun reports whether a source has a run that is not over.

@@ -228,6 +228,7 @@ local function run_report(run, stages, progress, former)
     report.given_up, report.missed = run.given_up, not run.accounted
   elseif progress then
     pace.add_progress(report, run)
+    pace.add_places(report, run)
   end
   return cjson.encode(report)
 end
@@ -269,6 +270,19 @@ function callbacks.group_run(keys, args)
   enroll(run)
   store_runs(runs)
   return run_report(run, update.stages, update.progress, runs[#runs - 1])
+end
+
+-- group_run_listed is for a Redis that is too full to queue a transaction. It returns the result of group_run, and
+-- then the entries of each place. ARGV: those of group_run, then LRANGE or HVALS and the key of each place.
+function callbacks.group_run_listed(keys, args)
+  local report = callbacks.group_run(keys, args)
+  if type(report) == 'table' then return report end
+
+  local results = {report}
+  for i = 3, #args, 2 do
+    table.insert(results, args[i] == 'LRANGE' and redis.call('LRANGE', args[i + 1], 0, -1) or redis.call('HVALS', args[i + 1]))
+  end
+  return results
 end
 
 -- group_tend_runs calls tend_run for all runs. If ARGV[1] is 1, it fails those whose writers are

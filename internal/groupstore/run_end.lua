@@ -88,7 +88,15 @@ end
 -- has_finished reports whether a group is done with the frames of a leg.
 local function has_finished(g, leg)
   if not leg.last or mark_at('framedb:waiting:' .. g .. ':' .. leg.source, 0) <= tonumber(leg.last) then return false end
-  for _, c in ipairs(counter(g, field.pending, leg.source) > 0 and holders(g, leg.source) or {}) do
+  if counter(g, field.pending, leg.source) == 0 then return true end
+
+  -- The oldest pending frame nearly always decides, which saves reading the others.
+  local all, oldest = holders(g, leg.source), redis.call('HGET', 'framedb:group:' .. g, field.first_pending .. leg.source)
+  for _, c in ipairs(oldest and tonumber(oldest) <= tonumber(leg.last) and all or {}) do
+    if redis.call('HEXISTS', 'framedb:held:' .. c, oldest) == 1 then return false end
+  end
+
+  for _, c in ipairs(all) do
     for _, entry in ipairs(redis.call('HVALS', 'framedb:held:' .. c)) do
       local mark, _, _, _, frame = parse(entry)
       if source_of(frame) == leg.source and tonumber(mark) <= tonumber(leg.last) then return false end

@@ -1,28 +1,36 @@
 -- The pace of a run: which frames are unfinished, and how many frames and bytes may be. This file
 -- continues awaited.lua.
--- luacheck: read globals announced awaited counter digits field frame_bytes holders leg_of legs_of parse source_of
+-- luacheck: read globals announced awaited count_prefix counter digits field frame_bytes holders leg_of legs_of parse source_of
 -- luacheck: read globals stored_bytes unacknowledged
 -- luacheck: ignore 241/pace (used by run.lua)
 
 -- The windows are wire.RunWindow and wire.MaxRunWindow.
-local pace = {least_window = 64, most_window = 4096, reshare_ms = 200}
+local pace = {least_window = 64, most_window = 4096, reshare_ms = 200, queue_samples = 32, held_samples = 8}
 
--- unfinished returns the entries that the awaited groups of a leg have not acknowledged, by the names of
--- their frames without the source.
-function pace.unfinished(leg)
-  local found = {}
-  local function add(entries)
-    for _, entry in ipairs(entries) do
-      local frame = select(5, parse(entry))
-      if source_of(frame) == leg.source then found[frame:sub(#leg.source + 1)] = entry end
+-- places returns the keys that may have a group's unfinished entries of a source; see place in run_progress.go.
+function pace.places(g, source)
+  local all = {{source = source, key = 'framedb:waiting:' .. g .. ':' .. source, queue = true}}
+  for _, c in ipairs(holders(g, source)) do table.insert(all, {source = source, key = 'framedb:held:' .. c}) end
+  return all
+end
+
+-- add_places sets version and places in a report. Frames become unfinished only by an announcement, so equal
+-- counts stand for the same frames.
+function pace.add_places(report, run)
+  local counts, places = {run.id}, {}
+  for _, leg in ipairs(legs_of(run)) do
+    local groups = {}
+    for g in pairs(leg.awaited) do table.insert(groups, g) end
+    table.sort(groups)
+
+    table.insert(counts, announced(leg.source))
+    for _, g in ipairs(groups) do
+      table.insert(counts, unacknowledged(g, leg.source))
+      for _, place in ipairs(pace.places(g, leg.source)) do table.insert(places, place) end
     end
   end
 
-  for g in pairs(leg.awaited) do
-    add(redis.call('LRANGE', 'framedb:waiting:' .. g .. ':' .. leg.source, 0, -1))
-    for _, c in ipairs(holders(g, leg.source)) do add(redis.call('HVALS', 'framedb:held:' .. c)) end
-  end
-  return found
+  report.version, report.places = table.concat(counts, ' '), report.backlog > 0 and places or nil
 end
 
 -- has_missed reports whether an awaited group has missed a frame whose name is not kept.
@@ -35,14 +43,12 @@ function pace.has_missed(run, leg, g)
   return run.missed ~= nil or missed > leg.first - it.base
 end
 
--- add_progress sets unfinished, given_up and missed in a report. Frames have their names on the run's own source.
+-- add_progress sets given_up and missed in a report. Frames have their names on the run's own source.
 function pace.add_progress(report, run)
   local given_up = {}
-  report.unfinished, report.missed = {}, announced(run.source) - run.first < run.frames
+  report.missed = announced(run.source) - run.first < run.frames
 
   for _, leg in ipairs(legs_of(run)) do
-    for name in pairs(pace.unfinished(leg)) do report.unfinished[run.source .. name] = true end
-
     for g in pairs(leg.awaited) do
       report.missed = report.missed or pace.has_missed(run, leg, g)
       local all = redis.call('HGETALL', awaited.given_up(g, leg.source))
@@ -83,20 +89,58 @@ function pace.window(run)
   return math.min(pace.most_window, math.max(pace.least_window, 2 * sum))
 end
 
--- weigh returns the bytes of a run's unfinished frames, and how many of them its stages have added, as
--- named data or as copies.
-function pace.weigh(run)
-  local total, added, seen = 0, 0, {}
-  for _, leg in ipairs(legs_of(run)) do
-    for name, entry in pairs(pace.unfinished(leg)) do
+-- sample returns some entries of a place, and for how many entries each one stands.
+function pace.sample(place)
+  if not place.queue then
+    local found, entries = redis.call('HRANDFIELD', place.key, pace.held_samples, 'WITHVALUES'), {}
+    for i = 2, #found, 2 do table.insert(entries, found[i]) end
+    return entries, #entries < pace.held_samples and 1 or redis.call('HLEN', place.key) / #entries
+  end
+
+  local length, entries = redis.call('LLEN', place.key), {}
+  local n = math.min(length, pace.queue_samples)
+  for i = 1, n do entries[i] = redis.call('LINDEX', place.key, math.floor((i - 0.5) * length / n)) end
+  return entries, length / n
+end
+
+-- is_copy reports whether a leg before the given one still has a frame of that name.
+function pace.is_copy(run, leg, name)
+  for _, earlier in ipairs(legs_of(run)) do
+    if earlier == leg then return false end
+    if redis.call('EXISTS', count_prefix .. earlier.source .. name) == 1 then return true end
+  end
+end
+
+-- weigh_group estimates weigh for the unfinished frames of one group.
+function pace.weigh_group(run, leg, g)
+  local total, added = 0, 0
+  for _, place in ipairs(pace.places(g, leg.source)) do
+    local entries, factor = pace.sample(place)
+    for _, entry in ipairs(entries) do
       local frame, sizes = select(5, parse(entry))
-      local bytes = frame_bytes(entry)
-      total = total + bytes
-      added = added + (seen[name] and bytes or stored_bytes(frame, sizes:match(',%?.*') or ''))
-      seen[name] = true
+      if source_of(frame) == leg.source then
+        local bytes, is_copy = frame_bytes(entry), pace.is_copy(run, leg, frame:sub(#leg.source + 1))
+        total = total + factor * bytes
+        added = added + factor * (is_copy and bytes or stored_bytes(frame, sizes:match(',%?.*') or ''))
+      end
     end
   end
   return total, added
+end
+
+-- weigh estimates the bytes of a run's unfinished frames, and how many of them its stages have added, as
+-- named data or as copies. The groups of a leg share their frames, so the slowest one counts.
+function pace.weigh(run)
+  local total, added = 0, 0
+  for _, leg in ipairs(legs_of(run)) do
+    local most, most_added = 0, 0
+    for g in pairs(leg.awaited) do
+      local bytes, bytes_added = pace.weigh_group(run, leg, g)
+      most, most_added = math.max(most, bytes), math.max(most_added, bytes_added)
+    end
+    total, added = total + most, added + most_added
+  end
+  return math.floor(total), math.floor(added)
 end
 
 -- give_room divides half of a run's share among its awaited stages, for their named data.

@@ -1,8 +1,13 @@
 package groupstore_test
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -131,4 +136,85 @@ func TestRunChargesNamedDataToItsShare(t *testing.T) {
 	// The reader may need a further frame before it acknowledges this one.
 	wantTaken(t, c, next, 1)
 	wantTaken(t, c, stage, 2)
+}
+
+// workOf returns how many commands Redis runs for some work, and how many bytes it sends.
+func workOf(t *testing.T, rdb *redis.Client, work func()) (commands map[string]int, sent int) {
+	t.Helper()
+	must(t, rdb.ConfigResetStat(t.Context()).Err())
+	work()
+
+	info := rdb.InfoMap(t.Context(), "commandstats", "stats").Val()
+	commands = map[string]int{}
+	for name, line := range info["Commandstats"] {
+		calls := 0
+		fmt.Sscanf(line, "calls=%d", &calls)
+		commands[strings.TrimPrefix(name, "cmdstat_")] = calls
+	}
+
+	sent, err := strconv.Atoi(info["Stats"]["total_net_output_bytes"])
+	must(t, err)
+	return commands, sent
+}
+
+// A third of the window waits, a third is pending, and a third is parked behind a slow worker.
+func TestRunWaitsWithoutReadingItsWindow(t *testing.T) {
+	p := newPool(t)
+	must(t, p.rdb.ConfigSet(t.Context(), "maxmemory", "64mb").Err())
+	u := throughStage("r1")
+	u.Progress, u.NameFailures, u.Window = true, true, wire.MaxRunWindow
+	r := beginRun(t, p.cluster, u)
+
+	const third = 150
+	p.overtake(third)
+	for n := range 2 * third {
+		write(t, p.cluster, source, 1000+n)
+	}
+	r.update.Frames = 3 * third
+	_, err := p.TakeFrames(t.Context(), p.fast, third, third)
+	must(t, err)
+
+	var known groupstore.Progress
+	wait := func() {
+		const reshare = `
+			local run = cjson.decode(redis.call('HGET', 'framedb:runs', ARGV[1]))
+			run.shared_at = nil
+			return redis.call('HSET', 'framedb:runs', ARGV[1], cjson.encode(run))`
+		must(t, p.rdb.Eval(t.Context(), reshare, nil, string(source)).Err())
+
+		var got groupstore.RunReport
+		got, known, err = p.UpdateRunAfter(t.Context(), source, r.update, known)
+		if err != nil || len(got.Unfinished) != 3*third {
+			t.Fatalf("got %d unfinished frames, %v, want %d", len(got.Unfinished), err, 3*third)
+		}
+		must(t, p.TendOrder(t.Context(), 0))
+	}
+	wait()
+
+	commands, sent := workOf(t, p.rdb, wait)
+	if commands["strlen"] > 64 || commands["hvals"]+commands["zrange"] > 0 || sent > 4096 {
+		t.Errorf("got the commands %v and %d bytes, want a sample of the frames, and no list of them", commands, sent)
+	}
+
+	p.forward(p.slow, 1)
+	wantCounters(t, p.cluster, "g", counters{Waiting: third})
+	acknowledge(t, p.cluster, p.next, []groupstore.Mark{wantNext(t, p.cluster, p.next, 1, 0).Mark})
+	got, _, err := p.UpdateRunAfter(t.Context(), source, r.update, known)
+	if err != nil || len(got.Unfinished) != 3*third-1 || got.Unfinished[key(1).String()] {
+		t.Errorf("got %d unfinished frames, %v, want all but the first", len(got.Unfinished), err)
+	}
+}
+
+func TestRunListsUnfinishedFramesInAFullRedis(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	r := beginRun(t, c, ofJob("r1"))
+	r.write(1, 2)
+	take(t, c, m, 1)
+
+	must(t, rdb.ConfigSet(t.Context(), "maxmemory", "1").Err())
+	if got := r.heartbeat().Unfinished; len(got) != 2 {
+		t.Errorf("got the unfinished frames %v, want two", got)
+	}
 }

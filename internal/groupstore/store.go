@@ -31,7 +31,7 @@ func newLibrary() *redismaster.Library {
 			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip,
 			fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
 			fnSubscribe, fnImpose, fnClaim, fnNeglect, fnClose, fnRemove, fnBacklogs, fnMissed, fnPosition,
-			fnHold, fnOpen, fnReported, fnRun, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},
+			fnHold, fnOpen, fnReported, fnRun, fnRunListed, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},
 		NeedMemory: []redismaster.Function{fnNoteTimes},
 		ReadOnly:   []redismaster.Function{fnTimes, fnList, fnSources, fnExport, fnBacklogs, fnRunBacklog, fnOldest},
 		Refused:    refused,

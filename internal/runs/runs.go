@@ -194,7 +194,11 @@ func (r *runCopies) update(ctx context.Context, u groupstore.RunUpdate, await fu
 		calls.Go(func() error {
 			to, err := r.service.cfg.Clusters.Get(r.view, name)
 			if err == nil {
-				reports[i], err = clusterpool.Groups(to).UpdateRun(ctx, r.source, u)
+				known := r.service.writers.progressOn(r.source, name)
+				reports[i], known, err = clusterpool.Groups(to).UpdateRunAfter(ctx, r.source, u, known)
+				if u.Progress && err == nil {
+					r.service.writers.noteProgress(r.source, name, known)
+				}
 			}
 			if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, wire.ErrOutcomeUnknown) {
 				err = wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -47,5 +48,8 @@ type Service struct {
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, writers: writers{timers: map[wire.SourceID]*time.Timer{}}}
+	return &Service{cfg: cfg, writers: writers{
+		timers:   map[wire.SourceID]*time.Timer{},
+		progress: map[wire.SourceID]map[wire.ClusterName]groupstore.Progress{},
+	}}
 }

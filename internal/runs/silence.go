@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // A writer is silent after silentTicks of silenceTick without a request. A stall of the agent counts
@@ -18,6 +19,24 @@ const silenceTick, silentTicks = time.Second, 5
 type writers struct {
 	mu     sync.Mutex
 	timers map[wire.SourceID]*time.Timer // guarded by mu
+	// progress spares Redis from listing the same unfinished frames again. It goes with the source's timer.
+	progress map[wire.SourceID]map[wire.ClusterName]groupstore.Progress // guarded by mu
+}
+
+func (w *writers) progressOn(source wire.SourceID, cluster wire.ClusterName) groupstore.Progress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.progress[source][cluster]
+}
+
+func (w *writers) noteProgress(source wire.SourceID, cluster wire.ClusterName, p groupstore.Progress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	if w.progress[source] == nil {
+		w.progress[source] = map[wire.ClusterName]groupstore.Progress{}
+	}
+	w.progress[source][cluster] = p
 }
 
 // heard notes a writer's request. Unless the run has ended, the writer must send another.
@@ -28,7 +47,9 @@ func (s *Service) heard(source wire.SourceID, ended bool) {
 		timer.Stop()
 		delete(s.writers.timers, source)
 	}
-	if !ended {
+	if ended {
+		delete(s.writers.progress, source)
+	} else {
 		s.listenLocked(source, silentTicks)
 	}
 }
@@ -41,6 +62,7 @@ func (s *Service) listenLocked(source wire.SourceID, ticks int) {
 		if current && ticks > 1 {
 			s.listenLocked(source, ticks-1)
 		} else if current {
+			delete(s.writers.progress, source)
 			delete(s.writers.timers, source)
 		}
 		s.writers.mu.Unlock()
