@@ -129,6 +129,7 @@ func (s *scenario) end(c *consumer, list []*delivery, result outcome) {
 	}
 	if result == rejected {
 		r.Delay = pick[int64](s, 0, 0, 30)
+		r.Backoff, r.Reason = s.oneIn(2), "the model \x1b[2J rejects it"
 	}
 	s.logf("%v %s %s", c, []string{"acknowledges", "rejects", "did not use"}[result], numbers(list))
 	_, err := c.request(r)

@@ -32,8 +32,14 @@ var faults = []fault{
 	{"ReplicaStalls", (*scenario).stallReplica},
 	{"MemoryIsFull", (*scenario).fillMemory},
 	{"DuringRun", (*scenario).runWithFault},
-	{"RunsFail", (*scenario).repeatFailedRuns},
-	{"SeveralRuns", (*scenario).runSeveral},
+	{"RunsFail", func(s *scenario) {
+		s.repeatFailedRuns()
+		s.resumeJob()
+	}},
+	{"SeveralRuns", func(s *scenario) {
+		s.runWithBrokenWorker()
+		s.runSeveral()
+	}},
 	{"AgentStalls", (*scenario).stallAgents},
 	{"LocalSource", (*scenario).loseLocalFrames},
 	{"NarrowTokens", (*scenario).spreadOverTokens},
