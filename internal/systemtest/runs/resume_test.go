@@ -44,6 +44,7 @@ func resumeBehindStageAfterKill(p *agenttest.Pipeline, a runtest.Archive) {
 	a.Must(writer.Process.Kill())
 	writer.Wait()
 	a.Leave(last)
+	a.AwaitWaiting("a", 0) // the next run would discard what the writer has sent beyond its limit
 
 	var resumed errgroup.Group
 	resumed.Go(func() error {
@@ -57,8 +58,8 @@ func resumeBehindStageAfterKill(p *agenttest.Pipeline, a runtest.Archive) {
 	if got, err := a.Places(a.Stage("a", "", true)); err != nil || !slices.Equal(got, runtest.PlacesOf("b.mp4", 10, 150)) {
 		a.T.Errorf("the second call gives %v: %v", got, err)
 	}
-	if got, err := a.Places(last); err != nil || !slices.Equal(got, []string{"b.mp4#10"}) {
-		a.T.Errorf("got %v and %v in the last group, want what the first call has left and no error", got, err)
+	if got, err := a.Places(last); err != nil || len(got) > 0 {
+		a.T.Errorf("got %v and %v in the last group, want no frame of the first call and no error", got, err)
 	}
 	a.Must(resumed.Wait())
 }
