@@ -27,8 +27,10 @@ var (
 
 // resultStream is a result that arrives in several messages.
 type resultStream struct {
-	id   uint64
-	pipe *io.PipeWriter // nil if the result is discarded
+	id uint64
+	// lease and pipe are nil if the result is discarded.
+	lease *lease
+	pipe  *io.PipeWriter
 }
 
 // takeResult handles a whole result, or a part of one.
@@ -43,13 +45,14 @@ func (se *session) takeResult(m *jobwire.Message) error {
 		se.beginStream(m)
 	}
 
-	pipe := se.stream.pipe
+	l, pipe := se.stream.lease, se.stream.pipe
 	if pipe != nil {
 		se.unwatched(func() { pipe.Write(m.Data) }) // an error means that the store has ended, and reports that
 	}
 	if !m.More {
 		se.stream = nil
 		if pipe != nil {
+			se.noteComplete(l)
 			pipe.Close()
 		}
 	}
@@ -66,10 +69,21 @@ func (se *session) accept(id uint64) *lease {
 		return nil
 	}
 
-	l.isAnswered, se.isProven = true, true
-	se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
+	l.isAnswered = true
 	se.stores.Add(1)
 	return l
+}
+
+// noteComplete reports that the last part of a result has arrived. Until then the object is in work,
+// because the program that writes the result may still fail or die.
+func (se *session) noteComplete(l *lease) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	se.isProven = true
+	if se.leases[l.id] == l {
+		se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
+	}
 }
 
 func (se *session) takeWhole(m *jobwire.Message) {
@@ -77,6 +91,8 @@ func (se *session) takeWhole(m *jobwire.Message) {
 	if l == nil {
 		return
 	}
+
+	se.noteComplete(l)
 
 	size := int64(len(m.Data))
 	isReserved := se.resultBytes.TryAcquire(size)
@@ -116,7 +132,7 @@ func (se *session) beginStream(m *jobwire.Message) {
 	}
 
 	r, w := io.Pipe()
-	se.stream.pipe = w
+	se.stream.lease, se.stream.pipe = l, w
 	se.spawn(func() {
 		defer se.stores.Done()
 		defer r.Close()
