@@ -37,14 +37,18 @@ import (
 func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
 	_, err := c.locations.Locate(ctx, id)
 	if _, isIndirect := errors.AsType[indirectError](err); isIndirect {
-		web := &http.Client{Transport: c.Transport()}
-		return objects.New(reststore.New(reststore.Config{Base: "http://agent", HTTP: web, ID: id})), nil
+		return c.storeThroughAgent(id), nil
 	}
 	if err != nil {
 		return nil, err
 	}
 
 	return c.opened.Store(id), nil
+}
+
+func (c *Client) storeThroughAgent(id wire.FrameDBID) *objects.Store {
+	web := &http.Client{Transport: c.Transport()}
+	return objects.New(reststore.New(reststore.Config{Base: "http://agent", HTTP: web, ID: id}))
 }
 
 // indirectError is returned when an instance has no location for this client, although an agent

@@ -116,8 +116,7 @@ func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects
 // download copies the object to the path of o, and opens that.
 func (c *Client) download(ctx context.Context, o *LocalObject, id wire.FrameDBID, key objects.Key, opts LocalOptions) error {
 	// Through an agent, so that the same token suffices as for the descriptor.
-	store := objects.New(reststore.New(reststore.Config{Base: "http://agent", HTTP: &http.Client{Transport: c.Transport()}, ID: id}))
-	r, err := store.Get(ctx, key, objects.GetOptions{IfMatch: opts.IfMatch})
+	r, err := c.storeThroughAgent(id).Get(ctx, key, objects.GetOptions{IfMatch: opts.IfMatch})
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,164 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+const (
+	jobsPath = "/v1/jobs"
+	// longestScan replaces Config.Timeout for the requests that go through all objects of a job.
+	longestScan = 24 * time.Hour
+)
+
+// Job processes the objects of a folder, and keeps a result for each below "results/NAME/". Its work is
+// the objects that have no result for their content and the job's version. So a program can run it again
+// after any crash, and on many nodes at once. It is safe for concurrent use.
+//
+// Errors of all methods: ErrNotFound (Field "bucket" or "name"), ErrInvalidArgument (the instance is not a
+// bucket), ErrForbidden, ErrUnavailable.
+type Job struct {
+	client *Client
+	bucket wire.FrameDBID
+	name   wire.JobName
+}
+
+// Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
+func (c *Client) Job(bucket wire.FrameDBID, name wire.JobName) *Job {
+	return &Job{client: c, bucket: bucket, name: name}
+}
+
+// Jobs returns the jobs of a bucket or a set. If bucket is empty, it returns those of all buckets that
+// the token allows. Each job costs as much as [Job.Status].
+func (c *Client) Jobs(ctx context.Context, bucket wire.FrameDBID) (wire.Jobs, error) {
+	r := newRequest(http.MethodGet, jobsPath).with("bucket", string(bucket))
+	r.wait = longestScan
+	return doJSON[wire.Jobs](ctx, c, r)
+}
+
+func (j *Job) request(method string) request {
+	r := newRequest(method, jobsPath).at(j.bucket).at(j.name)
+	r.wait = longestScan
+	return r
+}
+
+// Status returns the counts, the objects in work and the first failures. Unless the job is running, that
+// costs a listing of its inputs and results.
+func (j *Job) Status(ctx context.Context) (wire.Job, error) {
+	return doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet))
+}
+
+// Retry lets all failed objects be tried again, also those that have killed their workers. A version that
+// is not empty makes the job go back to that version, which it must have had.
+func (j *Job) Retry(ctx context.Context, version string) (wire.ChangedJob, error) {
+	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("retry").json(wire.RetryJob{Version: version}))
+}
+
+// Prune deletes the results and the failures whose inputs are gone.
+func (j *Job) Prune(ctx context.Context) (wire.ChangedJob, error) {
+	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("prune"))
+}
+
+// Remove deletes the job with its results and failures. The inputs stay.
+//
+// Errors: ErrConflict (the job has workers).
+func (j *Job) Remove(ctx context.Context) (wire.ChangedJob, error) {
+	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodDelete))
+}
+
+// Results yields the results of the present inputs and version, bucket by bucket and in the order of the
+// keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
+// and files are closed when the loop goes on. An error is the last thing that is yielded.
+func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
+	return func(yield func(*JobItem, error) bool) {
+		position := ""
+		pauses := newBackoff(j.client.cfg.RetryFor, maxPause)
+
+		for {
+			before := position
+			err := j.readResults(ctx, position, func(item *JobItem) bool {
+				defer item.release()
+				position = string(item.Bucket) + "/" + string(item.stored)
+				return yield(item, nil)
+			})
+			if err == nil {
+				return
+			}
+
+			if position != before {
+				pauses = newBackoff(j.client.cfg.RetryFor, maxPause)
+			}
+			if !errors.Is(err, errResultsCut) || !pauses.next(ctx, 1, 0) {
+				yield(nil, callError(ctx, err, false))
+				return
+			}
+		}
+	}
+}
+
+var errResultsCut = wire.Errorf(wire.CodeUnavailable, "the connection has ended before the last result")
+
+// readResults makes one request. It returns nil after the last result, or when f returns false.
+func (j *Job) readResults(ctx context.Context, after string, f func(*JobItem) bool) error {
+	body, err := j.openResults(ctx, after)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+
+	for in := bufio.NewReaderSize(body, 64<<10); ; {
+		m, err := jobwire.Read(in)
+		switch {
+		case err != nil:
+			return errResultsCut
+		case m.Op == jobwire.OpEnd:
+			return nil
+		case m.Op == jobwire.OpError && m.Error != nil:
+			return m.Error
+		case m.Op != jobwire.OpItem:
+			continue
+		}
+
+		item, err := newJobItem(j.client, m)
+		if err != nil {
+			return err
+		}
+		item.Key = objects.Key(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name)))
+		if !f(item) {
+			return nil
+		}
+	}
+}
+
+func (j *Job) openResults(ctx context.Context, after string) (io.ReadCloser, error) {
+	r := j.request(http.MethodGet).sub("results").with("after", after)
+	if r.err != nil {
+		return nil, r.err
+	}
+
+	req, err := http.NewRequestWithContext(ctx, r.method, r.url("http://agent"), nil)
+	if err != nil {
+		return nil, err
+	}
+	res, err := j.client.Transport().RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+
+	if res.StatusCode != http.StatusOK {
+		defer res.Body.Close()
+		refusal, _ := responseError(res)
+		return nil, refusal
+	}
+	return res.Body, nil
+}

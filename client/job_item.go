@@ -1,0 +1,208 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"os"
+	"sync"
+	"sync/atomic"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/localfile"
+)
+
+// JobItem is an object that a job's function processes, or a result that is read. Its methods give
+// exactly the content that was listed. If that has changed or cannot be reached, they return an error.
+// The job then takes the object back without blame, whatever the function returns.
+//
+// What Open and Local return stays open until the item's result has been sent, and need not be closed.
+type JobItem struct {
+	Bucket      wire.FrameDBID
+	Key         objects.Key
+	Size        int64
+	ContentType string
+	// User is the object's metadata.
+	User map[string]string
+
+	client   *Client
+	id       uint64
+	stored   objects.Key // differs from Key for a result
+	sum      objects.Sum
+	isInline bool
+	data     []byte
+
+	mu      sync.Mutex
+	opened  []io.Closer // guarded by mu
+	readErr error       // guarded by mu: why the latest read has failed
+}
+
+func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
+	if m.Item == nil {
+		return nil, wire.Errorf(wire.CodeInternal, "the agent has sent an item without its fields")
+	}
+	sum, err := objects.ParseSum(m.Item.Checksum)
+	if err != nil {
+		return nil, wire.Errorf(wire.CodeInternal, "the agent has sent an item with a wrong checksum: %v", err)
+	}
+
+	key := objects.Key(m.Item.Key)
+	return &JobItem{
+		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
+		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, data: m.Data,
+	}, nil
+}
+
+// Bytes returns the whole object. The caller owns the slice.
+func (it *JobItem) Bytes(ctx context.Context) ([]byte, error) {
+	r, err := it.Open(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+
+	// The end of the reader says whether the bytes were right, so ReadFull would not do.
+	data := bytes.NewBuffer(make([]byte, 0, it.Size+bytes.MinRead))
+	if _, err := data.ReadFrom(r); err != nil {
+		return nil, err
+	}
+	return data.Bytes(), nil
+}
+
+// Open returns a reader of the object. ctx also applies to its reads.
+func (it *JobItem) Open(ctx context.Context) (io.ReadCloser, error) {
+	if it.isInline {
+		return io.NopCloser(bytes.NewReader(it.data)), nil
+	}
+
+	r, err := it.open(ctx)
+	it.noteRead(ctx, err)
+	if err != nil {
+		return nil, err
+	}
+
+	reader := &itemReader{ctx: ctx, item: it, from: r}
+	it.keep(reader)
+	return reader, nil
+}
+
+// open prefers the file, which the agent has fetched ahead.
+func (it *JobItem) open(ctx context.Context) (io.ReadCloser, error) {
+	sums := []objects.Sum{it.sum}
+	file, _, err := it.client.receiveFile(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: sums})
+	if err != nil {
+		return nil, err
+	}
+	if file != nil {
+		return file, nil
+	}
+	return it.client.storeThroughAgent(it.Bucket).Get(ctx, it.stored, objects.GetOptions{IfMatch: sums})
+}
+
+// Local returns the object as a file with a path; see [Client.LocalObject].
+func (it *JobItem) Local(ctx context.Context) (o *LocalObject, err error) {
+	if it.isInline {
+		o, err = it.writeInline()
+	} else {
+		o, err = it.client.LocalObject(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: []objects.Sum{it.sum}})
+	}
+
+	it.noteRead(ctx, err)
+	if err != nil {
+		return nil, err
+	}
+	it.keep(o)
+	return o, nil
+}
+
+func (it *JobItem) writeInline() (*LocalObject, error) {
+	it.client.leftovers.Do(localfile.RemoveLeftovers)
+	path, err := localfile.NewPath(string(it.stored))
+	if err != nil {
+		return nil, err
+	}
+
+	o := &LocalObject{Path: path.Name, path: path}
+	o.Info = objects.Info{Key: it.stored, Size: it.Size, Sum: it.sum, ContentType: it.ContentType, User: it.User}
+	if err = path.Write(bytes.NewReader(it.data)); err == nil {
+		o.File, err = os.Open(o.Path)
+	}
+	if err != nil {
+		o.Close()
+		return nil, err
+	}
+	return o, nil
+}
+
+func (it *JobItem) keep(c io.Closer) {
+	it.mu.Lock()
+	defer it.mu.Unlock()
+	it.opened = append(it.opened, c)
+}
+
+// release closes what the item has opened. It can then be processed again.
+func (it *JobItem) release() {
+	it.mu.Lock()
+	opened := it.opened
+	it.opened, it.readErr = nil, nil
+	it.mu.Unlock()
+
+	for _, c := range opened {
+		c.Close()
+	}
+}
+
+// noteRead ignores an error that the caller has caused.
+func (it *JobItem) noteRead(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+
+	it.mu.Lock()
+	defer it.mu.Unlock()
+	it.readErr = err
+}
+
+// excuse returns the message that gives the item back, if it could not be read for no fault of its own.
+// Otherwise it returns nil.
+func (it *JobItem) excuse() *jobwire.Message {
+	it.mu.Lock()
+	defer it.mu.Unlock()
+
+	switch wire.CodeOf(it.readErr) {
+	case "", wire.CodeCorrupt, wire.CodeForbidden:
+		return nil
+	case wire.CodePrecondition, wire.CodeNotFound:
+		return &jobwire.Message{Op: jobwire.OpReturn, ID: it.id, Changed: true}
+	}
+	return &jobwire.Message{Op: jobwire.OpReturn, ID: it.id, Message: "a worker cannot read an object of bucket " + string(it.Bucket) + ": " + it.readErr.Error()}
+}
+
+// itemReader tells its item of a failed read.
+type itemReader struct {
+	ctx      context.Context
+	item     *JobItem
+	from     io.ReadCloser
+	isClosed atomic.Bool
+}
+
+func (r *itemReader) Read(p []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+
+	n, err := r.from.Read(p)
+	if err != nil && err != io.EOF && !r.isClosed.Load() {
+		r.item.noteRead(r.ctx, err)
+	}
+	return n, err
+}
+
+func (r *itemReader) Close() error {
+	if r.isClosed.Swap(true) {
+		return nil
+	}
+	return r.from.Close()
+}

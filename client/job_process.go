@@ -1,0 +1,168 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// maxFailureText keeps a failure within jobwire.MaxLine, even if JSON escapes each byte.
+const maxFailureText = 64 << 10
+
+// The causes with which a function's context ends.
+var (
+	errJobRevoked = errors.New("the object was taken away from this worker, as after a timeout")
+	errJobTimeout = errors.New("it took longer than the timeout")
+)
+
+// panicError is a panic of a job's function, or of its result's reader.
+type panicError struct {
+	value any
+	stack []byte
+}
+
+func (e *panicError) Error() string { return fmt.Sprint("panic: ", e.value) }
+
+// catchPanic must be deferred.
+func catchPanic(err *error) {
+	if value := recover(); value != nil {
+		*err = &panicError{value, debug.Stack()}
+	}
+}
+
+// process calls the function, and answers each item or queues it again.
+func (jc *jobConn) process(call *jobCall) {
+	start := &jobwire.Message{Op: jobwire.OpStart}
+	for _, item := range call.items {
+		defer item.release()
+		start.IDs = append(start.IDs, item.id)
+	}
+	defer call.cancel(nil)
+	jc.send(start)
+
+	began := time.Now()
+	results, err := jc.call(call)
+	for _, result := range results {
+		if closer, isCloser := result.Reader.(io.Closer); isCloser {
+			defer closeResult(closer)
+		}
+	}
+
+	if err != nil {
+		for _, item := range slices.Backward(call.items) {
+			if len(call.items) == 1 || item.excuse() != nil || !jc.items.tryAlone(item) {
+				jc.giveUp(call, item, err)
+			}
+		}
+		return
+	}
+
+	share := time.Since(began) / time.Duration(len(call.items))
+	for i, item := range call.items {
+		if err := jc.sendResult(call, item, results[i], jc.run.opts.Timeout-share); err != nil {
+			jc.giveUp(call, item, err)
+		}
+	}
+}
+
+func (jc *jobConn) call(call *jobCall) (results []JobResult, err error) {
+	defer catchPanic(&err)
+
+	results, err = jc.run.f(call.ctx, slices.Clone(call.items))
+	if err == nil && len(results) != len(call.items) {
+		err = fmt.Errorf("the function has returned %d results for %d items: return one for each", len(results), len(call.items))
+	}
+	return results, err
+}
+
+// closeResult survives a nil pointer, which a function may return beside its error.
+func closeResult(closer io.Closer) (err error) {
+	defer catchPanic(&err)
+	return closer.Close()
+}
+
+// giveUp answers an item that has no result. Only an error of its own is a failure.
+func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
+	if excuse := item.excuse(); excuse != nil {
+		jc.send(excuse)
+		return
+	}
+
+	isLate := errors.Is(err, errJobTimeout)
+	if (call.ctx.Err() != nil && !isLate) || !jc.items.holds(item) {
+		jc.send(&jobwire.Message{Op: jobwire.OpReturn, ID: item.id})
+		return
+	}
+
+	failure := &jobwire.Message{Op: jobwire.OpFail, ID: item.id, Message: clipFailure(err.Error())}
+	if panicked, isPanic := errors.AsType[*panicError](err); isPanic {
+		failure.Traceback = clipFailure(string(panicked.stack))
+	}
+	jc.send(failure)
+}
+
+func clipFailure(text string) string {
+	if len(text) <= maxFailureText {
+		return text
+	}
+	return text[:maxFailureText/2] + text[len(text)-maxFailureText/2:]
+}
+
+// errUnwanted is returned for a result that must not be stored. giveUp finds the reason.
+var errUnwanted = errors.New("the result was not sent")
+
+// sendResult sends a result in parts. The last one is sent only if all has gone well, so that the agent
+// never stores a part. left is what remains of the item's timeout.
+func (jc *jobConn) sendResult(call *jobCall, item *JobItem, result JobResult, left time.Duration) error {
+	for isFirst := true; ; isFirst = false {
+		// The agent keeps the time until a result begins. Waiting for the agent does not count.
+		var late *time.Timer
+		if !isFirst && result.Reader != nil && jc.run.opts.Timeout > 0 {
+			late = time.AfterFunc(left, func() { call.cancel(errJobTimeout) })
+		}
+
+		began := time.Now()
+		part, hasMore, err := jc.nextPart(&result)
+		left -= time.Since(began)
+
+		switch {
+		case late != nil && !late.Stop():
+			return fmt.Errorf("%w of %v", errJobTimeout, jc.run.opts.Timeout)
+		case err != nil:
+			return err
+		case item.excuse() != nil, !jc.items.holds(item):
+			return errUnwanted
+		case hasMore && result.Reader != nil && call.ctx.Err() != nil:
+			return context.Cause(call.ctx)
+		}
+
+		// After a failed write, the reader ends the connection.
+		isSent := jc.send(&jobwire.Message{Op: jobwire.OpResult, ID: item.id, ContentType: result.ContentType, Data: part, More: hasMore})
+		if !isSent || !hasMore {
+			return nil
+		}
+	}
+}
+
+// nextPart takes the data of one message from a result. It is valid until the next call.
+func (jc *jobConn) nextPart(result *JobResult) (part []byte, hasMore bool, err error) {
+	if result.Reader == nil {
+		n := min(len(result.Data), jobwire.MaxData)
+		part, result.Data = result.Data[:n], result.Data[n:]
+		return part, len(result.Data) > 0, nil
+	}
+	defer catchPanic(&err)
+
+	// ReadFull would take a reader's own io.ErrUnexpectedEOF for the end.
+	buffer := bytes.NewBuffer(jc.part[:0])
+	n, err := buffer.ReadFrom(io.LimitReader(result.Reader, jobwire.MaxData))
+	jc.part = buffer.Bytes()
+	return jc.part, n == jobwire.MaxData, err
+}

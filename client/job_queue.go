@@ -1,0 +1,132 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// jobQueue has the items of one worker. The agent bounds it: it sends three batches and one item ahead.
+type jobQueue struct {
+	added chan struct{}
+
+	mu sync.Mutex
+	// The remaining fields are guarded by mu.
+	waiting []queuedItem
+	hasMore bool     // further items follow at once
+	current *jobCall // the latest
+}
+
+type queuedItem struct {
+	*JobItem
+	isAlone bool
+}
+
+// jobCall is one call of a job's function.
+type jobCall struct {
+	// ctx also ends when all items are revoked.
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	items  []*JobItem
+	// held has the IDs that are not revoked. It is guarded by jobQueue.mu.
+	held map[uint64]bool
+}
+
+func newJobQueue() *jobQueue { return &jobQueue{added: make(chan struct{}, 1)} }
+
+func (q *jobQueue) add(item *JobItem, isAlone, hasMore bool) {
+	q.mu.Lock()
+	q.waiting, q.hasMore = append(q.waiting, queuedItem{item, isAlone}), hasMore
+	q.mu.Unlock()
+
+	select {
+	case q.added <- struct{}{}:
+	default:
+	}
+}
+
+// next waits for up to size items. It returns nil once ctx has ended.
+func (q *jobQueue) next(ctx context.Context, size int) *jobCall {
+	for ctx.Err() == nil {
+		if call := q.take(ctx, size); call != nil {
+			return call
+		}
+
+		select {
+		case <-q.added:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if len(q.waiting) == 0 || (q.hasMore && len(q.waiting) < size) {
+		return nil
+	}
+	if q.waiting[0].isAlone {
+		size = 1
+	}
+
+	call := &jobCall{held: map[uint64]bool{}}
+	call.ctx, call.cancel = context.WithCancelCause(ctx)
+	q.current = call
+
+	q.waiting = slices.DeleteFunc(q.waiting, func(w queuedItem) bool {
+		if len(call.items) == size || (w.isAlone && len(call.items) > 0) {
+			return false
+		}
+		call.items, call.held[w.id] = append(call.items, w.JobItem), true
+		return true
+	})
+	return call
+}
+
+// remove reports whether the item was still waiting.
+func (q *jobQueue) remove(id uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.removeLocked(id)
+}
+
+func (q *jobQueue) removeLocked(id uint64) bool {
+	before := len(q.waiting)
+	q.waiting = slices.DeleteFunc(q.waiting, func(w queuedItem) bool { return w.id == id })
+	return len(q.waiting) < before
+}
+
+// revoke is like remove, and also cancels a call that has lost all its items.
+func (q *jobQueue) revoke(id uint64) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if call := q.current; call != nil && call.held[id] {
+		delete(call.held, id)
+		if len(call.held) == 0 {
+			call.cancel(errJobRevoked)
+		}
+	}
+	return q.removeLocked(id)
+}
+
+// holds reports whether an item of the current call is not revoked.
+func (q *jobQueue) holds(item *JobItem) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.current.held[item.id]
+}
+
+// tryAlone puts an item of the current call first. It returns false if that is revoked.
+func (q *jobQueue) tryAlone(item *JobItem) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+
+	if !q.current.held[item.id] {
+		return false
+	}
+	q.waiting = slices.Insert(q.waiting, 0, queuedItem{item, true})
+	return true
+}

@@ -1,0 +1,276 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+// maxJobWorkers bounds JobOptions.Workers. Each is a connection.
+const maxJobWorkers = 1024
+
+// JobOptions configures a run of a job.
+type JobOptions struct {
+	// Folder is the prefix of the inputs' keys, such as "docs/". Empty means the whole bucket.
+	Folder string
+	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
+	Include []string
+	// Version names the function. A new one processes all objects again, and stops the workers of the
+	// former one. The default is "1".
+	Version string
+	// Workers is how many calls of the function run at the same time, up to 1,024. The default is 1.
+	Workers int
+	// Follow goes on with objects that arrive later, until the context ends.
+	Follow bool
+	// Timeout, if not zero, is how long one object may take. A batch has that much for each. After it, the
+	// function's context ends, and the attempt has failed.
+	Timeout time.Duration
+	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
+	Progress func(wire.JobProgress)
+}
+
+// JobResult is what is stored for an object. The zero value is an empty object.
+type JobResult struct {
+	Data []byte
+	// Reader, if not nil, is streamed in place of Data. If it returns an error, nothing is stored, and the
+	// attempt has failed. It is closed if it is an io.Closer. The function's context lasts until then.
+	Reader io.Reader
+	// ContentType tells readers the form, such as "application/json" or "text/plain".
+	ContentType string
+}
+
+// JobSummary is the state of a job at the end of a run.
+type JobSummary struct {
+	// JobProgress counts the objects of all workers and runs.
+	wire.JobProgress
+	// Stored counts the results of this call. It lacks those of a connection that was lost.
+	Stored int64 `json:"stored"`
+}
+
+// JobFailedError is returned when a job ends with failed objects, or when the agent has stopped a worker
+// because its function fails for every object.
+type JobFailedError struct {
+	Name wire.JobName
+	// Failed counts the objects, and Failures has the first causes.
+	Failed   int64
+	Failures []wire.JobFailure
+	// Stopped says why the worker was stopped. It is empty if the job has come to its end.
+	Stopped string
+}
+
+// Error returns a line for the job, and one for each of the first causes.
+func (e *JobFailedError) Error() string {
+	var text strings.Builder
+	if e.Stopped != "" {
+		fmt.Fprintf(&text, "job %s has stopped: %s", e.Name, e.Stopped)
+	} else {
+		fmt.Fprintf(&text, "job %s has failed for %d of its objects", e.Name, e.Failed)
+	}
+
+	for _, f := range e.Failures {
+		fmt.Fprintf(&text, "\n  %q: %q", f.Key, f.Message)
+	}
+	return text.String()
+}
+
+// Run calls f for each object that has no result, and stores what it returns. It returns when no object
+// is left for any worker, in this program or another. An error or a panic of f fails that object, which
+// is tried three times. If the agent is lost, Run waits for it or for another one.
+//
+// When ctx ends, Run waits for f, keeps the finished results, blames no object and returns ctx's error.
+// The summary is also valid beside an error.
+//
+// Errors: *JobFailedError; ErrConflict (the name is in use for another folder, or the version is
+// superseded); ErrNotFound (the folder has no objects); ErrInvalidArgument.
+func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, *JobItem) (JobResult, error)) (JobSummary, error) {
+	return j.RunBatches(ctx, opts, 1, func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
+		result, err := f(ctx, items[0])
+		return []JobResult{result}, err
+	})
+}
+
+// RunBatches is like [Job.Run], but f gets up to size items, at most 1,024, and returns a result for each.
+// If it fails for a batch, it gets those items again one by one.
+func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(context.Context, []*JobItem) ([]JobResult, error)) (JobSummary, error) {
+	run := &jobRun{job: j, opts: opts, batch: size, f: f}
+	if err := run.check(); err != nil {
+		return JobSummary{}, err
+	}
+
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+
+	var workers sync.WaitGroup
+	for range max(opts.Workers, 1) {
+		workers.Go(func() {
+			defer stop() // what ends one worker applies to all
+			run.work(working)
+		})
+	}
+	workers.Wait()
+
+	if !run.hasEnded {
+		return run.summary, callError(ctx, working.Err(), false)
+	}
+	return run.summary, run.err
+}
+
+// jobRun is one call of RunBatches.
+type jobRun struct {
+	job   *Job
+	opts  JobOptions
+	batch int
+	f     func(context.Context, []*JobItem) ([]JobResult, error)
+
+	mu sync.Mutex
+	// The remaining fields are guarded by mu.
+	summary  JobSummary
+	hasEnded bool // a worker has got the job's end, or err
+	err      error
+}
+
+func (r *jobRun) check() error {
+	switch {
+	case r.batch < 1 || r.batch > jobwire.MaxBatch:
+		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", r.batch, jobwire.MaxBatch))
+	case r.opts.Workers < 0 || r.opts.Workers > maxJobWorkers:
+		return wire.InField("workers", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", r.opts.Workers, maxJobWorkers))
+	case r.opts.Timeout < 0:
+		return wire.InField("timeout", wire.Errorf(wire.CodeInvalidArgument, "%v is negative: give 0 for no limit", r.opts.Timeout))
+	}
+	return r.job.request(http.MethodGet).err
+}
+
+func (r *jobRun) hello() *jobwire.Message {
+	o := &r.opts
+	hello := &jobwire.Hello{Folder: o.Folder, Include: o.Include, Version: o.Version, Batch: r.batch, Follow: o.Follow}
+	if o.Timeout > 0 {
+		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)
+	}
+	return &jobwire.Message{Op: jobwire.OpHello, Hello: hello}
+}
+
+// work is one worker, on one connection after the other.
+func (r *jobRun) work(ctx context.Context) {
+	c := r.job.client
+	pauses := newBackoff(c.cfg.RetryFor, maxPause)
+
+	for {
+		agent, err := c.agents.current(ctx)
+		if err == nil {
+			err = r.workAt(ctx, agent)
+		}
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+
+		// A job that has begun waits for an agent as long as it takes.
+		if errors.Is(err, errJobConnLost) {
+			pauses = newBackoff(forever, maxPause)
+		}
+		shouldRetry, after := retryable(err)
+		if pauses.limit == forever && (shouldRetry || errors.Is(err, wire.ErrUnavailable)) {
+			shouldRetry = true
+			r.pause(err)
+		}
+
+		tries := 1
+		if shouldRetry && agent != nil {
+			tries = c.agents.markFailed(ctx, agent, err)
+		}
+		if shouldRetry && pauses.next(ctx, tries, after) {
+			continue
+		}
+
+		if ctx.Err() == nil {
+			r.end(nil, callError(ctx, err, false))
+		}
+		return
+	}
+}
+
+// workAt returns nil if the agent has sent its last message.
+func (r *jobRun) workAt(ctx context.Context, a *agent) error {
+	conn, err := dialJob(ctx, r, a)
+	if err != nil {
+		return err
+	}
+
+	last, err := conn.serve(ctx)
+	if err != nil {
+		return err
+	}
+
+	r.mu.Lock()
+	r.summary.Stored += last.Stored
+	r.mu.Unlock()
+
+	switch {
+	case last.Error != nil:
+		r.end(nil, last.Error)
+	case conn.hasLeft.Load():
+		r.report(last.Progress)
+	default:
+		r.end(last.Progress, r.failureOf(last))
+	}
+	return nil
+}
+
+func (r *jobRun) failureOf(end *jobwire.Message) error {
+	e := &JobFailedError{Name: r.job.name, Failures: end.Failures, Stopped: end.Message}
+	if end.Progress != nil {
+		e.Failed = end.Progress.Failed
+	}
+
+	if e.Failed == 0 && e.Stopped == "" {
+		return nil
+	}
+	return e
+}
+
+// end keeps the first outcome.
+func (r *jobRun) end(progress *wire.JobProgress, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.reportLocked(progress)
+	if !r.hasEnded {
+		r.hasEnded, r.err = true, err
+	}
+}
+
+func (r *jobRun) report(progress *wire.JobProgress) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reportLocked(progress)
+}
+
+func (r *jobRun) pause(reason error) {
+	r.job.client.log.Info("a job waits for an agent", "job", r.job.name, "err", reason)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	progress := r.summary.JobProgress
+	progress.Paused = reason.Error()
+	r.reportLocked(&progress)
+}
+
+func (r *jobRun) reportLocked(progress *wire.JobProgress) {
+	if progress == nil || r.hasEnded || *progress == r.summary.JobProgress {
+		return
+	}
+
+	r.summary.JobProgress = *progress
+	if r.opts.Progress != nil {
+		r.opts.Progress(*progress)
+	}
+}
