@@ -8,7 +8,6 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/testkit/videotest"
@@ -45,18 +44,17 @@ func (b *bench) record(url string, bodies *wire.Bodies) (cost recordingCost) {
 		b.start(v.agent)
 		b.createCluster(v.agent, 1)
 		must(v.agent.api.CreateStorage(b.ctx, wire.CreateStorage{ID: "archive", StorageSpec: wire.StorageSpec{NodeTag: benchTag, Bodies: bodies}}, timeout))
-		archive := must(v.agent.api.Objects(b.ctx, "archive"))
 		for i := range b.cameras {
-			v.addCamera(wire.SourceID(fmt.Sprint("camera-", i)), inRedis, url, wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "archive", Only: true}})
+			v.addCamera(recordedCamera(i), inRedis, url, wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "archive", Only: true}})
 		}
 
-		stored := v.awaitSegments(archive, b.cameras)
+		stored := v.awaitSegments(1)
 		pids := slices.Concat([]int{v.agent.Pid}, v.decoders(v.agent.Pid), v.agent.serverPIDs("mariadbd"))
 		start, cpu, written := time.Now(), cpuTime(pids...), bytesToDisk(pids)
 
 		rounds := min(b.rounds, maxSegmentRounds)
 		retry.Sleep(b.ctx, time.Duration(rounds)*segmentLength-time.Second)
-		stored = v.awaitSegments(archive, b.cameras*(1+rounds)) - stored
+		stored = v.awaitSegments(1+rounds) - stored
 
 		cost.cores = (cpuTime(pids...) - cpu).Seconds() / time.Since(start).Seconds()
 		cost.written = float64(bytesToDisk(pids)-written) / float64(stored)
@@ -64,20 +62,22 @@ func (b *bench) record(url string, bodies *wire.Bodies) (cost recordingCost) {
 	return cost
 }
 
-// awaitSegments returns the bytes of the segments once there are n. It lists seldom, because that is measured too.
-func (v videoBench) awaitSegments(archive *objects.Store, n int) (bytes int64) {
-	v.agent.await(v.ctx, func(ctx context.Context) error {
-		page, err := archive.List(ctx, objects.ListOptions{Prefix: "recordings/", Limit: 1000})
-		if err != nil || len(page.Objects) < n {
-			retry.Sleep(ctx, time.Second/2)
-			return fmt.Errorf("%d of %d segments are stored: %v", len(page.Objects), n, err)
-		}
+func recordedCamera(i int) wire.SourceID { return wire.SourceID(fmt.Sprint("camera-", i)) }
 
-		for _, o := range page.Objects {
-			bytes += o.Size
-		}
-		return nil
-	})
+// awaitSegments returns the bytes of all segments once each camera has n. It asks seldom, because that is measured too.
+func (v videoBench) awaitSegments(n int) (bytes int64) {
+	for i := range v.cameras {
+		v.agent.await(v.ctx, func(ctx context.Context) error {
+			found, err := v.agent.api.Recording(ctx, recordedCamera(i), wire.Period{}, true)
+			if len(found.Segments) < n {
+				retry.Sleep(ctx, time.Second/2)
+				return fmt.Errorf("%s has %d of %d segments: %v", recordedCamera(i), len(found.Segments), n, err)
+			}
+
+			bytes += found.Bytes
+			return nil
+		})
+	}
 	return bytes
 }
 
