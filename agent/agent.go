@@ -429,6 +429,7 @@ func (a *agent) serve(context.Context) error {
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
 		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: buckets.Pool{Pool: a.objects, Service: a.buckets}, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
+		Unstored: a.recorder.Unstored, DiscardUnstored: a.recorder.Discard,
 		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
 		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },

@@ -52,3 +52,18 @@ func recordingRequest(source wire.SourceID, period wire.Period) request {
 	}
 	return r
 }
+
+const unstoredPath = "/v1/unstored"
+
+// Unstored returns the segments of recordings that wait on the disks of the nodes.
+func (c *Client) Unstored(ctx context.Context) (wire.Unstored, error) {
+	return doJSON[wire.Unstored](ctx, c, newRequest(http.MethodGet, unstoredPath))
+}
+
+// DiscardUnstored deletes the segments of a stopped recording that wait on the disks of the nodes.
+//
+// Errors: ErrConflict (the recording has not been stopped), ErrInvalidArgument.
+func (c *Client) DiscardUnstored(ctx context.Context, of wire.RecordingOf) (wire.Unstored, error) {
+	r := newRequest(http.MethodDelete, unstoredPath).with("source", string(of.Source)).with("stage", string(of.Stage))
+	return doJSON[wire.Unstored](ctx, c, r)
+}

@@ -63,6 +63,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	s.bucketFiles = buckets.ServiceOf(cfg.Objects)
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.control = control.New(control.Config{
+		Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
 		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(), Buckets: s.bucketFiles,
@@ -146,6 +147,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
 		}),
 		resources: resources.New(resources.Config{
+			Node: cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
 			Planner: planner, Usage: usage,
 		}),

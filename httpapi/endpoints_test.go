@@ -154,6 +154,8 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/recordings/:source/frames", path: "/v1/recordings/cam-1/frames?from=-5m"},
 		{method: "GET", route: "/v1/recordings/:source/results", path: "/v1/recordings/cam-1/results?from=-5m"},
 		{method: "GET", route: "/v1/recordings/:source/marks", path: "/v1/recordings/cam-1/marks?from=-5m&to=now"},
+		{method: "GET", route: "/v1/unstored", path: "/v1/unstored", status: 200},
+		{method: "DELETE", route: "/v1/unstored", path: "/v1/unstored?source=cam-9", status: 200},
 		{method: "GET", route: "/v1/recorded-stages", path: "/v1/recorded-stages", status: 200},
 		{"POST", "/v1/recorded-stages", "/v1/recorded-stages", `{"stage":"detector","instance":"disk-1","keep_ms":1000}`, []string{"stage", "instance"}, 200},
 		{method: "DELETE", route: "/v1/recorded-stages/:stage", path: "/v1/recorded-stages/detector", status: 404},

@@ -92,6 +92,10 @@ type Config struct {
 	OtherPasswords func() []string
 	// Findings returns the problems that only this agent can see; it may be nil.
 	Findings func() []wire.Finding
+	// Unstored returns the segments of recordings that wait on this node's disk, and DiscardUnstored
+	// gives up those of one recording. They may be nil.
+	Unstored        func() []wire.WaitingSegments
+	DiscardUnstored func(wire.RecordingOf) []wire.WaitingSegments
 	// GiveUpNode moves the clusters that wait for a lost node, before that is removed. It may
 	// be nil.
 	GiveUpNode func(context.Context, wire.NodeName) error

@@ -1435,7 +1435,7 @@ paths:
         '200':
           description: a fragmented MP4
           headers: &recordingHeaders
-            X-Framedb-Covers: {description: 'JSON with the true `from` and `to`, the first 50 `gaps`, the number of `more_gaps`, and `unreachable`', schema: {type: string}}
+            X-Framedb-Covers: {description: 'JSON with the true `from` and `to`, the first 50 `gaps`, the number of `more_gaps`, `pending` and `unreachable`', schema: {type: string}}
             X-Framedb-Unreachable: {description: 'the persistent instances that did not answer, separated by commas', schema: {type: string}}
           content: {video/mp4: {schema: {type: string, contentMediaType: video/mp4}}}
         default: *failure
@@ -1513,8 +1513,27 @@ paths:
                   results: {type: integer}
                   all: &marks {type: array, items: {type: integer}, description: 'the first result in each thousandth of the period, in milliseconds since 1970'}
                   labels: {type: object, additionalProperties: *marks, description: the first 200 labels}
+                  pending: {type: object, properties: {from: {type: string}, to: {type: string}}, description: the part of the period whose results are not stored yet}
                   unreachable: {type: array, items: {type: string}, description: the persistent instances that did not answer; they may fill the gaps}
                   gaps: {type: array, items: {type: object, properties: {from: {type: string}, to: {type: string}}}}
+        default: *failure
+  /v1/unstored:
+    get:
+      operationId: listUnstored
+      tags: [recordings]
+      summary: List the segments of recordings that wait on the disks of the nodes
+      responses:
+        '200': {description: the segments, content: {application/json: {schema: {$ref: '#/components/schemas/Unstored'}}}}
+        default: *failure
+    delete:
+      operationId: discardUnstored
+      tags: [recordings]
+      summary: Delete the waiting segments of a recording that has been stopped
+      parameters:
+      - {name: source, in: query, description: the source whose pictures are deleted, schema: {type: string}}
+      - {name: stage, in: query, description: the stage whose results are deleted instead, schema: {type: string}}
+      responses:
+        '200': {description: the deleted segments, content: {application/json: {schema: {$ref: '#/components/schemas/Unstored'}}}}
         default: *failure
   /v1/recorded-stages:
     get:
@@ -3172,6 +3191,7 @@ components:
         cluster: {$ref: '#/components/schemas/ClusterName'}
         reason: {type: string}
         command: {type: string, description: a shell command that moves it}
+        framedb_id: {type: string, description: a persistent instance whose data is only on the node}
     FramePage:
       type: object
       required: [frames]
@@ -3641,10 +3661,30 @@ components:
         stage: {$ref: '#/components/schemas/GroupName'}
         instance: {$ref: '#/components/schemas/FrameDBID'}
         keep_ms: {type: integer, minimum: 0, description: 'the lifetime of a result; by default the current one, or 30 days'}
+    Unstored:
+      type: object
+      required: [waiting]
+      properties:
+        waiting:
+          type: array
+          items:
+            type: object
+            required: [node, source_id, framedb_id, segments, bytes]
+            properties:
+              node: {$ref: '#/components/schemas/NodeName'}
+              source_id: {$ref: '#/components/schemas/SourceID'}
+              results: {type: boolean, description: they hold a stage's results instead of pictures}
+              framedb_id: {type: string, description: the instance or set that they are meant for}
+              segments: {type: integer}
+              bytes: {type: integer}
+              delayed: {type: boolean, description: the instance does not take them at once}
+              stranded: {type: boolean, description: the instance was removed}
+        unreachable: {type: array, items: {type: string}, description: the nodes that did not answer}
     Recording:
       type: object
       required: [source_id, ranges, gaps, bytes]
       properties:
+        pending: {type: object, properties: {from: {type: string}, to: {type: string}}, description: the part of the period whose frames are not stored yet}
         source_id: {$ref: '#/components/schemas/SourceID'}
         gaps:
           type: array

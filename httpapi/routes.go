@@ -148,6 +148,8 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/recordings/:source/frames", s.recorded.Frames).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/results", s.recorded.Results).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/marks", s.recorded.Marks).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/unstored", s.recorded.Unstored).ForAgents(),
+		web.Admin.Delete("/v1/unstored", s.recorded.DiscardUnstored),
 		web.Reader.Get("/v1/recorded-stages", s.recorded.ListStages),
 		web.Admin.Post("/v1/recorded-stages", web.Strict(s.recorded.StartStage, "stage", "instance")),
 		web.Admin.Delete("/v1/recorded-stages/:stage", s.recorded.StopStage),

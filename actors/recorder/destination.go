@@ -26,7 +26,8 @@ type destination struct {
 // destinationOf is asked at each attempt, so that segments that wait follow a change of the settings or the set.
 func (r *Recorder) destinationOf(s *segment) destination {
 	v := r.cfg.View()
-	to := destination{IngestRecord: settingsOf(v, s)}
+	var to destination
+	to.IngestRecord, _ = settingsOf(v, s)
 	if targets := recording.Targets(v.PersistentInstances(), to.Instance); len(targets) > 0 {
 		to.target = r.choose(v, targets)
 	}
@@ -34,16 +35,16 @@ func (r *Recorder) destinationOf(s *segment) destination {
 }
 
 // settingsOf returns the source's current settings, or else those that the folder began with.
-func settingsOf(v *state.View, s *segment) wire.IngestRecord {
+func settingsOf(v *state.View, s *segment) (_ wire.IngestRecord, isCurrent bool) {
 	source := s.folder.Source
 	if s.kind == wire.RecordedResults {
 		if row, found := v.RecordedStageOf(source); found {
-			return wire.IngestRecord{Instance: row.Instance, Keep: row.Keep}
+			return wire.IngestRecord{Instance: row.Instance, Keep: row.Keep}, true
 		}
 	} else if row, found := v.Ingestion(source); found && row.Record != nil {
-		return *row.Record
+		return *row.Record, true
 	}
-	return s.folder.Record
+	return s.folder.Record, false
 }
 
 // choose returns this node's member of a set, even while that is down. A node without one keeps to the

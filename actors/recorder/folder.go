@@ -34,6 +34,8 @@ type folder struct {
 	folderInfo
 	// clock is the latest time of PTS 0 in Unix nanoseconds, or 0. Only a camera sets it.
 	clock atomic.Int64
+	// discarded is the recording whose segments the user has given up, if any. Recorder.mu guards it.
+	discarded wire.RecordingOf
 
 	mu   sync.Mutex // serializes the closing of a camera's files; taken before Recorder.mu
 	zero time.Time  // guarded by mu; as on disk, and zero if unknown

@@ -13,7 +13,7 @@ type loss string
 const (
 	lostSpoolFull  loss = "spool_full"
 	lostUnreadable loss = "unreadable"
-	lostInstance   loss = "instance_removed"
+	lostInstance   loss = "instance_removed" // the user has discarded it
 	lostExpired    loss = "expired"
 	lostDiskFull   loss = "disk_full"
 	lostClockJump  loss = "clock_jump"

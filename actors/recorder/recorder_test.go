@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
@@ -133,7 +134,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
 		"expiry": testExpiry, "trimming": testTrimming, "with a full disk": testFullDisk, "without a clock": testWithoutClock,
 		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
-		"with a bucket's full disk": testBucketFullDisk,
+		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -182,10 +183,44 @@ func testFull(fx *fixture) {
 }
 
 func testRemoved(fx *fixture) {
+	store := storetest.New()
+	store.Must(fx, state.CreateStorage{ID: "archive", Spec: wire.StorageSpec{NodeTag: "t"}})
+	fx.cfg.View = store.View
+
 	r := New(fx.cfg)
 	fx.writeSegments(r, wire.IngestRecord{Instance: "gone"}, 1).End()
-	r.Flush(fx.Context())
-	fx.awaitFinding(r, "persistent instance gone was removed")
+	fx.run(r, spool.NewQuota(1<<30))
+	fx.awaitFinding(r, "keeps 1 segment (0.0 MiB) of the recording of gate on its disk, because gone was removed")
+
+	// It holds up no other segment.
+	fx.videos = fx.videos[1:]
+	fx.writeSegments(r, wire.IngestRecord{Instance: "archive"}, 1).End()
+	polltest.Eventually(fx, polltest.Holds(func() bool { return len(r.Unstored()) == 1 }))
+	if got := r.Unstored()[0]; !got.Stranded || got.Segments != 1 {
+		fx.Errorf("got %+v, want one stranded segment", got)
+	}
+
+	// It is older than the new recording keeps its segments.
+	store.Must(fx, state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{
+		Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:1/"}, Record: &wire.IngestRecord{Instance: "archive", Keep: 1}}})
+	fx.awaitStored(0, 1)
+	polltest.Until(fx, "no finding is left", polltest.Holds(func() bool { return len(r.Findings()) == 0 }))
+}
+
+func testDiscarded(fx *fixture) {
+	r := New(fx.cfg)
+	camera := fx.writeSegments(r, wire.IngestRecord{Instance: "gone"}, 2)
+	r.measure() // the second segment stays open
+
+	if got := r.Discard(wire.RecordingOf{Stage: "gate"}); len(got) != 0 || len(r.waiting) != 1 {
+		fx.Fatalf("got %+v, want nothing for another recording", got)
+	}
+	if got := r.Discard(wire.RecordingOf{Source: "gate"}); len(got) != 1 || got[0].Segments != 2 {
+		fx.Errorf("got %+v, want both segments", got)
+	}
+
+	camera.End()
+	fx.run(r, spool.NewQuota(1<<30))
 	fx.awaitStored()
 }
 

@@ -56,7 +56,8 @@ func gainsRoom(p *wire.PersistentInstance) bool {
 }
 
 // makeRoom answers an upload that got ErrDiskFull.
-func (r *Recorder) makeRoom(ctx context.Context, s *segment, p *wire.PersistentInstance, m *roomMaker) {
+func (r *Recorder) makeRoom(ctx context.Context, s *segment, to destination, m *roomMaker) {
+	p := to.target
 	if !gainsRoom(p) {
 		return
 	}
@@ -64,7 +65,7 @@ func (r *Recorder) makeRoom(ctx context.Context, s *segment, p *wire.PersistentI
 		m.delay = bucketRoomDelay
 	}
 
-	due := m.due(r.waitingBytes(s.folder.Record.Instance), time.Now())
+	due := m.due(r.waitingBytes(to.Instance), time.Now())
 	if due == 0 {
 		return
 	}
@@ -117,8 +118,9 @@ func (r *Recorder) waitingBytes(id wire.FrameDBID) (bytes int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
+	routes := r.routes()
 	for _, s := range r.waiting {
-		if s.folder.Record.Instance == id {
+		if name, _ := routes.of(s); name == id {
 			bytes += s.bytes
 		}
 	}

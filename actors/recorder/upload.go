@@ -51,6 +51,9 @@ func (r *Recorder) uploadAll(ctx context.Context, quota Quota) {
 	tick := time.NewTicker(measureInterval)
 	defer tick.Stop()
 	for {
+		r.dropUnwanted()
+		r.reportStranded()
+
 		bytes := r.measure()
 		quota.Add(bytes - counted)
 		counted = bytes
@@ -86,8 +89,9 @@ func (r *Recorder) Flush(ctx context.Context) {
 func (r *Recorder) unattended() (ids []wire.FrameDBID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	routes := r.routes()
 	for _, s := range r.waiting {
-		if id := s.folder.Record.Instance; !r.busy[id] {
+		if id, exists := routes.of(s); exists && !s.taken && !r.busy[id] {
 			r.busy[id], ids = true, append(ids, id)
 		}
 	}
@@ -106,6 +110,9 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 		}
 		to := r.destinationOf(s)
 		err := r.attempt(ctx, s, to)
+		if to.target == nil {
+			continue // it is stranded
+		}
 		if err == nil {
 			room.uploaded(s.bytes)
 			pauses.Reset()
@@ -116,7 +123,7 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 		}
 
 		if errors.Is(err, wire.ErrDiskFull) {
-			r.makeRoom(ctx, s, to.target, &room)
+			r.makeRoom(ctx, s, to, &room)
 		}
 		if room.expectsRoom(time.Now()) {
 			pauses.Reset()
@@ -127,11 +134,16 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 	}
 }
 
-// next takes the oldest segment of an instance. If it returns nil, the uploader must end.
+// next takes the oldest segment that is now meant for an instance or a set. If it returns nil, the uploader must end.
 func (r *Recorder) next(id wire.FrameDBID, wanted bool) *segment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := slices.IndexFunc(r.waiting, func(s *segment) bool { return s.folder.Record.Instance == id })
+	routes := r.routes()
+	i := slices.IndexFunc(r.waiting, func(s *segment) bool {
+		name, exists := routes.of(s)
+		_, unwanted := routes.whyUnwanted(s)
+		return name == id && exists && !s.taken && !unwanted
+	})
 	if i < 0 || !wanted {
 		delete(r.busy, id)
 		return nil
@@ -158,10 +170,9 @@ func (r *Recorder) attempt(ctx context.Context, s *segment, to destination) erro
 // upload returns nil if the file is no longer needed: it is stored, or counted as lost.
 func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error {
 	if to.target == nil {
-		r.recordLoss(s, lostInstance, fmt.Sprintf("persistent instance %s was removed", s.folder.Record.Instance))
-		return nil
+		return wire.Errorf(wire.CodeNotFound, "%s was removed", to.Instance)
 	}
-	ttl := retentionOf(to.IngestRecord) - max(time.Since(s.written), 0)
+	ttl := s.lifeLeft(to.IngestRecord)
 	if ttl < time.Millisecond {
 		r.metrics.lost.WithLabelValues(string(lostExpired)).Inc() // it would be gone by now anyway
 		return nil
@@ -231,6 +242,16 @@ func (s *segment) scanPictures(file *os.File) (recording.Segment, error) {
 		return recording.Segment{}, errors.New("the connection ended before its video had a time")
 	}
 	return recording.ScanVideo(file, s.zero, s.written)
+}
+
+// lifeLeft returns for how long a segment is still to be kept. Shorter settings apply to it only if it
+// is younger than they allow, so that no change discards what waits.
+func (s *segment) lifeLeft(now wire.IngestRecord) time.Duration {
+	age := max(time.Since(s.written), 0)
+	if left := retentionOf(now) - age; left >= time.Millisecond {
+		return left
+	}
+	return retentionOf(s.folder.Record) - age
 }
 
 func retentionOf(r wire.IngestRecord) time.Duration {

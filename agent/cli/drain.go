@@ -32,7 +32,9 @@ nodes move to a spare node, or else only give up the master role.
 
 The command waits until the groups that have consumers have finished the frames that
 were left behind, and the node has no vote in Raft and owns nothing that another
-agent could manage. It then lists what stays, with the command that moves it.
+agent could manage. It also waits for the video and the frames that the node has yet
+to send from its disk. It then lists what stays, including buckets and other
+persistent instances, with the command that moves it.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
@@ -113,7 +115,7 @@ func stillDraining(name wire.NodeName, work string, pending []wire.DrainItem) er
 }
 
 func drainSubject(item wire.DrainItem) string {
-	return cmp.Or(string(item.Source), "cluster "+string(item.Cluster))
+	return cmp.Or(string(item.Source), ifSet(item.Cluster, "cluster "+string(item.Cluster)), string(item.Instance), "the node")
 }
 
 // remainingWork describes the work that a draining node still has to hand over. It returns "" if

@@ -65,7 +65,14 @@ func (fl *periodFlags) find(ctx context.Context, s *session, source string, segm
 	}
 	found, err := s.client.Recording(ctx, wire.SourceID(source), p, segments)
 	s.noteUnreachable(found.Unreachable)
+	s.notePending(found.Pending)
 	return p, found, err
+}
+
+func (s *session) notePending(p wire.Period) {
+	if !p.To.IsZero() {
+		s.note("incomplete: the part from %s to %s is not stored yet, which takes about 10 s", localTime(p.From), localTime(p.To))
+	}
 }
 
 func (s *session) noteUnreachable(instances []wire.FrameDBID) {

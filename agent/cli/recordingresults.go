@@ -75,6 +75,7 @@ func (s *session) printResults(results *client.RecordedResults) error {
 	if covers.MoreGaps > 0 {
 		s.note("and %s: give a shorter period to see them", plural(covers.MoreGaps, "more gap"))
 	}
+	s.notePending(covers.Pending)
 	if len(covers.Unreachable) > 0 {
 		s.note("warning: %s did not answer, and may hold more results", join(covers.Unreachable))
 	}

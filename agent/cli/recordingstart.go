@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -57,27 +58,46 @@ its sources, also later ones.`,
 
 func (a *app) recordingStop() *cobra.Command {
 	var stage wire.GroupName
+	var discard bool
 	cmd := &cobra.Command{
-		Use:               "stop [SOURCE]",
-		Short:             "End the recording of a source or a stage, and keep what is stored",
+		Use:   "stop [SOURCE]",
+		Short: "End the recording of a source or a stage, and keep what is stored",
+		Long: `End the recording of a source or a stage, and keep what is stored.
+
+Segments that the instance has not taken yet stay on the disks of the nodes. If the instance is lost,
+recording start --to NEW stores them in another one. Only --discard-unstored deletes them.`,
 		ValidArgsFunction: a.completeFrom(1, ingestionNames, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := checkSourceOrStage(s, args, stage); err != nil {
 				return err
 			}
-			if stage != "" {
-				return s.stopStageRecording(ctx, stage)
-			}
 
-			in, err := s.client.StopRecording(ctx, wire.SourceID(args[0]))
-			return s.result(in, err, func() {
-				fmt.Fprintf(s.out, "%s is not recorded any more; what is stored stays until it expires\n", in.Source)
-			})
+			of := wire.RecordingOf{Source: wire.SourceID(argument(args, 0, "")), Stage: stage}
+			err := s.stopRecording(ctx, of)
+			switch {
+			case discard && (err == nil || errors.Is(err, wire.ErrNotFound)): // it may have been stopped before
+				return s.discardUnstored(ctx, of)
+			case err == nil:
+				s.noteUnstoredOf(ctx, of)
+			}
+			return err
 		}),
 	}
 
 	cmd.Flags().StringVar((*string)(&stage), "stage", "", "the stage whose results are recorded")
+	cmd.Flags().BoolVar(&discard, "discard-unstored", false, "delete the segments that still wait on the disks of the nodes")
 	return cmd
+}
+
+func (s *session) stopRecording(ctx context.Context, of wire.RecordingOf) error {
+	if of.Stage != "" {
+		return s.stopStageRecording(ctx, of.Stage)
+	}
+
+	in, err := s.client.StopRecording(ctx, of.Source)
+	return s.result(in, err, func() {
+		fmt.Fprintf(s.out, "%s is not recorded any more; what is stored stays until it expires\n", in.Source)
+	})
 }
 
 func checkSourceOrStage(s *session, args []string, stage wire.GroupName) error {

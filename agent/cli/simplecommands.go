@@ -37,12 +37,12 @@ func (a *app) simpleCommands() []simpleCommand {
 			long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", run: listBuckets},
 		{group: "bucket", use: "remove NAME...", aliases: "rm delete", short: "Remove buckets with their objects",
 			long:     "The name of a set stands for all its members.\n" + removalHelp,
-			complete: a.completeFrom(-1, bucketNames, nil), question: "Remove %s with all data?", hasWait: true, canKeepData: true, run: removeBuckets},
+			complete: a.completeFrom(-1, bucketNames, nil), question: "Remove %s with all data?", hasWait: true, canKeepData: true, run: withUnstoredForInstances(removeBuckets)},
 
 		{group: "camera", use: "list", aliases: "ls", short: "List the cameras with their nodes, states, rates and recordings", run: listAll(api.Cameras, (*session).cameraList)},
 		{group: "camera", use: "remove SOURCE", aliases: "rm delete", short: "Stop a camera and unmap its source",
 			long:     "What it has recorded stays until it expires. A source that a queue or a directory\nfeeds too stays mapped.",
-			complete: a.completeFrom(1, cameraNames, nil), question: "Remove the camera of %s, with its URL and login?", run: byName(api.RemoveCamera, (*session).printCameraRemoved)},
+			complete: a.completeFrom(1, cameraNames, nil), question: "Remove the camera of %s, with its URL and login?", run: withUnstoredOfSource(byName(api.RemoveCamera, (*session).printCameraRemoved))},
 
 		{group: "cluster", use: "list", aliases: "ls", short: "List all clusters", run: listAll(api.Clusters, (*session).clusterTable)},
 		{group: "cluster", use: "info NAME", aliases: "show", short: "Show a cluster, its members and Sentinel's current view",
@@ -62,7 +62,7 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "ingestion", use: "show SOURCE", short: "Show the ingestion settings of a source",
 			complete: a.completeFrom(1, ingestionNames, nil), run: byName(api.Ingestion, oneRow((*session).ingestionTable))},
 		{group: "ingestion", use: "delete SOURCE", aliases: "rm remove", short: "Reset the ingestion settings of a source to the defaults",
-			complete: a.completeFrom(1, ingestionNames, nil), run: byName(api.DeleteIngestion, (*session).printReset)},
+			complete: a.completeFrom(1, ingestionNames, nil), run: withUnstoredOfSource(byName(api.DeleteIngestion, (*session).printReset))},
 
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
@@ -84,7 +84,7 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "storage", use: "info ID", short: "Show a persistent instance", complete: a.completeStorage(1), run: byName(api.PersistentInstance, (*session).printStorage)},
 		{group: "storage", use: "remove ID...", aliases: "rm delete", short: "Remove persistent instances with their data",
 			long:     "Data on an external server is kept, unless the instance is a bucket.\n" + removalHelp,
-			complete: a.completeStorage(-1), question: "Remove %s with all data?", hasWait: true, run: removeAll(removeStorage)},
+			complete: a.completeStorage(-1), question: "Remove %s with all data?", hasWait: true, run: withUnstoredForInstances(removeAll(removeStorage))},
 	}
 }
 

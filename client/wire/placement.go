@@ -13,18 +13,20 @@ type Move struct {
 // DrainStatus is the response to GET /v1/nodes/{name}/drain. For a node that is not draining,
 // it tells what a drain would find.
 type DrainStatus struct {
-	// Pending lists what the drain waits for: placed sources that have yet to move, and the
-	// frames that consumers have yet to finish.
+	// Pending lists what the drain waits for: placed sources that have yet to move, the
+	// frames that consumers have yet to finish, and what the node has yet to send from its disk.
 	Pending []DrainItem `json:"pending"`
 	// Staying lists what the drain does not move.
 	Staying []DrainItem `json:"staying"`
 }
 
-// DrainItem is a source that still uses a node, or a cluster there that could not be queried.
+// DrainItem is a source that still uses a node, a persistent instance with data there, or a cluster
+// there that could not be queried. Without a name, it is about the node's agent.
 type DrainItem struct {
 	Source  SourceID    `json:"source_id,omitempty"`
 	Cluster ClusterName `json:"cluster,omitempty"`
 	Reason  string      `json:"reason"`
 	// Command is a shell command that moves or shows what stays. Words in capitals are placeholders.
-	Command string `json:"command,omitempty"`
+	Command  string    `json:"command,omitempty"`
+	Instance FrameDBID `json:"framedb_id,omitempty"`
 }

@@ -17,6 +17,8 @@ type Coverage struct {
 	// Gaps are the first 50 of [Recording.Gaps], and MoreGaps counts the others.
 	Gaps     []Period `json:"gaps"`
 	MoreGaps int      `json:"more_gaps,omitempty"`
+	// Pending is [Recording.Pending].
+	Pending Period `json:"pending,omitzero"`
 	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
 	Unreachable []FrameDBID `json:"unreachable,omitempty"`
 }
@@ -50,6 +52,9 @@ type Recording struct {
 	// neither has the future. Lost frames always make a gap, whose length may be zero.
 	Gaps  []Period `json:"gaps"`
 	Bytes int64    `json:"bytes"`
+	// Pending is the part of the period whose frames the source has sent, but the recording does not
+	// have yet. It is zero if there is none, and for a source without consumer groups.
+	Pending Period `json:"pending,omitzero"`
 	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
 	Unreachable []FrameDBID `json:"unreachable,omitempty"`
 	// Segments is set only on request.

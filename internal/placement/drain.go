@@ -61,6 +61,7 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 		}
 	}
 	r.addInputs(p.nodeBound)
+	r.addInstances(p.DataOnlyOn(v, name))
 
 	bySource := func(a, b wire.DrainItem) int { return cmp.Compare(a.Source, b.Source) }
 	slices.SortStableFunc(r.Pending, bySource)

@@ -20,6 +20,8 @@ type Marks struct {
 	All     []int64            `json:"all"`
 	Labels  map[string][]int64 `json:"labels"`
 	Gaps    []wire.Period      `json:"gaps"`
+	// Pending is the part of the period whose results are not stored yet.
+	Pending wire.Period `json:"pending,omitzero"`
 	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
 	Unreachable []wire.FrameDBID `json:"unreachable,omitempty"`
 }
@@ -43,7 +45,7 @@ func (r *Results) Marks(ctx context.Context) (Marks, error) {
 		return append(list, at.UnixMilli())
 	}
 
-	m := Marks{All: []int64{}, Labels: map[string][]int64{}, Gaps: r.Gaps, Unreachable: r.Unreachable}
+	m := Marks{All: []int64{}, Labels: map[string][]int64{}, Gaps: r.Gaps, Pending: r.Pending, Unreachable: r.Unreachable}
 	err := r.Each(ctx, "", func(at time.Time, line []byte) error {
 		m.Results++
 		m.All = mark(m.All, "", at)

@@ -86,3 +86,25 @@ func withPace(segments []Segment, now time.Time) []Segment {
 	}
 	return paced
 }
+
+// Pending returns the part of a period that leads up to the source's newest frame and is in no range.
+// It is zero if there is none, or if newest is.
+func Pending(ranges []wire.RecordedRange, p wire.Period, newest time.Time) wire.Period {
+	if newest.IsZero() || newest.Before(p.From) {
+		return wire.Period{}
+	}
+
+	// Results have their times in milliseconds.
+	end := minTime(newest.Truncate(time.Millisecond).Add(time.Nanosecond), withEnd(p).To)
+	from := p.From
+	for _, r := range ranges {
+		if !r.From.After(newest) {
+			from = maxTime(from, r.To)
+		}
+	}
+
+	if !from.Before(end) {
+		return wire.Period{}
+	}
+	return wire.Period{From: cmp.Or(from, newest).UTC(), To: minTime(newest, withEnd(p).To).UTC()}
+}

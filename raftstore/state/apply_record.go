@@ -39,4 +39,12 @@ func (t *tx) namesLostWith(p *wire.PersistentInstance) []wire.FrameDBID {
 	return append(names, set)
 }
 
+// hasBuckets reports whether all agents know data format 6, whose level follows that of format 5.
+func (t *tx) hasBuckets() bool { return t.FeatureLevel() > FleetLevel }
+
+// moveOrStop is the remedy for a recording that keeps an instance from being removed.
+func moveOrStop(argument string) string {
+	return "first run framedb recording start " + argument + " --to NEW, which also stores what waits on the nodes, or framedb recording stop " + argument
+}
+
 func isOpen(p *wire.PersistentInstance) bool { return p.Status.Phase != wire.PhaseRemoving }

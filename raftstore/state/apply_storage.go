@@ -139,7 +139,9 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 		}
 		if in.Record != nil && slices.Contains(names, in.Record.Instance) {
 			remedy := "set its ingestion without that recording first" // what agents of data format 4 answer
-			if t.HasFleet() {
+			if t.hasBuckets() {
+				remedy = moveOrStop(string(in.Source))
+			} else if t.HasFleet() {
 				remedy = "first run framedb recording stop " + string(in.Source)
 			}
 			return nil, wire.Errorf(wire.CodeConflict, "source %q is recorded into persistent instance %q: %s", in.Source, c.ID, remedy)
@@ -147,7 +149,11 @@ func (c RemoveStorage) apply(t *tx) (any, error) {
 	}
 	for _, r := range t.RecordedStages() {
 		if slices.Contains(names, r.Instance) {
-			return nil, wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into persistent instance %q: first run framedb recording stop --stage %s", c.ID, r.Stage)
+			remedy := "first run framedb recording stop --stage " + string(r.Stage)
+			if t.hasBuckets() {
+				remedy = moveOrStop("--stage " + string(r.Stage))
+			}
+			return nil, wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into persistent instance %q: %s", c.ID, remedy)
 		}
 	}
 	row := *old

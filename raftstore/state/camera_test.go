@@ -74,4 +74,9 @@ func TestRecordingKeepsItsInstance(t *testing.T) {
 	if r := l.do(t, state.RemoveStorage{ID: "disk"}); r.Err == nil || !strings.HasSuffix(r.Err.Message, "framedb recording stop s1") {
 		t.Errorf("got %v, want advice that keeps the other settings", r.Err)
 	}
+
+	must(t, l.do(t, state.RecordFeatureLevel{Level: state.FleetLevel + 1}))
+	if r := l.do(t, state.RemoveStorage{ID: "disk"}); r.Err == nil || !strings.Contains(r.Err.Message, "first run framedb recording start s1 --to NEW") {
+		t.Errorf("got %v, want advice that stores what waits", r.Err)
+	}
 }

@@ -67,6 +67,24 @@ func (cache *Cache) query(ctx context.Context, v *state.View, name wire.ClusterN
 	return next, measure(ctx, rdb, maps.Values(next.Sources))
 }
 
+// Newest asks a cluster's master for the last frame that a source has announced, without the lengths of
+// its sizes. It caches nothing. The frame is zero if there is none, or if the cluster does not answer.
+func (cache *Cache) Newest(ctx context.Context, v *state.View, name wire.ClusterName, source wire.SourceID) Frame {
+	to, err := cache.clusters.Get(v, name)
+	if err != nil {
+		return Frame{}
+	}
+	rdb, err := to.Redis(ctx)
+	if err != nil {
+		return Frame{}
+	}
+
+	if frame, ok := parseEntry(rdb.LIndex(ctx, groupstore.WaitingKey("", source), -1).Val()); ok {
+		return frame
+	}
+	return Frame{}
+}
+
 // Memory asks a cluster's master for the bytes that it uses and may use. It caches nothing.
 func (cache *Cache) Memory(ctx context.Context, v *state.View, name wire.ClusterName) (used, limit int64, err error) {
 	to, err := cache.clusters.Get(v, name)

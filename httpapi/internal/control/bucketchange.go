@@ -161,12 +161,12 @@ func checkSetUnused(v *state.View, set wire.FrameDBID, members []*wire.Persisten
 		case isInSet(in.Target):
 			return wire.Errorf(wire.CodeConflict, "source %q is ingested into %q: give its ingestion another target first", in.Source, in.Target)
 		case in.Record != nil && isInSet(in.Record.Instance):
-			return wire.Errorf(wire.CodeConflict, "source %q is recorded into %q: first run framedb recording stop %[1]s", in.Source, in.Record.Instance)
+			return wire.Errorf(wire.CodeConflict, "source %q is recorded into %q: %s", in.Source, in.Record.Instance, moveOrStop(string(in.Source)))
 		}
 	}
 	for _, r := range v.RecordedStages() {
 		if isInSet(r.Instance) {
-			return wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into %q: first run framedb recording stop --stage %s", r.Instance, r.Stage)
+			return wire.Errorf(wire.CodeConflict, "the results of a stage are recorded into %q: %s", r.Instance, moveOrStop("--stage "+string(r.Stage)))
 		}
 	}
 	return nil

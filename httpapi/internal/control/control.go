@@ -60,6 +60,9 @@ type Config struct {
 	Members      func() []wire.Member
 	Features     feature.Gate
 
+	Unstored        func() []wire.WaitingSegments
+	DiscardUnstored func(wire.RecordingOf) []wire.WaitingSegments
+
 	Clusters *clusterpool.Pool
 	// Others sends requests to other agents.
 	Others *http.Client

@@ -80,9 +80,12 @@ func (s *Service) withResults(c *gin.Context, r request, read func(context.Conte
 
 	// A long search may have nothing to send for longer than the server allows.
 	defer func() { answerAfter(c, time.Now()) }()
+	newest := s.newestTime(ctx, r)
 	found, err := recording.FindResults(ctx, s.instances(), r.source, r.period, time.Now())
 	if err != nil {
 		return web.Reply{}, err
 	}
+
+	s.notePending(ctx, r, newest, &found.Recording)
 	return read(ctx, found)
 }

@@ -126,7 +126,7 @@ func (s *Service) abort(ctx context.Context, r request, err error) {
 
 func coverageOf(r *wire.Recording) wire.Coverage {
 	listed := min(len(r.Gaps), maxGaps)
-	covers := wire.Coverage{Gaps: r.Gaps[:listed], MoreGaps: len(r.Gaps) - listed, Unreachable: r.Unreachable}
+	covers := wire.Coverage{Gaps: r.Gaps[:listed], MoreGaps: len(r.Gaps) - listed, Pending: r.Pending, Unreachable: r.Unreachable}
 	if len(r.Ranges) == 0 { // the period is one gap
 		covers.From, covers.To = r.Gaps[0].To, r.Gaps[0].To
 		return covers

@@ -34,7 +34,13 @@ func (s *Service) findAfterWait(ctx context.Context, c *gin.Context, r request) 
 	if err := s.await(ctx, c, r); err != nil {
 		return wire.Recording{}, err
 	}
-	return s.find(ctx, r)
+
+	newest := s.newestTime(ctx, r)
+	found, err := s.find(ctx, r)
+	if err == nil {
+		s.notePending(ctx, r, newest, &found)
+	}
+	return found, err
 }
 
 // await returns when no more of a request's period is to be expected, if the request asks for that.

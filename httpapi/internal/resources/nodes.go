@@ -52,6 +52,9 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	if !found {
 		return web.Reply{Body: wire.Node{Name: name, Tags: []wire.NodeTag{}}}, s.cfg.Raft.Forget(c.Request.Context(), name)
 	}
+	if err := s.checkCurrent(c, func(v *state.View) error { return s.checkHasNoData(v, name) }); err != nil {
+		return web.Reply{}, err
+	}
 	if release := s.cfg.GiveUpNode; release != nil {
 		if err := release(c.Request.Context(), name); err != nil {
 			return web.Reply{}, err

@@ -59,7 +59,7 @@ func (s *Service) PlanBalance(c *gin.Context) (web.Reply, error) {
 	return web.Reply{Body: moves}, err
 }
 
-// DrainStatus lists the sources that still use a node.
+// DrainStatus lists the sources that still use a node, and the data that only it has.
 func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
 	name, err := web.PathName[wire.NodeName](c, "name")
 	if err != nil {
@@ -70,7 +70,10 @@ func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
 	if _, registered := v.Node(name); !registered {
 		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
-	return web.OK(s.cfg.Planner.DrainStatus(c.Request.Context(), v, name))
+
+	status := s.cfg.Planner.DrainStatus(c.Request.Context(), v, name)
+	s.addUnsent(c.Request, &status, v, name)
+	return web.OK(status)
 }
 
 // checkCurrent runs a check, and catches up with the leader before it believes a failure.

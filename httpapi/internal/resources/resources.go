@@ -13,6 +13,7 @@ import (
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
 type Config struct {
+	Node     wire.NodeName
 	Password string
 	Store    control.Store
 	Raft     Raft
@@ -23,6 +24,8 @@ type Config struct {
 	// Usage returns the bytes of a persistent instance.
 	Usage func(context.Context, wire.FrameDBID) (int64, error)
 
+	// Ingest returns the state of ingestion on this agent.
+	Ingest     func(wire.SourceID) wire.IngestStatus
 	GiveUpNode func(context.Context, wire.NodeName) error
 }
 

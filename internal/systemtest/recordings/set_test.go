@@ -32,6 +32,8 @@ func TestSetFollowsItsCameraAndOutlastsANode(t *testing.T) {
 	reader.Framedb("camera update gate --node n2 --no-wait", 0)
 	second.AwaitOutput("recording list gate", 0, "video archive-n3", "video archive-n2")
 
+	// The drain waits for the camera's last segment.
+	reader.Framedb("node drain n3", 0, "but is still in use", "archive-n3 its data is only on the node")
 	first.PowerOff()
 	polltest.Eventually(t, func() error {
 		found, err := reader.Client().Recording(t.Context(), "gate", wire.Period{From: began}, false)
@@ -45,6 +47,7 @@ func TestSetFollowsItsCameraAndOutlastsANode(t *testing.T) {
 	reader.AwaitOutput("recording get gate "+filepath.Join(t.TempDir(), "still.jpg")+from+" --to now", 0, "archive-n3 did not answer", "wrote")
 
 	// The dead member can go, and the last one cannot.
+	reader.AwaitOutput("node remove n3 --yes", 4, "has the data of bucket archive-n3", "first run framedb bucket remove archive-n3")
 	reader.AwaitOutput("storage remove archive-n3 --yes", 0)
 	reader.Framedb("storage remove archive-n2 --yes", 4, `source "gate" is recorded into`)
 }

@@ -34,16 +34,22 @@ def _span(period: Mapping[str, Any]) -> tuple[float, float]:
     return parse_time(period["from"]) if "from" in period else 0.0, parse_time(period["to"])
 
 
+def _pending(answer: Mapping[str, Any]) -> tuple[float, float] | None:
+    return _span(answer["pending"]) if "pending" in answer else None
+
+
 @dataclass(frozen=True)
 class Ranges:
     """The recorded parts of a period and its gaps, each with its start and end in seconds since 1970.
 
     `unreachable` names the persistent instances that did not answer. They may fill the gaps.
+    `pending` is the part whose frames are not stored yet, or None.
     """
 
     ranges: list[tuple[float, float]]
     gaps: list[tuple[float, float]]
     unreachable: list[str]
+    pending: tuple[float, float] | None = None
 
 
 class RecordedFrame(FrameData):
@@ -77,6 +83,8 @@ class _Answer(Generic[T]):
     """The first 50 parts of the period that are missing. `more_gaps` counts the others."""
     unreachable: list[str]
     """The persistent instances that did not answer. They may hold more of the period."""
+    pending: tuple[float, float] | None
+    """The part of the period whose frames the source has sent, but the recording does not have yet."""
 
     def __init__(self, source: str, connection: http.client.HTTPConnection, response: http.client.HTTPResponse) -> None:
         self._source, self._connection, self._response = source, connection, response
@@ -88,6 +96,7 @@ class _Answer(Generic[T]):
         self.start, self.end = _span(covers)
         self.gaps, self.more_gaps = [_span(gap) for gap in covers["gaps"]], int(covers.get("more_gaps", 0))
         self.unreachable = covers.get("unreachable", [])
+        self.pending = _pending(covers)
 
     def _read(self, n: int) -> bytes:
         """Return n bytes, or fewer at the end."""
@@ -247,7 +256,8 @@ class Recording:
     def ranges(self, start: When = None, end: When = None) -> Ranges:
         """Return what is recorded of a period, by default of all time."""
         found = self._client.request("GET", self._path + "/ranges", query=period_query(start, end)).json()
-        return Ranges([*map(_span, found["ranges"])], [*map(_span, found["gaps"])], found.get("unreachable", []))
+        ranges, gaps = [*map(_span, found["ranges"])], [*map(_span, found["gaps"])]
+        return Ranges(ranges, gaps, found.get("unreachable", []), _pending(found))
 
     def mp4(self, start: When, end: When) -> Clip:
         """Return a period as MP4, without its gaps.

@@ -1,0 +1,51 @@
+package placement
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func TestDrainStatusNamesDataThatIsOnlyOnTheNode(t *testing.T) {
+	s := newSite(t, 1)
+	external := &wire.ExternalStorage{Address: "db.example:4000"}
+	bucket := wire.StorageSpec{NodeTag: "site", External: external, Exclusive: true, Bodies: &wire.Bodies{Node: "n1", Identity: "0123456789abcdef"}}
+	s.Must(t, state.CreateStorage{ID: "bucket", Spec: bucket},
+		state.CreateStorage{ID: "elsewhere", Spec: wire.StorageSpec{NodeTag: "site", External: external}},
+		state.CreateStorage{ID: "rows", Spec: wire.StorageSpec{NodeTag: "site"}})
+	for _, id := range []wire.FrameDBID{"elsewhere", "rows"} {
+		s.Must(t, state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
+	}
+
+	var got []wire.FrameDBID
+	for _, item := range s.mover.Planner.DrainStatus(t.Context(), s.View(), "n1").Staying {
+		if item.Instance != "" {
+			got = append(got, item.Instance)
+		}
+	}
+	if fmt.Sprint(got) != "[bucket rows]" {
+		t.Errorf("got %v, want bucket and rows", got)
+	}
+}
+
+func TestDrainWaitsForWhatTheNodeHasYetToSend(t *testing.T) {
+	s := newSite(t, 1)
+	s.addCameras("c1", 1)
+
+	var status wire.DrainStatus
+	AddUnsent(&status, s.View(), "n1", []wire.WaitingSegments{
+		{Source: "c1-0", Instance: "archive", Segments: 1},
+		{Source: "moved", Instance: "archive", Segments: 2},
+		{Source: "detector.moved", Results: true, Instance: "gone", Segments: 1, Stranded: true},
+	}, []wire.IngestLane{{Source: "spooled", SpoolFrames: 3}, {Source: "sent"}})
+
+	if got := fmt.Sprint(status.Pending); len(status.Pending) != 2 || !strings.Contains(got, "2 segments") || !strings.Contains(got, "3 frames") {
+		t.Errorf("got %s, want the sources moved and spooled", got)
+	}
+	if got := status.Staying; len(got) != 1 || got[0].Command != "framedb recording start --stage detector --to NEW" {
+		t.Errorf("got %v, want the stranded results", got)
+	}
+}
