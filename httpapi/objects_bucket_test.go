@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 )
@@ -17,16 +18,22 @@ import (
 // A bucket changes its layout at 128 KiB, so the suite's large objects can be small.
 func TestRESTPassesStoreSuiteOnABucket(t *testing.T) {
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	for name, place := range buckettest.Places(t) {
+		t.Run(name, func(t *testing.T) { testStoreSuiteOnABucket(t, database, place) })
+	}
+}
+
+func testStoreSuiteOnABucket(t *testing.T, database *mysqltest.Server, place buckettest.Place) {
 	var direct func(wire.FrameDBID) *objects.Store
-	agent := apitest.StartWith(t, func(cfg *httpapi.Config) { direct = cfg.Objects.Store })
+	agent := apitest.StartWithStores(t, place.Stores, func(cfg *httpapi.Config) { direct = cfg.Objects.Store })
 
 	var n atomic.Int64
 	objecttest.Run(t, objecttest.Backend{
 		Open: func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
 			id := wire.FrameDBID(fmt.Sprint("t", n.Add(1)))
-			files := agent.Bucket(id, database)
-			return objects.New(swept{rest(t, agent.URL, id), direct(id)}), files
+			raw := agent.BucketIn(place, id, database)
+			return objects.New(swept{rest(t, agent.URL, id), direct(id)}), raw
 		},
-		Exclusive: true, Limits: []int64{bodies.MaxInline}, Largest: 1<<20 + 7,
+		Exclusive: true, InHeap: place.IsStore(), Limits: []int64{bodies.MaxInline}, Largest: 1<<20 + 7,
 	})
 }

@@ -11,13 +11,20 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
-// A backup reads and writes whole objects. So one size on each side of a body's limit is enough, and
-// one object of two pieces.
-func TestBackupRoundTripsThroughABucket(t *testing.T) {
+func TestBackupOfABucket(t *testing.T) {
 	t.Parallel()
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+
+	for name, place := range buckettest.Places(t) {
+		t.Run(name+"/round trip", func(t *testing.T) { testRoundTripThroughABucket(t, database, place) })
+		t.Run(name+"/repair", func(t *testing.T) { testRepairWithoutOverwrite(t, database, place) })
+	}
+}
+
+// A backup reads and writes whole objects. So one size on each side of a body's limit is enough.
+func testRoundTripThroughABucket(t *testing.T, database *mysqltest.Server, place buckettest.Place) {
 	all := map[objects.Key][]byte{
-		"empty": {}, "row": content("row", bodies.MaxInline), "body": content("body", bodies.MaxInline+1), "pieces": content("pieces", backup.PieceSize+1),
+		"empty": {}, "row": content("row", bodies.MaxInline), "body": content("body", bodies.MaxInline+1), "reads": content("reads", 1<<20+7),
 	}
 
 	repo, plain := open(t, target(startS3(t))), sqlAt(t, database.Database())
@@ -26,12 +33,12 @@ func TestBackupRoundTripsThroughABucket(t *testing.T) {
 	}
 	mustBackUp(t, repo, plain, "plain")
 
-	b := buckettest.New(t, database)
-	restore(t, repo, "plain", b.Store, backup.RestoreOptions{})
+	store, _ := place.New(t, database)
+	restore(t, repo, "plain", store, backup.RestoreOptions{})
 
 	// Another repository has none of the pieces, so it reads the bodies.
 	other := open(t, target(startS3(t)))
-	mustBackUp(t, other, b.Store, "bucket")
+	mustBackUp(t, other, store, "bucket")
 	back := sqlAt(t, database.Database())
 	restore(t, other, "bucket", back, backup.RestoreOptions{})
 
@@ -42,39 +49,39 @@ func TestBackupRoundTripsThroughABucket(t *testing.T) {
 	}
 }
 
-func TestRestoreRepairsABucketWithoutOverwrite(t *testing.T) {
-	t.Parallel()
-	repo, b := open(t, target(startS3(t))), buckettest.New(t, mysqltest.Start(t))
+func testRepairWithoutOverwrite(t *testing.T, database *mysqltest.Server, place buckettest.Place) {
+	repo := open(t, target(startS3(t)))
+	store, raw := place.New(t, database)
 	data := map[objects.Key][]byte{}
 	for _, key := range []objects.Key{"body", "changed", "metadata"} {
 		data[key] = content(string(key), bodies.MaxInline+1)
-		put(t, b.Store, key, data[key], objects.PutOptions{})
+		put(t, store, key, data[key], objects.PutOptions{})
 	}
-	mustBackUp(t, repo, b.Store, "before")
+	mustBackUp(t, repo, store, "before")
 
-	put(t, b.Store, "changed", []byte("newer"), objects.PutOptions{})
-	put(t, b.Store, "new", content("new", bodies.MaxInline+1), objects.PutOptions{})
-	b.DamageMetadata(t, "metadata")
+	put(t, store, "changed", []byte("newer"), objects.PutOptions{})
+	put(t, store, "new", content("new", bodies.MaxInline+1), objects.PutOptions{})
+	raw.DamageMetadata(t, "metadata")
 	for _, key := range []objects.Key{"body", "new"} {
-		b.Damage(t, string(key))
-		_, _, err := b.ReadAll(t.Context(), key, objects.MaxSize)
+		raw.Damage(t, string(key))
+		_, _, err := store.ReadAll(t.Context(), key, objects.MaxSize)
 		wantCode(t, "the read that marks it", err, wire.CodeCorrupt, "")
 	}
 
-	_, err := repo.Backup(t.Context(), source, b.Store, backup.Options{Name: "failed"})
+	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "failed"})
 	wantCode(t, "a backup with a marked object that no backup has", err, wire.CodeCorrupt, "")
-	report, err := repo.Backup(t.Context(), source, b.Store, backup.Options{Name: "after", SkipDamaged: true})
+	report, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "after", SkipDamaged: true})
 	if err != nil || report.Objects != 2 || report.SkippedDamaged != 2 {
 		t.Errorf("got %+v, %v; want that it keeps the earlier bytes of the body, and skips two objects", report, err)
 	}
 
-	if got := restore(t, repo, "after", b.Store, backup.RestoreOptions{}); got.Objects != 1 {
+	if got := restore(t, repo, "after", store, backup.RestoreOptions{}); got.Objects != 1 {
 		t.Errorf("got %+v, want that the newest backup repairs the body", got)
 	}
-	if got := restore(t, repo, "before", b.Store, backup.RestoreOptions{}); got.Objects != 1 || got.Same != 1 || got.Kept != 1 {
+	if got := restore(t, repo, "before", store, backup.RestoreOptions{}); got.Objects != 1 || got.Same != 1 || got.Kept != 1 {
 		t.Errorf("got %+v, want one object repaired, one the same and one kept", got)
 	}
-	expect(t, b.Store, "body", data["body"])
-	expect(t, b.Store, "metadata", data["metadata"])
-	expect(t, b.Store, "changed", []byte("newer"))
+	expect(t, store, "body", data["body"])
+	expect(t, store, "metadata", data["metadata"])
+	expect(t, store, "changed", []byte("newer"))
 }

@@ -19,15 +19,15 @@ func TestRecordingsAreBodiesInABucket(t *testing.T) {
 	t.Parallel()
 	server := mysqltest.Start(t)
 
-	for name, test := range map[string]func(*archive, *buckettest.Bucket){
-		"video": testVideoInBodies, "a damaged segment": testDamagedSegmentIsTrimmed,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			b := buckettest.New(t, server)
-			reader := Reader{Store: func(wire.FrameDBID) *objects.Store { return b.Store }}
-			test(&archive{T: t, Instance: Instance{ID: "archive", Store: b.Store, Patience: time.Minute}, Reader: reader, padded: true}, b)
-		})
+	for placeName, place := range buckettest.Places(t) {
+		for name, test := range map[string]func(*archive, buckettest.Raw){"video": testVideoInBodies, "a damaged segment": testDamagedSegmentIsTrimmed} {
+			t.Run(placeName+"/"+name, func(t *testing.T) {
+				t.Parallel()
+				store, raw := place.New(t, server)
+				reader := Reader{Store: func(wire.FrameDBID) *objects.Store { return store }}
+				test(&archive{T: t, Instance: Instance{ID: "archive", Store: store, Patience: time.Minute}, Reader: reader, padded: true}, raw)
+			})
+		}
 	}
 }
 
@@ -37,23 +37,23 @@ func padToBody(segment []byte) []byte {
 	return append(segment, bytes.Repeat(null, bodies.MaxInline/len(null)+1)...)
 }
 
-func testVideoInBodies(a *archive, b *buckettest.Bucket) {
+func testVideoInBodies(a *archive, raw buckettest.Raw) {
 	testVideo(a)
 
-	if got := len(buckettest.Bodies(a.T, b.Dir.Path())); got != 6 {
+	if got := raw.Count(a.T); got != 6 {
 		a.Errorf("got %d bodies, want one for each of the 6 segments", got)
 	}
 }
 
-func testDamagedSegmentIsTrimmed(a *archive, b *buckettest.Bucket) {
+func testDamagedSegmentIsTrimmed(a *archive, raw buckettest.Raw) {
 	data := string(padToBody(nil))
 	for i := range 3 {
 		a.blank(float64(10*i), float64(10*i+10), data)
 	}
 
 	oldest := must(a.find(wire.Period{}))(a).Segments[0].Key
-	b.Damage(a.T, oldest)
-	if _, _, err := b.ReadAll(a.Context(), objects.Key(oldest), objects.MaxSize); !errors.Is(err, wire.ErrCorrupt) {
+	raw.Damage(a.T, oldest)
+	if _, _, err := a.Instance.Store.ReadAll(a.Context(), objects.Key(oldest), objects.MaxSize); !errors.Is(err, wire.ErrCorrupt) {
 		a.Fatalf("got %v, want that the read marks the segment", err)
 	}
 

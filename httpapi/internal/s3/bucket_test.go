@@ -17,16 +17,27 @@ import (
 // The other tests' objects are so small that a bucket keeps them as rows. These touch bodies.
 func TestEndpointServesTheBodiesOfABucket(t *testing.T) {
 	t.Parallel()
-	e, database := &endpoint{}, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
-	e.api = apitest.StartWith(t, func(cfg *httpapi.Config) { cfg.Tokens, e.store = openTokens(t), cfg.Objects.Store })
-
-	for name, test := range map[string]func(user, buckettest.Files){
-		"ranges": testBodyRanges, "copy": testBodyCopy, "conditions": testBodyConditions, "parts": testPartsAreFreed, "damage": testDamagedBody,
-	} {
-		files := e.api.Bucket(wire.FrameDBID(name), database)
+	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	for name, place := range buckettest.Places(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(e.user(t, name, "dir"), files)
+			testBodiesIn(t, database, place)
+		})
+	}
+}
+
+func testBodiesIn(t *testing.T, database *mysqltest.Server, place buckettest.Place) {
+	e := &endpoint{}
+	e.api = apitest.StartWithStores(t, place.Stores, func(cfg *httpapi.Config) { cfg.Tokens, e.store = openTokens(t), cfg.Objects.Store })
+
+	for name, test := range map[string]func(user, buckettest.Raw){
+		"ranges": testBodyRanges, "copy": testBodyCopy, "conditions": testBodyConditions, "parts": testPartsAreFreed, "damage": testDamagedBody,
+		"multipart": func(u user, _ buckettest.Raw) { testMultipart(u) },
+	} {
+		raw := e.api.BucketIn(place, wire.FrameDBID(name), database)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(e.user(t, name, "dir"), raw)
 		})
 	}
 }
@@ -34,20 +45,23 @@ func TestEndpointServesTheBodiesOfABucket(t *testing.T) {
 // bodyBytes is the size of a body whose last block is short.
 const bodyBytes = bodies.MaxInline + 1000
 
-// wantBodies sweeps as the owner does every few seconds, and counts the files.
-func (u user) wantBodies(files buckettest.Files, want int) {
+// wantBodies counts the bodies after a sweep that keeps none for their readers.
+func (u user) wantBodies(raw buckettest.Raw, want int) {
 	u.Helper()
-	ages := objects.DefaultSweepAges()
-	ages.Quick = true
+	u.wantBodiesAfter(objects.SweepAges{}, raw, want)
+}
+
+func (u user) wantBodiesAfter(ages objects.SweepAges, raw buckettest.Raw, want int) {
+	u.Helper()
 	_, err := u.store(wire.FrameDBID(u.bucket)).Sweep(u.Context(), ages)
 	check(u.T, err)
 
-	if got := len(buckettest.Bodies(u.T, files.Dir.Path())); got != want {
+	if got := raw.Count(u.T); got != want {
 		u.Errorf("got %d bodies, want %d", got, want)
 	}
 }
 
-func testBodyRanges(u user, _ buckettest.Files) {
+func testBodyRanges(u user, _ buckettest.Raw) {
 	data := string(random(bodyBytes))
 	u.expect("200", "PUT", "a", data)
 
@@ -65,7 +79,7 @@ func testBodyRanges(u user, _ buckettest.Files) {
 	}
 }
 
-func testBodyCopy(u user, files buckettest.Files) {
+func testBodyCopy(u user, raw buckettest.Raw) {
 	data, source := random(bodyBytes), "X-Amz-Copy-Source: "+u.bucket+"/"+u.dir+"a"
 	u.expect("200", "PUT", "a", string(data))
 	u.expect("200", "PUT", "a", "", source, "X-Amz-Metadata-Directive: REPLACE", "X-Amz-Meta-B: 2")
@@ -78,12 +92,12 @@ func testBodyCopy(u user, files buckettest.Files) {
 	up.complete("200", partEntry(1, parts.ObjectParts[0].ETag))
 
 	u.expect("204", "DELETE", "a", "")
-	u.wantBodies(files, 2)
+	u.wantBodies(raw, 2)
 	u.expectObject("b", data)
 	u.expectObject("c", data[7:])
 }
 
-func testBodyConditions(u user, files buckettest.Files) {
+func testBodyConditions(u user, raw buckettest.Raw) {
 	first, second := random(bodyBytes), random(bodyBytes)
 	etag := u.expect("200", "PUT", "a", string(first), "If-None-Match: *").Header.Get("ETag")
 	u.expect("304", "GET", "a", "", "If-None-Match: "+etag)
@@ -92,24 +106,27 @@ func testBodyConditions(u user, files buckettest.Files) {
 	u.expect("PreconditionFailed", "DELETE", "a", "", "If-Match: "+etag)
 
 	u.expectObject("a", second)
-	u.wantBodies(files, 1)
+	u.wantBodies(raw, 1)
 }
 
-func testPartsAreFreed(u user, files buckettest.Files) {
-	testMultipart(u)
-	u.wantBodies(files, 1)
+func testPartsAreFreed(u user, raw buckettest.Raw) {
+	// Unlike a deleted object, a part is not kept for its readers.
+	asOwner := objects.DefaultSweepAges()
+	completed := u.begin("completed")
+	completed.complete("200", completed.part(1, random(bodyBytes)))
+	u.wantBodiesAfter(asOwner, raw, 1)
 
 	up := u.begin("aborted")
 	up.part(1, random(bodyBytes))
 	up.part(1, random(bodyBytes))
-	u.wantBodies(files, 2)
+	u.wantBodiesAfter(asOwner, raw, 2)
 	u.expect("204", "DELETE", up.target(), "")
-	u.wantBodies(files, 1)
+	u.wantBodiesAfter(asOwner, raw, 1)
 }
 
-func testDamagedBody(u user, files buckettest.Files) {
+func testDamagedBody(u user, raw buckettest.Raw) {
 	etag := u.expect("200", "PUT", "a", string(random(bodyBytes))).Header.Get("ETag")
-	files.Damage(u.T, u.dir+"a")
+	raw.Damage(u.T, u.dir+"a")
 	u.expect("InternalError", "GET", "a", "")
 
 	u.expect("500", "HEAD", "a", "")
@@ -126,5 +143,5 @@ func testDamagedBody(u user, files buckettest.Files) {
 
 	u.expect("200", "PUT", "a", "mended", "If-Match: *")
 	u.expectObject("a", []byte("mended"))
-	u.wantBodies(files, 0)
+	u.wantBodies(raw, 0)
 }

@@ -80,6 +80,13 @@ func StartRemote(t testing.TB) *API {
 // StartWith is like Start, and lets configure change the server's configuration.
 func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	t.Helper()
+	return StartWithStores(t, nil, configure)
+}
+
+// StartWithStores is like StartWith, for an agent with the setting stores. That agent has no
+// cache, which would answer each read in the place of the store.
+func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpapi.Config)) *API {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +99,10 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Buckets = buckets.New(buckets.Config{Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password})
+	if stores != nil {
+		cache = nil
+	}
+	a.Buckets = buckets.New(buckets.Config{Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores})
 	objects := pool.New(pool.Config{
 		Locator:   buckets.Locator{Locator: httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View}, Service: a.Buckets},
 		Sentinels: sentinels,

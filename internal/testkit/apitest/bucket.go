@@ -43,3 +43,9 @@ func (a *API) BucketWith(id wire.FrameDBID, s *mysqltest.Server, bodies wire.Bod
 	a.SetStorageAddress(id, s)
 	return buckettest.FilesOf(a.t, dsn, a.Buckets.Dir(row))
 }
+
+// BucketIn is like Bucket, for bodies in any place. The agent must have the place's Stores.
+func (a *API) BucketIn(place buckettest.Place, id wire.FrameDBID, s *mysqltest.Server) buckettest.Raw {
+	a.t.Helper()
+	return place.Raw(id, a.BucketWith(id, s, place.Spec()))
+}
