@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 from agents import ROOT, Agent
+from jobs import BUCKET, Folder, new_folder
 
 import framedb
 
@@ -96,3 +97,16 @@ def sources(db: framedb.FrameDB) -> Callable[[int], list[str]]:
 def group() -> str:
     """A consumer group that no other test uses."""
     return f"group-{next(_numbers)}"
+
+
+@pytest.fixture(scope="session")
+def job_bucket(agent: Agent) -> None:
+    with framedb.connect(agent.addr, retry_for=120) as db:
+        db.create_bucket(BUCKET)
+
+
+@pytest.fixture
+def folder(db: framedb.FrameDB, job_bucket: None) -> Iterator[Folder]:
+    """A folder of the test's own in a bucket, with its job."""
+    with new_folder(db) as folder:
+        yield folder

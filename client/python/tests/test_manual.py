@@ -17,6 +17,7 @@ PAGES = [
     "docs/frames.md",
     "docs/groups.md",
     "docs/ingestion.md",
+    "docs/jobs.md",
     "docs/python.md",
     "docs/recording.md",
     "docs/redis-clients.md",

@@ -5,6 +5,7 @@
     for frame in framedb.consume("camera-*", group="detector"):  # always the newest
         look(frame.numpy())
 
+`framedb.job()` processes a stored folder.
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
@@ -12,7 +13,7 @@ from ._bucket_check import BucketCheck
 from ._buckets import Bucket
 from ._cameras import Camera
 from ._consumer import Consumer
-from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume
+from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume, job
 from ._errors import (
     ConflictError,
     Error,
@@ -25,6 +26,8 @@ from ._errors import (
     UnavailableError,
 )
 from ._frame import Frame, FrameData
+from ._job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork
+from ._job_item import JobItem
 from ._objects import ObjectInfo, Objects
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
 from ._run import Run
@@ -46,6 +49,13 @@ __all__ = [
     "FrameData",
     "Group",
     "InvalidArgumentError",
+    "Job",
+    "JobCounts",
+    "JobFailedError",
+    "JobFailure",
+    "JobItem",
+    "JobStatus",
+    "JobWork",
     "Mapping",
     "NotFoundError",
     "ObjectInfo",
@@ -65,4 +75,5 @@ __all__ = [
     "UnavailableError",
     "connect",
     "consume",
+    "job",
 ]

@@ -16,6 +16,7 @@ from ._consumer import Consumer
 from ._data import Data
 from ._errors import Error, NotFoundError, invalid
 from ._frame import FrameData, count_key, split_key
+from ._job import Job
 from ._objects import Objects
 from ._recording import Recording
 from ._run import Run
@@ -225,6 +226,18 @@ class FrameDB(BucketCalls, CameraCalls):
     def objects(self, framedb_id: str) -> Objects:
         """Return the objects of a bucket, of another persistent instance or of a cluster."""
         return Objects(self._client, framedb_id)
+
+    def job(self, folder: str, name: str, *, version: str | int = "1", include: str | Sequence[str] = ()) -> Job:
+        """Return a job, whose work is the objects of a folder that have no result for their content and its version.
+
+            job = db.job("corpus/docs/", "embed", version="minilm")
+            job.run(lambda doc: {"vector": model.encode(doc.text())})
+
+        `folder` begins with a bucket, or with the name of a set of buckets. The results lie in that bucket, below
+        "results/NAME/". A new `version` processes everything again. `include` selects objects by one or more
+        patterns, such as "*.txt". Nothing is stored before `Job.run`.
+        """
+        return Job(self._client, folder, name, version, include)
 
     def recording(self, source: str) -> Recording:
         """Return the recording of a source: its ranges, an MP4 or the frames of a period."""
@@ -492,3 +505,8 @@ def consume(
         until_end=until_end,
         forward=forward,
     )
+
+
+def job(folder: str, name: str, *, version: str | int = "1", include: str | Sequence[str] = ()) -> Job:
+    """Connect to the agent of this machine and return a job; see `FrameDB.job`."""
+    return connect().job(folder, name, version=version, include=include)

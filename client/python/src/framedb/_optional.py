@@ -1,4 +1,4 @@
-"""numpy, OpenCV and Pillow, which are imported when they are needed."""
+"""numpy, OpenCV, Pillow and pyarrow, which are imported when they are needed."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 
 from ._errors import Error
 
-_PACKAGES = {"numpy": "numpy", "cv2": "opencv-python-headless", "PIL.Image": "pillow"}
+_PACKAGES = {"cv2": "opencv-python-headless", "PIL.Image": "pillow", "pyarrow.parquet": "pyarrow"}
 # import_module is slow for each frame, and sys.modules also has the modules that another thread is still importing.
 _imported: dict[str, Any] = {}
 
@@ -34,5 +34,5 @@ def required(*names: str) -> Any:
     raise Error(
         f"this needs {' or '.join(names)}, which is not installed",
         code="unavailable",
-        remedy=f"pip install {_PACKAGES[names[0]]}",
+        remedy=f"pip install {_PACKAGES.get(names[0], names[0])}",
     )

@@ -1,0 +1,260 @@
+"""Jobs: a function processes the objects of a folder, and its results are stored beside them."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypeVar, overload
+
+from ._client import Client, path
+from ._errors import Error, invalid
+from ._job_bar import printable
+from ._job_item import JobItem
+from ._job_results import SCAN_WAIT, read_results
+from ._job_wire import MAX_BATCH, Message
+from ._values import whole_number
+
+T = TypeVar("T")
+
+_MAX_TIMEOUT = 365 * 24 * 3600  # seconds
+
+
+@dataclass(frozen=True)
+class JobCounts:
+    """The objects of a job, over all its workers and runs. `stored` counts the results of this call of `run`."""
+
+    done: int = 0
+    left: int = 0
+    failed: int = 0
+    stored: int = 0
+
+
+@dataclass(frozen=True)
+class JobFailure:
+    """Why an object has no result. `node` is where its last attempt ran, and `time` is in RFC 3339."""
+
+    key: str = ""
+    message: str = ""
+    traceback: str = ""
+    bucket: str = ""
+    node: str = ""
+    time: str = ""
+    crashes: int = 0
+    """How many workers have died while they processed it."""
+
+
+@dataclass(frozen=True)
+class JobWork:
+    """An object that a worker has been processing for some `seconds`."""
+
+    key: str
+    bucket: str
+    node: str
+    seconds: float
+
+
+@dataclass(frozen=True)
+class JobStatus:
+    """The state of a job. `in_work` and `failures` have the first objects of their kind."""
+
+    version: str = ""
+    done: int = 0
+    left: int = 0
+    failed: int = 0
+    workers: int = 0
+    counting: bool = False
+    """True while not all objects have been counted."""
+    paused: str = ""
+    """What holds the job up, such as a full disk."""
+    read_locally: int = 0
+    """The done objects whose worker ran on their node."""
+    read_remotely: int = 0
+    in_work: Sequence[JobWork] = ()
+    failures: Sequence[JobFailure] = ()
+    unreachable: Sequence[str] = ()
+    """The buckets of a set whose objects are missing from the counts."""
+
+
+class JobFailedError(Error):
+    """Objects of a job have failed, or this worker was stopped because it seems to be broken.
+
+    `counts` are those of the whole job, and `failures` has the first causes. `traceback` is that of a stopped
+    worker's last failure, and otherwise empty.
+    """
+
+    __module__ = "framedb"  # for tracebacks
+    code = "job_failed"
+    counts = JobCounts()
+    failures: Sequence[JobFailure] = ()
+    traceback = ""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return *super().__reduce__(), self.__dict__
+
+
+class Job:
+    """The processing of a folder, returned by `framedb.job`. It can be pickled."""
+
+    def __init__(
+        self, client: Client, folder: str, name: str, version: str | int, include: str | Sequence[str]
+    ) -> None:
+        if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
+            raise invalid("folder", f'{folder!r:.100} names no bucket: give BUCKET/FOLDER/, such as "corpus/docs/"')
+        if not isinstance(name, str) or not name or "." in name or "/" in name:
+            raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
+        if not isinstance(version, (str, int)) or version == "":
+            raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
+
+        patterns = list(include) if isinstance(include, (list, tuple)) else [include]
+        if not all(isinstance(pattern, str) for pattern in patterns):
+            raise invalid("include", f'{include!r:.100} is not a pattern: give one such as "*.txt", or a list of them')
+
+        self.bucket, _, self.folder = folder.partition("/")
+        self.name, self.version, self.include = name, str(version), tuple(patterns)
+        self._client, self._path = client, path("jobs", self.bucket, name)
+
+    @overload
+    def run(
+        self, function: Callable[[JobItem], Any], *, batch: None = None, follow: bool = ..., timeout: float | None = ...
+    ) -> JobCounts: ...
+
+    @overload
+    def run(
+        self,
+        function: Callable[[list[JobItem]], Iterable[Any]],
+        *,
+        batch: int,
+        follow: bool = ...,
+        timeout: float | None = ...,
+    ) -> JobCounts: ...
+
+    def run(
+        self,
+        function: Callable[[Any], Any],
+        *,
+        batch: int | None = None,
+        follow: bool = False,
+        timeout: float | None = None,
+    ) -> JobCounts:
+        """Call a function for each object that has no result, and store what it returns.
+
+        The function runs in this thread, and gets a `JobItem`. With `batch`, it gets a list of up to that many, and
+        returns a list of the same length. It may return None, bytes, a string, a file or `Path`, what JSON can hold,
+        arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars.
+
+        Any number of programs may call this at the same time. It returns when no object is left for any of them.
+        With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
+
+        An exception fails its object, after three attempts. Ctrl-C and SIGTERM keep the finished results.
+
+        Raises JobFailedError at the end if objects have failed, NotFoundError (there is no such bucket or folder),
+        ConflictError (the name is in use, or the version is superseded) and UnavailableError.
+        """
+        from ._job_worker import work
+
+        if not callable(function):
+            raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
+
+        hello: Message = {"folder": self.folder, "include": self.include, "version": self.version}
+        hello["follow"] = bool(follow)
+        if batch is not None:
+            hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
+        if timeout is not None:
+            hello["timeout_ms"] = _milliseconds(timeout)
+
+        end = work(self._client, f"{self._path}/work", self.name, hello, function)
+        counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
+        if counts.failed or end.get("message"):
+            raise self._failed(counts, end)
+        return counts
+
+    def _failed(self, counts: JobCounts, end: Message) -> JobFailedError:
+        failures = _failures(end)
+        causes = [f"  {printable(failure.key)}: {printable(failure.message)}" for failure in failures]
+        trace = failures[0].traceback if failures else ""
+
+        if reason := end.get("message"):
+            lines = [f"job {self.name} has stopped this worker: {printable(reason)}", *causes]
+        else:
+            total = counts.done + counts.left + counts.failed
+            lines = [f"job {self.name}: {counts.failed} of {total} objects failed:", *causes]
+            if counts.failed > len(failures):
+                lines.append(f"  and {counts.failed - len(failures)} more")
+            lines.append(f"The next run tries them again. For the causes: framedb job status {self.bucket} {self.name}")
+            trace = ""
+
+        error = JobFailedError("\n".join([*lines, *map(printable, trace.splitlines())]))
+        error.counts, error.failures, error.traceback = counts, failures, trace
+        return error
+
+    def results(self) -> Iterator[tuple[str, Any]]:
+        """Yield the key of each input that has a result, and what the function has returned for it.
+
+        Only results of the present inputs and of the job's present version count. They come in the order of the
+        keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if the job has never run.
+        """
+        from ._job_forms import decode
+
+        for key, content_type, data in read_results(self._client, f"{self._path}/results"):
+            yield key, decode(content_type, data)
+
+    def table(self) -> Any:
+        """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
+
+        A dict gives one row, with a column for each field. Arrays become lists. A table gives all its rows. Any other
+        result is in the column `value`. A result's own field `key` is named `result_key`.
+        """
+        from ._job_table import join
+
+        return join(read_results(self._client, f"{self._path}/results"))
+
+    def status(self) -> JobStatus:
+        """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
+        fields = self._request("GET", "")
+        in_work = [
+            JobWork(work["key"], work["bucket"], work["node"], work["running_ms"] / 1000)
+            for work in fields.get("in_work") or ()
+        ]
+        unreachable = tuple(fields.get("unreachable") or ())
+        return _from_json(
+            JobStatus, fields, in_work=tuple(in_work), failures=_failures(fields), unreachable=unreachable
+        )
+
+    def retry(self, *, version: str | int | None = None) -> int:
+        """Let all failed objects be tried again, also those that have killed their workers. Return their number.
+
+        With `version`, the job goes back to that superseded version.
+        """
+        body = {} if version is None else {"version": str(version)}
+        return int(self._request("POST", "/retry", body)["failures"])
+
+    def prune(self) -> int:
+        """Delete the results of deleted inputs, and return their number."""
+        return int(self._request("POST", "/prune")["results"])
+
+    def remove(self) -> int:
+        """Delete the job with all its results, and return their number. The inputs stay."""
+        return int(self._request("DELETE", "")["results"])
+
+    def _request(self, method: str, route: str, body: Any = None) -> Any:
+        return self._client.request(method, self._path + route, json_body=body, wait=SCAN_WAIT).json()
+
+    def __repr__(self) -> str:
+        return f"<Job {self.name} on {self.bucket + '/' + self.folder!r}, version {self.version}>"
+
+
+def _milliseconds(timeout: Any) -> int:
+    if not isinstance(timeout, (int, float)) or not 0 < timeout <= _MAX_TIMEOUT:
+        raise invalid("timeout", f"{timeout!r:.100} is out of range: give seconds up to a year, or None for no limit")
+    return max(round(timeout * 1000), 1)
+
+
+def _from_json(kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:
+    """Return a dataclass with those of an agent's fields that it knows."""
+    names = [field.name for field in dataclasses.fields(kind)]  # type: ignore[arg-type]
+    return kind(**{name: fields[name] for name in names if name in fields} | converted)
+
+
+def _failures(fields: Mapping[str, Any]) -> tuple[JobFailure, ...]:
+    return tuple(_from_json(JobFailure, failure) for failure in fields.get("failures") or ())

@@ -1,0 +1,111 @@
+"""Shows a job's progress on a terminal, and says why it pauses."""
+
+from __future__ import annotations
+
+import collections
+import contextlib
+import logging
+import os
+import sys
+import time
+from collections.abc import Mapping
+from typing import Any
+
+_log = logging.getLogger("framedb")
+
+_WIDTH = 20  # of the bar itself
+_INTERVAL = 0.2  # seconds between two drawings
+_WINDOW = 60.0  # seconds over which the rate is taken
+
+
+def printable(text: str) -> str:
+    """Return a text without the characters that would steer a terminal."""
+    return "".join(c if c.isprintable() else ascii(c)[1:-1] for c in text)
+
+
+def describe(name: str, progress: Mapping[str, Any], rate: float) -> str:
+    """Return the line for a job that finishes `rate` objects a second."""
+    done, left, failed = (progress.get(field, 0) for field in ("done", "left", "failed"))
+    total, is_counting = done + left + failed, progress.get("counting")
+
+    filled = 0 if is_counting or not total else _WIDTH * (done + failed) // total
+    parts = [f"{done:,} of {total:,}{'+' if is_counting else ''}"]
+    if failed:
+        parts.append(f"{failed:,} failed")
+
+    if progress.get("paused"):
+        parts.append("paused")
+    elif rate and left:
+        parts.append(f"{rate:,.1f}/s" if rate >= 1 else f"{_duration(1 / rate)} each")
+        if not is_counting:
+            parts.append(f"{_duration(left / rate)} left")
+    return f"{printable(name)} [{'#' * filled:-<{_WIDTH}}] {', '.join(parts)}"
+
+
+def _duration(seconds: float) -> str:
+    minutes, rest = divmod(round(seconds), 60)
+    if minutes >= 60:
+        return f"{minutes // 60}h{minutes % 60:02}m"
+    return f"{minutes}m{rest:02}s" if minutes else f"{rest}s"
+
+
+class Bar:
+    """One line on stderr. Only one thread at a time may use it."""
+
+    def __init__(self, name: str) -> None:
+        self._name, self._out = name, sys.stderr
+        self._is_terminal = self._out is not None and self._out.isatty() and os.environ.get("TERM") != "dumb"
+        self._progress: Mapping[str, Any] = {}
+        self._samples: collections.deque[tuple[float, int]] = collections.deque()  # times, and the finished objects
+        self._drawn_at = -_INTERVAL
+        self._pause = ""  # the reason that has been said
+
+    def update(self, progress: Mapping[str, Any]) -> None:
+        """Take the counts of the whole job."""
+        reason = progress.get("paused", "")
+        if not reason and progress.get("done", 0) > self._progress.get("done", 0):
+            self._pause = ""
+        self._progress = progress
+
+        if reason and reason != self._pause:
+            self._pause = reason
+            self._write("\r\x1b[K")
+            _log.warning("job %s is paused: %s", printable(self._name), printable(reason))
+        self.draw()
+
+    def draw(self) -> None:
+        """Draw the line, unless that has just been done."""
+        now = time.monotonic()
+        if self._is_terminal and self._progress and now - self._drawn_at >= _INTERVAL:
+            self._drawn_at = now
+            self._write(f"\r{self._line(self._rate(now))}\x1b[K\r")  # what the function prints covers it
+
+    def close(self) -> None:
+        """Leave the last counts on the screen."""
+        if self._is_terminal and self._progress:
+            self._write(f"\r{self._line(0)}\x1b[K\n")
+
+    def _rate(self, now: float) -> float:
+        finished = self._progress.get("done", 0) + self._progress.get("failed", 0)
+        samples = self._samples
+        if self._progress.get("counting") or (samples and finished < samples[-1][1]):
+            samples.clear()  # the counts also grow by the results of earlier runs
+        if not samples or finished != samples[-1][1]:
+            samples.append((now, finished))
+        while len(samples) > 10 and now - samples[0][0] > _WINDOW:
+            samples.popleft()
+
+        (start, before), (end, after) = samples[0], samples[-1]
+        return (after - before) / (end - start) if end > start else 0.0
+
+    def _line(self, rate: float) -> str:
+        columns = 0
+        with contextlib.suppress(OSError, ValueError):
+            columns = os.get_terminal_size(self._out.fileno()).columns
+        return describe(self._name, self._progress, rate)[: (columns or 80) - 1]
+
+    def _write(self, text: str) -> None:
+        if self._is_terminal:
+            with contextlib.suppress(OSError, ValueError):
+                self._out.write(text)
+                self._out.flush()

@@ -1,0 +1,81 @@
+"""Reads a job's results in one request, which resumes after a failure."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+from collections.abc import Generator, Iterator
+from urllib.parse import urlencode
+
+from ._client import Backoff, Client, final_error, is_transient
+from ._errors import ConflictError, Error, NotFoundError, error_from_json
+from ._http import NoResponseError
+from ._job_item import JobItem
+from ._job_wire import Message, Parser
+
+SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
+_PIECE = 256 << 10
+
+
+def read_results(client: Client, target: str) -> Iterator[tuple[str, str, bytes]]:
+    """Yield the input's key, the content type and the bytes of each result."""
+    after, backoff = "", Backoff(client.settings.retry_for)
+
+    while True:
+        with contextlib.closing(_items(client, f"{target}?{urlencode({'after': after})}")) as items:
+            try:
+                for item in items:
+                    yield item.key.split("/", 2)[2], item.content_type, _read(item)
+                    after, backoff = f"{item.bucket}/{item.key}", Backoff(client.settings.retry_for)
+                return
+            except _InterruptedError as e:
+                error = e.error
+
+        if not backoff.wait(error.retry_after):
+            raise final_error(error, uncertain=False)
+
+
+class _InterruptedError(Exception):
+    """Another request may go on where this one has ended."""
+
+    def __init__(self, error: Error) -> None:
+        self.error = error
+
+
+def _read(item: JobItem) -> bytes:
+    try:
+        return item.read()
+    except (ConflictError, NotFoundError) as e:  # the next listing has the result that replaces it, if there is one
+        raise _InterruptedError(e) from e
+    except Error as e:
+        e.message = f"the result {item.key!r} cannot be read: {e.message}"
+        raise
+
+
+def _items(client: Client, target: str) -> Generator[JobItem, None, None]:
+    timeout = client.settings.timeout + SCAN_WAIT
+    agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
+
+    try:
+        for message, data in _messages(response):
+            if message["op"] == "item":
+                yield JobItem(client, message["item"], data)
+            elif message["op"] == "end":
+                return
+            elif message["op"] == "error":
+                error = error_from_json(message["error"])
+                raise _InterruptedError(error) if is_transient(error) else error
+    finally:
+        response.close()
+        connection.close()
+
+    client.mark_failed(agent)
+    raise _InterruptedError(NoResponseError(agent, ConnectionError("the results broke off"), sent=True))
+
+
+def _messages(response: http.client.HTTPResponse) -> Iterator[tuple[Message, bytes]]:
+    """Yield the messages until the response ends or breaks."""
+    parser = Parser()
+    with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
+        while piece := response.read1(_PIECE):
+            yield from parser.feed(piece)

@@ -1,0 +1,57 @@
+"""A folder of a test's own in a bucket, and workers as processes."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import subprocess
+import sys
+import textwrap
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+import framedb
+
+BUCKET = "jobs"
+_numbers = itertools.count(1)
+
+
+class Folder:
+    """Its `job` has the folder's name."""
+
+    def __init__(self, db: framedb.FrameDB) -> None:
+        self.name = f"f{next(_numbers)}"
+        self.path = f"{BUCKET}/{self.name}/"
+        self.objects = db.objects(BUCKET)
+        self.job = db.job(self.path, self.name)
+        self.processes = contextlib.ExitStack()
+
+    def put(self, files: Mapping[str, bytes]) -> None:
+        for name, data in files.items():
+            self.objects.put(f"{self.name}/{name}", data)
+
+    def fill(self, count: int) -> dict[str, str]:
+        """Store objects whose text is their name, and return these texts."""
+        texts = {f"{i:03}": f"{i:03}" for i in range(count)}
+        self.put({name: text.encode() for name, text in texts.items()})
+        return texts
+
+    def results(self) -> dict[str, Any]:
+        return {key.removeprefix(f"{self.name}/"): value for key, value in self.job.results()}
+
+    def start(self, code: str, **options: Any) -> subprocess.Popen[str]:
+        """Start a program in which `job` is this folder's job. It is killed after the test."""
+        head = f"import os, signal, sys, time, framedb\njob = framedb.job({self.path!r}, {self.name!r})\n"
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        command = [sys.executable, "-u", "-c", head + textwrap.dedent(code)]
+
+        process = self.processes.enter_context(subprocess.Popen(command, text=True, **pipes | options))
+        self.processes.callback(process.kill)
+        return process
+
+
+@contextlib.contextmanager
+def new_folder(db: framedb.FrameDB) -> Iterator[Folder]:
+    folder = Folder(db)
+    with folder.processes:
+        yield folder

@@ -1,0 +1,152 @@
+"""Jobs: what is processed, what the function gets, and the commands."""
+
+from __future__ import annotations
+
+import pickle
+import random
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+import pytest
+from jobs import BUCKET, Folder
+
+import framedb
+from framedb import JobCounts, JobItem
+
+LARGE = random.Random(1).randbytes(300_000)
+
+
+def test_job_processes_only_what_has_no_result(folder: Folder) -> None:
+    folder.put({"a": b"one", "b": b"two"})
+    job = framedb.job(folder.path, folder.name)
+    assert job.run(lambda item: item.text().upper()) == JobCounts(done=2, stored=2)
+
+    folder.put({"a": b"one", "b": b"changed", "c": b"new"})
+    assert job.run(lambda item: item.text()) == JobCounts(done=3, stored=2)
+    assert job.run(lambda item: 1 / 0) == JobCounts(done=3)
+    assert list(job.results()) == [(f"{folder.name}/{k}", v) for k, v in [("a", "ONE"), ("b", "changed"), ("c", "new")]]
+
+
+def test_job_version_supersedes_and_goes_back(db: framedb.FrameDB, folder: Folder) -> None:
+    folder.put({"a.txt": b"", "b.png": b""})
+    first, second = (db.job(folder.path, folder.name, version=n, include="*.txt") for n in (1, 2))
+    first.run(lambda item: 1)
+    second.run(lambda item: 2)
+    assert folder.results() == {"a.txt": 2}
+
+    with pytest.raises(framedb.ConflictError, match="superseded"):
+        first.run(lambda item: 1)
+    first.retry(version=1)
+    first.run(lambda item: 1)
+    assert (folder.results(), first.status().version) == ({"a.txt": 1}, "1")
+
+
+def test_job_takes_the_results_of_another(db: framedb.FrameDB, folder: Folder) -> None:
+    folder.put({"a": b"abc"})
+    folder.job.run(lambda item: {"codes": np.frombuffer(item.read(), "u1")})
+
+    later = db.job(f"{BUCKET}/results/{folder.name}/", f"{folder.name}-sum")
+    later.run(lambda item: item.value()["codes"].sum())
+    assert [value for _, value in later.results()] == [97 + 98 + 99]
+
+
+def test_job_prune_and_remove(folder: Folder) -> None:
+    folder.fill(3)
+    folder.job.run(lambda item: None)
+    folder.objects.delete(f"{folder.name}/001")
+
+    assert folder.results() == {"000": None, "002": None}
+    assert (folder.job.prune(), folder.job.status().done, folder.job.remove()) == (1, 2, 2)
+    with pytest.raises(framedb.NotFoundError):
+        folder.results()
+
+
+def test_job_batches_run_in_the_callers_thread(folder: Folder) -> None:
+    texts, sizes = folder.fill(20), []
+
+    def function(items: list[JobItem]) -> Any:
+        assert threading.current_thread().name.startswith("caller")
+        sizes.append(len(items))
+        return np.array([[int(item.text())] for item in items])
+
+    with ThreadPoolExecutor(1, "caller") as pool:
+        pool.submit(folder.job.run, function, batch=8).result()
+    assert (sum(sizes), max(sizes)) == (20, 8)
+    assert {key: value.tolist() for key, value in folder.results().items()} == {key: [int(key)] for key in texts}
+
+
+def test_job_follows_new_objects(folder: Folder) -> None:
+    folder.put({"first": b""})
+
+    def function(item: JobItem) -> None:
+        if item.key.endswith("second"):
+            raise SystemExit
+        folder.put({"second": b""})
+
+    with pytest.raises(SystemExit):
+        folder.job.run(function, follow=True)
+    assert (folder.results(), folder.job.status().failed) == ({"first": None}, 0)
+
+
+@pytest.mark.parametrize("client", ["db", "remote"])
+@pytest.mark.parametrize("size", [0, 1000, len(LARGE)])
+def test_item_gives_its_bytes_in_each_way(folder: Folder, size: int, client: str, request: Any) -> None:
+    data, kept = LARGE[:size], []
+    folder.put({"a.bin": data})
+
+    def function(item: JobItem) -> list[bool]:
+        file = item.open()
+        kept.extend([item, item.path, file])
+        by_child = subprocess.run(["cat", item.path], capture_output=True, check=True).stdout
+        ways = [item.read(), item.value(), file.read(), by_child, pickle.loads(pickle.dumps(item)).read()]
+        return [item.size == size, item.path.endswith("a.bin"), *(way == data for way in ways)]
+
+    request.getfixturevalue(client).job(folder.path, folder.name).run(function)
+    assert folder.results() == {"a.bin": [True] * 7}
+
+    item, path, file = kept
+    assert not Path(path).parent.exists()
+    assert file.closed or size < len(LARGE)
+    with pytest.raises(framedb.ConflictError, match="within the function"):
+        _ = item.path
+
+
+def test_item_decodes_a_picture(folder: Folder) -> None:
+    picture = np.random.default_rng(1).integers(0, 255, (4, 6, 3), np.uint8)
+    folder.put({name: cv2.imencode(name, picture)[1].tobytes() for name in (".png", ".tiff")} | {"empty": b""})
+
+    with pytest.raises(framedb.JobFailedError, match=r"empty: .*cannot decode the object"):
+        folder.job.run(lambda item: item.numpy())
+    assert [value.tolist() for value in folder.results().values()] == [picture.tolist()] * 2
+
+
+@pytest.mark.parametrize(
+    ("field", "arguments", "options"),
+    [
+        ("folder", {"folder": "/home/docs"}, {}),
+        ("folder", {"folder": Path("docs")}, {}),
+        ("name", {"name": "a/b"}, {}),
+        ("name", {"name": "a b"}, {}),
+        ("version", {"version": None}, {}),
+        ("version", {"version": "a b"}, {}),
+        ("include", {"include": [1]}, {}),
+        ("function", {}, {"function": "embed"}),
+        ("batch", {}, {"batch": 0}),
+        ("timeout", {}, {"timeout": float("nan")}),
+    ],
+)
+def test_job_refuses_a_bad_argument(folder: Folder, field: str, arguments: Any, options: Any) -> None:
+    with pytest.raises(framedb.InvalidArgumentError) as caught:
+        framedb.job(**{"folder": folder.path, "name": "x", **arguments}).run(**{"function": print, **options})
+    assert caught.value.field == field
+
+
+@pytest.mark.parametrize("path", ["nowhere/docs/", f"{BUCKET}/nothing/"])
+def test_job_names_a_wrong_folder(folder: Folder, path: str) -> None:
+    with pytest.raises(framedb.NotFoundError, match=r"nowhere|nothing"):
+        framedb.job(path, folder.name).run(print)
