@@ -1,4 +1,4 @@
-"""Stands in for the model of examples/corpus: a vector counts the words of its text."""
+"""Stands in for the model of examples/jobs: a vector counts the words of its text."""
 
 import zlib
 from typing import Any
@@ -10,7 +10,7 @@ class SentenceTransformer:
     def __init__(self, name: str) -> None:
         self.name = name
 
-    def encode(self, texts: list[str], normalize_embeddings: bool) -> Any:
+    def encode(self, texts: list[str]) -> Any:
         vectors = np.zeros((len(texts), 384), np.float32)
         for vector, text in zip(vectors, texts, strict=True):
             for word in text.split():

@@ -1,4 +1,4 @@
-"""Stands in for the models of examples/cameras: what is red is a person, and a vector repeats a crop's color."""
+"""Stands in for the examples' models: what is red is a person, a vector repeats a color, and speech is a tone."""
 
 from typing import Any
 
@@ -15,5 +15,11 @@ def embed(crops: list[Any]) -> list[Any]:
     return [[np.tile(np.asarray(crop).mean(axis=(0, 1)), 128).tolist()] for crop in crops]
 
 
+def listen(sound: Any, return_timestamps: bool) -> dict[str, Any]:
+    seconds = len(sound) / 16000
+    text = f"{np.abs(np.fft.rfft(sound)).argmax() / seconds:.0f} Hz for {seconds:.0f} s"
+    return {"text": text, "chunks": [{"timestamp": (0.0, seconds), "text": text}]}
+
+
 def pipeline(task: str, model: str, pool: bool = False) -> Any:
-    return {"object-detection": detect, "image-feature-extraction": embed}[task]
+    return {"object-detection": detect, "image-feature-extraction": embed, "automatic-speech-recognition": listen}[task]

@@ -1,0 +1,19 @@
+"""Write down what is said in videos, with ffmpeg and Whisper: python transcribe.py corpus/talks/."""
+
+import subprocess
+import sys
+import numpy as np
+from transformers import pipeline
+import framedb
+
+def transcribe(video):
+    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", video.path, "-ac", "1", "-ar", "16000", "-f", "f32le", "-"]
+    sound = np.frombuffer(subprocess.check_output(command), np.float32)
+    return model(sound, return_timestamps=True)  # the text, and its chunks with their times
+
+model = pipeline("automatic-speech-recognition", model="openai/whisper-tiny")
+job = framedb.job(sys.argv[1], "transcribe", version="whisper-tiny", include=["*.mp4", "*.mkv"])
+job.run(transcribe)
+
+for key, result in job.results():
+    print(key, result["text"])
