@@ -22,7 +22,10 @@ _MAX_TIMEOUT = 365 * 24 * 3600  # seconds
 
 @dataclass(frozen=True)
 class JobCounts:
-    """The objects of a job, over all its workers and runs. `stored` counts the results of this call of `run`."""
+    """The objects of a job, over all its workers and runs.
+
+    `stored` counts the results of this call of `run`, since it has last connected.
+    """
 
     done: int = 0
     left: int = 0
@@ -194,10 +197,10 @@ class Job:
         Only results of the present inputs and of the job's present version count. They come in the order of the
         keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if the job has never run.
         """
-        from ._job_forms import decode
+        from ._job_forms import decode_result
 
         for key, content_type, data in read_results(self._client, f"{self._path}/results"):
-            yield key, decode(content_type, data)
+            yield key, decode_result(key, content_type, data)
 
     def table(self) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.

@@ -222,6 +222,15 @@ def decode(content_type: str, data: bytes) -> Any:
     return data
 
 
+def decode_result(key: str, content_type: str, data: bytes) -> Any:
+    """Like `decode`, but an error names the input's key."""
+    try:
+        return decode(content_type, data)
+    except (ValueError, EOFError, zipfile.BadZipFile) as e:
+        message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
+        raise InvalidArgumentError(message, remedy="mend the job's program, and run it with a new version") from e
+
+
 def _from_npy(data: bytes) -> Any:
     return required("numpy").load(io.BytesIO(data), allow_pickle=False)
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ._errors import InvalidArgumentError
-from ._job_forms import PARQUET, arrow_table, decode, form_of
+from ._job_forms import PARQUET, arrow_table, decode_result, form_of
 from ._optional import required
 
 _ROWS = 4096  # that are Python's objects at the same time
@@ -36,7 +36,7 @@ def _pieces(results: Iterable[tuple[str, str, bytes]]) -> Iterator[Any]:
         if is_table:
             yield _with_key(key, arrow_table(data))
         else:
-            rows.append(_row(key, decode(content_type, data)))
+            rows.append(_row(key, decode_result(key, content_type, data)))
 
     if rows:
         yield _from_rows(rows)

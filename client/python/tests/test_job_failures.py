@@ -1,0 +1,251 @@
+"""Jobs: exceptions, objects that change or cannot be read, timeouts and broken connections."""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import pickle
+import random
+import socket
+import subprocess
+import threading
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from agents import Agent, program
+from jobs import BUCKET, Folder
+from test_local import flip_bit
+
+import framedb
+from framedb import JobCounts, JobItem, _job_results, _job_worker
+
+LARGE = random.Random(1).randbytes(300_000)
+
+
+def test_exception_fails_only_its_object_and_a_later_run_mends_it(folder: Folder) -> None:
+    folder.put({"a": b"1", "bad": b"0", "set": b"2"})
+    calls: Counter[str] = Counter()
+
+    def function(item: JobItem) -> Any:
+        calls[item.text()] += 1
+        if item.text() == "0":
+            raise KeyError("\x1b[2J" + "long" * 500_000) if calls["0"] == 1 else OSError("\x1b[2J\udcff")
+        return {2} if item.text() == "2" else 1
+
+    with pytest.raises(framedb.JobFailedError) as caught:
+        folder.job.run(function)
+    error = pickle.loads(pickle.dumps(caught.value))
+    assert (error.counts, calls) == (JobCounts(done=1, failed=2, stored=1), {"1": 1, "0": 3, "2": 3})
+    assert f"{folder.name}/bad: OSError: \\x1b[2J" in str(error)
+    assert f"{folder.name}/set: result cannot be stored" in str(error)
+
+    bad = min(error.failures, key=lambda failure: failure.key)
+    assert bad.traceback.splitlines()[1].endswith("in function")
+    assert bad in folder.job.status().failures
+    assert folder.job.run(lambda item: 1) == JobCounts(done=3, stored=2)
+
+
+def test_broken_worker_stops_with_the_traceback(folder: Folder) -> None:
+    folder.fill(30)
+    with pytest.raises(framedb.JobFailedError, match=r"(?s)first 20 objects.*Traceback.*ZeroDivisionError") as caught:
+        folder.job.run(lambda item: 1 / 0)
+    assert "1 / 0" in caught.value.traceback
+
+
+@pytest.mark.parametrize(
+    ("function", "words"),
+    [
+        (lambda items: [1 / int(item.text()) for item in items], "ZeroDivisionError"),
+        (lambda items: [1 / n for item in items if (n := int(item.text()))], "0 results for 1 items"),
+        (lambda items: "abcd" if items[0].text() == "000" else [1 / int(item.text()) for item in items], "a str"),
+    ],
+)
+def test_failed_batch_is_tried_one_by_one(folder: Folder, function: Any, words: str) -> None:
+    folder.fill(4)
+    with pytest.raises(framedb.JobFailedError, match=words):
+        folder.job.run(function, batch=4)
+    assert folder.results() == {f"00{n}": 1 / n for n in (1, 2, 3)}
+
+
+@pytest.mark.parametrize("reaction", ["swallows", "wraps", "in a copy"])
+@pytest.mark.parametrize("way", ["read", "path", "open"])
+def test_changed_item_is_not_blamed(remote: framedb.FrameDB, folder: Folder, way: str, reaction: str) -> None:
+    """The object changes during the first call."""
+    folder.put({"a": LARGE})
+    results, sizes = f"results/{folder.name}/", []
+
+    def function(item: JobItem) -> Any:
+        assert not list(folder.objects.list(results))
+        sizes.append(item.size)
+        if len(sizes) == 2:
+            return item.size
+
+        item = copy.copy(item) if reaction == "in a copy" else item  # as a child process has it
+        with contextlib.ExitStack() as stack:
+            file = stack.enter_context(item.open()) if way == "open" else None
+            folder.put({"a": LARGE + b"+"})
+            try:
+                return file.read() if file else item.read() if way == "read" else item.path
+            except framedb.Error:
+                if reaction == "swallows":
+                    return "a default"
+                raise RuntimeError("cannot load") from None
+
+    with answers() as sent:
+        remote.job(folder.path, folder.name).run(function)
+    assert (sent[0]["op"], sent[0].get("changed")) == ("return", True)
+    assert (sizes, folder.results()) == ([len(LARGE), len(LARGE) + 1], {"a": len(LARGE) + 1})
+
+
+@contextlib.contextmanager
+def answers() -> Iterator[list[dict[str, Any]]]:
+    """Record what workers answer."""
+    sent, answer = [], _job_worker.Connection.answer
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(_job_worker.Connection, "answer", lambda c, m, *data: sent.append(m) or answer(c, m, *data))
+        yield sent
+
+
+def test_unreachable_item_pauses_the_job_and_says_so_once(db: framedb.FrameDB, folder: Folder, caplog: Any) -> None:
+    folder.put({"a": LARGE})
+
+    def refuse(*arguments: Any, **options: Any) -> None:
+        raise framedb.UnavailableError("the node is down\x1b")
+
+    def function(item: JobItem) -> Any:
+        with pytest.MonkeyPatch.context() as patch, contextlib.suppress(framedb.Error):
+            if "is paused" not in caplog.text:
+                patch.setattr(db._client, "request", refuse)
+            return len(item.read())
+        return "a default"
+
+    folder.job.run(function)
+    assert folder.results() == {"a": len(LARGE)}
+    assert caplog.text.count("is paused") == 1
+    assert "the node is down" in caplog.text
+    assert "\x1b" not in caplog.text
+
+
+def test_damaged_item_fails(folder: Folder) -> None:
+    folder.put({"a": LARGE})
+    with folder.objects.local(f"{folder.name}/a") as path:
+        flip_bit(str(Path(path).resolve()))
+
+    def function(item: JobItem) -> Any:
+        with contextlib.suppress(Exception):
+            return item.read()
+
+    with pytest.raises(framedb.JobFailedError, match="damaged: restore"):
+        folder.job.run(function)
+    folder.objects.delete(f"{folder.name}/a")
+
+
+@pytest.mark.parametrize("hang", ["while True: pass", "time.sleep(1000)"])
+def test_timeout_gets_a_sole_worker_out_of_its_function(folder: Folder, hang: str) -> None:
+    folder.put({"hangs": b""})
+    worker = folder.start(f"""
+        def function(item):
+            try:
+                {hang}
+            except Exception:
+                print("caught")
+        job.run(function, timeout=0.05)
+    """)
+    out, said = worker.communicate(timeout=120)
+    assert (worker.returncode, out) == (1, "")
+    assert "hangs: it took longer than the timeout of 50ms" in said
+
+
+def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> None:
+    folder.fill(3)
+    has_started, others, done = threading.Event(), [], threading.Event()
+
+    def slow(item: JobItem) -> str:
+        has_started.set()
+        assert done.wait(120)
+        return "slow"
+
+    def fast(item: JobItem) -> str:
+        others.append(item.key)
+        if len(others) == 2:
+            done.set()
+        return "fast"
+
+    first = threading.Thread(target=folder.job.run, args=[slow])
+    first.start()
+    assert has_started.wait(120)
+    folder.job.run(fast)
+    first.join()
+    assert sorted(folder.results().values()) == ["fast", "fast", "slow"]
+
+
+def test_lost_connection_is_opened_again(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
+    texts, sockets, upgrade = folder.fill(6), [], _job_worker.upgrade
+    monkeypatch.setattr(_job_worker, "upgrade", lambda *given: sockets.append(upgrade(*given)) or sockets[-1])
+
+    def function(item: JobItem) -> str:
+        if item.text() == "003" and len(sockets) == 1:
+            sockets[0].shutdown(socket.SHUT_RDWR)
+        return item.text()
+
+    folder.job.run(function)
+    assert (folder.results(), len(sockets)) == (texts, 2)
+
+
+def test_job_over_tls_goes_on_after_its_agent_restarts(tmp_path: Path) -> None:
+    subprocess.run([program(), "certs", "127.0.0.1", "--dir", str(tmp_path)], check=True, capture_output=True)
+    agent = Agent(
+        FRAMEDB_TLS_CA_FILE=str(tmp_path / "ca.crt"),
+        FRAMEDB_TLS_CERT_FILE=str(tmp_path / "127.0.0.1.crt"),
+        FRAMEDB_TLS_KEY_FILE=str(tmp_path / "127.0.0.1.key"),
+    )
+    try:
+        with framedb.connect(agent.start().addr, retry_for=120) as db:
+            db.create_bucket(BUCKET)
+        with framedb.connect(f"https://{agent.tcp}", ca_file=str(tmp_path / "ca.crt"), retry_for=120) as db:
+            db._client._discover = lambda _: None
+            folder, restarts = Folder(db), []
+            folder.put(dict.fromkeys("abc", LARGE[:100_000]))
+
+            def function(item: JobItem) -> bytes:
+                if item.key.endswith("b") and not restarts:
+                    agent.end()
+                    restarts.append(agent.start())
+                return item.read() * 30
+
+            assert folder.job.run(function).done == 3
+            assert folder.results() == dict.fromkeys("abc", LARGE[:100_000] * 30)
+    finally:
+        agent.remove()
+
+
+def test_result_that_cannot_be_decoded_is_named(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
+    folder.fill(1)
+    monkeypatch.setattr(_job_worker, "encode", lambda value: ("application/json", b"{"))  # as another language may
+    folder.job.run(lambda item: None)
+
+    for read in (folder.results, folder.job.table):
+        with pytest.raises(framedb.InvalidArgumentError, match=f"{folder.name}/000.*application/json"):
+            read()
+
+
+def test_results_resume_after_a_break(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
+    texts, messages = folder.fill(5), _job_results._messages
+    folder.job.run(lambda item: item.text())
+
+    monkeypatch.setattr(_job_results, "_messages", lambda response: list(messages(response))[:2])
+    assert [value for _, value in folder.job.results()] == list(texts)
+
+
+def test_results_list_again_if_a_large_one_is_replaced(folder: Folder) -> None:
+    folder.fill(2)
+    folder.job.run(lambda item: LARGE)
+    results = folder.job.results()
+    next(results)
+
+    folder.put({"001": b"new"})
+    folder.job.run(lambda item: LARGE + b"new")
+    assert [len(value) for _, value in results] == [len(LARGE) + 3]
