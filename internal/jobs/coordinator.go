@@ -41,6 +41,9 @@ type coordinator struct {
 	scheduler *schedule.Scheduler
 	scanners  []*scanner
 	workers   map[schedule.WorkerID]*worker
+	// isFollowed is true if a worker follows the folder, and lastJoin is the latest join among the others.
+	isFollowed bool
+	lastJoin   uint64
 	// run marks the failures that are not tried again for now.
 	run string
 	// clock orders the joins of workers and the beginnings of passes.
@@ -153,6 +156,19 @@ func (c *coordinator) removeLocked(w *worker) {
 		delete(c.workers, w.id)
 		c.scheduler.Leave(w.id)
 		c.deserted = time.Now()
+		c.surveyWorkersLocked()
+	}
+}
+
+// surveyWorkersLocked spares each scanner a look at all workers after each change.
+func (c *coordinator) surveyWorkersLocked() {
+	c.isFollowed, c.lastJoin = false, 0
+	for _, w := range c.workers {
+		if w.follow {
+			c.isFollowed = true
+		} else {
+			c.lastJoin = max(c.lastJoin, w.joined)
+		}
 	}
 }
 
@@ -173,6 +189,7 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 	c.clock++
 	w := &worker{id: schedule.WorkerID(c.clock), link: l, follow: join.Follow, joined: c.clock}
 	c.workers[w.id] = w
+	c.surveyWorkersLocked()
 	for _, ref := range c.scheduler.Join(w.id, join.Node, join.Batch, join.Proven, join.Holding) {
 		l.send(note{Kind: noteRevoke, Ref: ref})
 	}

@@ -108,16 +108,10 @@ func (sc *scanner) isDueLocked() bool {
 		return true
 	case c.scheduler.Queued(id) > 0:
 		return false
+	case c.lastJoin > sc.cleanSince && c.scheduler.Open(id) == 0:
+		return true // that worker ends only after a pass has found nothing
 	}
-
-	isFollowed := false
-	for _, w := range c.workers {
-		isFollowed = isFollowed || w.follow
-		if !w.follow && w.joined > sc.cleanSince && c.scheduler.Open(id) == 0 {
-			return true // this worker ends only after a pass has found nothing
-		}
-	}
-	return hasRested && (isFollowed || !sc.isClean)
+	return hasRested && (c.isFollowed || !sc.isClean)
 }
 
 // isIdleLocked reports whether nothing is left, as far as is known.
