@@ -11,6 +11,7 @@ import subprocess
 import threading
 from collections import Counter
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -140,6 +141,7 @@ def test_damaged_item_fails(folder: Folder) -> None:
 
     with pytest.raises(framedb.JobFailedError, match="damaged: restore"):
         folder.job.run(function)
+    assert not list(folder.objects.list(f"results/{folder.name}/"))
     folder.objects.delete(f"{folder.name}/a")
 
 
@@ -165,7 +167,8 @@ def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> 
 
     def slow(item: JobItem) -> str:
         has_started.set()
-        assert done.wait(120)
+        if not done.wait(120):
+            pytest.fail("the other worker has not got the items")  # unlike an assertion, this ends the run
         return "slow"
 
     def fast(item: JobItem) -> str:
@@ -174,11 +177,11 @@ def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> 
             done.set()
         return "fast"
 
-    first = threading.Thread(target=folder.job.run, args=[slow])
-    first.start()
-    assert has_started.wait(120)
-    folder.job.run(fast)
-    first.join()
+    with ThreadPoolExecutor(1) as pool:
+        first = pool.submit(folder.job.run, slow)
+        assert has_started.wait(120)
+        folder.job.run(fast)
+        first.result()
     assert sorted(folder.results().values()) == ["fast", "fast", "slow"]
 
 
