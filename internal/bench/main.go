@@ -34,7 +34,7 @@ var groups = []group{
 	{"delivery", measureDelivery}, {"waiting", measureWaiting}, {"agent", measureAgent}, {"data", measureData}, {"decr", measureDecrement},
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
-	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch},
+	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"recording", measureRecording},
 }
 
@@ -51,6 +51,7 @@ type bench struct {
 	cells                 []cell
 	rounds, starts, kills int
 	agents, cameras       int
+	objects               int
 	slot, idle            time.Duration
 	json, small           bool
 
@@ -101,8 +102,9 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the group recording, 1 to 64")
+	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the groups s3 and local little data, to check that they work; their figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups job, s3 and local little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
@@ -119,6 +121,8 @@ func (b *bench) parseFlags(args []string) error {
 		return errors.New("-rounds, -starts and -kills must be 1 to 100")
 	case b.agents < 3 || b.agents > 50:
 		return errors.New("-agents must be 3 to 50")
+	case b.objects != 0 && (b.objects < manyObjects || b.objects > 100*manyObjects):
+		return errors.New("-objects must be 100000 to 10000000")
 	case b.cameras < 1 || b.cameras > 64:
 		return errors.New("-cameras must be 1 to 64")
 	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
