@@ -39,11 +39,11 @@ const headersTimeout = 15000;
 
 // send returns the status, the headers and the body of a successful response. `as` is 'json', 'text' or 'blob'.
 // It throws a Failure, or an AbortError once the signal is aborted.
-export async function send(url, { as = 'json', headers = {}, signal, ...options } = {}) {
+export async function send(url, { as = 'json', headers = {}, signal, timeout = headersTimeout, ...options } = {}) {
 	if (session.token) headers.Authorization = `Bearer ${session.token}`;
 	const request = new AbortController();
 	const abort = () => request.abort();
-	const timer = setTimeout(abort, headersTimeout);
+	const timer = setTimeout(abort, timeout);
 	signal?.addEventListener('abort', abort);
 	let response, body;
 	try {

@@ -4,6 +4,7 @@ import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken } 
 import { button } from './dialog.js';
 import { clusters } from './clusters.js';
 import { groups } from './groups.js';
+import { jobs } from './jobs.js';
 import { objects } from './objects.js';
 import { overview } from './overview.js';
 import { newView } from './poll.js';
@@ -12,7 +13,7 @@ import { sources } from './sources.js';
 import { token } from './token.js';
 
 // A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
-const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, clusters };
+const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, jobs, clusters };
 let keys = {};
 let connected = false; // the agent has answered the first request
 
@@ -28,7 +29,7 @@ function show(quietly) {
 	$('main').replaceChildren(...flat(children));
 	$('main').className = session.role ? views[view] && view || 'overview' : 'locked';
 	$('nav').hidden = !session.role || isNarrow();
-	for (const a of $('nav').children) setCurrent(a, a.hash === `#/${view}`);
+	for (const a of $('nav').children) setCurrent(a, a.hash === `#/${view === 'jobs' ? 'objects' : view}`);
 	title();
 	scrollTo(0, quietly === true ? scroll : 0);
 	if (quietly !== true) ($('main').querySelector('.token input') ?? $('main').querySelector('h1'))?.focus({ preventScroll: true });

@@ -17,7 +17,8 @@ export function objects(id = '', ...folder) {
 	const picker = h('input', { type: 'file', multiple: true, hidden: true, onchange() { uploadFiles(picker.files); picker.value = ''; } });
 	const up = button('Upload', () => picker.click(), { sign: 'up', needs: 'writer', kind: 'main' });
 	const [body, queue] = [h('div', h('p.none', 'Reading the objects …')), h('div.queue')];
-	const tools = h('div.tools', { hidden: true }, choose, picker, up);
+	const jobs = h('span');
+	const tools = h('div.tools', { hidden: true }, jobs, choose, picker, up);
 	const uploadFiles = (files) => upload(id, prefix, [...files], queue, list);
 
 	// A listing may be expensive, so it is read only when the view opens and after a change.
@@ -43,6 +44,8 @@ export function objects(id = '', ...folder) {
 			return;
 		}
 		replaceIfChanged(choose, ids.join(), () => (ids.includes(id) ? ids : [id, ...ids]).map((i) => h('option', { selected: i === id }, i)));
+		const bodies = status.storage.find((s) => s.framedb_id === id)?.bodies;
+		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, 'Jobs'));
 		if (!listing) list();
 	});
 	return [head('Objects', tools, button('Create a bucket', createBucket, { needs: 'admin' })), body];

@@ -1,0 +1,63 @@
+package pagetest
+
+import (
+	"context"
+	"net/http"
+	"testing"
+
+	"github.com/framedb/framedb/client"
+)
+
+func TestPageShowsAJob(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.mustRequest(http.MethodPost, "v1/buckets?wait=2m", "application/json", `{"name": "corpus"}`)
+	for _, name := range []string{"bad", "good", "slow"} {
+		n.mustRequest(http.MethodPut, "v1/framedbs/corpus/objects/docs/"+name, "text/plain", name)
+	}
+
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/objects/corpus")
+	b.click("Jobs")
+	b.waitForText("h2", "There are no jobs yet")
+
+	c, err := client.New(client.Config{Addrs: []string{n.url()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	ctx, cancel := context.WithCancel(t.Context())
+	finish, ended := make(chan struct{}), make(chan struct{})
+	defer func() {
+		cancel()
+		<-ended
+	}()
+	go func() {
+		defer close(ended)
+		c.Job("corpus", "words").Run(ctx, client.JobOptions{Folder: "docs/"}, func(ctx context.Context, item *client.JobItem) (client.JobResult, error) {
+			switch item.Key {
+			case "docs/bad":
+				panic(hostile)
+			case "docs/slow":
+				select {
+				case <-finish:
+				case <-ctx.Done():
+				}
+			}
+			return client.JobResult{}, nil
+		})
+	}()
+
+	b.waitUntil("the job runs", `(click(find('Refresh')), document.querySelector('main').textContent.includes('Running, 1 worker'))`)
+	b.click("words")
+	b.waitForText("tbody th", "docs/slow")
+
+	close(finish)
+	<-ended
+	b.waitUntil("the job has ended", `(click(find('Refresh')), document.querySelector('main').textContent.includes('2 done, 0 left, 1 failed'))`)
+	b.waitUntil("the cause is text", `visible('.cause')[0]?.textContent === `+quoted("panic: "+hostile))
+	b.waitUntil("the traceback opens", `click(visible('summary')[0])`)
+	b.waitUntil("it names the function", `visible('details pre')[0]?.textContent.includes('TestPageShowsAJob')`)
+	b.screenshot("job")
+}
