@@ -139,6 +139,13 @@ groups:
     annotations:
       summary: 'All frames of {{ $value }} senders are refused at {{ $labels.instance }}.'
       runbook: docs/runbook.md#framedbframesrefused
+  - alert: FrameDBJobPaused
+    expr: framedb_job_paused > 0
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The job {{ $labels.job_name }} of bucket {{ $labels.bucket }} is paused.'
+      runbook: docs/runbook.md#framedbjobpaused
   - alert: FrameDBPanic
     expr: increase(framedb_panics_total[15m]) > 0
     labels: {severity: warning}
