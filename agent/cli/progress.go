@@ -76,5 +76,6 @@ func barOf(done, total int64, width int) string {
 func (p *progress) finish() {
 	if p != nil && p.last != "" {
 		fmt.Fprint(p.w, "\r\x1b[K")
+		p.last = ""
 	}
 }

@@ -56,7 +56,7 @@ func newRoot(a *app, version string) *cobra.Command {
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
-	root.AddCommand(a.statusCommand(), a.cameraCommand(), a.clusterCommand(), a.bucketCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
+	root.AddCommand(a.statusCommand(), a.cameraCommand(), a.clusterCommand(), a.bucketCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.jobCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
 		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand(), versionCommand())
 	for _, e := range a.simpleCommands() {
 		a.addSimpleCommand(root, e)

@@ -64,6 +64,13 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "ingestion", use: "delete SOURCE", aliases: "rm remove", short: "Reset the ingestion settings of a source to the defaults",
 			complete: a.completeFrom(1, ingestionNames, nil), run: withUnstoredOfSource(byName(api.DeleteIngestion, (*session).printReset))},
 
+		{group: "job", use: "list [BUCKET]", aliases: "ls", short: "List the jobs with their counts",
+			long: "A job that is not running costs a listing of its inputs and results.", complete: a.completeFrom(1, bucketNames, nil), run: listJobs},
+		{group: "job", use: "status BUCKET NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
+		{group: "job", use: "results BUCKET NAME", short: "Print a job's results as JSON lines", long: jobResultsHelp, complete: a.completeJob, run: printJobResults},
+		{group: "job", use: "prune BUCKET NAME", short: "Delete the results and failures of inputs that are gone",
+			long: "A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?", run: pruneJob},
+
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
 			long:     "The node is removed from Raft and the stored state. Its agent must have stopped;\nif it starts again, it registers again. Clusters with backup whose data is on the node\nare recreated empty on other nodes. Its clusters of cluster create --each-node are\nremoved, and their sources move as with cluster remove.",

@@ -11,7 +11,7 @@ import (
 func groupByTask(root *cobra.Command) {
 	for _, task := range []struct{ title, commands string }{
 		{"Bring frames in:", "camera ingest ingestion source"},
-		{"Run models and stages on them:", "consume group frame lease"},
+		{"Run models and stages on them:", "consume group job frame lease"},
 		{"Keep video and files:", "recording bucket storage object backup"},
 		{"See what happens:", "status doctor events demo"},
 		{"Run a deployment:", "agent cluster node raft resolve export apply certs deploy"},

@@ -54,6 +54,7 @@ var layers = []struct {
 	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
 	{"internal/filerun", []string{"client", "internal/atomicfile", "internal/metadata", "internal/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
+	{"internal/jobexec", []string{"client"}, "it is a job's function like any other, and leaves flags and printing to the command line"},
 	{"internal/localfile", nil, "it receives a file and gives it a path, whatever the file is"},
 	{"internal/objectcache", []string{"internal/bodies"}, "it keeps files by name, and leaves checksums to their readers"},
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/eachnode", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
@@ -85,7 +86,7 @@ var layers = []struct {
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/eachnode", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/jobexec", "internal/jobwire", "internal/eachnode", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
 	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }

@@ -1,0 +1,183 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) jobCommand() *cobra.Command {
+	return group("job", "Process the objects of a bucket's folder, and keep a result for each", a.jobRun(), a.jobRetry(), a.jobRemove())
+}
+
+// job returns the job of the arguments BUCKET NAME.
+func (s *session) job(args []string) *client.Job {
+	return s.client.Job(wire.FrameDBID(args[0]), wire.JobName(args[1]))
+}
+
+// completeJob completes the arguments BUCKET NAME.
+func (a *app) completeJob(_ *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	jobNames := func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+		all, err := c.Jobs(ctx, wire.FrameDBID(args[0]))
+		return namesOf(all.Jobs, func(j wire.Job) wire.JobName { return j.Name }), err
+	}
+
+	lists := []nameLister{bucketNames, jobNames}
+	if len(args) >= len(lists) {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return a.candidates(lists[len(args)], prefix), cobra.ShellCompDirectiveNoFileComp
+}
+
+func listJobs(ctx context.Context, s *session, args []string) error {
+	all, err := s.client.Jobs(ctx, wire.FrameDBID(argument(args, 0, "")))
+	if err := s.result(notNil(all.Jobs), err, func() { s.jobTable(all.Jobs...) }); err != nil {
+		return err
+	}
+
+	if len(all.Unreachable) > 0 {
+		s.note("the jobs of %s are missing, because those buckets do not answer", join(all.Unreachable))
+	}
+	return nil
+}
+
+func (s *session) jobTable(all ...wire.Job) {
+	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
+	for i := range all {
+		j := &all[i]
+		t.row(j.Bucket, j.Name, joinSet(" ", j.Folder, join(j.Include)), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
+	}
+	t.flush()
+}
+
+func jobState(j *wire.Job) string {
+	switch {
+	case j.Paused != "":
+		return "paused: " + j.Paused
+	case len(j.Unreachable) > 0:
+		return "not counted, because unreachable: " + join(j.Unreachable)
+	case j.Counting:
+		return "counting"
+	case j.Workers > 0:
+		return "running"
+	case j.Left > 0:
+		return "no workers"
+	case j.Failed > 0:
+		return "finished with failures"
+	}
+	return "finished"
+}
+
+func showJob(ctx context.Context, s *session, args []string) error {
+	j, err := s.job(args).Status(ctx)
+	return s.result(j, err, func() {
+		s.jobTable(j)
+		if read := j.ReadLocally + j.ReadRemotely; read > 0 {
+			fmt.Fprintf(s.out, "\nread on their own node: %d of %d (%d %%)\n", j.ReadLocally, read, 100*j.ReadLocally/read)
+		}
+		s.printJobWork(&j)
+		s.printJobFailures(&j)
+	})
+}
+
+// keyInJob names the bucket too if the job has several.
+func keyInJob(j *wire.Job, bucket wire.FrameDBID, key string) string {
+	if bucket == j.Bucket {
+		return key
+	}
+	return string(bucket) + "/" + key
+}
+
+func (s *session) printJobWork(j *wire.Job) {
+	if len(j.InWork) == 0 {
+		return
+	}
+
+	fmt.Fprintln(s.out)
+	t := newTable(s.out, "IN WORK", "NODE", "FOR")
+	for _, w := range j.InWork {
+		t.row(keyInJob(j, w.Bucket, w.Key), w.Node, age(time.Duration(w.RunningMS)*time.Millisecond))
+	}
+	t.flush()
+}
+
+func (s *session) printJobFailures(j *wire.Job) {
+	if len(j.Failures) == 0 {
+		return
+	}
+
+	fmt.Fprintln(s.out)
+	t := newTable(s.out, "FAILED", "NODE", "CAUSE")
+	hasTracebacks := false
+	for _, f := range j.Failures {
+		t.row(keyInJob(j, f.Bucket, f.Key), f.Node, f.Message)
+		hasTracebacks = hasTracebacks || f.Traceback != ""
+	}
+	t.flush()
+
+	if more := j.Failed - int64(len(j.Failures)); more > 0 {
+		fmt.Fprintf(s.out, "and %d more\n", more)
+	}
+	if hasTracebacks {
+		s.note("-o json shows the tracebacks")
+	}
+}
+
+func (a *app) jobRetry() *cobra.Command {
+	var version string
+	cmd := &cobra.Command{
+		Use:   "retry BUCKET NAME",
+		Short: "Let a job try its failed objects again",
+		Long: "Let a job try its failed objects again, also those that have killed their workers.\n\n" +
+			"Running workers try them now, and otherwise the next run does.",
+		ValidArgsFunction: a.completeJob,
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			changed, err := s.job(args).Retry(ctx, version)
+			return s.result(changed, err, func() {
+				if version != "" {
+					fmt.Fprintf(s.out, "job %s has the version %s\n", args[1], version)
+				}
+				fmt.Fprintf(s.out, "%s will be tried again\n", plural(int(changed.Failures), "failed object"))
+			})
+		}),
+	}
+	cmd.Flags().StringVar(&version, "version", "", "go back to this version, which the job has had; workers of any other stop")
+	return cmd
+}
+
+func pruneJob(ctx context.Context, s *session, args []string) error {
+	changed, err := s.job(args).Prune(ctx)
+	return s.result(changed, err, func() { fmt.Fprintf(s.out, "deleted %s\n", resultsAndFailures(changed)) })
+}
+
+func (a *app) jobRemove() *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:               "remove BUCKET NAME",
+		Aliases:           []string{"rm", "delete"},
+		Short:             "Remove a job with its results and failures",
+		Long:              "Remove a job with its results and failures.\n\nThe inputs stay. Stop its workers first." + confirmHelp,
+		ValidArgsFunction: a.completeJob,
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			if !yes {
+				if err := s.confirm(ctx, printable(fmt.Sprintf("Remove job %s of %s with all its results?", args[1], args[0]))); err != nil {
+					return err
+				}
+			}
+
+			changed, err := s.job(args).Remove(ctx)
+			return s.result(changed, err, func() { fmt.Fprintf(s.out, "job %s is removed, with %s\n", args[1], resultsAndFailures(changed)) })
+		}),
+	}
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
+	return cmd
+}
+
+func resultsAndFailures(changed wire.ChangedJob) string {
+	return plural(int(changed.Results), "result") + " and " + plural(int(changed.Failures), "failure")
+}

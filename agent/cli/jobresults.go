@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobwire"
+)
+
+const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
+16 MiB are its "value". Any other result has "object", "size" and "content_type"
+instead; fetch it with framedb object get. Results of deleted or changed inputs and
+of other versions are left out.`
+
+// maxPrintedResult bounds the memory for one line.
+const maxPrintedResult = 16 << 20
+
+// jobResultLine has either Value, or the fields after it.
+type jobResultLine struct {
+	Key   objects.Key `json:"key"`
+	Value any         `json:"value,omitempty"`
+
+	Object      string `json:"object,omitempty"`
+	Size        *int64 `json:"size,omitempty"`
+	ContentType string `json:"content_type,omitempty"`
+}
+
+func printJobResults(ctx context.Context, s *session, args []string) error {
+	for result, err := range s.job(args).Results(ctx) {
+		if err != nil {
+			return err
+		}
+
+		line := jobResultLine{Key: result.Key}
+		if line.Value, err = valueOfResult(ctx, result); err != nil {
+			return fmt.Errorf("the result for %q: %w", result.Key, err)
+		}
+		if line.Value == nil {
+			line.Object = fmt.Sprintf("%s/%s%s", result.Bucket, jobwire.ResultsFolder(wire.JobName(args[1])), result.Key)
+			line.Size, line.ContentType = &result.Size, result.ContentType
+		}
+
+		if err := writeJSONLine(s.out, line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// valueOfResult returns nil for a result that a line of JSON cannot hold.
+func valueOfResult(ctx context.Context, result *client.JobItem) (any, error) {
+	media, _, _ := mime.ParseMediaType(result.ContentType)
+	isJSON := media == "application/json" || strings.HasSuffix(media, "+json")
+	if result.Size > maxPrintedResult || (!isJSON && !strings.HasPrefix(media, "text/")) {
+		return nil, nil
+	}
+
+	data, err := result.Bytes(ctx)
+	switch {
+	case err != nil || !utf8.Valid(data):
+		return nil, err
+	case !isJSON:
+		return string(data), nil
+	case json.Valid(data):
+		return json.RawMessage(data), nil
+	}
+	return nil, nil
+}
+
+// writeJSONLine also escapes the control characters that JSON allows in strings, and terminals obey.
+func writeJSONLine(w io.Writer, v any) error {
+	var plain, escaped bytes.Buffer
+	e := json.NewEncoder(&plain)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+
+	for _, c := range plain.String() {
+		if c != '\n' && (unicode.IsControl(c) || unicode.Is(unicode.Bidi_Control, c)) {
+			fmt.Fprintf(&escaped, `\u%04x`, c)
+		} else {
+			escaped.WriteRune(c)
+		}
+	}
+
+	_, err := escaped.WriteTo(w)
+	return err
+}

@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"mime"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobexec"
+	"github.com/framedb/framedb/internal/objectdir"
+)
+
+const jobRunHelp = `Run a command for each object of a folder that has no result yet.
+
+The command's stdout is stored as results/NAME/KEY if it exits with 0. Otherwise the
+object is tried three times, and the end of stderr is kept as the cause. No shell is
+involved. An argument {} or NAME={} gets the path of the object's file; without one,
+the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object.
+
+Start it as often, and on as many nodes, as you like. It ends when no object is left
+for any worker, with the exit code 1 if some have failed. Ctrl-C, SIGTERM and --timeout
+end the commands and blame no object; the next run goes on from there.`
+
+// jobRunFlags are the flags of job run.
+type jobRunFlags struct {
+	client.JobOptions
+	contentType string
+}
+
+func (a *app) jobRun() *cobra.Command {
+	var fl jobRunFlags
+	cmd := &cobra.Command{
+		Use:   "run BUCKET/FOLDER NAME -- COMMAND...",
+		Short: "Run a command for each object of a folder that has no result yet",
+		Long:  jobRunHelp,
+		Example: "  framedb job run corpus/talks/ sound -j 4 -- ffmpeg -v error -i {} -f wav -\n" +
+			"  framedb job run corpus/docs/ words --include '*.txt' --content-type application/json -- wc -w",
+		Args:              cobra.ArbitraryArgs,
+		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket, command, err := fl.parse(cmd, args)
+			if err != nil {
+				return usage(cmd, err)
+			}
+
+			return a.run(func(ctx context.Context, s *session, _ []string) error {
+				return s.runJob(ctx, bucket, wire.JobName(args[1]), fl.JobOptions, command)
+			})(cmd, args)
+		},
+	}
+
+	f := cmd.Flags()
+	f.IntVarP(&fl.Workers, "workers", "j", 1, "how many commands run at the same time")
+	f.StringVar(&fl.Version, "version", "", `names the command; a new version processes all objects again (default "1")`)
+	f.StringArrayVar(&fl.Include, "include", nil, "process only the objects whose names match this pattern, such as '*.txt'; may be repeated")
+	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
+	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
+	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
+	return cmd
+}
+
+// parse checks all that needs no agent, and sets the folder.
+func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID, *jobexec.Command, error) {
+	switch {
+	case cmd.ArgsLenAtDash() != 2 || len(args) < 3:
+		return "", nil, errors.New("give BUCKET/FOLDER NAME, then --, and then the command")
+	case fl.Workers < 1:
+		return "", nil, fmt.Errorf("--workers %d: give 1 or more", fl.Workers)
+	case fl.Timeout < 0:
+		return "", nil, fmt.Errorf("--object-timeout %v: give a positive time, or 0 for no limit", fl.Timeout)
+	case fl.contentType != "" && !isContentType(fl.contentType):
+		return "", nil, fmt.Errorf("--content-type %.100q: give a type such as text/plain", fl.contentType)
+	}
+
+	folder, err := objectdir.Parse(args[0])
+	if err != nil {
+		return "", nil, err
+	}
+	fl.Folder = folder.AsPrefix()
+
+	command, err := jobexec.New(args[2:], fl.contentType)
+	return folder.ID, command, err
+}
+
+func isContentType(text string) bool {
+	const longest = 255
+	media, _, err := mime.ParseMediaType(text)
+	return err == nil && strings.Contains(media, "/") && len(text) <= longest && printable(text) == text
+}
+
+func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.JobName, opts client.JobOptions, command *jobexec.Command) error {
+	// A closed terminal would otherwise kill this process, which would blame the objects in work.
+	if !signal.Ignored(syscall.SIGHUP) {
+		var stop context.CancelFunc
+		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+		defer stop()
+	}
+
+	display := &jobDisplay{s: s, bar: s.progress(string(name))}
+	opts.Progress = display.show
+	sum, err := s.client.Job(bucket, name).Run(ctx, opts, command.Start)
+	display.bar.finish()
+
+	failed, hasFailed := errors.AsType[*client.JobFailedError](err)
+	if err != nil && !hasFailed && ctx.Err() == nil {
+		return err
+	}
+
+	printed := s.print(sum, func() {
+		t := newTable(s.out, "JOB", "DONE", "LEFT", "FAILED", "STORED NOW")
+		t.row(name, sum.Done, sum.Left, sum.Failed, sum.Stored)
+		t.flush()
+	})
+
+	// Nothing but an interrupt ends --follow, so that is no error.
+	if opts.Follow && errors.Is(err, context.Canceled) {
+		err = nil
+		failed, hasFailed = &client.JobFailedError{Name: name, Failed: sum.Failed}, sum.Failed > 0
+	}
+	if hasFailed {
+		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), bucket, name)
+	}
+	return cmp.Or(err, printed)
+}
+
+// jobDisplay draws the whole job's progress on a terminal, and prints each pause.
+type jobDisplay struct {
+	s      *session
+	bar    *progress
+	paused string
+
+	// began is when all objects were counted, and finishedBefore how many were done or failed by then.
+	began          time.Time
+	finishedBefore int64
+}
+
+func (d *jobDisplay) show(p wire.JobProgress) {
+	if p.Paused != d.paused {
+		d.bar.finish()
+		d.paused = p.Paused
+
+		if p.Paused == "" {
+			d.s.note("the job goes on")
+		} else {
+			d.s.note("the job is paused: %s", printable(p.Paused))
+		}
+	}
+
+	finished := p.Done + p.Failed
+	d.bar.set(int(finished), int(finished+p.Left), joinSet(", ", ifSet(p.Failed, fmt.Sprint(p.Failed, " failed")), d.timeLeft(p)))
+}
+
+func (d *jobDisplay) timeLeft(p wire.JobProgress) string {
+	finished := p.Done + p.Failed
+
+	switch {
+	case p.Counting:
+		return "counting"
+	case d.began.IsZero() || p.Left == 0:
+		d.began, d.finishedBefore = time.Now(), finished
+		return ""
+	case finished <= d.finishedBefore:
+		return ""
+	}
+
+	each := float64(time.Since(d.began)) / float64(finished-d.finishedBefore)
+	return age(time.Duration(each*float64(p.Left))) + " left"
+}

@@ -1,0 +1,169 @@
+// Package jobexec makes a program the function of a job: its stdout is the result, and the end of its
+// stderr the cause of a failure.
+package jobexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// exitGrace is how long a program has between SIGTERM and SIGKILL.
+	exitGrace = 2 * time.Second
+	// signalSpread is how much later this process may get a signal that was sent to all processes of a service.
+	signalSpread = 500 * time.Millisecond
+)
+
+// fileArgument matches {} and the likes of --input={}. Other braces may belong to a script.
+var fileArgument = regexp.MustCompile(`^([-\w]+=)?\{\}$`)
+
+// Command is a program with its arguments. It is safe for concurrent use.
+type Command struct {
+	path        string
+	args        []string // with the program's name
+	contentType string
+}
+
+// New looks the program args[0] up, and fails if it cannot be run. An argument {} stands for the object's
+// file. Without one, the object is stdin.
+func New(args []string, contentType string) (*Command, error) {
+	path, err := exec.LookPath(args[0])
+	if missing, isMissing := errors.AsType[*exec.Error](err); isMissing {
+		return nil, fmt.Errorf("cannot run %q: %w", args[0], missing.Err)
+	}
+	return &Command{path: path, args: args, contentType: contentType}, err
+}
+
+// Start starts the program for an item. The result's reader returns an error in place of io.EOF if the
+// program fails. Closing it ends the program's process group, and so does the end of ctx.
+func (c *Command) Start(ctx context.Context, item *client.JobItem) (result client.JobResult, err error) {
+	p := &process{}
+	p.ctx, p.cancel = context.WithCancel(ctx)
+	p.wait = sync.OnceValue(p.awaitExit)
+	defer func() {
+		if err != nil {
+			p.cancel()
+		}
+	}()
+
+	// In its own group, the program does not get the terminal's Ctrl-C.
+	p.cmd = exec.CommandContext(p.ctx, c.path)
+	p.cmd.SysProcAttr = childAttributes()
+	p.cmd.Cancel = func() error { return p.signalGroup(syscall.SIGTERM) }
+	p.cmd.WaitDelay = exitGrace
+	p.cmd.Stderr = &p.stderr
+	p.cmd.Env = append(os.Environ(), "FRAMEDB_BUCKET="+string(item.Bucket), "FRAMEDB_KEY="+string(item.Key))
+
+	if err := c.passObject(p.ctx, p.cmd, item); err != nil {
+		return result, err
+	}
+	if p.stdout, err = p.cmd.StdoutPipe(); err != nil {
+		return result, err
+	}
+	if err := p.cmd.Start(); err != nil {
+		return result, err
+	}
+
+	// A process that has left the group may keep the pipe open.
+	context.AfterFunc(p.ctx, func() { p.stdout.Close() })
+	return client.JobResult{Reader: p, ContentType: c.contentType}, nil
+}
+
+// passObject sets the arguments and stdin.
+func (c *Command) passObject(ctx context.Context, cmd *exec.Cmd, item *client.JobItem) (err error) {
+	cmd.Args = slices.Clone(c.args)
+	if !slices.ContainsFunc(c.args[1:], fileArgument.MatchString) {
+		cmd.Stdin, err = item.Open(ctx)
+		return err
+	}
+
+	file, err := item.Local(ctx)
+	if err != nil {
+		return err
+	}
+	for i, arg := range c.args[1:] {
+		if fileArgument.MatchString(arg) {
+			cmd.Args[i+1] = strings.TrimSuffix(arg, "{}") + file.Path
+		}
+	}
+	return nil
+}
+
+// process is a running program, as the reader of its stdout.
+type process struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+	cmd    *exec.Cmd
+	stdout io.ReadCloser
+	stderr tail
+	wait   func() error // calls awaitExit once
+}
+
+func (p *process) Read(buffer []byte) (int, error) {
+	n, err := p.stdout.Read(buffer)
+	if err == nil {
+		return n, nil
+	}
+
+	if failure := p.wait(); failure != nil {
+		return n, failure
+	}
+	return n, err
+}
+
+func (p *process) Close() error {
+	p.cancel()
+	p.wait()
+	return nil
+}
+
+func (p *process) signalGroup(signal syscall.Signal) error {
+	if err := syscall.Kill(-p.cmd.Process.Pid, signal); err != syscall.ESRCH {
+		return err
+	}
+	return os.ErrProcessDone
+}
+
+// awaitExit returns nil if the program has succeeded by itself.
+func (p *process) awaitExit() error {
+	err := p.cmd.Wait()
+	p.signalGroup(syscall.SIGKILL) // what it has left behind
+
+	exit, hasFailed := errors.AsType[*exec.ExitError](err)
+	if hasFailed && seemsInterrupted(exit) {
+		retry.Sleep(p.ctx, signalSpread)
+	}
+
+	switch {
+	case p.ctx.Err() != nil: // a program may answer SIGTERM with a part of its output, and 0
+		return context.Cause(p.ctx)
+	case hasFailed && p.stderr.String() != "":
+		return fmt.Errorf("%w: %s", exit, &p.stderr)
+	case errors.Is(err, exec.ErrWaitDelay): // only stderr was kept open
+		return nil
+	}
+	return err
+}
+
+// seemsInterrupted reports whether a signal that asks to stop may have ended a program. Shells then exit
+// with 128 plus its number, and ffmpeg with 255.
+func seemsInterrupted(exit *exec.ExitError) bool {
+	signal := syscall.Signal(exit.ExitCode() - 128)
+	if status := exit.Sys().(syscall.WaitStatus); status.Signaled() {
+		signal = status.Signal()
+	}
+	return exit.ExitCode() == 255 || signal == syscall.SIGINT || signal == syscall.SIGTERM || signal == syscall.SIGHUP
+}
