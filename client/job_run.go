@@ -164,6 +164,7 @@ func (r *jobRun) work(ctx context.Context) {
 	pauses := newBackoff(c.cfg.RetryFor, maxPause)
 
 	for {
+		began := time.Now()
 		agent, err := c.agents.current(ctx)
 		if err == nil {
 			err = r.workAt(ctx, agent)
@@ -172,8 +173,9 @@ func (r *jobRun) work(ctx context.Context) {
 			return
 		}
 
-		// A job that has begun waits for an agent as long as it takes.
-		if errors.Is(err, errJobConnLost) {
+		// A job that has begun waits for an agent as long as it takes. If each connection breaks at once,
+		// the pauses go on growing.
+		if errors.Is(err, errJobConnLost) && (pauses.limit != forever || time.Since(began) > maxPause) {
 			pauses = newBackoff(forever, maxPause)
 		}
 		shouldRetry, after := retryable(err)
