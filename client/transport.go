@@ -107,6 +107,9 @@ func refusalOf(a *agent, res *http.Response) error {
 
 	// The answer to HEAD has only headers.
 	e := wire.Errorf(code, "the agent answers %s", code)
+	if message, _ := url.PathUnescape(res.Header.Get(wire.HeaderMessage)); message != "" {
+		e.Message = message
+	}
 	e.RetryAfter = retryAfter(res.Header.Get("Retry-After"))
 	if code == wire.CodeWrongDeployment {
 		return &transportError{addr: a.addr, err: e}

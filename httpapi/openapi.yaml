@@ -1766,7 +1766,8 @@ paths:
       tags: [objects]
       summary: Get an object's metadata as headers
       description: >-
-        A failure has its code and field in X-Framedb-Code and X-Framedb-Field. On the unix socket, X-Framedb-Descriptor asks
+        A failure has its code and field in X-Framedb-Code and X-Framedb-Field, and its message, percent-encoded, in
+        X-Framedb-Message. On the unix socket, X-Framedb-Descriptor asks
         for the object as a verified, read-only file. If the response has that header with `attached`, its first byte carries
         the descriptor (SCM_RIGHTS), and the connection ends. With `pending`, the agent is still verifying or fetching the
         file, and goes on if you ask again within 5 s. Without the header there is no file, so get the object with If-Match.

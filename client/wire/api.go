@@ -24,6 +24,8 @@ const (
 	// (HEAD).
 	HeaderCode  = "X-Framedb-Code"
 	HeaderField = "X-Framedb-Field"
+	// HeaderMessage carries Error.Message there, percent-encoded. Older agents omit it.
+	HeaderMessage = "X-Framedb-Message"
 	// HeaderRequestID carries the RequestID of a mutation.
 	HeaderRequestID = "Idempotency-Key"
 )

@@ -58,7 +58,7 @@ func (b *Backend) Stat(ctx context.Context, key objects.Key) (objects.Info, erro
 	return infoOf(key, res)
 }
 
-// explain replaces the refusal of a HEAD request, which has no message, by that of a GET.
+// explain replaces the refusal of a HEAD request, to which an older agent gives no message, by that of a GET.
 func (b *Backend) explain(ctx context.Context, key objects.Key, refusal error) error {
 	if wire.AsError(refusal).Field != "framedb_id" && !errors.Is(refusal, wire.ErrForbidden) && !errors.Is(refusal, wire.ErrCorrupt) {
 		return refusal
@@ -174,6 +174,9 @@ func failureOf(res *http.Response) error {
 	}
 	if code := wire.Code(res.Header.Get(wire.HeaderCode)); code != "" { // a HEAD response has no body
 		e := wire.Errorf(code, "the agent answers %s", code)
+		if message, _ := url.PathUnescape(res.Header.Get(wire.HeaderMessage)); message != "" {
+			e.Message = message
+		}
 		e.Field = res.Header.Get(wire.HeaderField)
 		return e
 	}

@@ -76,8 +76,8 @@ def test_object_calls_reject_bad_input(db: framedb.FrameDB, objects: framedb.Obj
     with pytest.raises(framedb.NotFoundError) as e:
         db.objects("nowhere").put("a", bytes(64 << 20))  # more than the agent reads before it refuses
     assert e.value.field == "framedb_id"
-    with pytest.raises(framedb.NotFoundError):
-        objects.stat("none")
+    with pytest.raises(framedb.NotFoundError, match=r'"nö \+%41"'):
+        objects.stat("nö +%41")
     for call, field in (
         (lambda: objects.put("a", "text"), "content"),
         (lambda: objects.get("a/../b"), "key"),

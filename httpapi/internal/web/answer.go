@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -82,6 +83,7 @@ func writeFailure(c *gin.Context, e *wire.Error) {
 	if c.Request.Method == http.MethodHead { // a HEAD response has no body
 		c.Header(wire.HeaderCode, string(e.Code))
 		c.Header(wire.HeaderField, e.Field)
+		c.Header(wire.HeaderMessage, url.PathEscape(e.Message))
 	}
 	var failure any = wire.FailureOf(e)
 	if strings.HasPrefix(c.FullPath(), FramedbPrefix) {

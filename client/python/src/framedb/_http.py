@@ -12,6 +12,7 @@ import sys
 import threading
 from collections.abc import Iterable, Mapping
 from typing import Any, TypeAlias
+from urllib.parse import unquote
 
 from ._errors import Error, UnavailableError, error_from_json
 from ._settings import Address, Settings, dial_unix, read_token
@@ -186,10 +187,10 @@ class Agent:
         except ValueError:
             is_agent_error = False
         if not is_agent_error and headers.get("X-Framedb-Code"):  # an answer to HEAD
-            failure, is_agent_error = (
-                {"code": headers["X-Framedb-Code"], "field": headers.get("X-Framedb-Field", "")},
-                True,
-            )
+            field = headers.get("X-Framedb-Field", "")
+            message = unquote(headers.get("X-Framedb-Message", ""))
+            failure = {"code": headers["X-Framedb-Code"], "field": field, "message": message}
+            is_agent_error = True
         if is_agent_error and failure["code"] != "wrong_deployment":
             return error_from_json(failure)
         text = f"the server answered {status}, which is not from FrameDB: is the address right?"

@@ -195,7 +195,7 @@ class Objects:
             yield str(local_path)
 
     def _head(self, target: str, headers: Mapping[str, str]) -> Response:
-        """Send a HEAD request. Its refusal has no message, so a listing says what is wrong with the instance."""
+        """Send a HEAD request. An older agent's refusal has no message, so a listing explains a bad instance."""
         try:
             return self._client.request("HEAD", target, headers=headers)
         except Error as e:
