@@ -18,8 +18,8 @@ func (a *app) backupCommand() *cobra.Command {
 them into any instance.
 
 An agent does the work; its configuration names the targets. Repeat an interrupted
-command to resume it. To back up a persistent instance on a schedule, use framedb
-storage update --backup.`
+command to resume it. For a schedule, use framedb bucket update --backup, or
+framedb storage update --backup for another persistent instance.`
 	return cmd
 }
 

@@ -93,6 +93,8 @@ func TestBucketIsCreatedChangedAndRemoved(t *testing.T) {
 	fx.run("storage list", 0, `corpus .* 5Gi \(bucket\)`)
 	fx.run("storage info far", 0, "files on node n2", `Size +no limit`)
 
+	fx.run("bucket create corpus", 4, `bucket "corpus" exists already.*framedb bucket update corpus`)
+	fx.run("storage update far --size 20Gi --wait 1ms", 5, "framedb bucket update far --size 20Gi")
 	fx.run("bucket update far --size 1Ti --wait 1ms", 5)
 	fx.run("bucket update corpus --size none --wait 1ms", 5)
 	fx.run("bucket remove first --wait 1ms", 5, "first is being removed")
@@ -128,6 +130,7 @@ func TestBucketCommandsRefuseBadInput(t *testing.T) {
 
 	fx.run("bucket create Corpus!", 2, "name")
 	fx.run("bucket create corpus --size much", 2, `: size: "much" is not a size`)
+	fx.run("bucket create corpus --backup @daily", 2, "--backup-target")
 	fx.run("bucket create corpus --each-node --store ceph", 2, "each_node")
 	fx.run("bucket create corpus --each-node --external db:1 --external-database one", 2, "database of its own")
 	fx.run("bucket create plain", 4, "exists already")
@@ -186,7 +189,9 @@ func TestObjectCommandsTakeABucket(t *testing.T) {
 	fx.run("object cp plain/b.bin corpus/c.bin", 0)
 	fx.run("object cp corpus/c.bin corpus/d.bin", 0)
 	fx.run("object rm corpus/c.bin", 0)
-	fx.run("object stat corpus/c.bin", 3)
+	fx.run("object stat corpus/c.bin", 3, `"c\.bin"`)
+	fx.run("object get corpus/ü+%41.bin "+filepath.Join(dir, "none"), 3, `"ü\+%41\.bin"`)
+	fx.run("object ls corpse", 3, "framedb bucket list")
 	fx.run("object ls corpus", 0, `(?s)a\.bin.*d\.bin`)
 
 	fx.run("object get corpus/d.bin "+filepath.Join(dir, "out"), 0)

@@ -39,7 +39,7 @@ func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire
 	given := cmd.Flags().Changed
 	switch {
 	case given("record") && fl.record.Instance == "":
-		return settings, usagef(cmd, "--record needs a persistent instance. To end a recording, run: framedb recording stop %s", source)
+		return settings, usagef(cmd, "--record needs a bucket. To end a recording, run: framedb recording stop %s", source)
 	case given("record-keep") && fl.keep < time.Millisecond:
 		return settings, usagef(cmd, "--record-keep needs a positive duration")
 	}

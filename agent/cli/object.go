@@ -18,14 +18,14 @@ func (a *app) objectCommand() *cobra.Command {
 		a.objectPut(), a.objectGet(), a.objectStat(), a.objectList(), a.objectRemove(), a.objectCopy())
 	cmd.Long = `Put, get, list, copy and delete objects in any instance, in memory or persistent.
 
-An object is named <framedb-id>/<key>. The ID is that of a persistent instance, of
-any member of a cluster, or the name of a cluster. The key is used literally and may
+An object is named <framedb-id>/<key>. The ID names a bucket, another persistent
+instance, a cluster, or a member of a cluster. The key is used literally and may
 contain slashes. A key that ends with a slash, or is empty, stands for all objects
 with that prefix, like a directory. It does not stand for the frames that share the
 instance, unless you give --frames.
 
-On a node this goes to Redis or the database directly; from elsewhere it goes
-through the agent.`
+A bucket's objects always go through the agent. For other instances, a command on
+a node goes to Redis or the database directly.`
 	return cmd
 }
 

@@ -118,7 +118,7 @@ func fileCell(r *wire.RecordedResult) string {
 // startStageRecording is recording start --stage.
 func (s *session) startStageRecording(ctx context.Context, in wire.RecordedStage) error {
 	if in.Instance == "" {
-		return usagef(s.cmd, "give --to with a persistent instance: see framedb storage list")
+		return usagef(s.cmd, "give --to with a bucket: see framedb bucket list")
 	}
 
 	row, err := s.client.StartStageRecording(ctx, in)

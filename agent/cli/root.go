@@ -14,7 +14,7 @@ import (
 
 const rootHelp = `FrameDB decodes cameras and video files once, and hands the frames to the programs
 that run your models. A program can be a stage, which passes each frame on with its
-results. Live frames stay in memory; recordings and files go into a database.
+results. Live frames stay in memory; recordings and files go into buckets on disk.
 
   framedb agent --dev
   framedb camera add gate rtsp://192.0.2.7/main

@@ -79,6 +79,8 @@ func (fl *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err er
 	switch {
 	case fl.noBackup && given("backup"):
 		return u, usagef(cmd, "give --backup or --no-backup")
+	case fl.backup.Schedule != "" && fl.backup.Target == "":
+		return u, usagef(cmd, "--backup needs --backup-target, with a name from the agents' setting backup_targets")
 	case fl.noBackup:
 		u.Backup = &wire.BackupPlan{}
 	case given("backup") || given("backup-target") || given("backup-keep"):
@@ -147,13 +149,16 @@ func (a *app) storageCreate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create ID",
 		Short: "Create a persistent instance and wait until it is ready",
-		Long: `Create a persistent instance. It runs on TiDB on Kubernetes, and by default on
-MariaDB elsewhere. The ENGINE column shows which.
+		Long: `Create a persistent instance whose objects are rows, which programs can read by SQL.
+For files and recordings, use framedb bucket create instead.
+
+It runs on TiDB on Kubernetes, and by default on MariaDB elsewhere. The ENGINE
+column shows which.
 
 Without --node-tag it goes to the first tag of the agent's node. Without
 --password-file it has the deployment's password. If --wait expires, the creation
 continues and the exit code is 5.`,
-		Example: "  framedb storage create archive --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create corpus --external db1:4000,db2:4000,db3:4000 --password-file secret",
+		Example: "  framedb storage create rows --node-tag node-1 --size 100Gi --tikv 3\n  framedb storage create rows --external db1:4000,db2:4000,db3:4000 --password-file secret",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			create := wire.CreateStorage{ID: wire.FrameDBID(args[0]), StorageSpec: wire.StorageSpec{NodeTag: wire.NodeTag(tag), Replicas: replicas}}
 			if passwordFile != "" {
@@ -227,7 +232,7 @@ func (a *app) storageUpdate() *cobra.Command {
 		Short: "Change the settings of a persistent instance",
 		Long: `Change the settings of a persistent instance; omitted settings are unchanged.
 Parameters for a kind of server replace its previous ones; {} removes them.`,
-		Example:           "  framedb storage update archive --size 200Gi\n  framedb storage update archive --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
+		Example:           "  framedb storage update rows --size 200Gi\n  framedb storage update rows --backup '0 3 * * *' --backup-target s3 --backup-keep 7",
 		ValidArgsFunction: a.completeStorage(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			u, err := o.update(s.cmd)
@@ -249,6 +254,11 @@ func (s *session) updateStorage(ctx context.Context, verb, id string, u wire.Upd
 	p, err := s.client.UpdateStorage(ctx, wire.FrameDBID(id), u, 0)
 	if err != nil {
 		return err
+	}
+
+	if p.Bodies != nil && u.StorageSize != nil {
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "warning: %s is a bucket, so this sets only the size of its database's volumes on Kubernetes. "+
+			"To limit its objects, run framedb bucket update %[1]s --size %s\n", id, *u.StorageSize)
 	}
 	return s.printStored(ctx, verb, p, wait)
 }

@@ -96,9 +96,9 @@ async function startRecording(id) {
 	const sets = new Set(instances.map((p) => p.bodies?.set).filter(Boolean));
 	runAction({
 		title: `Record ${id}`,
-		text: instances.length ? 'Its other settings stay.' : 'A recording needs a persistent instance. Create one first: framedb bucket create archive',
+		text: instances.length ? 'Its other settings stay.' : 'A recording needs a bucket. Create one first: framedb bucket create archive',
 		fields: [
-			{ name: 'to', label: 'Persistent instance', options: [...sets, ...instances.map((p) => p.framedb_id)] },
+			{ name: 'to', label: 'Bucket', options: [...sets, ...instances.map((p) => p.framedb_id)] },
 			{ name: 'hours', label: 'Hours to keep', type: 'number', min: 1, max: 1e6, value: 24, required: true },
 		],
 		line: (v) => `framedb recording start ${shell(id)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`,

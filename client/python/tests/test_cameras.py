@@ -52,7 +52,7 @@ def test_camera_is_added_corrected_and_removed(db: framedb.FrameDB, url: str) ->
     with db.consume("porch") as frames:
         assert frames.take()[0].numpy().shape == (18, 32, 3)
 
-    with pytest.raises(framedb.NotFoundError, match="storage create absent"):
+    with pytest.raises(framedb.NotFoundError, match="bucket create absent"):
         db.start_recording("porch", "absent", keep=timedelta(days=7))
     with pytest.raises(framedb.InvalidArgumentError, match="keep"):
         db.start_recording("porch", "absent", keep=-1)

@@ -35,7 +35,7 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 		return nil
 	}
 	if instance == "" {
-		return wire.InField(field, wire.Errorf(wire.CodeMissingField, "name the persistent instance that stores the recording: see framedb storage list"))
+		return wire.InField(field, wire.Errorf(wire.CodeMissingField, "name the bucket that stores the recording: see framedb bucket list"))
 	}
 	if err := web.Check(field, instance); err != nil {
 		return err
