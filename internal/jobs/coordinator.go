@@ -269,6 +269,9 @@ func (c *coordinator) settleLocked() {
 	}
 
 	plan := c.scheduler.Plan()
+	for _, lease := range plan.Revoke {
+		c.workers[lease.Worker].link.send(note{Kind: noteRevoke, Ref: lease.Ref})
+	}
 	for _, a := range plan.Assign {
 		c.workers[a.Worker].link.send(note{Kind: noteAssign, Tasks: a.Tasks})
 	}

@@ -88,7 +88,9 @@ type lease struct {
 	task     schedule.Task
 	isInline bool
 	// The remaining fields are guarded by session.mu.
-	isRunning, isAnswered bool
+	isRunning bool
+	// isAnswered is true from the first part of the result, and isComplete from the last.
+	isAnswered, isComplete bool
 }
 
 // ending says why a session ends.

@@ -131,11 +131,14 @@ func (se *session) attach(l *link) bool {
 	}
 	var running, answered []schedule.Ref
 	for _, held := range se.leases {
-		join.Holding = append(join.Holding, held.task)
-		if held.isAnswered {
-			answered = append(answered, held.task.Ref)
-		} else if held.isRunning {
-			running = append(running, held.task.Ref)
+		task := held.task
+		task.HasBegun = held.isRunning || held.isAnswered
+		join.Holding = append(join.Holding, task)
+
+		if held.isComplete {
+			answered = append(answered, task.Ref)
+		} else if task.HasBegun {
+			running = append(running, task.Ref)
 		}
 	}
 

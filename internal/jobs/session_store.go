@@ -80,7 +80,7 @@ func (se *session) noteComplete(l *lease) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
-	se.isProven = true
+	se.isProven, l.isComplete = true, true
 	if se.leases[l.id] == l {
 		se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
 	}

@@ -290,15 +290,42 @@ func TestWorkerTakesItsOwnNodeFirst(t *testing.T) {
 	}
 }
 
-func TestWorkerKeepsWhatItBringsUnlessThatIsKnown(t *testing.T) {
-	w := newWorld("n1")
-	w.offer("n1", "a", 1, false)
+func TestWorkerKeepsWhatItBringsUnlessThatHasGotFurther(t *testing.T) {
+	// The other worker has a0 answered, a1 running, and a2 and a3 fetched ahead. a4 is queued.
+	for _, c := range []struct {
+		name              string
+		key               objects.Key
+		brought           schedule.Task
+		isKept, isRevoked bool
+	}{
+		{"unknown", "b", schedule.Task{}, true, false},
+		{"queued", "a4", schedule.Task{}, true, false},
+		{"queued with other content", "a4", schedule.Task{HasBegun: true, Sum: objects.SumOf(nil)}, false, false},
+		{"queued with another result", "a4", schedule.Task{HasBegun: true, OldResult: "old"}, false, false},
+		{"fetched ahead by both", "a2", schedule.Task{}, false, false},
+		{"fetched ahead by the other", "a2", schedule.Task{HasBegun: true}, true, true},
+		{"begun by the other", "a1", schedule.Task{}, false, false},
+		{"begun by both", "a1", schedule.Task{HasBegun: true}, true, true},
+		{"answered by the other", "a0", schedule.Task{HasBegun: true}, false, false},
+	} {
+		w := newWorld("n1")
+		w.offer("n1", "a", 5, false)
+		w.join(1, "n1", 1)
+		w.Answer(1, w.start(1, 1)[0])
+		w.start(1, 1)
 
-	known, brought := schedule.Ref{Bucket: "n1", Key: "a0"}, schedule.Ref{Bucket: "n1", Key: "b0"}
-	lost := w.Join(1, "n1", 1, true, []schedule.Task{{Ref: known}, {Ref: brought}})
-	w.offer("n1", "b", 1, false)
+		c.brought.Ref = schedule.Ref{Bucket: "n1", Key: c.key}
+		lost := w.Join(2, "n1", 1, true, []schedule.Task{c.brought})
+		if isKept := len(lost) == 0; isKept != c.isKept || isKept != (w.Holds(2) == 1) {
+			t.Errorf("%s: got %v lost and %d held, want kept %v", c.name, lost, w.Holds(2), c.isKept)
+		}
 
-	if !slices.Equal(lost, []schedule.Ref{known}) || w.Holds(1) != 1 || w.Queued("n1") != 1 {
-		t.Errorf("got %v lost, %d held and %d queued, want a0 lost and queued, and b0 held", lost, w.Holds(1), w.Queued("n1"))
+		revoked := w.Plan().Revoke
+		if slices.Contains(revoked, schedule.Lease{Worker: 1, Ref: c.brought.Ref}) != c.isRevoked {
+			t.Errorf("%s: got %v revoked, want %v", c.name, revoked, c.isRevoked)
+		}
+		if held := w.Holds(1) + w.Holds(2); held != w.Open("n1") || w.Queued("n1") != 0 {
+			t.Errorf("%s: got %d held and %d queued, want each of %d held once", c.name, held, w.Queued("n1"), w.Open("n1"))
+		}
 	}
 }

@@ -165,20 +165,51 @@ func (s *Scheduler) Withdraw(id wire.FrameDBID) {
 }
 
 // Join adds a worker, with the tasks that another scheduler has given it. It returns those that the
-// worker must give up, because they are known here.
+// worker must give up, because they have got further here.
 func (s *Scheduler) Join(id WorkerID, node wire.NodeName, batch int, proven bool, holding []Task) (lost []Ref) {
 	w := &worker{id: id, node: node, batch: batch, proven: proven, tasks: map[Ref]*task{}}
 	s.workers = append(s.workers, w)
 	s.byID[id] = w
 
 	for _, brought := range holding {
-		if t := s.add(brought); t != nil {
+		t := s.add(brought)
+		if t == nil {
+			t = s.reclaim(brought)
+		}
+
+		if t != nil {
 			s.lease(w, t)
 		} else {
 			lost = append(lost, brought.Ref)
 		}
 	}
 	return lost
+}
+
+// reclaim frees a known task for the worker that brings it, or returns nil. A task that this worker
+// has begun is also taken from another, which has got it later.
+func (s *Scheduler) reclaim(brought Task) *task {
+	b := s.buckets[brought.Bucket]
+	if b == nil {
+		return nil
+	}
+
+	t := b.tasks[brought.Key]
+	isIt := func(other *task) bool { return other == t }
+
+	switch {
+	case t.Sum != brought.Sum || t.OldResult != brought.OldResult:
+		return nil
+	case t.phase == queued:
+		b.fresh, s.again = slices.DeleteFunc(b.fresh, isIt), slices.DeleteFunc(s.again, isIt)
+		b.queued--
+	case brought.HasBegun && (t.phase == held || t.phase == running):
+		s.plan.Revoke = append(s.plan.Revoke, Lease{Worker: t.worker.id, Ref: t.Ref})
+		s.release(t.worker.id, t.Ref)
+	default:
+		return nil
+	}
+	return t
 }
 
 func (s *Scheduler) lease(w *worker, t *task) {

@@ -47,6 +47,9 @@ type Task struct {
 	// Alone is true once a batch with this object has died or hung.
 	Alone   bool `json:"alone,omitempty"`
 	Crashes int  `json:"crashes,omitempty"`
+
+	// HasBegun is true if the worker that brings the task has started it. Only Join reads it.
+	HasBegun bool `json:"has_begun,omitempty"`
 }
 
 // Cause says why an attempt has failed.
@@ -84,6 +87,8 @@ type WorkerID uint64
 
 // Plan is what the caller must do, in the order of the fields.
 type Plan struct {
+	// Revoke lists the tasks that have gone back to the worker that had them before.
+	Revoke []Lease
 	Assign []Assignment
 	Recall []Lease
 	// Stop lists the workers that are broken. The Scheduler has already let them leave.
