@@ -3,6 +3,7 @@ package jobs
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +19,7 @@ const (
 	// resumeGrace is how long a coordinator that replaces another waits before it gives out objects.
 	// The other workers bring what they hold in that time.
 	resumeGrace = 2 * time.Second
-	// recordWriters is how many failures are stored at the same time.
+	// recordWriters is how many failures of a bucket are stored at the same time.
 	recordWriters = 8
 	// recordGrace is how long a coordinator without workers tries to store its last failures.
 	recordGrace = time.Minute
@@ -34,7 +35,6 @@ type coordinator struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	writeTurns chan struct{} // has an element for each failure that is being stored
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
@@ -69,7 +69,7 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 	}
 
 	c := &coordinator{
-		service: s, key: key, definition: join.Definition, scope: scope, writeTurns: make(chan struct{}, recordWriters),
+		service: s, key: key, definition: join.Definition, scope: scope,
 		scheduler: schedule.New(), workers: map[schedule.WorkerID]*worker{},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
@@ -312,8 +312,9 @@ func (c *coordinator) releaseFinishedLocked() {
 
 // writeRecord stores a failure, and keeps trying while the coordinator lasts.
 func (c *coordinator) writeRecord(record schedule.Record, run string) {
-	c.writeTurns <- struct{}{}
-	defer func() { <-c.writeTurns }()
+	turns := c.scannerOf(record.Task.Bucket).writeTurns
+	turns <- struct{}{}
+	defer func() { <-turns }()
 
 	for pause := retry.NewBackoff(100*time.Millisecond, 2*time.Second); c.ctx.Err() == nil; pause.Sleep(c.ctx) {
 		err := c.service.bucket(record.Task.Bucket).writeRecord(c.ctx, &c.definition, run, record)
@@ -329,7 +330,7 @@ func (c *coordinator) noteWritten(record schedule.Record, err error) {
 	defer c.mu.Unlock()
 
 	if err != nil {
-		c.writeError = wire.AsError(err).Message
+		c.writeError = fmt.Sprintf("failures cannot be stored in bucket %s: %s", record.Task.Bucket, wire.AsError(err).Message)
 		return
 	}
 

@@ -117,6 +117,9 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 
 	p.c.mu.Lock()
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
+	if n.left > 0 {
+		p.cleanSince = 0 // the workers that wait for another bucket now wait for this one too
+	}
 	p.c.mu.Unlock()
 
 	p.flush(verdictFresh)

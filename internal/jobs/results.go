@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
@@ -17,8 +18,8 @@ const resultsPageBytes = 2 << 20
 // of the keys. Each message is an item, whose key is that of the result. position is empty, or
 // "BUCKET/KEY" of the last item that the caller has.
 //
-// Errors: those of Status, and f's. If a bucket of a set does not answer, the error follows the
-// results of the others.
+// Errors: those of Status, and f's. If a bucket of a set does not answer, the results end there with
+// an error. Otherwise a caller that goes on after its last item would skip that bucket.
 func (s *Service) Results(ctx context.Context, id ID, scope Scope, position string, f func(*jobwire.Message) error) error {
 	job, err := s.load(ctx, id)
 	if err != nil {
@@ -31,7 +32,12 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, position stri
 		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
 	}
 
+	gap := slices.IndexFunc(job.unreachable, func(bucket wire.FrameDBID) bool { return string(bucket) >= lastBucket })
 	for _, member := range job.members {
+		if gap >= 0 && member.ID > job.unreachable[gap] {
+			break
+		}
+
 		sel := s.selectionOf(job, member, scope)
 		if string(member.ID) < lastBucket {
 			continue
@@ -43,7 +49,11 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, position stri
 			return err
 		}
 	}
-	return job.incomplete("results may be missing")
+
+	if gap >= 0 {
+		return job.incomplete("the results are incomplete (to read one bucket of the set, give its name)")
+	}
+	return nil
 }
 
 func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) error) error {

@@ -29,6 +29,8 @@ type scanner struct {
 	member *wire.PersistentInstance
 	window int
 	wake   chan struct{}
+	// writeTurns has an element for each failure that is being stored. A dead bucket fills only its own.
+	writeTurns chan struct{}
 	// isClaimed is true once the bucket has the job's definition. Only the goroutine uses it.
 	isClaimed bool
 
@@ -41,6 +43,7 @@ type scanner struct {
 	// isOutdated asks for a pass as soon as possible.
 	isOutdated bool
 	// cleanSince is the beginning of the latest pass that found no work, by coordinator.clock.
+	// It is 0 if a later one has found some.
 	cleanSince uint64
 	isClean    bool // the latest pass was one
 	restsUntil time.Time
@@ -56,7 +59,10 @@ type scanner struct {
 }
 
 func newScanner(c *coordinator, member *wire.PersistentInstance, members int) *scanner {
-	return &scanner{c: c, member: member, window: max(window/members, minWindow), wake: make(chan struct{}, 1)}
+	return &scanner{
+		c: c, member: member, window: max(window/members, minWindow),
+		wake: make(chan struct{}, 1), writeTurns: make(chan struct{}, recordWriters),
+	}
 }
 
 func (sc *scanner) run() {

@@ -111,7 +111,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	active = cmp.Or(active, &activity{})
 
 	d, job := &stored.definition, active.Job
-	isCounted := active.HasCounts && job.Version == d.Version
+	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
 	if isCounted {
 		return job, nil
