@@ -6,14 +6,20 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
 )
 
-// pageSize is how many objects one statement lists.
-const pageSize = objects.MaxPage
+const (
+	// pageSize is how many objects one statement lists.
+	pageSize = objects.MaxPage
+	// answerTimeout is how long a bucket may take for a page. The database's driver alone would wait
+	// minutes for a frozen server, and nothing would say why the job stands still.
+	answerTimeout = 15 * time.Second
+)
 
 // bucket is one bucket as a job uses it.
 type bucket struct {
@@ -34,12 +40,32 @@ func ask[T any](ctx context.Context, b bucket, f func(bodies.Catalog) (T, error)
 	return result, err
 }
 
+// read is like ask, for something that is quick.
+func read[T any](ctx context.Context, b bucket, f func(context.Context, bodies.Catalog) (T, error)) (T, error) {
+	limited, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+
+	result, err := ask(limited, b, func(c bodies.Catalog) (T, error) { return f(limited, c) })
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
+		err = errSilent(b.id)
+	}
+	return result, err
+}
+
+func errSilent(id wire.FrameDBID) error {
+	return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s does not answer: framedb status shows why", id)
+}
+
 func (b bucket) list(ctx context.Context, prefix, from string, limit int) ([]bodies.Entry, error) {
-	return ask(ctx, b, func(c bodies.Catalog) ([]bodies.Entry, error) { return c.List(ctx, prefix, from, limit) })
+	return read(ctx, b, func(ctx context.Context, c bodies.Catalog) ([]bodies.Entry, error) {
+		return c.List(ctx, prefix, from, limit)
+	})
 }
 
 func (b bucket) findAll(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
-	return ask(ctx, b, func(c bodies.Catalog) (map[objects.Key]bodies.Entry, error) { return c.FindAll(ctx, keys) })
+	return read(ctx, b, func(ctx context.Context, c bodies.Catalog) (map[objects.Key]bodies.Entry, error) {
+		return c.FindAll(ctx, keys)
+	})
 }
 
 func (b bucket) swap(ctx context.Context, key objects.Key, r io.Reader, opts bodies.SwapOptions) error {
@@ -56,7 +82,9 @@ func (b bucket) readSmall(ctx context.Context, sums map[objects.Key]objects.Sum)
 
 	verified := make(map[objects.Key][]byte, len(keys))
 	for keys := range slices.Chunk(keys, pageSize) {
-		rows, err := ask(ctx, b, func(c bodies.Catalog) (map[objects.Key][]byte, error) { return c.ReadRows(ctx, keys) })
+		rows, err := read(ctx, b, func(ctx context.Context, c bodies.Catalog) (map[objects.Key][]byte, error) {
+			return c.ReadRows(ctx, keys)
+		})
 		if err != nil {
 			return nil, err
 		}

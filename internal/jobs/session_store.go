@@ -113,6 +113,10 @@ func (se *session) takeWhole(m *jobwire.Message) {
 func (se *session) storePatiently(l *lease, m *jobwire.Message) error {
 	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
 
+	// A frozen database gives no error for a long time.
+	silence := time.AfterFunc(answerTimeout, func() { se.suspect(l) })
+	defer silence.Stop()
+
 	for start := time.Now(); ; {
 		err := se.store(l, m.ContentType, bytes.NewReader(m.Data), int64(len(m.Data)))
 		if err == nil || !isPassing(err) || time.Since(start) > storePatience || se.storing.Err() != nil {
@@ -214,10 +218,24 @@ func pauseReason(l *lease, err error) string {
 	return fmt.Sprintf("results cannot be stored in bucket %s: %s", l.task.Bucket, wire.AsError(err).Message)
 }
 
+// suspect pauses the job for a result that is still not stored, unless a better reason is known.
+func (se *session) suspect(l *lease) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	if se.paused == "" && se.leases[l.id] == l {
+		se.setPausedLocked(wire.AsError(errSilent(l.task.Bucket)).Message)
+	}
+}
+
 func (se *session) setPaused(reason string) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
+	se.setPausedLocked(reason)
+}
+
+func (se *session) setPausedLocked(reason string) {
 	if reason != se.paused {
 		se.paused = reason
 		se.reportLocked(note{Kind: notePause, Reason: reason})
