@@ -5,8 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -29,26 +27,25 @@ type StorageUses struct {
 	last map[wire.FrameDBID]StorageUse // guarded by mu
 }
 
-// Of returns the usage of each instance, within Timeout for all of them.
+// Of returns the usage of each instance, within Timeout for all of them. It asks all at once,
+// because those that do not answer would use up the time of any that wait behind them.
 func (u *StorageUses) Of(ctx context.Context, usage func(context.Context, wire.FrameDBID) (int64, error), instances []*wire.PersistentInstance) []StorageUse {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	uses := make([]StorageUse, len(instances))
-	var queries errgroup.Group
-	queries.SetLimit(parallelQueries)
+	var queries sync.WaitGroup
 	for i, p := range instances {
 		if uses[i] = u.last[p.ID]; time.Since(uses[i].at) < storageUseTTL {
 			continue
 		}
-		queries.Go(func() error {
+		queries.Go(func() {
 			used, err := usage(ctx, p.ID)
 			uses[i] = StorageUse{ID: p.ID, Used: used, at: time.Now()}
 			if err != nil {
 				uses[i].Unreachable = wire.AsError(err).Message
 			}
-			return nil
 		})
 	}
 	queries.Wait()
