@@ -80,6 +80,29 @@ func TestBucketSpecThatIsWrongChangesNothing(t *testing.T) {
 	}
 }
 
+func TestBucketSharesNoDatabaseWithAnotherInstance(t *testing.T) {
+	a := newAPI(t)
+	a.post("/v1/storage", bucketRequest("plain", `"external": {"address": "db:1"}`)).want(t, 201)
+	a.post("/v1/storage", bucketRequest("twin", `"external": {"address": "db:1"}`)).want(t, 201)
+	a.post("/v1/storage", bucketRequest("own", `"bodies": {}, "external": {"address": "db:1", "database": "mine"}`)).want(t, 201)
+	a.do("PATCH", "/v1/storage/own", `{"external": {"address": "db:1", "fallbacks": "db:2"}}`).want(t, 200)
+	before := a.store.tables(t)
+
+	for _, c := range []struct{ method, path, body string }{
+		{"POST", "", bucketRequest("b", `"bodies": {}, "external": {"address": "db:1", "database": "`+wire.DefaultDatabase+`"}`)},
+		{"POST", "", bucketRequest("b", `"external": {"address": "db:2", "database": "mine"}`)},
+		{"PATCH", "/plain", `{"external": {"address": "db:1", "database": "mine"}}`},
+		{"PATCH", "/own", `{"external": {"address": "db:1", "database": "` + wire.DefaultDatabase + `"}}`},
+	} {
+		a.do(c.method, "/v1/storage"+c.path, c.body).refused(t, wire.CodeConflict, "external.database")
+	}
+
+	if a.store.tables(t) != before {
+		t.Error("a refused request has changed something")
+	}
+	a.post("/v1/storage", bucketRequest("b", `"external": {"address": "other:1", "database": "mine"}`)).want(t, 201)
+}
+
 func TestBucketSpecNeedsFormat6OnAllAgents(t *testing.T) {
 	a := newAPI(t, func(cfg *httpapi.Config) {
 		cfg.Features = feature.ByLevel(map[feature.Level]func() []wire.NodeName{

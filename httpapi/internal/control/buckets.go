@@ -61,6 +61,28 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 	return nil
 }
 
+// checkOwnDatabase refuses an external database that a bucket would share with another instance.
+// The bucket's removal would drop the other's tables. The stamp does not prevent that, because an
+// instance that is no bucket neither writes nor reads one.
+func checkOwnDatabase(v *state.View, id wire.FrameDBID, spec *wire.StorageSpec) error {
+	for _, other := range v.PersistentInstances() {
+		hasBucket := spec.Bodies != nil || other.Bodies != nil
+		if other.ID != id && hasBucket && isSameDatabase(spec.External, other.External) {
+			return wire.InField("external.database", wire.Errorf(wire.CodeConflict,
+				"%q uses the database %q on that server, and a bucket needs one of its own: give another", other.ID, other.External.Database))
+		}
+	}
+	return nil
+}
+
+// isSameDatabase knows a server only by the spelling of its addresses.
+func isSameDatabase(a, b *wire.ExternalStorage) bool {
+	if a == nil || b == nil || cmp.Or(a.Database, wire.DefaultDatabase) != cmp.Or(b.Database, wire.DefaultDatabase) {
+		return false
+	}
+	return slices.ContainsFunc(a.Addresses(), func(address string) bool { return slices.Contains(b.Addresses(), address) })
+}
+
 // checkStore refuses a store that this agent does not know, or cannot use.
 func (s *Service) checkStore(ctx context.Context, name string) error {
 	if s.cfg.Buckets == nil {

@@ -55,7 +55,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	if err := s.completeBucket(ctx, v, &cmd, namesDatabase); err != nil {
 		return requested, cmd, err
 	}
-	return requested, cmd, nil
+	return requested, cmd, checkOwnDatabase(v, cmd.ID, &cmd.Spec)
 }
 
 // UpdateStorage changes a spec or the password, and waits like CreateStorage.
@@ -95,6 +95,9 @@ func (s *Service) planStorageUpdate(id wire.FrameDBID, in wire.UpdateStorage) (c
 		spec := old.StorageSpec
 		in.ApplyTo(&spec)
 		err = s.checkDeployable(&old.StorageSpec, &spec)
+		if err == nil && in.External != nil {
+			err = checkOwnDatabase(s.cfg.Store.View(), id, &spec)
+		}
 	} else if in.Kubernetes != nil {
 		err = s.checkDeployable(nil, &wire.StorageSpec{Kubernetes: *in.Kubernetes})
 	}
