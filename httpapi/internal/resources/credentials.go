@@ -40,7 +40,8 @@ func (s *Service) credentialsOf(v *state.View, id wire.FrameDBID) (wire.Credenti
 		return wire.Credentials{Password: s.cfg.Password}, err
 	}
 	if p.Bodies != nil {
-		return wire.Credentials{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open: use REST or S3, or build a Go program with a newer client", id)
+		return wire.Credentials{}, wire.Errorf(wire.CodeForbidden, "%q is a bucket, whose database only agents open: use REST or S3. "+
+			"A Go program, framedb export and framedb apply need a version that knows buckets", id)
 	}
 	creds := wire.Credentials{User: wire.DefaultStorageUser, Database: wire.DefaultDatabase}
 	if e := p.External; e != nil {
