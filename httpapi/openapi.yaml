@@ -3739,6 +3739,7 @@ components:
         index: {type: integer}
         started_at: {type: string, format: date-time}
         shared_tags: {type: array, items: {$ref: '#/components/schemas/NodeTag'}, description: 'node tags on which several clusters are in use; they have no socket of their own'}
+        stores: {type: array, items: {type: string}, description: "the names in the agent's setting stores"}
         deployment: {type: string, description: "the deployment's ID, assigned at bootstrap. If it is sent as X-Framedb-Deployment, agents of other deployments reject the request (421)"}
         members:
           type: array

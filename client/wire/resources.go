@@ -308,6 +308,8 @@ type Status struct {
 	// SharedTags are the node tags on which several clusters are in use. They have
 	// no <tag>.sock; each cluster has its _<cluster>.sock.
 	SharedTags []NodeTag `json:"shared_tags,omitempty"`
+	// Stores has the names in the agent's setting stores.
+	Stores []string `json:"stores,omitempty"`
 	// CA holds the certificates of the agent's tls_ca_file, in PEM format. Clients verify
 	// Redis and Sentinel against them.
 	CA string `json:"ca,omitempty"`

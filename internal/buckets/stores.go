@@ -86,6 +86,14 @@ func (s *Stores) probe(ctx context.Context, identity string, folder *storeFolder
 	return err
 }
 
+// StoreNames returns the names of this agent's stores, sorted. A nil Service has none.
+func (s *Service) StoreNames() []string {
+	if s == nil {
+		return nil
+	}
+	return slices.Sorted(maps.Keys(s.cfg.Stores.all()))
+}
+
 // storeClient returns an error with the given code if this agent lacks the store.
 func (s *Service) storeClient(name string, code wire.Code) (*s3client.Client, error) {
 	clients := s.cfg.Stores.all()
@@ -95,7 +103,7 @@ func (s *Service) storeClient(name string, code wire.Code) (*s3client.Client, er
 
 	known := "none"
 	if len(clients) > 0 {
-		known = strings.Join(slices.Sorted(maps.Keys(clients)), ", ")
+		known = strings.Join(s.StoreNames(), ", ")
 	}
 	return nil, wire.Errorf(code, "node %s has no store %.100q; it has %s. Add the store to the setting stores of all agents, and restart them", s.cfg.Node, name, known)
 }

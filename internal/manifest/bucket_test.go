@@ -11,6 +11,8 @@ import (
 // withBuckets returns a deployment with a single bucket, one in a store, and a set on two nodes, of which one is down.
 func withBuckets() *Deployment {
 	d := &Deployment{driver: "process", members: []wire.Member{{Name: "n", Alive: true, Tags: []wire.NodeTag{"t"}}, {Name: "dead", Tags: []wire.NodeTag{"t"}}}}
+	d.stores = []string{"ceph"}
+
 	add := func(id wire.FrameDBID, bodies wire.Bodies, external *wire.ExternalStorage) {
 		bodies.Identity = "0123456789abcdef"
 		spec := wire.StorageSpec{NodeTag: "t", Exclusive: true, Bodies: &bodies, External: external}
@@ -60,6 +62,7 @@ func TestBucketChangesArePlanned(t *testing.T) {
 		"{name: set, node_tag: t}":                        "it is a set of buckets",
 		"{name: set-n, node_tag: t}":                      `it belongs to the set "set"`,
 		"{name: new, node_tag: t, node: dead}":            "is unknown, down or draining",
+		"{name: new, node_tag: t, store: chep}":           `store: the agent has no store "chep"`,
 		"{name: new, node_tag: u, each_node: true}":       "no live node",
 		"]\nstorage: [{framedb_id: one, node_tag: t}":     "bucket one has the same name",
 		"]\nclusters: [{name: set, node_tag: t}":          "bucket set has the same name",

@@ -15,6 +15,7 @@ type Deployment struct {
 	members    []wire.Member
 	nodes      []wire.Node
 	targets    []wire.BackupTarget
+	stores     []string
 	clusters   []wire.Cluster
 	storage    []wire.PersistentInstance
 	mappings   []mapping
@@ -38,7 +39,7 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Deployment{driver: status.Driver, members: status.Members, clusters: status.Clusters, storage: status.Storage}
+	d := &Deployment{driver: status.Driver, members: status.Members, stores: status.Stores, clusters: status.Clusters, storage: status.Storage}
 	if d.nodes, err = c.Nodes(ctx); err != nil {
 		return nil, err
 	}

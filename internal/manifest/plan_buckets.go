@@ -117,6 +117,9 @@ func (p *planner) checkNewBucket(b *bucket) error {
 		}
 	}
 
+	if b.Store != "" && !slices.Contains(p.live.stores, b.Store) {
+		return invalid("store", "the agent has no store %q: add it to the setting stores of all agents, and restart them", b.Store)
+	}
 	if b.Node != "" && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Name == b.Node && isUsable(m, b.NodeTag) }) {
 		return invalid("node", "%q is unknown, down or draining, or does not carry %q: give another, or omit this field", b.Node, b.NodeTag)
 	}

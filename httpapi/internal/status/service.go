@@ -24,6 +24,7 @@ type Config struct {
 	Socket         string
 	SocketDir      string
 	S3URL          string
+	Stores         []string
 	StartedAt      time.Time
 	Password       string
 	Authority      *redisdial.Authority

@@ -73,7 +73,7 @@ func (s *Service) statusOf(v *state.View, brief bool) wire.Status {
 	}
 	if !brief {
 		status.Clusters, status.Storage = web.RowsOf(v.Clusters()), web.RowsOf(v.PersistentInstances())
-		status.SharedTags = v.SharedTags()
+		status.SharedTags, status.Stores = v.SharedTags(), s.cfg.Stores
 	}
 	return status
 }
