@@ -36,6 +36,8 @@ func TestBodyThroughItsLife(t *testing.T) {
 		"ReadResumesAndRereads":          testReadResumesAndRereads,
 		"WriteWaitsOnlyBeforeItHasBegun": testWriteWaitsOnlyBeforeItHasBegun,
 		"StampKeepsOtherBucketsOut":      testStampKeepsOtherBucketsOut,
+		"FailedPutSparesItsCommit":       testFailedPutSparesABodyThatMayBeCommitted,
+		"ReadyBucketGetsNoEmptyHalf":     testReadyBucketGetsNoEmptyHalf,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
