@@ -151,7 +151,7 @@ func TestBucketSetCoversItsNodes(t *testing.T) {
 	for _, line := range []string{"bucket create archive", "storage create archive", "cluster create archive --node-tag site --replicas 1"} {
 		fx.run(line, 4, "a set of buckets has the name")
 	}
-	for _, line := range []string{"object ls archive", "object stat archive/a", "storage remove archive"} {
+	for _, line := range []string{"object ls archive", "object stat archive/a", "storage remove archive", "ingestion set gate --target archive"} {
 		fx.run(line, 2, "name one of archive-n1, archive-n2")
 	}
 

@@ -42,6 +42,9 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 			return web.Reply{}, wire.InField("directory.node", wire.Errorf(wire.CodeNotFound, "node %q is unknown", d.Node))
 		}
 	}
+	if err := checkTarget(s.cfg.Store.View(), in.Target); err != nil {
+		return web.Reply{}, err
+	}
 	if err := s.checkSubfolders(in.Directory); err != nil {
 		return web.Reply{}, err
 	}
@@ -57,6 +60,14 @@ func (s *Service) PutIngestion(c *gin.Context, in *wire.IngestionSpec) (web.Repl
 	}
 	row, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: source, Spec: *in, ModifyIndex: expected})
 	return web.Reply{Body: row}, err
+}
+
+// checkTarget refuses the name of a set of buckets, which only a recording takes. The store would call it unknown.
+func checkTarget(v *state.View, target wire.FrameDBID) error {
+	if err := control.RefuseSet(v, target); err != nil {
+		return wire.InField("target", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
+	}
+	return nil
 }
 
 // checkSubfolders refuses subfolders that an agent would drop. d may be nil.
