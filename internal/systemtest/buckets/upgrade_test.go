@@ -1,0 +1,54 @@
+package buckets
+
+import (
+	"bytes"
+	"net/http"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
+	first, last := d.Agents[0], d.Add("last")
+	first.Binary, last.Binary = released, released
+	d.StartReady()
+
+	const path = "/v1/framedbs/old/objects/a"
+	data := noisetest.Bytes("a", noiseSize)
+	first.Framedb("storage create old --node-tag site", 0)
+	_, _, err := first.Request(http.MethodPut, path, nil, bytes.NewReader(data))
+	agenttest.Must(t, err)
+
+	upgrade := func(a *agenttest.Agent) {
+		a.MustStop()
+		a.Binary = agenttest.Binary()
+		d.StartReady()
+	}
+
+	upgrade(first)
+	first.Framedb("bucket create corpus", 4, "last")
+	first.Framedb("storage create far --node-tag site --external "+first.Host+":1,"+first.Host+":2", 4, "external.fallbacks", "last")
+	first.AwaitOutput("apply --dry-run -f "+agenttest.File(t, "buckets: [{name: corpus, node_tag: site}]"), 2, "agent on last")
+
+	last.MustStop()
+	first.Framedb("bucket create corpus", 4, "last") // it may return with the release
+
+	last.Binary = agenttest.Binary()
+	d.StartReady()
+	first.AwaitOutput("bucket create corpus", 0, "ready")
+
+	polltest.Eventually(t, func() error {
+		_, got, err := last.Request(http.MethodGet, path, nil, nil)
+		if err == nil && !bytes.Equal(got, data) {
+			t.Fatalf("got %d wrong bytes from the instance of the release", len(got))
+		}
+		return err
+	})
+	last.Framedb("object cp old/a corpus/a", 0)
+	agenttest.Must(t, checkCorpus(last, "a", noiseSize))
+}
