@@ -116,3 +116,16 @@ func testReadyBucketGetsNoEmptyHalf(t *testing.T, database *mysqltest.Server) {
 	b.useNewDatabase(database)
 	wantWords(t, b.prepare(), wire.CodeUnavailable, "lost or replaced")
 }
+
+// A full disk has no room for a table.
+func testCheckCreatesNoTable(t *testing.T, database *mysqltest.Server) {
+	b := buckettest.New(t, database)
+	tables := (&inStore{t: t, Files: b.Files}).tables
+	before := tables()
+
+	_, err := buckets.Check(t.Context(), b.Catalog, b.Dir, func(wire.BackupProgress) {})
+	noError(t, err)
+	if got := tables(); got != before {
+		t.Errorf("got %d tables, want the %d from before", got, before)
+	}
+}

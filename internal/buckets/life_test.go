@@ -38,6 +38,7 @@ func TestBodyThroughItsLife(t *testing.T) {
 		"StampKeepsOtherBucketsOut":      testStampKeepsOtherBucketsOut,
 		"FailedPutSparesItsCommit":       testFailedPutSparesABodyThatMayBeCommitted,
 		"ReadyBucketGetsNoEmptyHalf":     testReadyBucketGetsNoEmptyHalf,
+		"CheckCreatesNoTable":            testCheckCreatesNoTable,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

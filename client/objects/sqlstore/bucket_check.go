@@ -106,15 +106,34 @@ func (c catalog) SavePosition(ctx context.Context, p bodies.Position) error {
 }
 
 func (c catalog) Recount(ctx context.Context) (bodies.Totals, error) {
-	hidden, err := c.b.Hidden(ctx)
-	if err != nil {
-		return bodies.Totals{}, err
-	}
-	if _, err := hidden.(*Backend).recount(ctx); err != nil {
+	if err := c.b.recountHidden(ctx); err != nil {
 		return bodies.Totals{}, err
 	}
 
 	return c.b.recount(ctx)
+}
+
+// recountHidden does not create the tables of the hidden objects, which would fail on a full disk.
+func (b *Backend) recountHidden(ctx context.Context) error {
+	var isUnused bool
+	err := b.withRetries(ctx, "recount", func(ctx context.Context) error {
+		_, err := b.db.ExecContext(ctx, "SELECT 1 FROM "+hiddenTables.metadata+" LIMIT 0")
+		if isUnused = noSuchTable(err); isUnused {
+			return nil
+		}
+		return err
+	})
+	if err != nil || isUnused {
+		return err
+	}
+
+	hidden, err := b.Hidden(ctx)
+	if err != nil {
+		return err
+	}
+
+	_, err = hidden.(*Backend).recount(ctx)
+	return err
 }
 
 // recount corrects the bytes of b's key space. Later transactions change the objects and the count
