@@ -27,6 +27,9 @@ func TestStoreIsEmptiedAfterAnOutageAndARestart(t *testing.T) {
 	a.Env = []string{"FRAMEDB_CONFIG=" + config}
 	a.StartReady()
 
+	a.Framedb("apply --dry-run -f "+agenttest.File(t, "buckets: [{name: corpus, node_tag: node-1, store: s3}]"), 0, "create bucket corpus")
+	a.Framedb("apply -f "+agenttest.File(t, "buckets: [{name: corpus, node_tag: node-1, store: s4}]"), 2, `the agent has no store "s4"`)
+
 	a.Change(http.MethodPost, "/v1/buckets?wait=2m", `{"name": "corpus", "store": "s3"}`)
 	_, _, err := a.Request(http.MethodPut, "/v1/framedbs/corpus/objects/a", nil, bytes.NewReader(noisetest.Bytes("a", 200_000)))
 	agenttest.Must(t, err)
