@@ -41,7 +41,14 @@ func (c *coordinator) inspect(ask note, all *activity) {
 	}
 
 	summary, before := c.summaryLocked(), all.Job
-	if c.key.scope == scopeOfFolder(ask.Scope, c.definition.Folder).String() && !summary.Counting {
+	isSameScope := c.key.scope == scopeOfFolder(ask.Scope, c.definition.Folder).String()
+
+	// The reason may name an object that the caller's token does not allow.
+	if summary.Paused != "" && ask.Scope.Narrow && !isSameScope {
+		summary.Paused = "workers with another token cannot go on; a token for all sources shows why"
+	}
+
+	if isSameScope && !summary.Counting {
 		all.Job, all.HasCounts = summary, true
 	}
 	all.Job.Workers = before.Workers + len(c.workers)

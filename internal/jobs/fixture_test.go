@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/jobwire"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
@@ -36,6 +37,7 @@ type fixture struct {
 	t        *testing.T
 	database *mysqltest.Server
 	files    buckettest.Files
+	config   httpapi.Config
 }
 
 // runCases gives each case a fixture. They share a database server.
@@ -46,8 +48,10 @@ func runCases(t *testing.T, cases map[string]func(*fixture)) {
 	for name, test := range cases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			api := apitest.Start(t)
-			test(&fixture{API: api, t: t, database: database, files: api.Bucket("corpus", database)})
+			fx := &fixture{t: t, database: database}
+			fx.API = apitest.StartWith(t, func(cfg *httpapi.Config) { fx.config = *cfg })
+			fx.files = fx.Bucket("corpus", database)
+			test(fx)
 		})
 	}
 }
