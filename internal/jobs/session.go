@@ -80,6 +80,8 @@ type session struct {
 	paused   string
 	progress wire.JobProgress
 	watch    watch
+
+	isProgressQueued bool
 }
 
 // lease is an object that the worker holds.

@@ -53,7 +53,12 @@ func (se *session) pauseWorker(reason string) {
 
 func (se *session) tellLocked(progress wire.JobProgress) {
 	se.progress = progress
-	se.out.push(outgoing{isProgress: true})
+
+	// A worker that does not read must not make the queue grow.
+	if !se.isProgressQueued {
+		se.isProgressQueued = true
+		se.out.push(outgoing{isProgress: true})
+	}
 }
 
 // followCoordinator serves one link, and returns why that has ended.

@@ -57,6 +57,7 @@ func (se *session) write() {
 func (se *session) writeProgress(w *bufio.Writer, told *wire.JobProgress) *wire.JobProgress {
 	se.mu.Lock()
 	progress := se.progress
+	se.isProgressQueued = false
 	se.mu.Unlock()
 
 	if told == nil || *told != progress {
