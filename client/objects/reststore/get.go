@@ -17,7 +17,11 @@ const pieceSize = 256 << 10
 // Open begins the download, so that the object keeps its version if it is replaced meanwhile.
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	res, err := b.do(ctx, http.MethodGet, key, askForStoredBytes)
-	if err != nil {
+	if errors.Is(err, wire.ErrCorrupt) {
+		// Damage in the first bytes is reported by the first read, as by the other backends. The caller
+		// still gets the metadata, unless that is what is damaged.
+		return b.OpenRange(ctx, key, objects.Range{})
+	} else if err != nil {
 		return nil, err
 	}
 
