@@ -23,17 +23,19 @@ func badNames(field string) []string {
 		return []string{"", long, "../x", "ünï", "-a", "a/b", "a b"}
 	case "group":
 		return []string{"", strings.Repeat("a", wire.MaxGroupName+1), "../x", "ünï", "-a", "~a", "a/b", "a b"}
+	case "job":
+		return []string{"", long, "../x", "ünï", "-a", "a.b", "a/b", "a b", "a\x00"}
 	case "sourceId":
 		return []string{"", long, "../x", "ünï", "-a", "a?b", "a__b", "a/b"}
 	}
 	return nil
 }
 
-// tagIsOptional are the routes that choose among a source's mappings themselves
-// when no node tag is given.
+// tagIsOptional are the routes that choose among a source's mappings, or a node for a bucket,
+// themselves when no node tag is given.
 var tagIsOptional = map[string]bool{
 	"/v1/frames/:source/decr": true, "/v1/frames/:source/retain": true, "/v1/leases/:lease": true,
-	"/v1/groups": true, "/v1/groups/:name": true, "/v1/cameras/:source": true,
+	"/v1/groups": true, "/v1/groups/:name": true, "/v1/cameras/:source": true, "/v1/buckets": true,
 }
 
 // Every name field rejects invalid names, and the error uses the client's spelling of the
@@ -72,7 +74,7 @@ func TestBadNamesInFieldsAreRejected(t *testing.T) {
 func TestBadNamesInPathsAreRejected(t *testing.T) {
 	a := newAPI(t).populate()
 	before := a.store.tables(t)
-	kinds := map[string]string{":name": "name", ":framedb_id": "framedb_id", ":source": "sourceId", ":tag": "nodeTag"}
+	kinds := map[string]string{":name": "name", ":framedb_id": "framedb_id", ":source": "sourceId", ":tag": "nodeTag", ":bucket": "framedb_id"}
 	for _, e := range endpoints() {
 		for param, kind := range kinds {
 			if !strings.Contains(e.route+"/", param+"/") || strings.HasPrefix(e.route, "/v1/frames") {
@@ -83,6 +85,9 @@ func TestBadNamesInPathsAreRejected(t *testing.T) {
 			}
 			if e.route == "/v1/groups/:name" {
 				kind = "group"
+			}
+			if strings.HasPrefix(e.route, "/v1/jobs/") && param == ":name" {
+				kind = "job"
 			}
 			for _, name := range badNames(kind) {
 				if name == "" {

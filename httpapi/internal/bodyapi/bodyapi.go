@@ -49,7 +49,11 @@ type request struct {
 // admit lets only those in who have the password of the bucket's database. Others do not learn
 // whether the bucket exists.
 func (s *Service) admit(c *gin.Context) (request, error) {
-	id := wire.FrameDBID(c.Param("framedb_id"))
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return request{}, err
+	}
+
 	bucket, found := s.cfg.View().Persistent(id)
 	if !found || bucket.Bodies == nil || s.cfg.Buckets == nil || !s.cfg.Buckets.Passwords(id).Verify(c.Request) {
 		return request{}, wire.Errorf(wire.CodeForbidden, "only agents use the files of a bucket: programs use /v1/framedbs/ID/objects")

@@ -48,7 +48,11 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 
 // Link serves the agent of a worker. That proves that it has the password of the bucket's database.
 func (s *Service) Link(c *gin.Context) (web.Reply, error) {
-	bucket := wire.FrameDBID(c.Param("framedb_id"))
+	bucket, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
 	row, found := s.cfg.View().Persistent(bucket)
 	if !found || row.Bodies == nil || s.cfg.Buckets == nil || !s.cfg.Buckets.Passwords(bucket).Verify(c.Request) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only agents use this route: workers use /v1/jobs/BUCKET/NAME/work")
