@@ -103,6 +103,10 @@ func checkAdvice(root *cobra.Command, words []string, whole bool) error {
 
 	var args []string
 	for i := 0; i < len(rest); i++ {
+		if rest[i] == "--" { // a program and its own flags follow
+			return cmd.ParseFlags(rest)
+		}
+
 		name, value, hasValue := strings.Cut(strings.TrimLeft(rest[i], "-"), "=")
 		if rest[i] == "-o" {
 			name = "output"

@@ -25,7 +25,7 @@ func listBuckets(ctx context.Context, s *session, _ []string) error {
 
 	others, err := otherInstances(ctx, s.client)
 	if len(others) > 0 {
-		s.note("S3 and framedb object also serve %s; see framedb storage list and framedb cluster list", someNames(others))
+		s.note("S3 and the object commands also serve %s; see framedb storage list and framedb cluster list", someNames(others))
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func (s *Service) BucketsNamed(c *gin.Context, name wire.FrameDBID) ([]*wire.Per
 	case !found:
 		return nil, wire.Errorf(wire.CodeNotFound, "bucket %q is unknown; framedb bucket list shows the buckets", name)
 	case row.Bodies == nil:
-		return nil, wire.Errorf(wire.CodeConflict, "persistent instance %q is not a bucket: use framedb storage", name)
+		return nil, wire.Errorf(wire.CodeConflict, "persistent instance %q is not a bucket: framedb storage --help lists its commands", name)
 	}
 	return []*wire.PersistentInstance{row}, nil
 }
