@@ -190,6 +190,9 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	}
 	defer room.Release()
 	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(web.NewUpload(c.Writer, c.Request)), opts)
+	if errors.Is(err, wire.ErrDiskFull) || errors.Is(err, wire.ErrUnavailable) {
+		web.DiscardUpload(c.Writer, c.Request)
+	}
 	return objectStored(c, info, err)
 }
 

@@ -119,6 +119,24 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Limits of DiscardUpload.
+const (
+	maxDiscarded   = 8 << 20
+	discardTimeout = 10 * time.Second
+)
+
+// DiscardUpload reads the rest of a short upload that is refused. Closing a connection with unread
+// bytes resets it, and a client that is still sending would see that instead of the reason. A client
+// that has asked before it sends needs no such care.
+func DiscardUpload(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength <= 0 || r.ContentLength > maxDiscarded || r.Header["Expect"] != nil {
+		return
+	}
+
+	http.NewResponseController(Unwrap(w)).SetReadDeadline(time.Now().Add(discardTimeout))
+	io.Copy(io.Discard, r.Body)
+}
+
 // sender writes the body of a GET and calls begin before the first bytes.
 type sender struct {
 	w         http.ResponseWriter
