@@ -78,6 +78,7 @@ func checkAlerts(t *testing.T, metrics string) {
 	}
 	metrics += "# TYPE framedb_tls_certificate_expires_seconds gauge\n# TYPE framedb_redis_tls_certificate_expires_seconds gauge" // only with TLS
 	metrics += "\n# TYPE framedb_job_paused gauge\n"                                                                              // only while a job runs; see the package jobs
+	metrics += "# TYPE framedb_bucket_damaged_objects gauge\n"                                                                    // only with a bucket; see the package buckets
 	rules := file.Groups[0].Rules
 	if n := strings.Count(string(runbook), "\n## FrameDB"); n != len(rules) {
 		t.Errorf("%d runbook entries for %d alerts", n, len(rules))
