@@ -55,8 +55,8 @@ func TestAgentStartsAndStopsInOrder(t *testing.T) {
 	p := agenttest.Start(t, agenttest.DebugLog, "FRAMEDB_LOG_FORMAT=json")
 	p.MustStop()
 	want := []string{"data directory", "TCP listener", "unix listener", "process driver", "Sentinel connections",
-		"Raft store", "objects", "last segments", "disk space", "backup targets", "shared memory", "ingest", "consumers", "gossip",
-		"connections for placement", "actors", "REST API"}
+		"Raft store", "buckets", "objects", "last segments", "disk space", "object cache", "bucket monitor", "backup targets",
+		"shared memory", "ingest", "consumers", "gossip", "connections for placement", "actors", "database addresses", "REST API"}
 	if got := loggedComponents(p, "started"); !slices.Equal(got, want) {
 		t.Errorf("started in the order\n%v, want\n%v", got, want)
 	}
