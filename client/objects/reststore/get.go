@@ -18,9 +18,7 @@ const pieceSize = 256 << 10
 func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, error) {
 	res, err := b.do(ctx, http.MethodGet, key, askForStoredBytes)
 	if errors.Is(err, wire.ErrCorrupt) {
-		// Damage in the first bytes is reported by the first read, as by the other backends. The caller
-		// still gets the metadata, unless that is what is damaged.
-		return b.OpenRange(ctx, key, objects.Range{})
+		return b.openDamaged(ctx, key, err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -31,6 +29,16 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 		return nil, err
 	}
 	return &object{b: b, info: info, end: info.Size, body: res.Body}, nil
+}
+
+// openDamaged lets the first read report damage in the first bytes, as the other backends do. The
+// caller still gets the metadata, if that can be read.
+func (b *Backend) openDamaged(ctx context.Context, key objects.Key, damage error) (objects.Object, error) {
+	info, err := b.Stat(ctx, key)
+	if err != nil {
+		return nil, damage
+	}
+	return &object{b: b, info: info, end: info.Size, damage: damage}, nil
 }
 
 // askForStoredBytes keeps net/http from decompressing an object that is stored compressed.
@@ -55,6 +63,8 @@ type object struct {
 	body io.ReadCloser // nil unless a download is in progress
 	buf  []byte
 	idle int // consecutive reads without data
+
+	damage error // what each read returns, if it is not nil
 }
 
 func (o *object) Info() objects.Info { return o.info }
@@ -72,6 +82,9 @@ func (o *object) Section(off, n int64) {
 const maxIdle = 3
 
 func (o *object) Next(ctx context.Context) ([]byte, error) {
+	if o.damage != nil {
+		return nil, o.damage
+	}
 	if o.buf == nil {
 		o.buf = make([]byte, min(pieceSize, o.info.Size))
 	}
