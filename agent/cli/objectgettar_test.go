@@ -100,7 +100,7 @@ func TestObjectGetReadsAFolderFromTars(t *testing.T) {
 		},
 		"damaged": {
 			proxy:   &tarProxy{before: func() { rdb.HSet(t.Context(), "framedb:object:damaged/1/0", "size", "?") }},
-			missing: "1/0", stderr: "hot/damaged/1/0: ", tars: 2, singles: 2, sent: count - 1,
+			missing: "1/0", stderr: "hot/damaged/1/0: ", tars: 2, singles: 1, sent: count - 1,
 		},
 	} {
 		t.Run(label, func(t *testing.T) {

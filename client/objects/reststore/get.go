@@ -34,7 +34,13 @@ func (b *Backend) Open(ctx context.Context, key objects.Key) (objects.Object, er
 // openDamaged lets the first read report damage in the first bytes, as the other backends do. The
 // caller still gets the metadata, if that can be read.
 func (b *Backend) openDamaged(ctx context.Context, key objects.Key, damage error) (objects.Object, error) {
-	info, err := b.Stat(ctx, key)
+	res, err := b.do(ctx, http.MethodHead, key, nil) // Stat would ask again for a reason that is known
+	if err != nil {
+		return nil, damage
+	}
+	res.Body.Close()
+
+	info, err := infoOf(key, res)
 	if err != nil {
 		return nil, damage
 	}
