@@ -58,7 +58,8 @@ func designPages(t *testing.T) (pages []string) {
 func TestManualHasNoDeadLinks(t *testing.T) {
 	t.Parallel()
 	pages, _ := filepath.Glob("../../docs/*.md")
-	pages = append(pages, designPages(t)...)
+	details, _ := filepath.Glob("../../docs/details/*.md")
+	pages = slices.Concat(pages, details, designPages(t))
 	for _, page := range append(pages, "../../README.md", "../../.github/SECURITY.md", "../../.github/CONTRIBUTING.md") {
 		for _, link := range markdownLink.FindAllStringSubmatch(readPage(t, page), -1) {
 			file, anchor, _ := strings.Cut(link[1], "#")

@@ -16,8 +16,10 @@ Comments of the form `<!-- test: WORD ARGUMENT -->` steer the run. The first thr
     poll            Repeat each command until its output matches.
     vary REGEX      Where REGEX matches the shown output, accept any word. If the match has a space, accept any text.
     exit CODE       Expect this exit code from the last command.
-    run COMMAND     Run a command that the reader does not see.
+    run COMMAND     Check something with a command that the reader does not see.
     until COMMAND   Repeat such a command until it succeeds.
+
+The last two must not give the test what the reader lacks. So they run in a subshell, and can set no variable.
 
 With FRAMEDB_TEST_TRANSCRIPT=1, each command is printed with its real output, and the page goes on after a mismatch.
 """
@@ -109,7 +111,7 @@ def steps_of(page: str) -> Iterator[Step]:
     options: dict[str, list[str]] = {}
     for word, argument, language, body in COMMENT_OR_FENCE.findall(page):
         if word in ("run", "until"):
-            yield Step(argument, poll=word == "until")
+            yield Step(f"({argument})", poll=word == "until")
         elif word:
             assert word in ("poll", "vary", "exit"), f"unknown comment: test: {word}"
             options.setdefault(word, []).append(argument)

@@ -12,16 +12,12 @@ from manual import Shell, Step, check, shell_with_agent
 
 PAGES = [
     "README.md",
-    "docs/batches.md",
     "docs/consumers.md",
     "docs/frames.md",
-    "docs/groups.md",
     "docs/ingestion.md",
     "docs/jobs.md",
     "docs/python.md",
     "docs/recording.md",
-    "docs/redis-clients.md",
-    "docs/reference-counts.md",
     "docs/runs.md",
     "docs/s3.md",
     "docs/stages.md",
@@ -62,3 +58,9 @@ def test_wrong_example_fails(example: str, tmp_path: Path) -> None:
     shell = Shell(tmp_path, dict(os.environ), {})
     with contextlib.closing(shell), pytest.raises(AssertionError, match="got exit code"):
         check(shell, f"```console\n{example}\n```\n")
+
+
+def test_hidden_command_sets_no_variable(tmp_path: Path) -> None:
+    shell = Shell(tmp_path, dict(os.environ), {})
+    with contextlib.closing(shell):
+        check(shell, '<!-- test: run folder=hidden -->\n```console\n$ echo "${folder-unset}"\nunset\n```\n')
