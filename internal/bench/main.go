@@ -9,6 +9,8 @@
 //
 // Each group starts its own agents and servers in temporary directories. The exit code
 // is 1 if a measurement could not run; missed goals do not change it.
+//
+// DESIGN.md has the method of each measurement.
 package main
 
 import (
