@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/demand"
+	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -57,21 +58,23 @@ var errNoRoom = errors.New("frames are dropped, because ingest_memory_bytes is f
 type cameraFetcher struct {
 	*Fetcher
 	log        *slog.Logger
-	backlog    chan video.Frame
-	unrecorded atomic.Bool // the recorder has refused the current connection
-	frameTimes []time.Time // the times of the frames in rateWindow
-	damagedAt  time.Time   // guarded by mu: the latest decoding error
+	backlog    chan cameraFrame
+	unrecorded atomic.Bool    // the recorder has refused the current connection
+	frameTimes []time.Time    // the times of the frames in rateWindow
+	missed     groupstore.Gap // since the latest frame that entered the backlog
+	damagedAt  time.Time      // guarded by mu: the latest decoding error
 
 	gate demand.Gate
 	// Only store uses these:
-	sessions []string  // that may get the next frame
-	demandAt time.Time // when they were last asked for
+	sessions []string                      // that may get the next frame
+	demandAt time.Time                     // when they were last asked for
+	gaps     map[TargetName]groupstore.Gap // that are not reported yet
 }
 
 // runCamera returns when ctx has ended and ffmpeg is gone.
 func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 	in := f.Input.Camera
-	c := &cameraFetcher{Fetcher: f, log: log.With("camera", in.Address.String()), backlog: make(chan video.Frame, cameraBacklog)}
+	c := &cameraFetcher{Fetcher: f, log: log.With("camera", in.Address.String()), backlog: make(chan cameraFrame, cameraBacklog)}
 	c.gate.Consumers = f.Consumers
 	camera := &video.Camera{
 		Address: in.Address, CA: in.CA, RecordOnly: in.Record.Only, Deliver: c.deliver, Failed: c.failed, Record: c.record,
@@ -149,6 +152,7 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	begins := c.frameTimes == nil
 	if begins {
 		c.log.Info("the camera is streaming", "size", size)
+		c.missed.Restarted = true
 	}
 	for len(c.frameTimes) > 1 && f.Time.Sub(c.frameTimes[0]) > rateWindow {
 		c.frameTimes = c.frameTimes[1:]
@@ -174,12 +178,13 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	switch {
 	case c.Input.Camera.Record.Only:
 	case f.Damaged:
-		c.finished(1, nil)
+		c.drop(1, nil)
 	case (f.Pictures == nil && !f.Skipped) || len(c.backlog) == cap(c.backlog):
 		f.Release()
-		c.finished(1, errNoRoom)
+		c.drop(1, errNoRoom)
 	default:
-		c.backlog <- f
+		c.backlog <- cameraFrame{f, c.missed}
+		c.missed = groupstore.Gap{}
 	}
 }
 
@@ -213,7 +218,7 @@ func (c *cameraFetcher) finished(dropped int, cause error) {
 // store ingests the backlog until it is closed.
 func (c *cameraFetcher) store(ctx context.Context) {
 	for first := range c.backlog {
-		batch := []video.Frame{first}
+		batch := []cameraFrame{first}
 		for range len(c.backlog) {
 			batch = append(batch, <-c.backlog)
 		}
@@ -221,10 +226,12 @@ func (c *cameraFetcher) store(ctx context.Context) {
 		// Skipped frames are counted in their place, so that the next stored one reports them.
 		for len(batch) > 0 {
 			n := 1
-			for n < len(batch) && batch[n].Skipped == batch[0].Skipped {
+			for n < len(batch) && batch[n].Skipped == batch[0].Skipped && batch[n].gap == (groupstore.Gap{}) {
 				n++
 			}
 
+			c.addGap(batch[0].gap)
+			c.reportGaps(ctx)
 			if batch[0].Skipped {
 				c.countSkipped(ctx, n)
 			} else {
@@ -236,7 +243,7 @@ func (c *cameraFetcher) store(ctx context.Context) {
 	}
 }
 
-func (c *cameraFetcher) storeBatch(ctx context.Context, batch []video.Frame) {
+func (c *cameraFetcher) storeBatch(ctx context.Context, batch []cameraFrame) {
 	raw := c.Input.Camera.Pixels == wire.PixelsBGR24
 	var grant *Grant
 	frames := make([]ingest.Frame, len(batch))
@@ -257,9 +264,9 @@ func (c *cameraFetcher) storeBatch(ctx context.Context, batch []video.Frame) {
 	switch {
 	case ctx.Err() != nil: // the service finishes what it has accepted
 	case err != nil:
-		c.finished(len(frames), err)
+		c.storeFailed(len(frames), err)
 	case len(failed) > 0:
-		c.finished(len(failed), failed[0].Error)
+		c.storeFailed(len(failed), failed[0].Error)
 	default:
 		c.finished(0, nil)
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // demandInterval is how often a camera that skips nothing asks whether it may. It also bounds
@@ -42,7 +43,7 @@ func (c *cameraFetcher) countSkipped(ctx context.Context, n int) {
 	if err == nil {
 		c.update(func(s *FetchStatus) { s.Camera.Skipped += int64(n) })
 	} else if ctx.Err() == nil {
-		c.finished(n, err)
+		c.storeFailed(n, err)
 	}
 }
 
@@ -60,10 +61,13 @@ func (c *cameraFetcher) skip(ctx context.Context, n int, timeout time.Duration) 
 
 	allowed := false
 	route, err := c.Service.cfg.Router.Route(c.Source)
-	if to, ok := route.skipper(); ok && (route.Settings.OnDemand || n > 0) {
+	to, canSkip := route.skipper()
+	if !canSkip { // the route has changed since the gate was told
+		c.addGap(groupstore.Gap{Dropped: int64(n)})
+	} else if route.Settings.OnDemand || n > 0 {
 		c.sessions, allowed, err = to.Skip(ctx, c.Source, n, c.sessions)
 	}
-	if allowed {
+	if canSkip && err == nil {
 		c.Service.skipNumbers(c.Source, n)
 	}
 

@@ -52,6 +52,8 @@ type Target struct {
 	// BackPressure is true if the metadata enable back-pressure messages. It is opt-in
 	// because, by default, writers of the first FrameDB exit when they receive such a message.
 	BackPressure bool
+	// MayHaveMoved is true if the mapping has changed after the source's ingestion settings.
+	MayHaveMoved bool
 	// Storage is true for a persistent instance, which is durable and has no reference counts.
 	Storage bool
 	// Replicas is the configured number of replicas of a cluster. A call that asks for more is

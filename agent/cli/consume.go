@@ -115,7 +115,7 @@ func (s *session) consume(ctx context.Context, o consumeFlags) error {
 			return err
 		}
 		if frame.Restarted {
-			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: the group has restarted, or its source has lost a cluster: frames before %s may be missing\n", frame.ID)
+			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: the group has restarted, or its source was interrupted: frames before %s may be missing\n", frame.ID)
 		}
 		if frame.Dropped > 0 && (consumer.KeepLast() > 1 || o.options.UntilEnd) { // otherwise it asks for the newest frame only
 			fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: frames dropped before %s: %d\n", frame.ID, frame.Dropped)

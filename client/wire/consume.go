@@ -302,14 +302,14 @@ type ConsumedFrame struct {
 	// frame is counted in only one delivered frame, so the counts can be summed. If this frame
 	// is returned to the group, its count is added to the source's next delivery.
 	Dropped int64 `json:"dropped,omitempty"`
-	// DroppedBefore is like Dropped, for the origin's frames that earlier stages have missed. It
-	// does not count those that a stage chose not to forward.
+	// DroppedBefore is like Dropped, for the origin's frames that earlier stages or its camera have
+	// missed. It does not count those that a stage chose not to forward.
 	DroppedBefore int64 `json:"dropped_before,omitempty"`
 	// Deliveries counts the deliveries of this frame to the group, including this one.
 	Deliveries int `json:"deliveries"`
 	// Restarted marks a source's first frame after the group had ended or was lost with its
-	// cluster's data, or after that happened to an earlier stage. It is repeated until a frame
-	// that has it is acknowledged.
+	// cluster's data, or after that happened to an earlier stage. It also marks the first frame
+	// after a camera has connected again. It is repeated until a frame that has it is acknowledged.
 	Restarted bool  `json:"restarted,omitempty"`
 	Length    int64 `json:"length"` // of the data, in bytes
 	// Memory locates the data in shared memory, where it is valid until the frame is

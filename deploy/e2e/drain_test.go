@@ -214,7 +214,7 @@ func (s *site) removeClusters() {
 	}
 }
 
-// startConsumer reads all cameras until the test ends. It must be told of no gap.
+// startConsumer reads all cameras until the test ends. Its group must drop nothing.
 func (s *site) startConsumer() {
 	ctx := s.t.Context()
 	consumer, err := s.agents[0].Consume(ctx, client.Consume{Group: "gates", Sources: []string{"gate-*"}, KeepLast: 10_000})
@@ -233,8 +233,8 @@ func (s *site) startConsumer() {
 				}
 				return
 			}
-			if frame.Dropped > 0 || frame.Restarted {
-				s.t.Errorf("got %+v, want a frame without a gap before it", frame.ConsumedFrame)
+			if frame.Dropped > 0 {
+				s.t.Errorf("got %+v, want no dropped frame before it", frame.ConsumedFrame)
 			}
 
 			s.mu.Lock()

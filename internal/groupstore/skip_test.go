@@ -3,6 +3,8 @@ package groupstore_test
 import (
 	"slices"
 	"testing"
+
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 func wantWritten(t *testing.T, c *cluster, want int64) {
@@ -39,7 +41,7 @@ func TestSkipIsRefusedIfSomebodyNeedsEachFrame(t *testing.T) {
 	_, c := single(t)
 	refused := func(reason string) {
 		t.Helper()
-		if _, allowed, err := c.Skip(t.Context(), source, 1, nil); allowed || err != nil {
+		if _, allowed, err := c.Skip(t.Context(), source, 0, nil); allowed || err != nil {
 			t.Errorf("%s: got %v, %v; want a refusal", reason, allowed, err)
 		}
 	}
@@ -75,4 +77,47 @@ func TestSkipIsRefusedDuringARunOrAMove(t *testing.T) {
 		}
 		must(t, rdb.Do(t.Context(), "DEL", command[1]).Err())
 	}
+}
+
+func TestSkipCountsFramesForAGroupThatTheCameraDidNotKnow(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	queueing := consume(t, c, "g", "A", 10, source)
+	write(t, c, source, 1)
+
+	if _, allowed, err := c.Skip(t.Context(), source, 3, []string{queueing.Session}); allowed || err != nil {
+		t.Fatalf("got %v, %v; want a refusal", allowed, err)
+	}
+	wantCounters(t, c, "g", counters{Dropped: 3, Waiting: 1})
+	wantWritten(t, c, 4)
+}
+
+func TestGapOfAWriterIsReportedByItsNextFrame(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	reader, recorder := consume(t, c, "g", "A", 10, source), consume(t, c, "recorder", "B", 10, source)
+
+	must(t, c.ReportGap(t.Context(), source, groupstore.Gap{Restarted: true}, "recorder"))
+	write(t, c, source, 1)
+	must(t, c.ReportGap(t.Context(), source, groupstore.Gap{Dropped: 2, Restarted: true}, "recorder"))
+	write(t, c, source, 2, 3)
+
+	wantGap(t, wantNext(t, c, reader, 1, 0), 0, false) // nothing is missing before the first frame
+	second := wantNext(t, c, reader, 2, 0)
+	wantGap(t, second, 2, true)
+	acknowledge(t, c, reader, []groupstore.Mark{second.Mark})
+	wantGap(t, wantNext(t, c, reader, 3, 0), 0, false)
+
+	wantNext(t, c, recorder, 1, 0)
+	wantGap(t, wantNext(t, c, recorder, 2, 0), 0, false)
+}
+
+func TestGapIsReportedByTheFirstFrameAfterAMove(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	reader := consume(t, c, "g", "A", 1, source)
+
+	must(t, c.ReportGap(t.Context(), source, groupstore.Gap{Restarted: true, MayHaveMoved: true}, ""))
+	write(t, c, source, 1, 2)
+	wantGap(t, wantNext(t, c, reader, 2, 1), 0, true)
 }

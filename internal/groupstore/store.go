@@ -26,9 +26,9 @@ var Library = newLibrary()
 func newLibrary() *redismaster.Library {
 	l := &redismaster.Library{
 		Name: "framedb_groups", Version: "12", Table: "callbacks",
-		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + skipScript + timesScript + memberScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
+		Script: framekeys.Script + groupScript + patternsScript + gapsScript + resultsScript + deliverScript + pushScript + timesScript + memberScript + skipScript + runEndScript + awaitedScript + jobScript + returnedScript + runPaceScript + runScript + sourceScript + moveScript + forwardScript + orderScript + planScript,
 		Functions: []redismaster.Function{FnAnnounce, fnJoin, FnAdopt, fnAwait, fnRevoke, fnAck, fnNack, fnForward, fnTendOrder, fnNoteTimes, fnTimes,
-			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip,
+			fnLeave, fnExpire, fnEnd, fnAssign, fnList, fnRelieve, fnSkip, fnGap,
 			fnTrimResults, fnSources, fnHistory, fnExport, fnImport, fnRetire, fnRecord,
 			fnSubscribe, fnImpose, fnClaim, fnNeglect, fnClose, fnRemove, fnBacklogs, fnMissed, fnPosition,
 			fnHold, fnOpen, fnReported, fnRun, fnRunListed, fnTendRuns, fnWitness, fnPass, fnSilence, fnRunBacklog, fnOldest},

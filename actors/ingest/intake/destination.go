@@ -11,6 +11,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/recording"
 )
 
 // destination lets the writer of one cluster or persistent instance crash alone. After a
@@ -107,6 +109,12 @@ func (d *clusterDestination) RunBacklog(ctx context.Context, source wire.SourceI
 // Skip counts the frames of a camera that no consumer has waited for.
 func (d *clusterDestination) Skip(ctx context.Context, source wire.SourceID, n int, busy []string) ([]string, bool, error) {
 	return clusterpool.Groups(d.cluster).Skip(ctx, source, n, busy)
+}
+
+// ReportGap tells a camera's groups what it has missed. The recorder's group is left out: it would
+// blame the cluster, and a recording shows such a gap by its times.
+func (d *clusterDestination) ReportGap(ctx context.Context, source wire.SourceID, gap groupstore.Gap) error {
+	return clusterpool.Groups(d.cluster).ReportGap(ctx, source, gap, recording.Group(source))
 }
 
 // Publish implements ingest.Messenger.

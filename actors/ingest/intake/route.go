@@ -69,6 +69,9 @@ func (ds *destinations) targetLocked(v *state.View, m *wire.Mapping) (ingest.Tar
 		t.RefCount = &fields.RefCount
 	}
 	t.Groups, t.Local, t.BackPressure = fields.Groups, fields.Local, fields.BackPressure
+	if row, found := v.Ingestion(m.Source); found {
+		t.MayHaveMoved = m.ModifyIndex > row.ModifyIndex
+	}
 	if c, found := v.Cluster(m.Cluster); found {
 		t.Replicas = int(c.Replicas) - 1
 	}

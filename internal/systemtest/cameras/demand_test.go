@@ -73,10 +73,22 @@ func TestCameraOnDemandCountsWhatItSkips(t *testing.T) {
 	})
 
 	queueing := consume(10000)
-	for range 10 {
-		if _, dropped := queueing(); dropped != 0 {
-			t.Errorf("got %d dropped frames in a group that queues, want none", dropped)
+	var first, last, reported int64
+	for i := range 30 {
+		number, dropped := queueing()
+		if i == 0 {
+			first = number
 		}
+		last, reported = number, reported+dropped
+	}
+	if missing := last - first + 1 - 30; reported < missing {
+		t.Errorf("got %d dropped frames in a new group that queues, want at least the %d that are missing", reported, missing)
+	}
+
+	skipped := awaitCamera(t, api, "its status", func(wire.CameraStatus) bool { return true })
+	later := awaitCamera(t, api, "further frames", func(s wire.CameraStatus) bool { return s.Frames >= skipped.Frames+10 })
+	if later.Skipped != skipped.Skipped {
+		t.Errorf("got %d skipped frames beside a group that queues, want none", later.Skipped-skipped.Skipped)
 	}
 }
 
