@@ -23,7 +23,8 @@ import (
 //
 //	framedb cluster create cameras
 //	framedb source map camera-001 --groups --ref-count 1
-//	framedb storage create archive
+//	framedb bucket create archive
+//	framedb recording start --stage segmenter --to archive
 
 // This example writes a frame, reads it on the same node and releases it.
 func Example() {
@@ -196,7 +197,7 @@ func ExampleFrameDB_ViewFrames() {
 	}
 }
 
-// This example stores an object in the persistent instance "archive" and reads it back.
+// This example stores an object in the bucket "archive" and reads it back.
 func ExampleClient_Objects() {
 	ctx := context.Background()
 	db, err := client.Open(ctx, client.Config{})

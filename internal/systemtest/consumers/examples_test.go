@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 // TestClientExamplesRun runs the Example functions of package client against an agent that is
@@ -22,7 +24,8 @@ func TestClientExamplesRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program, names := buildExamples(t, string(source))
+	camera := videotest.NewCamera(t, videotest.Spec{Frames: 250}, "")
+	program, names := buildExamples(t, camera.URL())
 	agent := agenttest.Start(t)
 	command := func(name string, args ...string) *exec.Cmd { return agent.Command(t.Context(), name, args...) }
 	run := func(name string, args ...string) string {
@@ -36,20 +39,34 @@ func TestClientExamplesRun(t *testing.T) {
 		run(agenttest.Binary(), strings.Fields(line[1])...)
 	}
 
-	const consume = "ExampleFrameDB_Consume"
+	const consume, results = "ExampleFrameDB_Consume", "ExampleRecording_Results"
 	want := map[string]string{
 		"Example": "6\n", "ExampleFrameDB_PutFrame": "stored in cameras\n", "ExampleFrameDB_StoreOnce": "duplicate: false\nduplicate: true\n",
 		"ExampleClient_Ingest": "camera-001.* durable\n", "ExampleClient_IngestStream": "",
 		"ExampleFrameDB_ViewFrames": "(12 bytes|the frame was deleted, or never written)\n", "ExampleClient_Objects": "person\ncar\n",
+		"ExampleClient_CreateBucket": "docs/cat.txt has 14 bytes\n",
+		"ExampleClient_LocalObject":  "the cat sleeps\n",
+		"ExampleClient_Job":          "docs/cat.txt has 3 words\n",
+		"ExampleClient_AddCamera":    "gate is streaming\n",
+		"ExampleFrame_ForwardData":   "segmenter.gate has a mask of 230400 bytes\n",
 	}
 	for _, name := range names {
-		if name == consume {
+		if name == consume || name == results {
 			continue
 		}
 		if got := run(program, name); !regexp.MustCompile("^" + want[name] + "$").MatchString(got) {
 			t.Errorf("%s prints %q, want %q", name, got, want[name])
 		}
 	}
+
+	// The stage's result is stored some time after it was forwarded.
+	polltest.Eventually(t, func() error {
+		out, err := command(program, results).CombinedOutput()
+		if err != nil || !strings.HasPrefix(string(out), "a person at gate at ") {
+			return fmt.Errorf("%s: got %q, %v; want the forwarded result", results, out, err)
+		}
+		return nil
+	})
 
 	run(agenttest.Binary(), "group", "create", "detector", "camera-*")
 	run(program, "ExampleClient_Ingest")
@@ -70,19 +87,44 @@ func TestClientExamplesRun(t *testing.T) {
 	}
 }
 
-// buildExamples turns a file of examples into a program that runs the one that its argument names.
-func buildExamples(t *testing.T, source string) (program string, names []string) {
+// buildExamples turns the client's examples into a program that runs the one that its argument names.
+// The camera of the examples becomes the one at cameraURL.
+func buildExamples(t *testing.T, cameraURL string) (program string, names []string) {
 	t.Helper()
-	main := "\nfunc main() {\nswitch os.Args[1] {\n"
-	for _, found := range regexp.MustCompile(`(?m)^func (Example\w*)`).FindAllStringSubmatch(source, -1) {
-		names = append(names, found[1])
-		main += fmt.Sprintf("case %q: %[1]s()\n", found[1])
-	}
-	program = filepath.Join(t.TempDir(), "examples")
-	if err := os.WriteFile(program+".go", []byte(strings.Replace(source, "package client_test", "package main", 1)+main+"}}\n"), 0o600); err != nil {
+	paths, err := filepath.Glob("../../../client/*example_test.go")
+	if err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("go", "build", "-o", program, program+".go")
+
+	dir := t.TempDir()
+	program = filepath.Join(dir, "examples")
+	build := exec.Command("go", "build", "-o", program)
+	add := func(name, source string) {
+		file := filepath.Join(dir, name+".go")
+		if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		build.Args = append(build.Args, file)
+	}
+
+	cases := ""
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		source := strings.Replace(string(text), "package client_test", "package main", 1)
+		source = regexp.MustCompile(`rtsp://[^"]+`).ReplaceAllLiteralString(source, cameraURL)
+		add(strings.TrimSuffix(filepath.Base(path), "_test.go"), source)
+
+		for _, found := range regexp.MustCompile(`(?m)^func (Example\w*)`).FindAllStringSubmatch(source, -1) {
+			names = append(names, found[1])
+			cases += fmt.Sprintf("case %q: %[1]s()\n", found[1])
+		}
+	}
+	add("main", "package main\nimport \"os\"\nfunc main() {\nswitch os.Args[1] {\n"+cases+"}}\n")
+
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -1,0 +1,64 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// This example creates the bucket "corpus" on the agent's node, and stores a text in it.
+func ExampleClient_CreateBucket() {
+	ctx := context.Background()
+	c, err := client.New(client.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+
+	// The call returns as soon as the bucket is ready.
+	_, err = c.CreateBucket(ctx, wire.CreateBucket{Name: "corpus", Size: "10Gi"}, 5*time.Minute)
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	corpus, err := c.Objects(ctx, "corpus")
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	text := strings.NewReader("the cat sleeps")
+	info, err := corpus.Put(ctx, "docs/cat.txt", text, objects.PutOptions{ContentType: "text/plain"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(info.Key, "has", info.Size, "bytes")
+}
+
+// This example gets an object as a file, for a library that wants a path. On the bucket's node, a
+// large object is not copied.
+func ExampleClient_LocalObject() {
+	c, err := client.New(client.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+
+	object, err := c.LocalObject(context.Background(), "corpus", "docs/cat.txt", client.LocalOptions{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer object.Close() // the path is valid until then
+
+	text, err := os.ReadFile(object.Path)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(string(text))
+}
