@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs the last commit in the two ways that need no checkout, and runs the tutorial with each.
+# Installs the last commit in the two ways that need no checkout, and runs the main job with each:
+# the README's job on a bucket, and the tutorial.
 # It unpacks the .deb into a temporary directory, so it needs no root and starts no service.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -11,16 +12,18 @@ git clone --quiet . "$work/clone"
 cd "$work/clone"
 version=$(deploy/version.sh)
 
-# tutorial BINARY REQUIREMENT runs the tutorial with this binary, and this package in a new environment.
-tutorial() {
+# main_job BINARY REQUIREMENT runs both pages with this binary, and this package in a new environment.
+main_job() {
   python3 -m venv --clear "$work/venv"
   "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "$2"
-  FRAMEDB_TEST_BINARY=$1 "$work/venv/bin/python" client/python/tests/manual.py docs/tutorial.md
+  for page in README.md docs/tutorial.md; do
+    FRAMEDB_TEST_BINARY=$1 "$work/venv/bin/python" client/python/tests/manual.py "$page"
+  done
 }
 
 echo "go install, and pip from a git URL:"
 GOBIN=$work/go go install ./agent/cmd/framedb
-tutorial "$work/go/framedb" "framedb[images] @ git+file://localhost$work/clone#subdirectory=client/python"
+main_job "$work/go/framedb" "framedb[images] @ git+file://localhost$work/clone#subdirectory=client/python"
 
 echo "The .deb and the wheel:"
 deploy/build.sh "$version" "$work/framedb"
@@ -28,4 +31,4 @@ deploy/package/deb.sh "$version" "$(go env GOARCH)" "$work/framedb" "$work"
 dpkg-deb --extract "$work"/framedb_*.deb "$work/deb"
 "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work" ./client/python
 wheels=("$work"/framedb-*.whl)
-tutorial "$work/deb/usr/bin/framedb" "${wheels[0]}[images]"
+main_job "$work/deb/usr/bin/framedb" "${wheels[0]}[images]"
