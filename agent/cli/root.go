@@ -12,11 +12,20 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-const rootHelp = `FrameDB decodes cameras and video files once, and hands the frames to the programs
-that run your models. A program can be a stage, which passes each frame on with its
-results. Live frames stay in memory; recordings and files go into buckets on disk.
+const rootHelp = `FrameDB stores large files on the machines where your models process them, and hands
+the pictures of live cameras to your programs. First start its server, the agent:
 
   framedb agent --dev
+
+A bucket keeps files on disk. A job runs your program on each, and stores the results:
+
+  framedb bucket create corpus
+  framedb object put corpus/texts/ ./texts
+  framedb job run corpus/texts/ words --content-type application/json -- wc -w
+  framedb job results corpus words
+
+A camera is decoded once for all programs. Its frames stay in memory:
+
   framedb camera add gate rtsp://192.0.2.7/main
   framedb consume gate --jpeg --count 1 > now.jpg
 
@@ -42,7 +51,7 @@ func NewRoot(version string) *cobra.Command {
 func newRoot(a *app, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "framedb",
-		Short:         "Hand the frames of cameras and videos to your models",
+		Short:         "Run your models on stored files and live cameras",
 		Long:          rootHelp,
 		Version:       version,
 		SilenceErrors: true,

@@ -29,7 +29,9 @@ fi
 
 addr="unix://$data/agent.sock"
 status=0 SECONDS=0
-echo "Running the demo:"
+echo "The demo's first half, a job on stored files:"
+FRAMEDB_ADDR=$addr deploy/dev/demo-job.sh || status=$?
+printf "\nThe demo's second half, the frames of a camera:\n"
 bin/framedb demo --addr "$addr" "$@" || status=$?
 if ((status == 0)); then echo "The demo has passed in $SECONDS s"; else echo "The demo has FAILED after $SECONDS s"; fi
 cat <<EOF
@@ -44,7 +46,7 @@ EOF
 s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
 [[ -z $s3_url ]] || cat <<EOF
 
-Each instance is also an S3 bucket (docs/s3.md). These lines point the AWS CLI at the agent:
+S3 clients can read and write the buckets too (docs/s3.md). These lines point the AWS CLI at the agent:
 
     export AWS_ENDPOINT_URL=$s3_url AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
     aws s3 ls
