@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"net/http"
 	"net/http/cookiejar"
@@ -78,11 +77,10 @@ func (c *Camera) pumpJPEGs(web *webClient, body *webBody, in *feed, stdin io.Wri
 	out, began := NewStillWriter(stdin, "jpeg"), time.Now()
 	interval := time.Duration(float64(time.Second) / cmp.Or(c.Options.FPS, 1))
 	for asked := began; ; {
-		slot := -1.0
+		rate := rateLimit{fps: c.Options.FPS}
 		n, err := eachJPEG(body, in, func(data []byte) error {
 			pts := time.Since(began)
-			if own := math.Floor(pts.Seconds() * c.Options.FPS); c.Options.FPS == 0 || own > slot {
-				slot = own
+			if rate.admits(pts) {
 				return out.Write(Still{Format: "jpeg", Data: data, PTS: pts})
 			}
 			return nil

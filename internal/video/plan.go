@@ -86,12 +86,10 @@ func (p *plan) outputs() []string {
 // with one number: four times its PTS, plus 2 for a keyframe, plus 1 if it is chosen.
 func (p *plan) selection() string {
 	keep := "1"
-	if p.FPS > 0 {
-		fps := strconv.FormatFloat(p.FPS, 'f', -1, 64)
+	if fps := strconv.FormatFloat(p.FPS, 'f', -1, 64); p.FPS > 0 && p.live {
+		keep = liveRate(fps)
+	} else if p.FPS > 0 {
 		keep = fmt.Sprintf(`isnan(prev_selected_t)+not(eq(floor(t*%[1]s+0.001),floor(prev_selected_t*%[1]s+0.001)))`, fps)
-		if p.live {
-			keep += fmt.Sprintf(`+lte(t,prev_t+0.001)*gte((time(0)-ld(1))*%s,1)`, fps)
-		}
 	}
 	if p.Keyframes { // some decoders ignore -skip_frame
 		keep = "key*(" + keep + ")"
