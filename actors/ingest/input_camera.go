@@ -63,6 +63,8 @@ type cameraFetcher struct {
 	frameTimes []time.Time    // the times of the frames in rateWindow
 	missed     groupstore.Gap // since the latest frame that entered the backlog
 	damagedAt  time.Time      // guarded by mu: the latest decoding error
+	slowAt     time.Time      // guarded by mu: the latest sign that decoding is too slow
+	effort     video.Effort   // guarded by mu: at that time
 
 	gate demand.Gate
 	// Only store uses these:
@@ -175,9 +177,11 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 			s.Camera.FPS = float64(len(c.frameTimes)-1) / span.Seconds()
 		}
 	})
+	c.noteSlowness(&f)
+
 	switch {
 	case c.Input.Camera.Record.Only:
-	case f.Damaged:
+	case f.Damaged || f.Late:
 		c.drop(1, nil)
 	case (f.Pictures == nil && !f.Skipped) || len(c.backlog) == cap(c.backlog):
 		f.Release()
@@ -202,10 +206,13 @@ func (c *cameraFetcher) pixelPath(fallback error) (path, reason string) {
 }
 
 // finished counts dropped frames. Their reason is the camera's trouble until frames are stored.
-// Otherwise recent decoding errors are.
+// Otherwise slow decoding is, or recent decoding errors.
 func (c *cameraFetcher) finished(dropped int, cause error) {
 	c.Service.metrics.cameraDropped.Add(float64(dropped))
 	c.update(func(s *FetchStatus) {
+		if cause == nil {
+			cause = c.slownessLocked()
+		}
 		if cause == nil && !c.damagedAt.IsZero() && time.Since(c.damagedAt) < damageReport {
 			cause = fmt.Errorf("its video arrives damaged, with %d decoding errors so far: check its network, or lower its bit rate", s.Camera.DecodeErrors)
 		}

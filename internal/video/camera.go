@@ -48,6 +48,8 @@ type Camera struct {
 	started        time.Time
 	times          captureTimes
 	delivered      int64
+	patience       patience // the zero value means the default
+	relief         relief
 	// What earlier connections have shown:
 	attempted     bool   // there has been one
 	checked       bool   // ffmpeg can be used
@@ -56,6 +58,9 @@ type Camera struct {
 	onlyUDP       bool   // the camera has refused TCP in a way that ffmpeg does not understand
 	transfer      string // see plan.transfer
 	tooSlowForHDR bool   // tone mapping has been given up
+	size          string // of the video
+	sendsStills   bool   // see feed.stills
+	wrongStamps   bool   // the camera's timestamps would misplace the recording
 	fallback      error  // see Frame.Fallback
 }
 
@@ -75,8 +80,11 @@ func (c *Camera) Run(ctx context.Context) {
 	if c.started.IsZero() {
 		c.started, c.times = time.Now(), captureTimes{latest: math.MinInt64}
 	}
+	c.patience = cmp.Or(c.patience, defaultPatience())
+
 	for backoff := retry.NewBackoff(500*time.Millisecond, 5*time.Second); ; {
 		before := c.delivered
+		c.reviewEffort()
 		err := c.attempt(ctx)
 		if ctx.Err() != nil {
 			return
@@ -85,9 +93,16 @@ func (c *Camera) Run(ctx context.Context) {
 			continue
 		} else if err == errOtherWay {
 			continue
+		} else if err == errWrongStamps {
+			c.wrongStamps = true
+			continue
+		} else if err == errTooSlow {
+			c.Failed(c.relieve())
+			continue
 		}
+
+		c.wrongStamps = false // the camera may have been restarted
 		failure := failureOf(err)
-		c.giveUpToneMapping(failure)
 		failure.Detail = quotable(failure.Detail, secrets(c.Address))
 		if c.Failed(failure); c.delivered > before {
 			backoff.Reset()
@@ -104,6 +119,10 @@ func (c *Camera) Run(ctx context.Context) {
 
 // errOtherWay ends a connection that has shown that ffmpeg needs other arguments.
 var errOtherWay = errors.New("ffmpeg needs other arguments")
+
+// errWrongStamps ends a recorded connection whose timestamps keep losing or gaining time. A segment
+// has only one offset, so the next ffmpeg replaces them with the times of arrival.
+var errWrongStamps = errors.New("the camera's timestamps are wrong")
 
 // attempt checks ffmpeg and connects. The check starts an ffmpeg of its own, which would prolong the
 // pause of a camera that moves. So the first attempt connects at once. An ffmpeg that is too old
@@ -146,13 +165,25 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	defer pumping.Wait()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	watchdog := c.watchdog(stop)
+
+	conn := new(connection)
+	watchdog := c.watchdog(func(silent error) {
+		if conn.pace.backlog(time.Now()) > c.patience.oldAfter {
+			silent = errTooSlow
+		}
+		stop(silent)
+	})
 	watchdog.start()
 	defer watchdog.stop()
 	in, err := c.open(ctx)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
+	c.sendsStills = in.stills
+	if c.wrongStamps {
+		in.args = append([]string{"-use_wallclock_as_timestamps", "1"}, in.args...)
+	}
+
 	var recording Recording
 	if c.Record != nil && !in.stills {
 		if recording = c.Record(); recording != nil {
@@ -171,14 +202,14 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		}
 	})
 	p := &process{args: in.args, stdin: stdin, secrets: secrets(c.Address), log: messages{isLive: true}}
-	if !c.RecordOnly && !in.stills && !c.tooSlowForHDR {
+	if !c.copiesOnly() && !in.stills && !c.tooSlowForHDR {
 		if p.report, err = c.watchTransfer(&pumping, stop); err != nil {
 			stdin.Close()
 			return err
 		}
 	}
 
-	packets := &packetClock{recording: recording, lag: in.lag, timesFrames: c.Options.Keyframes && !in.stills && !c.RecordOnly}
+	packets := &packetClock{recording: recording, lag: in.lag, pace: &conn.pace, timesFrames: c.decoding().Keyframes && !in.stills && !c.copiesOnly()}
 	var packetLines *os.File
 	if recording != nil || packets.timesFrames {
 		if packetLines, p.packets, err = os.Pipe(); err != nil {
@@ -194,11 +225,20 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}
 	watchdog.follow(loadMeter(p.pid))
 
+	conn.in, conn.frames, conn.packets, conn.clock = in, d, packets, clock{stampsArrivals: c.wrongStamps}
+
 	var following sync.WaitGroup
+	supervised, endSupervision := context.WithCancel(ctx)
+	following.Go(func() {
+		if err := c.supervise(supervised, p, &conn.pace); err != nil {
+			stop(err)
+		}
+	})
 	if packetLines != nil {
-		following.Go(func() { packets.follow(packetLines, loadMeter(p.pid), stop) })
+		following.Go(func() { packets.follow(packetLines, clock{stampsArrivals: c.wrongStamps}, stop) })
 	}
 	defer func() {
+		endSupervision()
 		d.close()
 		following.Wait()
 		_, isOtherTransfer := errors.AsType[otherTransfer](err)
@@ -206,8 +246,8 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}()
 
 	before := c.delivered
-	err = c.deliver(d, in, packets, watchdog.alive)
-	if _, isFailure := errors.AsType[*Failure](err); isFailure || ctx.Err() != nil {
+	err = c.deliver(conn, watchdog.alive)
+	if _, isFailure := errors.AsType[*Failure](err); isFailure || err == errWrongStamps || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	if errors.Is(err, errNoDirectRead) {
@@ -224,7 +264,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 func (c *Camera) watchdog(end func(error)) *watchdog {
 	silence := cmp.Or(c.pictureTimeout, pictureTimeout)
 	first := 2 * silence
-	if c.Options.Keyframes {
+	if c.decoding().Keyframes {
 		first, silence = keyframeTimeout, keyframeTimeout
 	}
 	if c.Options.FPS > 0 {
@@ -239,14 +279,15 @@ func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Reco
 	if recording != nil {
 		segments = segmentOutput(recording.Dir())
 	}
-	how := plan{Options: c.Options, live: true, oneThread: true, transfer: c.transfer, quick: !in.stills && !c.refusedQuick && c.Options.Pixels != wire.PixelsBGR24}
+	how := plan{Options: c.decoding(), live: true, threads: c.relief.threads, transfer: c.transfer, quick: !in.stills && !c.refusedQuick && c.Options.Pixels != wire.PixelsBGR24}
+	how.oneThread = how.threads == 0 || how.Keyframes // each further thread would hold a keyframe back
 	how.DirectRead = how.DirectRead && c.fallback == nil
 	switch {
 	case c.RecordOnly && in.stills:
 		return nil, unsupported("the camera sends JPEGs, which are recorded as frames: leave out --record-only")
-	case c.RecordOnly:
+	case c.copiesOnly():
 		p.args = slices.Concat(p.args, strings.Fields("-map 0:v:0 -c copy -avoid_negative_ts disabled -time_base 1:90000 -flush_packets 1 -f framecrc pipe:3"), segments)
-		return startPipeline(ctx, p, c.Options, nil)
+		return startPipeline(ctx, p, Options{FFmpeg: c.Options.FFmpeg}, nil)
 	case in.stills:
 		how.FPS = 0
 	}
@@ -264,53 +305,6 @@ func (c *Camera) triesOtherWay(p *process, worked bool) bool {
 		return c.onlyUDP
 	}
 	return false
-}
-
-// deliver gives frames their times and delivers them, until the first error.
-func (c *Camera) deliver(d *pipeline, in *feed, packets *packetClock, alive func()) error {
-	var first time.Time
-	for clock := (clock{load: loadMeter(d.process.pid)}); ; {
-		f, err := d.next()
-		if err != nil {
-			return err
-		}
-		if f.mark.leading || f.mark.ticks == math.MinInt64 { // a packet may lack its PTS
-			f.Release()
-			continue
-		}
-		d.process.log.worked(first.IsZero())
-		if alive(); first.IsZero() {
-			first = f.arrival
-		}
-		f.Ticks, f.PTS = f.mark.ticks, ticksToDuration(f.mark.ticks)
-
-		age, byPackets := packets.ageOf(f)
-		isStray := age < -strayBy || age > maxHeldBack
-		if !byPackets {
-			age, err = clock.age(f.arrival.Sub(first), f.PTS)
-			isStray = clock.strays > 0
-		}
-		if err != nil || (f.arrival.Sub(first) < warmUp && !in.stills && !byPackets) {
-			if f.Release(); err != nil {
-				return err
-			}
-			continue
-		}
-		if isStray {
-			age = 0
-		}
-
-		f.Time = c.times.next(f.arrival, f.arrival.Sub(c.started), age+in.lag)
-		if !isStray {
-			packets.recordFrame(f)
-		}
-		if f.Errors, f.Damaged = f.mark.errors+int(in.broken.Swap(0)), f.mark.smeared; f.Damaged {
-			f.Release()
-		}
-		f.Index, f.FromJPEG, f.Fallback = c.delivered, in.stills, c.fallback
-		c.delivered++
-		c.Deliver(f, d.size)
-	}
 }
 
 // segmentOutput returns the arguments that copy the video into files of about ten seconds.

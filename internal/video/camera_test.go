@@ -154,54 +154,77 @@ func TestClockClassifiesDelays(t *testing.T) {
 		cause string
 	}{
 		"a slow clock":     {func(pts time.Duration) time.Duration { return pts / 200 }, ""},
-		"a slow decoder":   {func(pts time.Duration) time.Duration { return pts / 10 }, CauseTooSlow},
 		"a jump":           {func(pts time.Duration) time.Duration { return -min(pts/time.Minute, 1) * 6 * time.Second }, CauseClockJump},
 		"a pause of 8 s":   {func(pts time.Duration) time.Duration { return max(0, 8*time.Second-(pts+time.Second*30)%time.Minute) }, ""},
 		"a burst at first": {func(pts time.Duration) time.Duration { return max(0, 8*time.Second-pts) - 8*time.Second }, ""},
 	} {
-		k := clock{load: func() float64 { return 1 }}
+		var k clock
 		cause := ""
 		for pts := time.Duration(0); pts < time.Hour && cause == ""; pts += 200 * time.Millisecond {
-			if age, err := k.age(pts+c.delay(pts), pts); err != nil {
+			arrival := pts + c.delay(pts)
+			if age, err := k.age(arrival, pts, arrival); err != nil {
 				cause = err.(*Failure).Cause
 			} else if name == "a pause of 8 s" && age != c.delay(pts) {
 				t.Fatalf("%s: the frame at %v has the age %v", name, pts, age)
 			}
 		}
-		if cause != c.cause {
-			t.Errorf("%s ends with %q", name, cause)
+		if cause != c.cause || k.erratic {
+			t.Errorf("%s ends with %q; erratic: %t", name, cause, k.erratic)
+		}
+	}
+}
+
+func TestClockKeepsAgesOfDecoderThatStaysBehind(t *testing.T) {
+	for name, backlog := range map[string]func(since time.Duration) time.Duration{
+		"a growing backlog": func(since time.Duration) time.Duration { return since / 10 },
+		"a creeping one":    func(since time.Duration) time.Duration { return since / 1000 },
+		"a constant one":    func(since time.Duration) time.Duration { return min(since, 2*time.Second) },
+	} {
+		const lastIdle = 10 * time.Second
+		var k clock
+		for pts := time.Duration(0); pts < 5*time.Minute; pts += 200 * time.Millisecond {
+			want := backlog(max(pts-lastIdle, 0))
+			if got, err := k.age(pts+want, pts, min(pts, lastIdle)); got != want || err != nil {
+				t.Fatalf("%s: got the age %v at %v, want %v: %v", name, got, pts, want, err)
+			}
 		}
 	}
 }
 
 func TestClockFollowsArrivalsIfTimestampsAreWrong(t *testing.T) {
 	const interval = time.Second / 15
-	for name, stamp := range map[string]func(n time.Duration) time.Duration{
-		"15 stamped as 25":   func(n time.Duration) time.Duration { return n * time.Second / 25 },
-		"15 stamped as 5":    func(n time.Duration) time.Duration { return n * time.Second / 5 },
-		"a drift of 1.3 %":   func(n time.Duration) time.Duration { return n * interval * 987 / 1000 },
-		"they stand still":   func(n time.Duration) time.Duration { return min(n, 100) * interval },
-		"they pause for 8 s": func(n time.Duration) time.Duration { return (min(n, 100) + max(n-220, 0)) * interval },
-		"some stray ahead":   func(n time.Duration) time.Duration { return n*interval + n%60/59*time.Hour + n%50/49*3*time.Second },
-		"some stray back":    func(n time.Duration) time.Duration { return n*interval - n%60/59*time.Hour },
+	for name, c := range map[string]struct {
+		stamp   func(n time.Duration) time.Duration
+		erratic bool
+	}{
+		"15 stamped as 25":   {func(n time.Duration) time.Duration { return n * time.Second / 25 }, true},
+		"15 stamped as 5":    {func(n time.Duration) time.Duration { return n * time.Second / 5 }, true},
+		"a drift of 1.3 %":   {func(n time.Duration) time.Duration { return n * interval * 987 / 1000 }, false},
+		"they stand still":   {func(n time.Duration) time.Duration { return min(n, 100) * interval }, true},
+		"they pause for 8 s": {func(n time.Duration) time.Duration { return (min(n, 100) + max(n-220, 0)) * interval }, true},
+		"some stray ahead":   {func(n time.Duration) time.Duration { return n*interval + n%60/59*time.Hour + n%50/49*3*time.Second }, false},
+		"some stray back":    {func(n time.Duration) time.Duration { return n*interval - n%60/59*time.Hour }, false},
 	} {
-		k := clock{load: func() float64 { return 0.3 }}
+		var k clock
 		for n := range time.Hour / interval {
-			if age, err := k.age(n*interval, stamp(n)); err != nil || age < 0 || age > 2*time.Second {
+			if age, err := k.age(n*interval, c.stamp(n), n*interval); err != nil || age < 0 || age > 2*time.Second {
 				t.Fatalf("%s: frame %d has the age %v: %v", name, n, age, err)
 			}
+		}
+		if k.erratic != c.erratic {
+			t.Errorf("%s: got erratic %t, want %t", name, k.erratic, c.erratic)
 		}
 	}
 }
 
 func TestClockKeepsAgesAfterNetworkPauseOfIdleDecoder(t *testing.T) {
-	k := clock{load: func() float64 { return 0.1 }}
+	var k clock
 	for pts := time.Duration(0); pts < time.Minute; pts += 40 * time.Millisecond {
 		arrival := pts
 		if pts >= 10*time.Second { // the frames of 8 s come at four times their pace
 			arrival = max(pts, 18*time.Second+(pts-10*time.Second)/4)
 		}
-		if age, err := k.age(arrival, pts); err != nil || age != arrival-pts {
+		if age, err := k.age(arrival, pts, arrival); err != nil || age != arrival-pts {
 			t.Fatalf("the frame at %v has the age %v: %v", pts, age, err)
 		}
 	}

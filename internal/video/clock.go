@@ -10,87 +10,137 @@ const (
 	warmUp = 500 * time.Millisecond
 	// window is how long the quickest frame determines the offset.
 	window = 30 * time.Second
-	// maxSkew is how far frames may be ahead of the clock, or behind it for maxLateDuration.
-	maxSkew         = 5 * time.Second
-	maxLateDuration = 10 * time.Second
-	// A camera's clock may lose one part in maxDrift without its frames counting as late.
-	maxDrift = 100
+	// maxSkew is how far frames may be ahead of the clock.
+	maxSkew = 5 * time.Second
 	// A timestamp that is off by strayBy is believed only if confirmations frames in a row agree.
 	strayBy       = time.Second
 	confirmations = 3
-	// A camera's clock is wrong if frames stay late by more than maxLag for lagDuration, although
-	// ffmpeg's load is below fullLoad.
-	maxLag      = 500 * time.Millisecond
-	lagDuration = time.Second
-	fullLoad    = 0.8
+	// A camera's clock is slow if frames reach ffmpeg late by more than maxLag for lagDuration. It
+	// is fast if it gains maxLag within gainDuration, twice in a window.
+	maxLag       = 500 * time.Millisecond
+	lagDuration  = time.Second
+	gainDuration = 10 * time.Second
 )
 
 // clock relates the PTS of one connection to the local time. A frame's delay is its arrival minus
-// its PTS; the frame with the smallest delay is taken to have arrived at once.
+// its PTS; the frame with the smallest delay is taken to have arrived at once. That holds only if
+// ffmpeg had no backlog, so the clock needs to know when it was idle.
 type clock struct {
-	// load returns the share of the time since its previous call in which ffmpeg had work.
-	load func() float64
+	// stampsArrivals says that a PTS is the time at which ffmpeg has read the packet.
+	stampsArrivals bool
 
 	minDelays []sample      // of the window, by growing arrival and growing delay
-	floor     time.Duration // the smallest delay ever, plus the permitted drift since
-	previous  time.Duration // the latest arrival
-	onTime    time.Duration // the latest arrival that was not late
+	anchored  bool          // a frame has followed an idle ffmpeg
 	pts       time.Duration // the latest that was believed
 	strays    int           // timestamps in a row that were not believed
 
 	lagBegan   sample // the first of the late frames
 	lagging    int    // their number
+	gainBegan  sample // the smallest delay at that time
+	slippedAt  time.Duration
 	wrongUntil time.Duration
+	erratic    bool // the camera's clock has lost or gained time twice in a window
 }
 
 type sample struct{ arrival, delay time.Duration }
 
-// age returns how long before its arrival a frame was captured. Arrivals count from the first
-// frame's. The error says why the connection cannot be trusted any more.
-func (c *clock) age(arrival, pts time.Duration) (time.Duration, error) {
+// age returns how long before its arrival a frame was captured. idle is when ffmpeg was last seen
+// idle, or negative. Both times count from the first frame's arrival. The error says why the
+// connection cannot be trusted any more.
+func (c *clock) age(arrival, pts, idle time.Duration) (time.Duration, error) {
 	delay := arrival - pts
-	if len(c.minDelays) == 0 {
-		c.floor = delay
-	} else if ahead, back := c.minDelays[0].delay-delay, c.pts-pts; arrival >= warmUp && max(ahead, back) > strayBy {
-		if c.strays++; c.strays < confirmations {
-			return 0, nil
-		}
-		if ahead > maxSkew || back > strayBy {
-			return 0, &Failure{Cause: CauseClockJump}
-		}
+	if isStray, err := c.checkStray(arrival, pts); isStray {
+		return 0, err
 	}
-	c.floor, c.previous, c.pts, c.strays = min(delay, c.floor+(arrival-c.previous)/maxDrift), arrival, pts, 0
-	if c.runsSlow(sample{arrival, delay}) {
-		c.floor, c.minDelays, c.wrongUntil = delay, nil, arrival+window
+	if c.isSet(arrival) {
+		c.checkRate(sample{arrival, delay}, min(idle, arrival)-pts)
 	}
-	if delay-c.floor < maxSkew {
-		c.onTime = arrival
-	} else if arrival-c.onTime >= maxLateDuration {
-		return 0, &Failure{Cause: CauseTooSlow, Detail: "use the camera's substream, fewer sizes or a lower rate"}
-	}
-	c.minDelays = slices.DeleteFunc(c.minDelays, func(s sample) bool { return s.delay >= delay || s.arrival < arrival-window })
-	if c.minDelays = append(c.minDelays, sample{arrival, delay}); arrival < c.wrongUntil {
+	c.pts, c.strays = pts, 0
+	c.anchored = c.anchored || (idle >= 0 && idle <= arrival)
+
+	// The window ends when ffmpeg was idle. Otherwise a lasting backlog would become the offset.
+	c.minDelays = slices.DeleteFunc(c.minDelays, func(s sample) bool { return s.delay >= delay || s.arrival < idle-window })
+	c.minDelays = append(c.minDelays, sample{arrival, delay})
+	if c.isWrong(arrival) {
 		return 0, nil
 	}
 	return delay - c.minDelays[0].delay, nil
 }
 
+// isSet reports whether frames can get their times.
+func (c *clock) isSet(arrival time.Duration) bool { return c.anchored && arrival >= warmUp }
+
+// isWrong reports whether timestamps say nothing about the capture, so that arrivals replace them.
+func (c *clock) isWrong(arrival time.Duration) bool {
+	return c.stampsArrivals || arrival < c.wrongUntil
+}
+
+// isCertain reports whether the latest age includes all the time that its frame has waited.
+func (c *clock) isCertain(arrival time.Duration) bool {
+	return c.anchored && c.strays == 0 && !c.isWrong(arrival)
+}
+
+// checkStray reports whether a timestamp is not believed. The error is for a jump of the clock.
+func (c *clock) checkStray(arrival, pts time.Duration) (isStray bool, err error) {
+	if len(c.minDelays) == 0 || arrival < warmUp {
+		return false, nil
+	}
+
+	ahead, back := c.minDelays[0].delay-(arrival-pts), c.pts-pts
+	if max(ahead, back) <= strayBy {
+		return false, nil
+	}
+
+	c.strays++
+	if c.strays >= confirmations && (ahead > maxSkew || back > strayBy) {
+		return true, &Failure{Cause: CauseClockJump}
+	}
+	return c.strays < confirmations, nil
+}
+
+// checkRate notices a camera's clock that loses or gains time. leastDelay is the frame's delay
+// without any time that it may have spent in ffmpeg or before it.
+func (c *clock) checkRate(s sample, leastDelay time.Duration) {
+	isSlow := c.runsSlow(sample{s.arrival, leastDelay})
+	if !isSlow && !c.runsFast(s) {
+		return
+	}
+
+	since := s.arrival - c.slippedAt
+	isRepeated := c.slippedAt > 0 && since >= lagDuration && since < window
+	c.erratic, c.slippedAt = c.erratic || isRepeated, s.arrival
+	if isSlow || isRepeated {
+		c.minDelays, c.wrongUntil = nil, s.arrival+window
+	}
+}
+
 // runsSlow reports whether the camera's clock has lost time. After a pause of the network, the
-// delays shrink again, and a slow decoder has no idle time.
+// delays shrink again.
 func (c *clock) runsSlow(s sample) bool {
 	switch {
-	case s.delay-c.floor <= maxLag:
+	case s.delay-c.minDelays[0].delay <= maxLag:
 		c.lagging = 0
 		return false
 	case c.lagging == 0 || s.delay < c.lagBegan.delay-maxLag/2:
 		c.lagBegan, c.lagging = s, 0
-		c.load()
 	}
-	if c.lagging++; c.lagging < confirmations || s.arrival-c.lagBegan.arrival < lagDuration {
+
+	c.lagging++
+	if c.lagging < confirmations || s.arrival-c.lagBegan.arrival < lagDuration {
 		return false
 	}
 	c.lagging = 0
-	return c.load() < fullLoad
+	return true
+}
+
+// runsFast reports whether the camera's clock has gained time.
+func (c *clock) runsFast(s sample) bool {
+	since := s.arrival - c.gainBegan.arrival
+	hasGained := c.gainBegan.arrival > 0 && since >= lagDuration && c.gainBegan.delay-s.delay > maxLag
+	if hasGained || c.gainBegan.arrival == 0 || since > gainDuration {
+		c.gainBegan = sample{s.arrival, min(s.delay, c.minDelays[0].delay)}
+	}
+	return hasGained
 }
 
 // captureTimes gives frames their times by the wall clock. They decrease only when that is set back.

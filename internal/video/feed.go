@@ -28,7 +28,9 @@ type feed struct {
 
 	// stills says that the camera sends JPEGs. pump selects them by FPS, and stamps their arrival.
 	stills bool
+	began  time.Time     // from which that stamp counts
 	broken atomic.Int64  // JPEGs that pump has left out
+	missed atomic.Int64  // and those for which ffmpeg had no time
 	lag    time.Duration // by which frames are known to arrive late
 	// The hints explain why ffmpeg may fail.
 	loginHint, formatHint, closedHint string

@@ -56,7 +56,7 @@ func (c *Camera) openHTTP(ctx context.Context) (*feed, error) {
 		return openPlaylist(web, body)
 	case kind == contentJPEG:
 		input, _ := stillInput("jpeg") // a known format
-		in := &feed{stills: true, args: append(strings.Fields("-copyts -probesize 32 -analyzeduration 1 -fpsprobesize 0"), input...)}
+		in := &feed{stills: true, began: time.Now(), args: append(strings.Fields("-copyts -probesize 32 -analyzeduration 1 -fpsprobesize 0"), input...)}
 		in.pump = func(stdin io.WriteCloser) error { return c.pumpJPEGs(web, body, in, stdin) }
 		return in, nil
 	}
@@ -74,16 +74,23 @@ func pipedInput(kind content) []string {
 
 // pumpJPEGs writes the JPEGs of a stream. A URL that gives one JPEG is asked again and again.
 func (c *Camera) pumpJPEGs(web *webClient, body *webBody, in *feed, stdin io.Writer) error {
-	out, began := NewStillWriter(stdin, "jpeg"), time.Now()
+	out, began := startStillQueue(NewStillWriter(stdin, "jpeg")), in.began
+	defer out.close()
+
 	interval := time.Duration(float64(time.Second) / cmp.Or(c.Options.FPS, 1))
 	for asked := began; ; {
 		rate := rateLimit{fps: c.Options.FPS}
 		n, err := eachJPEG(body, in, func(data []byte) error {
 			pts := time.Since(began)
-			if rate.admits(pts) {
-				return out.Write(Still{Format: "jpeg", Data: data, PTS: pts})
+			if !rate.admits(pts) {
+				return nil
 			}
-			return nil
+
+			added, err := out.add(Still{Format: "jpeg", Data: data, PTS: pts})
+			if !added {
+				in.missed.Add(1)
+			}
+			return err
 		})
 		if body.close(); err != nil || n != 1 || body.isMultipart {
 			return err

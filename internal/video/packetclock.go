@@ -17,6 +17,7 @@ import (
 type packetClock struct {
 	recording Recording     // may be nil
 	lag       time.Duration // see feed
+	pace      *pace
 	// timesFrames says that frames take their times from here. Otherwise they have their own
 	// clock, which also takes over the recording.
 	timesFrames bool
@@ -24,7 +25,7 @@ type packetClock struct {
 	mu        sync.Mutex
 	ticks     int64     // guarded by mu: the latest PTS that was believed
 	captured  time.Time // guarded by mu: its time; zero before the first packet
-	isWarm    bool      // guarded by mu: warmUp has passed
+	isWarm    bool      // guarded by mu: see clock.isSet
 	hasFrames bool      // guarded by mu: a frame has set the recording's clock
 }
 
@@ -37,9 +38,9 @@ func packetOutput(descriptor int) []string {
 }
 
 // follow reads packetOutput to its end. It calls stop if frames cannot get their times any more.
-func (p *packetClock) follow(output io.Reader, load func() float64, stop func(error)) {
+func (p *packetClock) follow(output io.Reader, c clock, stop func(error)) {
 	lines := bufio.NewReader(output)
-	if err := p.read(lines, clock{load: load}); err != nil && p.timesFrames {
+	if err := p.read(lines, c); err != nil && p.timesFrames {
 		stop(err)
 	}
 	_, _ = io.Copy(io.Discard, lines) // a full pipe would block ffmpeg
@@ -63,14 +64,27 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 			first = arrival
 		}
 
-		age, err := c.age(arrival.Sub(first), pts)
+		since := arrival.Sub(first)
+		age, err := c.age(since, pts, p.pace.lastIdle(first))
 		if err != nil {
 			return err
 		}
+		if p.timesFrames && p.needsOtherStamps(&c) {
+			return errWrongStamps
+		}
+
+		if p.timesFrames {
+			p.pace.note(arrival, age, c.isCertain(since))
+		}
 		if c.strays == 0 {
-			p.set(ticks, arrival.Add(-age), arrival.Sub(first) >= warmUp)
+			p.set(ticks, arrival.Add(-age), c.isSet(since))
 		}
 	}
+}
+
+// needsOtherStamps reports whether to return errWrongStamps. HLS is played by its timestamps, so it keeps them.
+func (p *packetClock) needsOtherStamps(c *clock) bool {
+	return c.erratic && !c.stampsArrivals && p.recording != nil && p.lag == 0
 }
 
 func (p *packetClock) set(ticks int64, captured time.Time, isWarm bool) {
@@ -101,7 +115,7 @@ func (p *packetClock) recordFrame(f Frame) {
 }
 
 // ageOf returns how long before its arrival a frame was captured. It reports false if the frame
-// needs its own clock.
+// needs its own clock, or this one is not set yet.
 func (p *packetClock) ageOf(f Frame) (age time.Duration, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,8 +123,8 @@ func (p *packetClock) ageOf(f Frame) (age time.Duration, ok bool) {
 	return f.arrival.Sub(p.captured) + ticksToDuration(p.ticks-f.Ticks), p.timesFrames && p.isWarm
 }
 
-// end gives a time to the video of a connection that has ended within warmUp. If it was only a
-// trial of ffmpeg's arguments, its video is deleted instead, and the next one begins the recording.
+// end gives a time to the video of a connection that has ended before its clock was set. If it was
+// only a trial of ffmpeg's arguments, its video is deleted instead, and the next one begins the recording.
 func (p *packetClock) end(wasTrial bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

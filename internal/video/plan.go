@@ -22,6 +22,7 @@ type plan struct {
 	// skipUnreferenced leaves out the frames that no other frame needs.
 	skipUnreferenced bool
 	oneThread        bool // decodes; by default ffmpeg starts one for each core
+	threads          int  // if it is positive, it replaces that default
 	live             bool // FPS also holds while the timestamps stand still
 }
 
@@ -49,6 +50,8 @@ func (p *plan) decoderArgs() []string {
 	}
 	if p.oneThread {
 		args = append(args, "-threads", "1")
+	} else if p.threads > 0 {
+		args = append(args, "-threads", strconv.Itoa(p.threads))
 	}
 	if p.quick { // the matrix of H.264 that names none
 		args = append(args, "-colorspace", "bt470bg")

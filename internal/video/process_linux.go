@@ -1,6 +1,7 @@
 package video
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -59,6 +60,23 @@ func (s pixelSocket) Read(p []byte) (int, error) {
 }
 
 func (s pixelSocket) Close() error { return unix.Close(int(s)) }
+
+// allThreadsSleep reports whether all threads of a process wait for an event, and not for a core or a disk.
+func allThreadsSleep(pid int) (asleep, isKnown bool) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
+	for _, thread := range threads {
+		stat, err := os.ReadFile(thread + "/stat")
+		if err != nil { // the thread has ended
+			continue
+		}
+
+		isKnown = true
+		if afterName := stat[bytes.LastIndexByte(stat, ')')+1:]; !bytes.HasPrefix(afterName, []byte(" S")) {
+			return false, true
+		}
+	}
+	return isKnown, isKnown
+}
 
 // loadMeter returns a function that gives the share of the time since its previous call in which
 // the busiest thread of a process ran or waited for a core. It gives 1 if that is unknown.

@@ -13,4 +13,6 @@ func tieToParent(*exec.Cmd) {}
 
 func newPipe(_, _ bool) (io.ReadCloser, *os.File, error) { return os.Pipe() }
 
+func allThreadsSleep(int) (asleep, isKnown bool) { return false, false }
+
 func loadMeter(int) func() float64 { return func() float64 { return 1 } }

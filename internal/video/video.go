@@ -68,6 +68,11 @@ type Frame struct {
 	// frames with decoding errors since the previous Frame. Only a Camera sets them.
 	Damaged bool
 	Errors  int
+	// Late says that the frame has no Pictures because decoding is too slow. Missed counts the frames
+	// since the previous Frame that were not decoded for that reason. Only a Camera sets them and Effort.
+	Late   bool
+	Missed int
+	Effort Effort
 	// FromJPEG says that a Camera got the frame as a JPEG over HTTP.
 	FromJPEG bool
 	// Fallback is why a Camera has given up Options.DirectRead, or nil.
