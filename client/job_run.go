@@ -135,6 +135,7 @@ type jobRun struct {
 	summary  JobSummary
 	hasEnded bool // a worker has got the job's end, or err
 	err      error
+	hasLeft  bool // a worker has left, and got its last counts
 }
 
 func (r *jobRun) check() error {
@@ -219,7 +220,7 @@ func (r *jobRun) workAt(ctx context.Context, a *agent) error {
 	case last.Error != nil:
 		r.end(nil, last.Error)
 	case conn.hasLeft.Load():
-		r.report(last.Progress)
+		r.reportLast(last.Progress)
 	default:
 		r.end(last.Progress, r.failureOf(last))
 	}
@@ -255,6 +256,15 @@ func (r *jobRun) report(progress *wire.JobProgress) {
 	r.reportLocked(progress)
 }
 
+// reportLast gets the counts of a worker that has left. From then on, older counts are ignored.
+func (r *jobRun) reportLast(progress *wire.JobProgress) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.hasLeft = true
+	r.reportLocked(progress)
+}
+
 func (r *jobRun) pause(reason error) {
 	r.job.client.log.Info("a job waits for an agent", "job", r.job.name, "err", reason)
 
@@ -268,6 +278,9 @@ func (r *jobRun) pause(reason error) {
 
 func (r *jobRun) reportLocked(progress *wire.JobProgress) {
 	if progress == nil || r.hasEnded || *progress == r.summary.JobProgress {
+		return
+	}
+	if r.hasLeft && progress.Done < r.summary.Done {
 		return
 	}
 

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -61,6 +62,11 @@ type worker struct {
 	joined uint64 // by coordinator.clock
 	paused string // why its agent cannot store results
 	told   *wire.JobProgress
+
+	// troubledAt says when the worker has last failed to use each bucket, until it stores a result there.
+	troubledAt map[wire.FrameDBID]time.Time
+	// trouble is what the worker is told while other workers go on.
+	trouble string
 }
 
 func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.PersistentInstance, l *link, join *joinRequest) (*coordinator, *worker, error) {
@@ -188,6 +194,7 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 
 	c.clock++
 	w := &worker{id: schedule.WorkerID(c.clock), link: l, follow: join.Follow, joined: c.clock}
+	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
 	for _, ref := range c.scheduler.Join(w.id, join.Node, join.Batch, join.Proven, join.Holding) {
@@ -227,17 +234,16 @@ func (c *coordinator) report(w *worker, n note) {
 		c.scheduler.Answer(w.id, n.Ref)
 	case noteStored:
 		c.scheduler.Stored(w.id, n.Ref)
-		if sc := c.scannerOf(n.Ref.Bucket); sc != nil {
-			sc.trouble = ""
-		}
+		c.endTroubleLocked(w, n.Ref.Bucket)
 	case noteFail:
 		c.scheduler.Fail(w.id, n.Ref, n.Cause)
 	case noteReturn:
 		c.scheduler.Return(w.id, n.Ref)
 	case noteDrop:
-		c.scheduler.Drop(w.id, n.Ref)
-		if sc := c.scannerOf(n.Ref.Bucket); sc != nil && n.Reason != "" {
-			sc.interruptLocked(n.Reason)
+		if n.Reason == "" {
+			c.scheduler.Drop(w.id, n.Ref)
+		} else {
+			c.noteTroubleLocked(w, n.Ref, n.Reason)
 		}
 	case noteTimeOut:
 		c.scheduler.TimeOut(w.id, n.Cause)
@@ -246,6 +252,8 @@ func (c *coordinator) report(w *worker, n note) {
 	case noteCrash:
 		c.scheduler.Crash(w.id)
 		c.removeLocked(w)
+	case noteLeave:
+		c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
 	case notePause:
 		w.paused = n.Reason
 	}
@@ -357,6 +365,7 @@ func (c *coordinator) tick() {
 	progress := c.summaryLocked().JobProgress
 	for _, w := range c.workers {
 		c.tellLocked(w, progress)
+		c.liftBarsLocked(w)
 	}
 
 	if len(c.workers) == 0 && time.Since(c.deserted) > recordGrace {
@@ -366,6 +375,7 @@ func (c *coordinator) tick() {
 }
 
 func (c *coordinator) tellLocked(w *worker, progress wire.JobProgress) {
+	progress.Paused = cmp.Or(progress.Paused, w.trouble)
 	if w.told == nil || *w.told != progress {
 		w.told = &progress
 		w.link.send(note{Kind: noteProgress, Progress: progress})

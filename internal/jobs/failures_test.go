@@ -22,6 +22,8 @@ func TestJobNamesItsFailures(t *testing.T) {
 		"LongKeyAndDamageFailByName":   testLongKeyAndDamageFailByName,
 		"FullBucketPausesWithoutBlame": testFullBucketPausesWithoutBlame,
 		"UnreachableInputPauses":       testUnreachableInputPauses,
+		"TroubledWorkerHoldsUpNoOther": testTroubledWorkerHoldsUpNoOther,
+		"LeavingWorkerGetsItsCounts":   testLeavingWorkerGetsItsCounts,
 		"ChangedInputIsProcessedAgain": testChangedInputIsProcessedAgain,
 		"NewerResultIsNeverReplaced":   testNewerResultIsNeverReplaced,
 		"PartOfAResultIsNeverStored":   testPartOfAResultIsNeverStored,
@@ -162,6 +164,38 @@ func testUnreachableInputPauses(fx *fixture) {
 	w.Send(jobwire.Message{Op: jobwire.OpReturn, ID: w.take().ID, Message: "the disk is not mounted"})
 	fx.awaitStatus("corpus/upper", func(job wire.Job) bool { return job.Paused == "the disk is not mounted" })
 	w.finish(1, 0, "docs/a")
+}
+
+func testTroubledWorkerHoldsUpNoOther(fx *fixture) {
+	fx.putDocs("a")
+	troubled := fx.connect("corpus/upper", docs)
+	m := troubled.take()
+	healthy := fx.connect("corpus/upper", docs)
+	healthy.await(jobwire.OpProgress)
+
+	troubled.Send(jobwire.Message{Op: jobwire.OpReturn, ID: m.ID, Message: "no route"})
+	troubled.awaitPause("no route; other workers go on")
+	m = healthy.take()
+	if job := fx.status("corpus/upper"); job.Paused != "" {
+		fx.t.Errorf("got the pause %q, want none while a worker can go on", job.Paused)
+	}
+
+	healthy.Send(jobwire.Message{Op: jobwire.OpReturn, ID: m.ID, Message: "no disk"})
+	fx.awaitStatus("corpus/upper", func(job wire.Job) bool { return job.Paused == "no disk" })
+
+	healthy.Close()
+	troubled.finish(1, 0, "docs/a")
+}
+
+func testLeavingWorkerGetsItsCounts(fx *fixture) {
+	fx.putDocs("a", "b")
+	w := fx.connect("corpus/upper", docs)
+
+	w.Answer(w.take().ID, "A")
+	w.Send(jobwire.Message{Op: jobwire.OpBye})
+	if end := w.await(jobwire.OpEnd); end.Stored != 1 || *end.Progress != (wire.JobProgress{Done: 1, Left: 1}) {
+		fx.t.Errorf("got %d stored and %+v, want 1 stored, 1 done and 1 left", end.Stored, end.Progress)
+	}
 }
 
 func testChangedInputIsProcessedAgain(fx *fixture) {

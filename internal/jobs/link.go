@@ -36,10 +36,11 @@ const (
 	noteStored  noteKind = "stored"  // Ref
 	noteFail    noteKind = "fail"    // Ref, Cause
 	noteReturn  noteKind = "return"  // Ref
-	noteDrop    noteKind = "drop"    // Ref; Reason if its bucket cannot be used
+	noteDrop    noteKind = "drop"    // Ref; Reason if the worker cannot use its bucket
 	noteTimeOut noteKind = "timeout" // Cause
 	noteResume  noteKind = "resume"
 	noteCrash   noteKind = "crash"
+	noteLeave   noteKind = "leave" // noteEnd answers, with the last counts
 	notePause   noteKind = "pause" // Reason, which is empty once results are stored again
 )
 

@@ -47,6 +47,10 @@ type scanner struct {
 	cleanSince uint64
 	isClean    bool // the latest pass was one
 	restsUntil time.Time
+	// fruitless counts the passes in a row that have offered objects, and none was finished since.
+	// lastTally is the scheduler's tally at the beginning of the latest pass.
+	fruitless int
+	lastTally schedule.Tally
 	// trouble says why the bucket cannot be used. It lasts until a result is stored, or nothing is left.
 	trouble string
 	// retryAt is the earliest time of the next pass after trouble.
@@ -115,7 +119,9 @@ func (sc *scanner) isDueLocked() bool {
 	case c.scheduler.Queued(id) > 0:
 		return false
 	case c.lastJoin > sc.cleanSince && c.scheduler.Open(id) == 0:
-		return true // that worker ends only after a pass has found nothing
+		// That worker ends only after a pass has found nothing. Objects that come back as changed
+		// again and again must not cause one listing after the other.
+		return hasRested || sc.fruitless < 2 || c.scheduler.Tally(id) != sc.lastTally
 	}
 	return hasRested && (c.isFollowed || !sc.isClean)
 }
@@ -158,6 +164,10 @@ func (sc *scanner) begin() *pass {
 	p := &pass{scanner: sc, began: c.clock, runID: c.run, carried: c.scheduler.Keys(sc.member.ID), tallied: c.scheduler.Tally(sc.member.ID)}
 	p.ctx, sc.abort = context.WithCancel(c.ctx)
 
+	if p.tallied != sc.lastTally {
+		sc.fruitless, sc.lastTally = 0, p.tallied
+	}
+
 	sc.isOutdated = false
 	c.scheduler.SetSupplying(sc.member.ID, sc.trouble == "") // nobody waits for a bucket that may be dead
 	return p
@@ -176,7 +186,9 @@ func (sc *scanner) finish(p *pass, err error) {
 		sc.isClean = p.offered == 0 && len(p.carried) == 0
 		sc.restsUntil = time.Now().Add(max(restFactor*p.countTook, minRest))
 		if sc.isClean {
-			sc.cleanSince, sc.trouble = p.began, ""
+			sc.cleanSince, sc.trouble, sc.fruitless = p.began, "", 0
+		} else if p.offered > 0 {
+			sc.fruitless++
 		}
 	}
 

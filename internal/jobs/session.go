@@ -65,6 +65,8 @@ type session struct {
 	stream      *resultStream // the result of which more will come; only the reader uses it
 	// ended gets the first reason to end the session.
 	ended chan ending
+	// unlinked is closed when the session follows no coordinator any more.
+	unlinked chan struct{}
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
@@ -114,7 +116,8 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 
 	se := &session{
 		Worker: w, service: s, out: newQueue[outgoing](), prefetches: newQueue[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
-		ended: make(chan ending, 1), leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
+		ended: make(chan ending, 1), unlinked: make(chan struct{}),
+		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
 	}
 	se.ctx, se.cancel = context.WithCancel(ctx)
 	se.storing, se.stopStoring = context.WithCancel(se.ctx)
@@ -216,14 +219,36 @@ func (se *session) conclude(reason ending) {
 	patience.Stop()
 	se.stopStoring()
 
+	needsCounts := reason.last != nil && reason.last.Op == jobwire.OpEnd
+	if needsCounts {
+		se.awaitLastCounts()
+	}
+
 	stored, progress := se.leave(reason.hasCrashed && se.ctx.Err() == nil)
-	if last := reason.last; last != nil {
-		if last.Op == jobwire.OpEnd {
-			se.completeEnd(last, stored, progress)
-		}
-		se.out.push(outgoing{message: last})
+	if needsCounts {
+		se.completeEnd(reason.last, stored, progress)
+	}
+	if reason.last != nil {
+		se.out.push(outgoing{message: reason.last})
 	}
 	se.out.close()
+}
+
+// awaitLastCounts waits for the progress that includes this worker's last results.
+func (se *session) awaitLastCounts() {
+	se.mu.Lock()
+	isLinked := se.link != nil && se.isJoined
+	se.reportLocked(note{Kind: noteLeave})
+	se.mu.Unlock()
+	if !isLinked {
+		return
+	}
+
+	// A coordinator that does not answer ends the link after linkSilence.
+	select {
+	case <-se.unlinked:
+	case <-se.ctx.Done():
+	}
 }
 
 // leave returns when the coordinator has got the session's last notes, or cannot get them.

@@ -13,6 +13,7 @@ import (
 
 // stayLinked connects the worker with the job's coordinator, and with each of its successors.
 func (se *session) stayLinked() {
+	defer close(se.unlinked)
 	pause := retry.NewBackoff(100*time.Millisecond, time.Second)
 
 	for attempts := 1; ; attempts++ {

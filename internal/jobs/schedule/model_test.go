@@ -76,6 +76,10 @@ func (m *model) actions() map[string]func(*rapid.T) {
 			m.SetSupplying(wire.FrameDBID(rapid.SampledFrom(modelNodes).Draw(t, "node")), rapid.Bool().Draw(t, "supplying"))
 			m.settle()
 		},
+		"bar": func(t *rapid.T) {
+			m.SetBarred(m.someWorker(t), wire.FrameDBID(rapid.SampledFrom(modelNodes).Draw(t, "node")), rapid.Bool().Draw(t, "barred"))
+			m.settle()
+		},
 		"join": func(t *rapid.T) {
 			m.addWorker(rapid.SampledFrom([]wire.NodeName{"n1", "n2", "n3"}).Draw(t, "node"), rapid.IntRange(1, 4).Draw(t, "batch"))
 		},

@@ -3,8 +3,6 @@ package schedule
 import (
 	"cmp"
 	"slices"
-
-	"github.com/framedb/framedb/client/wire"
 )
 
 // Plan gives out what can be given, and returns all that is to be done since the last call.
@@ -61,10 +59,17 @@ func (s *Scheduler) nextAgain(w *worker) *task {
 
 // mayTry keeps a task from a worker on which it has failed, while another worker can try it.
 func (s *Scheduler) mayTry(w *worker, t *task) bool {
-	if !slices.Contains(t.failedOn, w.id) {
-		return true
+	b := s.buckets[t.Bucket]
+	canTry := func(other *worker) bool {
+		return !other.stuck && !other.barred[b] && !slices.Contains(t.failedOn, other.id)
 	}
-	if slices.ContainsFunc(s.workers, func(other *worker) bool { return !other.stuck && !slices.Contains(t.failedOn, other.id) }) {
+
+	switch {
+	case w.barred[b]:
+		return false
+	case !slices.Contains(t.failedOn, w.id):
+		return true
+	case slices.ContainsFunc(s.workers, canTry):
 		return false
 	}
 
@@ -86,7 +91,7 @@ func (s *Scheduler) hasUntried(w *worker) bool {
 
 func (s *Scheduler) nextOwn(w *worker) *task {
 	for _, b := range s.ordered {
-		if b.node == w.node && len(b.fresh) > 0 {
+		if b.node == w.node && len(b.fresh) > 0 && !w.barred[b] {
 			return b.pop()
 		}
 	}
@@ -95,19 +100,25 @@ func (s *Scheduler) nextOwn(w *worker) *task {
 
 // nextForeign takes from the longest queue, once the worker's own node has nothing left.
 func (s *Scheduler) nextForeign(w *worker) *task {
-	if len(s.ordered) == 0 || s.expectsOwn(w.node) {
+	if s.expectsOwn(w) {
 		return nil
 	}
 
-	longest := slices.MaxFunc(s.ordered, func(a, b *bucket) int { return cmp.Compare(len(a.fresh), len(b.fresh)) })
-	if len(longest.fresh) == 0 {
+	var longest *bucket
+	for _, b := range s.ordered {
+		if !w.barred[b] && (longest == nil || len(b.fresh) > len(longest.fresh)) {
+			longest = b
+		}
+	}
+
+	if longest == nil || len(longest.fresh) == 0 {
 		return nil
 	}
 	return longest.pop()
 }
 
-func (s *Scheduler) expectsOwn(node wire.NodeName) bool {
-	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.node == node && b.supplying })
+func (s *Scheduler) expectsOwn(w *worker) bool {
+	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.node == w.node && b.supplying && !w.barred[b] })
 }
 
 func (b *bucket) pop() *task {
@@ -120,7 +131,7 @@ func (b *bucket) pop() *task {
 // recall asks busy workers for what they have fetched ahead, a batch for each idle worker. Otherwise
 // one worker would keep four long videos while three have none.
 func (s *Scheduler) recall(hungry []*worker) {
-	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return len(w.tasks) > 0 || s.expectsOwn(w.node) })
+	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return len(w.tasks) > 0 || s.expectsOwn(w) })
 	if len(idle) == 0 {
 		return
 	}

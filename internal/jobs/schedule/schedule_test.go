@@ -117,6 +117,28 @@ func (w *world) count(state schedule.State) (n int) {
 	return n
 }
 
+func TestBarredWorkerGetsOnlyOtherBuckets(t *testing.T) {
+	w := newWorld("n1", "n2", "n3")
+	w.offer("n1", "own", 2, false)
+	w.offer("n2", "usable", 1, false)
+	w.offer("n3", "foreign", 3, false)
+	w.SetSupplying("n1", true)
+
+	w.Join(1, "n1", 1, false, nil)
+	w.SetBarred(1, "n1", true)
+	w.SetBarred(1, "n3", true)
+	w.settle()
+	if got := w.drain(1); !slices.Equal(got, []objects.Key{"usable0"}) {
+		t.Errorf("got %v, want only usable0", got)
+	}
+
+	w.SetBarred(1, "n1", false)
+	w.settle()
+	if got := w.drain(1); !slices.Equal(got, []objects.Key{"own0", "own1"}) {
+		t.Errorf("got %v after the bar, want own0 and own1", got)
+	}
+}
+
 func TestFailureIsTriedThreeTimesOnOtherWorkersFirst(t *testing.T) {
 	w := newWorld("n1")
 	w.offer("n1", "bad", 1, false)

@@ -51,6 +51,8 @@ type worker struct {
 	tasks map[Ref]*task
 	// stuck is true from a timeout until the worker's function returns.
 	stuck bool
+	// barred has the buckets of which it gets no tasks for now.
+	barred map[*bucket]bool
 
 	// proven is true once the worker has finished an object.
 	proven bool
@@ -126,6 +128,13 @@ func (s *Scheduler) SetSupplying(id wire.FrameDBID, supplying bool) {
 	s.buckets[id].supplying = supplying
 }
 
+// SetBarred says whether a worker cannot use a bucket. It gets only the tasks of other buckets then.
+func (s *Scheduler) SetBarred(id WorkerID, bucket wire.FrameDBID, isBarred bool) {
+	if w, b := s.byID[id], s.buckets[bucket]; w != nil && b != nil {
+		w.barred[b] = isBarred
+	}
+}
+
 // Offer queues a task, unless its object is already known.
 func (s *Scheduler) Offer(offered Task) {
 	if t := s.add(offered); t != nil {
@@ -167,7 +176,7 @@ func (s *Scheduler) Withdraw(id wire.FrameDBID) {
 // Join adds a worker, with the tasks that another scheduler has given it. It returns those that the
 // worker must give up, because they have got further here.
 func (s *Scheduler) Join(id WorkerID, node wire.NodeName, batch int, proven bool, holding []Task) (lost []Ref) {
-	w := &worker{id: id, node: node, batch: batch, proven: proven, tasks: map[Ref]*task{}}
+	w := &worker{id: id, node: node, batch: batch, proven: proven, tasks: map[Ref]*task{}, barred: map[*bucket]bool{}}
 	s.workers = append(s.workers, w)
 	s.byID[id] = w
 
