@@ -49,6 +49,11 @@ func (c *Client) Jobs(ctx context.Context, bucket wire.FrameDBID) (wire.Jobs, er
 func (j *Job) request(method string) request {
 	r := newRequest(method, jobsPath).at(j.bucket).at(j.name)
 	r.wait = longestScan
+
+	if bucket, _, hasFolder := strings.Cut(string(j.bucket), "/"); hasFolder {
+		r.err = wire.InField("bucket", wire.Errorf(wire.CodeInvalidArgument,
+			"%.200q is a folder: to name a job, give only its bucket, %.63s", j.bucket, bucket))
+	}
 	return r
 }
 

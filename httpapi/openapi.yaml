@@ -1869,8 +1869,9 @@ paths:
         default: *failure
   /v1/jobs/{bucket}/{name}:
     parameters: &job
-    - {name: bucket, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
-    - {name: name, in: path, required: true, description: the job, schema: {type: string, maxLength: 63}}
+    - &jobBucket {name: bucket, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    - &jobName {name: name, in: path, required: true, description: the job, schema: {type: string, maxLength: 63}}
+    - {name: folder, in: query, description: refuse the request unless the job processes this folder, schema: {type: string}}
     get:
       operationId: getJob
       tags: [jobs]
@@ -1898,7 +1899,7 @@ paths:
         '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
         default: *failure
   /v1/jobs/{bucket}/{name}/work:
-    parameters: *job
+    parameters: [*jobBucket, *jobName]
     get:
       operationId: workOnJob
       tags: [jobs]

@@ -142,7 +142,7 @@ func (a *app) jobRetry() *cobra.Command {
 				if version != "" {
 					fmt.Fprintf(s.out, "job %s has the version %s\n", args[1], version)
 				}
-				fmt.Fprintf(s.out, "%s will be tried again\n", plural(int(changed.Failures), "failed object"))
+				fmt.Fprintf(s.out, "%s will be tried again, by running workers or by the next run\n", plural(int(changed.Failures), "failed object"))
 			})
 		}),
 	}

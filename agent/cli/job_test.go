@@ -159,6 +159,7 @@ func testJobRefusals(fx jobFixture) {
 		"-- no-such-program":           `cannot run "no-such-program"`,
 		"cat":                          "then --",
 		"--":                           "then the command",
+		"wc -w":                        "put -- before the command",
 		"-j 0 -- cat":                  "--workers 0",
 		"-j 9999 -- cat":               "1 to 1024",
 		"--content-type json -- cat":   "such as text/plain",
@@ -169,6 +170,9 @@ func testJobRefusals(fx jobFixture) {
 		fx.run("job run corpus/refused/ refused "+args, 2, want)
 	}
 
+	fx.run("job run ./docs refused -- cat", 2, "framedb object put")
+	fx.run("job run corpus/refused/a refused -- cat", 3, "is an object")
+	fx.run("job status corpus/refused/ refused", 2, "give only its bucket, corpus")
 	fx.run("job run nowhere/refused/ refused -- cat", 3, "bucket list")
 	fx.run("job status corpus refused", 3, "no job")
 }
@@ -218,7 +222,8 @@ func testJobInterrupt(fx jobFixture) {
 func testJobChanges(fx jobFixture) {
 	fx.put("corpus/old/a", "a")
 	fx.put("corpus/old/b", "b")
-	fx.run("job run corpus/old/ old -- cat", 0, "!\r")
+	fx.run("job run corpus/old/ old -- cat", 0, "!\r", "!--version")
+	fx.run("job run corpus/old/ old -- wc", 0, "give a new --version")
 	fx.run("job run corpus/old/ old --version 2 -- cat", 0)
 	fx.run("job run corpus/old/ old -- cat", 4, "job retry corpus old --version 1")
 	fx.run("job retry corpus old --version 1", 0, "has the version 1")

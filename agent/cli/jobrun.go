@@ -58,6 +58,13 @@ func (a *app) jobRun() *cobra.Command {
 		},
 	}
 
+	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		if cmd.Flags().NArg() > 2 {
+			err = fmt.Errorf("%w: put -- before the command", err)
+		}
+		return flagError(cmd, err)
+	})
+
 	f := cmd.Flags()
 	f.IntVarP(&fl.Workers, "workers", "j", 1, "how many commands run at the same time")
 	f.StringVar(&fl.Version, "version", "", `names the command; a new version processes all objects again (default "1")`)
@@ -83,7 +90,8 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 
 	folder, err := objectdir.Parse(args[0])
 	if err != nil {
-		return "", nil, err
+		return "", nil, fmt.Errorf("%.200q does not begin with a bucket: give BUCKET/FOLDER. "+
+			"A job reads stored objects; framedb object put stores a folder of files", args[0])
 	}
 	fl.Folder = folder.AsPrefix()
 
@@ -125,6 +133,9 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 	if opts.Follow && errors.Is(err, context.Canceled) {
 		err = nil
 		failed, hasFailed = &client.JobFailedError{Name: name, Failed: sum.Failed}, sum.Failed > 0
+	}
+	if err == nil && !hasFailed && !opts.Follow && sum.Stored == 0 {
+		s.note("nothing was left to do; if you have changed the command, give a new --version")
 	}
 	if hasFailed {
 		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), bucket, name)

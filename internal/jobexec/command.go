@@ -41,7 +41,12 @@ type Command struct {
 // file. Without one, the object is stdin.
 func New(args []string, contentType string) (*Command, error) {
 	path, err := exec.LookPath(args[0])
-	if missing, isMissing := errors.AsType[*exec.Error](err); isMissing {
+	missing, isMissing := errors.AsType[*exec.Error](err)
+
+	switch {
+	case isMissing && strings.Contains(args[0], " "):
+		return nil, fmt.Errorf("cannot run %q: give its words without quotes around them, or put sh -c before a pipeline", args[0])
+	case isMissing:
 		return nil, fmt.Errorf("cannot run %q: %w", args[0], missing.Err)
 	}
 	return &Command{path: path, args: args, contentType: contentType}, err

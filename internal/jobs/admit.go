@@ -10,6 +10,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobwire"
 )
@@ -155,7 +156,21 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 			return nil
 		}
 	}
+	if key := objects.Key(strings.TrimSuffix(wanted.Folder, "/")); s.hasObject(members, key) {
+		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
+			"%q is an object, not a folder: give its folder, and select it with the option include", string(id.Bucket)+"/"+string(key)))
+	}
 	return errEmptyFolder(id, wanted)
+}
+
+func (s *Service) hasObject(members []*wire.PersistentInstance, key objects.Key) bool {
+	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+	defer cancel()
+
+	return key != "" && slices.ContainsFunc(members, func(member *wire.PersistentInstance) bool {
+		found, _ := s.bucket(member.ID).findAll(ctx, []objects.Key{key})
+		return len(found) > 0
+	})
 }
 
 // mayHaveInputs is also true if the bucket does not answer.
@@ -174,14 +189,14 @@ func errEmptyFolder(id ID, d *definition) error {
 
 	if len(d.Include) > 0 {
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-			"no object in %q matches %q: framedb object list shows the keys; with follow, the job waits for objects", folder, []string(d.Include)))
+			"no object in %q matches %q: framedb object list shows the keys. With the option follow, the job waits for objects", folder, []string(d.Include)))
 	}
 	if parent, _, isChained := jobwire.SplitResult(d.Folder); isChained {
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-			"%q has no results of job %s: run that job first; with follow, this one waits for its results", folder, parent))
+			"%q has no results of job %s: run that job first. With the option follow, this one waits for its results", folder, parent))
 	}
 	return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-		"%q has no objects: check the folder with framedb object list, or fill it with framedb object put; with follow, the job waits for objects", folder))
+		"%q has no objects: check the folder with framedb object list, or fill it with framedb object put. With the option follow, the job waits for objects", folder))
 }
 
 // claimInAny claims the definition in the first bucket that answers. The coordinator does the same

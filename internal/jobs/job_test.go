@@ -86,6 +86,7 @@ func testWrongRequestStoresNothing(fx *fixture) {
 		field, words string
 	}{
 		{jobwire.Hello{Folder: "dcos/"}, "folder", "has no objects"},
+		{jobwire.Hello{Folder: "docs/a"}, "folder", "is an object"},
 		{jobwire.Hello{Folder: "docs/", Include: []string{"*.txt"}}, "folder", "matches"},
 		{jobwire.Hello{Folder: "docs/", Include: []string{"["}}, "include", "not a pattern"},
 		{jobwire.Hello{Folder: "../"}, "folder", "cannot begin a key"},

@@ -59,6 +59,22 @@ func (s *Service) load(ctx context.Context, id ID) (*storedJob, error) {
 	return job, nil
 }
 
+// CheckFolder refuses a caller that takes a job for one on another folder.
+//
+// Errors: those of Status; ErrConflict with Field "folder".
+func (s *Service) CheckFolder(ctx context.Context, id ID, folder string) error {
+	job, err := s.load(ctx, id)
+	if err != nil {
+		return err
+	}
+
+	if stored := job.definition.Folder; strings.TrimSuffix(stored, "/") != strings.TrimSuffix(folder, "/") {
+		return wire.InField("folder", wire.Errorf(wire.CodeConflict,
+			"job %s processes the folder %q, not %.300q: give that folder, or another name", id.Name, stored, folder))
+	}
+	return nil
+}
+
 // eachMember calls f for all buckets at once, for something that is quick.
 func eachMember(ctx context.Context, members []*wire.PersistentInstance, f func(ctx context.Context, i int)) {
 	if len(members) == 1 {

@@ -66,6 +66,17 @@ def test_job_prune_and_remove(folder: Folder) -> None:
         folder.results()
 
 
+def test_job_on_another_folder_neither_reads_nor_removes(folder: Folder) -> None:
+    folder.fill(1)
+    folder.job.run(lambda item: None)
+    other = framedb.job(f"{BUCKET}/other/", folder.job.name)
+
+    for call in (lambda: list(other.results()), other.status, other.retry, other.prune, other.remove):
+        with pytest.raises(framedb.ConflictError, match="not .other/"):
+            call()
+    assert len(list(framedb.job(BUCKET, folder.job.name).results())) == 1
+
+
 def test_job_batches_run_in_the_callers_thread(folder: Folder) -> None:
     texts, sizes = folder.fill(20), []
 

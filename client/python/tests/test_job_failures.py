@@ -61,7 +61,7 @@ def test_broken_worker_stops_with_the_traceback(folder: Folder) -> None:
     [
         (lambda items: [1 / int(item.text()) for item in items], "ZeroDivisionError"),
         (lambda items: [1 / n for item in items if (n := int(item.text()))], "0 results for 1 items"),
-        (lambda items: "abcd" if items[0].text() == "000" else [1 / int(item.text()) for item in items], "a str"),
+        (lambda items: "abcd" if items[0].text() == "000" else [1 / int(item.text()) for item in items], "type str"),
     ],
 )
 def test_failed_batch_is_tried_one_by_one(folder: Folder, function: Any, words: str) -> None:

@@ -80,13 +80,25 @@ func (s *Service) scan(c *gin.Context, f func(context.Context) (any, error)) (we
 	return web.Reply{Body: body, Written: c.Writer.Written()}, err
 }
 
-// scanJob is like scan, for the job of the path.
+// scanJob is like scan, for the job of the path. With ?folder=, that must be the job's folder.
 func scanJob[T any](s *Service, c *gin.Context, f func(context.Context, jobs.ID, jobs.Scope) (T, error)) (web.Reply, error) {
 	id, err := jobOf(c)
 	if err != nil {
 		return web.Reply{}, err
 	}
-	return s.scan(c, func(ctx context.Context) (any, error) { return f(ctx, id, scopeOf(c)) })
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	return s.scan(c, func(ctx context.Context) (any, error) {
+		if folder := query.Get("folder"); folder != "" {
+			if err := s.jobs.CheckFolder(ctx, id, folder); err != nil {
+				return nil, err
+			}
+		}
+		return f(ctx, id, scopeOf(c))
+	})
 }
 
 // ListJobs lists the jobs of ?bucket=, or of all buckets that the token allows.

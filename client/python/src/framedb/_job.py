@@ -199,7 +199,7 @@ class Job:
         """
         from ._job_forms import decode_result
 
-        for key, content_type, data in read_results(self._client, f"{self._path}/results"):
+        for key, content_type, data in self._read_results():
             yield key, decode_result(key, content_type, data)
 
     def table(self) -> Any:
@@ -210,7 +210,7 @@ class Job:
         """
         from ._job_table import join
 
-        return join(read_results(self._client, f"{self._path}/results"))
+        return join(self._read_results())
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -240,8 +240,12 @@ class Job:
         """Delete the job with all its results, and return their number. The inputs stay."""
         return int(self._request("DELETE", "")["results"])
 
+    def _read_results(self) -> Iterator[tuple[str, str, bytes]]:
+        return read_results(self._client, f"{self._path}/results", self.folder)
+
     def _request(self, method: str, route: str, body: Any = None) -> Any:
-        return self._client.request(method, self._path + route, json_body=body, wait=SCAN_WAIT).json()
+        query = {"folder": self.folder}
+        return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
 
     def __repr__(self) -> str:
         return f"<Job {self.name} on {self.bucket + '/' + self.folder!r}, version {self.version}>"

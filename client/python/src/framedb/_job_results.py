@@ -17,12 +17,13 @@ SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of
 _PIECE = 256 << 10
 
 
-def read_results(client: Client, target: str) -> Iterator[tuple[str, str, bytes]]:
+def read_results(client: Client, target: str, folder: str) -> Iterator[tuple[str, str, bytes]]:
     """Yield the input's key, the content type and the bytes of each result."""
     after, backoff = "", Backoff(client.settings.retry_for)
 
     while True:
-        with contextlib.closing(_items(client, f"{target}?{urlencode({'after': after})}")) as items:
+        query = urlencode({"after": after, "folder": folder})
+        with contextlib.closing(_items(client, f"{target}?{query}")) as items:
             try:
                 for item in items:
                     yield item.key.split("/", 2)[2], item.content_type, _read(item)

@@ -116,7 +116,8 @@ class _Worker:
         remedy = "with batch=, return a list with one result for each item, in their order"
         is_list = isinstance(returned, Iterable) and not isinstance(returned, (str, bytes, Mapping, Set))
         if not is_list or table_library(returned) or is_file(returned):
-            raise InvalidArgumentError(f"the function has returned a {type(returned).__name__}", remedy=remedy)
+            message = f"the function has returned a value of the type {type(returned).__name__}"
+            raise InvalidArgumentError(message, remedy=remedy)
 
         values = list(returned)
         if len(values) != len(items):
