@@ -50,6 +50,9 @@ type Camera struct {
 	delivered      int64
 	patience       patience // the zero value means the default
 	relief         relief
+
+	teardownTimeout time.Duration // 0 means the constant
+
 	// What earlier connections have shown:
 	attempted     bool   // there has been one
 	checked       bool   // ffmpeg can be used
@@ -275,6 +278,10 @@ func (c *Camera) watchdog(end func(error)) *watchdog {
 
 // start starts ffmpeg. recording may be nil.
 func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Recording) (*pipeline, error) {
+	if strings.HasPrefix(c.Address.Scheme, "rtsp") {
+		p.session = &session{timeout: cmp.Or(c.teardownTimeout, teardownTimeout)}
+	}
+
 	var segments []string
 	if recording != nil {
 		segments = segmentOutput(recording.Dir())

@@ -103,7 +103,11 @@ func (c *Camera) dial(ctx context.Context, to *url.URL) (conn net.Conn, err erro
 // relayTLS connects to the camera and verifies it, which ffmpeg before 8 cannot do for RTSP. relay
 // joins that connection to the first one that comes to the address on loopback.
 func (c *Camera) relayTLS(ctx context.Context) (address string, relay func() error, err error) {
-	camera, err := c.dial(ctx, c.url())
+	// Once ffmpeg uses the connection, only ffmpeg's end closes it, so that its TEARDOWN passes.
+	connected, disconnect := context.WithCancel(context.WithoutCancel(ctx))
+	outliveContext := context.AfterFunc(ctx, disconnect)
+
+	camera, err := c.dial(connected, c.url())
 	if err != nil {
 		return "", nil, err
 	}
@@ -117,13 +121,17 @@ func (c *Camera) relayTLS(ctx context.Context) (address string, relay func() err
 		if listener.Close(); err != nil {
 			return nil // ffmpeg has ended, and says why
 		}
+		outliveContext()
+		defer ffmpeg.Close()
+
+		// ffmpeg reports the end of either way.
 		var copying sync.WaitGroup
-		for _, way := range [][2]net.Conn{{camera, ffmpeg}, {ffmpeg, camera}} {
-			copying.Go(func() {
-				_, _ = io.Copy(way[0], way[1]) // ffmpeg reports the end
-				way[0].Close()
-			})
-		}
+		copying.Go(func() {
+			_, _ = io.Copy(ffmpeg, camera)
+			_ = ffmpeg.(*net.TCPConn).CloseWrite()
+		})
+		_, _ = io.Copy(camera, ffmpeg)
+		disconnect()
 		copying.Wait()
 		return nil
 	}, nil

@@ -21,6 +21,7 @@ type pipeline struct {
 	opts    Options
 	process *process
 	readers sync.WaitGroup
+	stopped func() error // the error of the context
 
 	sized chan struct{} // closed when size is final
 	size  string        // of the video; empty if ffmpeg ended before it was known
@@ -60,8 +61,11 @@ func decode(ctx context.Context, p *process, how plan, more ...string) (*pipelin
 // startPipeline starts p, which writes timestamps and the pictures of each size.
 func startPipeline(ctx context.Context, p *process, opts Options, sizes []string) (*pipeline, error) {
 	p.program, p.args = opts.FFmpeg, append(quietArgs(), p.args...)
-	d := &pipeline{opts: opts, process: p, sized: make(chan struct{}), pipes: make([]pipe, 1+len(sizes))}
+	d := &pipeline{opts: opts, process: p, stopped: ctx.Err, sized: make(chan struct{}), pipes: make([]pipe, 1+len(sizes))}
 	d.changed.L = &d.mu
+	if p.session != nil {
+		p.session.opened = d.sized
+	}
 	var parentEnds []io.ReadCloser
 	defer func() { closeAll(p.extra) }()
 	for i := range d.pipes {
@@ -225,6 +229,10 @@ func (d *pipeline) next() (Frame, error) {
 	f, ok := d.take()
 	if !ok {
 		return f, cmp.Or(d.finish(), io.EOF)
+	}
+	if err := d.stopped(); err != nil && d.process.session != nil { // ffmpeg lives a little longer
+		f.Release()
+		return Frame{}, err
 	}
 	f.mark.ticks = f.Ticks
 	d.process.withHealth(func(h *health) { // ffmpeg prints a frame's mark before it writes the frame

@@ -54,6 +54,7 @@ type process struct {
 	packets *os.File          // if it is not nil, it follows the outputs of a pipeline; see packetOutput
 	secrets []string          // masked in its messages
 	content *io.SectionReader // its input, if that is served to it
+	session *session          // if it is not nil, ffmpeg gets time to end it
 
 	kill    context.CancelFunc
 	pid     int
@@ -92,6 +93,10 @@ func (p *process) start(ctx context.Context) error {
 		cmd.ExtraFiles = append(slices.Clip(p.extra), p.report)
 	}
 	tieToParent(cmd)
+	reaped := make(chan struct{})
+	if p.session != nil {
+		p.session.endInOrder(cmd, reaped)
+	}
 	p.done = make(chan struct{})
 	started := make(chan error)
 	go func() {
@@ -117,6 +122,7 @@ func (p *process) start(ctx context.Context) error {
 		}
 		following.Go(p.followLog)
 		err = cmd.Wait()
+		close(reaped)
 		if p.withHealth(func(*health) {}); ctx.Err() != nil {
 			p.err = ctx.Err()
 		} else if err != nil && !errors.Is(err, exec.ErrWaitDelay) {

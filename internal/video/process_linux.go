@@ -20,6 +20,9 @@ func tieToParent(cmd *exec.Cmd) {
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) } // also ends the children of a wrapper script
 }
 
+// terminate asks the child's group to exit.
+func terminate(cmd *exec.Cmd) { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
+
 // newPipe returns the ends of one of ffmpeg's outputs. Raw pixels get a socket pair, from which one
 // system call takes a whole picture.
 func newPipe(raw, pictures bool) (io.ReadCloser, *os.File, error) {

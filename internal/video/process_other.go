@@ -11,6 +11,8 @@ import (
 // tieToParent does nothing here. An orphaned ffmpeg ends at its next write.
 func tieToParent(*exec.Cmd) {}
 
+func terminate(cmd *exec.Cmd) { _ = cmd.Process.Signal(os.Interrupt) }
+
 func newPipe(_, _ bool) (io.ReadCloser, *os.File, error) { return os.Pipe() }
 
 func allThreadsSleep(int) (asleep, isKnown bool) { return false, false }

@@ -29,6 +29,8 @@ type Camera struct {
 	Ahead atomic.Int64
 	// Plays counts the clients that have started playing.
 	Plays atomic.Int64
+	// Teardowns counts the sessions that clients have ended in order.
+	Teardowns atomic.Int64
 
 	// Lose is the number of keyframes whose third successor will lack its last packet.
 	Lose atomic.Int64
@@ -227,6 +229,12 @@ func (h handler) admit(conn *gortsplib.ServerConn, req *base.Request) (*base.Res
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return &base.Response{StatusCode: base.StatusOK}, h.stream, nil
+}
+
+func (h handler) OnRequest(_ *gortsplib.ServerConn, req *base.Request) {
+	if req.Method == base.Teardown {
+		h.Teardowns.Add(1)
+	}
 }
 
 func (h handler) OnDescribe(c *gortsplib.ServerHandlerOnDescribeCtx) (*base.Response, *gortsplib.ServerStream, error) {
