@@ -21,6 +21,7 @@ const (
 	CauseNoPictures  = "no pictures"
 	CauseTooSlow     = "decoding is too slow"
 	CauseClockJump   = "its clock jumped"
+	CauseResolution  = "its resolution has changed"
 	CauseNoFFmpeg    = "ffmpeg is not installed"
 	CauseBadFFmpeg   = "ffmpeg cannot be used"
 )

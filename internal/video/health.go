@@ -52,7 +52,8 @@ type mark struct {
 	damaged bool  // frames before it may be missing
 	// A gap in the timestamps, or a longJump, lies anywhere before it.
 	afterGap, afterJump bool
-	afterJoint          bool // see noteOggJoint
+	afterJoint          bool   // see noteOggJoint
+	size                string // of the decoded picture; empty without plan.sizeReport
 }
 
 // damage is where a video is first damaged. It is never changed, so that copies of health can share it.
@@ -71,6 +72,7 @@ type health struct {
 	headerErrors int
 
 	marks      []mark // of the written frames that nobody has taken yet
+	size       string // see mark
 	frames     int64  // decoded, whether written or not
 	last, step int64  // the ticks of the latest frame, and their latest increase
 	highest    int64  // of all ticks
@@ -193,7 +195,7 @@ func (h *health) decoded(ticks int64, key, selected bool) {
 	}
 	if h.broken, h.failed = false, false; selected {
 		damaged := h.first != nil || (h.skipped != nil && h.hasGap())
-		h.marks = append(h.marks, mark{ticks, h.leading, h.smeared, h.errors, h.count, damaged, h.hasGap(), h.hasJump, h.hasJoint})
+		h.marks = append(h.marks, mark{ticks, h.leading, h.smeared, h.errors, h.count, damaged, h.hasGap(), h.hasJump, h.hasJoint, h.size})
 		h.errors = 0
 	}
 }

@@ -75,6 +75,11 @@ func (m *messages) readLocked(line string) {
 			}
 		}
 	}
+	if size, ok := parseSizeReport(line); ok {
+		m.health.size = size
+		return
+	}
+
 	component, isError, text := "", true, line // as a wrapper script or the dynamic linker writes it
 	if parts := message.FindStringSubmatch(line); parts != nil {
 		component, isError, text = parts[1], parts[2] != "warning", parts[3]

@@ -240,6 +240,10 @@ func (d *pipeline) next() (Frame, error) {
 			f.mark, h.marks = h.marks[0], h.marks[1:]
 		}
 	})
+	if err := d.checkResolution(&f); err != nil {
+		f.Release()
+		return Frame{}, err
+	}
 	return f, nil
 }
 

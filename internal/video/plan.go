@@ -67,8 +67,8 @@ func (p *plan) decoderArgs() []string {
 // outputs returns ffmpeg's arguments after the input.
 func (p *plan) outputs() []string {
 	sizes := p.sizes()
-	graph := fmt.Sprintf(`[0:%s]settb=1/90000,%s,setpts='if(lte(PTS,PREV_OUTPTS),PREV_OUTPTS+1,PTS)',%ssplit=%d[t]`, cmp.Or(p.track, "V:0"), p.selection(),
-		map[int]string{90: "transpose=clock,", 180: "hflip,vflip,", 270: "transpose=cclock,"}[p.Rotate], len(sizes)+1)
+	graph := fmt.Sprintf(`[0:%s]settb=1/90000,%s,setpts='if(lte(PTS,PREV_OUTPTS),PREV_OUTPTS+1,PTS)',%s%ssplit=%d[t]`, cmp.Or(p.track, "V:0"), p.selection(),
+		map[int]string{90: "transpose=clock,", 180: "hflip,vflip,", 270: "transpose=cclock,"}[p.Rotate], p.sizeReport(), len(sizes)+1)
 	encode := jpegOutput
 	if p.readsDirectly() {
 		encode = fmt.Sprintf("-c:v wrapped_avframe -blocksize %d -f rawvideo", pieceSize)

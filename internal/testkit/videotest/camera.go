@@ -42,7 +42,8 @@ type Camera struct {
 	login    string
 	address  string
 	rate     int
-	pictures [][][]byte // the NAL units of each
+	pictures [][][]byte                 // the NAL units of each
+	switched atomic.Pointer[[][][]byte] // the next value of pictures
 	stop     func()
 
 	mu       sync.Mutex
@@ -96,21 +97,9 @@ func (c *Camera) Stop() { c.stop() }
 // Reboot stops the camera, and starts it on the same port with another video.
 func (c *Camera) Reboot(s Spec) {
 	c.t.Helper()
-	s.Name, s.Frames, s.Args = "camera.h264", cmp.Or(s.Frames, 60*s.rate()), append([]string{"-bf", "0"}, s.Args...)
-	if c.quirks.H265 {
-		s.Name, s.Args = "camera.hevc", append(H265(), s.Args...)
-	}
-	data, err := os.ReadFile(File(c.t, s))
-	c.check(err)
+	pictures := c.encode(s)
 	c.stop()
-	c.rate, c.pictures = s.rate(), nil
-	var units [][]byte
-	for _, unit := range bytes.Split(data, []byte{0, 0, 1})[1:] {
-		units = append(units, bytes.TrimRight(unit, "\x00"))
-		if kind := unit[0] & 0x1f; c.quirks.H265 && unit[0]>>1 < 32 || !c.quirks.H265 && (kind == 1 || kind == 5) { // the picture's only slice
-			c.pictures, units = append(c.pictures, units), nil
-		}
-	}
+	c.rate, c.pictures = s.rate(), pictures
 	video, encode := c.format()
 	media := &description.Media{Type: description.MediaTypeVideo, Formats: []format.Format{video}}
 	listener, err := net.Listen("tcp", c.address)
@@ -138,6 +127,32 @@ func (c *Camera) Reboot(s Spec) {
 		stream.Close()
 		server.Close()
 	})
+}
+
+// Switch continues the running sessions with another video of the same rate, at the next keyframe.
+func (c *Camera) Switch(s Spec) {
+	c.t.Helper()
+	c.switched.Store(new(c.encode(s)))
+}
+
+// encode returns the NAL units of each picture of a video.
+func (c *Camera) encode(s Spec) (pictures [][][]byte) {
+	c.t.Helper()
+	s.Name, s.Frames, s.Args = "camera.h264", cmp.Or(s.Frames, 60*s.rate()), append([]string{"-bf", "0"}, s.Args...)
+	if c.quirks.H265 {
+		s.Name, s.Args = "camera.hevc", append(H265(), s.Args...)
+	}
+	data, err := os.ReadFile(File(c.t, s))
+	c.check(err)
+
+	var units [][]byte
+	for _, unit := range bytes.Split(data, []byte{0, 0, 1})[1:] {
+		units = append(units, bytes.TrimRight(unit, "\x00"))
+		if kind := unit[0] & 0x1f; c.quirks.H265 && unit[0]>>1 < 32 || !c.quirks.H265 && (kind == 1 || kind == 5) { // the picture's only slice
+			pictures, units = append(pictures, units), nil
+		}
+	}
+	return pictures
 }
 
 type encodeFunc func(units [][]byte) ([]*rtp.Packet, error)
@@ -200,6 +215,9 @@ func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, enco
 		for ; !c.Stalled.Load() && time.Duration(n)*interval <= time.Since(start); n++ {
 			if c.Frozen.Load() {
 				continue
+			}
+			if n%c.rate == 0 && c.switched.Load() != nil {
+				c.pictures = *c.switched.Swap(nil)
 			}
 			c.mu.Lock()
 			c.captured[first+n%len(c.pictures)] = start.Add(time.Duration(n) * interval)
