@@ -154,6 +154,8 @@ func (c *cameraFetcher) deliver(f video.Frame, size string) {
 	begins := c.frameTimes == nil
 	if begins {
 		c.log.Info("the camera is streaming", "size", size)
+	}
+	if begins || f.First { // some reconnections are no failure
 		c.missed.Restarted = true
 	}
 	for len(c.frameTimes) > 1 && f.Time.Sub(c.frameTimes[0]) > rateWindow {

@@ -36,8 +36,8 @@ func TestCameraReportsItsGapsToTheGroups(t *testing.T) {
 	restart, two := groupstore.Gap{Restarted: true}, groupstore.Gap{Dropped: 2}
 
 	for failures, want := range [][]groupstore.Gap{
-		{restart, two, restart},
-		{restart, {Dropped: 2, Restarted: true}, restart},
+		{restart, two, restart, restart},
+		{restart, {Dropped: 2, Restarted: true}, restart, restart},
 	} {
 		fx := newFixture(t, nil)
 		journal := &gapJournal{Destination: fx.memory, failures: failures}
@@ -53,6 +53,7 @@ func TestCameraReportsItsGapsToTheGroups(t *testing.T) {
 		}
 		c.failed(&video.Failure{Cause: video.CauseUnreachable})
 		c.deliver(good, "64x36")
+		c.deliver(video.Frame{Time: time.Now(), Skipped: true, First: true}, "64x36")
 		close(c.backlog)
 		c.store(t.Context())
 

@@ -16,6 +16,8 @@ type connection struct {
 	count    int64 // of the frames so far
 	first    time.Time
 	firstPTS time.Duration
+
+	hasDelivered bool
 }
 
 // deliver gives frames their times and delivers them, until the first error.
@@ -50,6 +52,7 @@ func (c *Camera) deliver(conn *connection, alive func()) error {
 		}
 		f.Missed += int(conn.in.missed.Swap(0))
 		f.Index, f.FromJPEG, f.Fallback = c.delivered, conn.in.stills, c.fallback
+		f.First, conn.hasDelivered = !conn.hasDelivered, true
 		c.delivered++
 		c.Deliver(f, conn.frames.size)
 	}

@@ -73,6 +73,8 @@ type Frame struct {
 	Late   bool
 	Missed int
 	Effort Effort
+	// First says that a Camera has delivered no earlier frame on this connection.
+	First bool
 	// FromJPEG says that a Camera got the frame as a JPEG over HTTP.
 	FromJPEG bool
 	// Fallback is why a Camera has given up Options.DirectRead, or nil.
