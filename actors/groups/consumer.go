@@ -7,21 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -51,24 +48,20 @@ type Consumer struct {
 	// superseded is set when a cluster has a newer session of the consumer.
 	superseded atomic.Bool
 
-	// mu is never held during a call to a cluster.
-	mu          sync.Mutex
-	memberships map[wire.ClusterName]*membership // guarded by mu
-	held        map[string]heldFrame             // guarded by mu; by frame ID
-	claimed     map[string]bool                  // guarded by mu: IDs in spec.Held that are not yet acknowledged or requeued
-	fetched     []fetchedFrame                   // guarded by mu: the held frames that wait for an answer to the program
-	lent        map[string]*framecache.Loan      // guarded by mu; by frame ID: what the program sees in shared memory
-	exclusive   string                           // guarded by mu: the ID of the latest frame that was on its last delivery
-	overdue     bool                             // guarded by mu: the consumer exceeded AckWithin and has left its group
+	memberships *Set    // one for each cluster; they have the frames that the consumer holds
+	reader      *Reader // reads their data
 
-	idle  idleState
-	sizes sizeNotes
+	// mu is held while memberships are added or removed, and is taken before their locks. A frame's
+	// way to the program does not need it.
+	mu   sync.Mutex
+	idle idleState
 
 	// Used only by the goroutine that answers requests:
-	largest  int                      // bytes of the largest frame so far
-	answered time.Time                // when the last Take returned
-	worked   time.Duration            // how long the program took before its last Take
-	prepared map[wire.SourceID]uint64 // the CreateIndex of each target whose recording it has prepared
+	exclusive string                   // the ID of the latest frame that was on its last delivery
+	largest   int                      // bytes of the largest frame so far
+	answered  time.Time                // when the last Take returned
+	worked    time.Duration            // how long the program took before its last Take
+	prepared  map[wire.SourceID]uint64 // the CreateIndex of each target whose recording it has prepared
 }
 
 // readSet says what a consumer reads, as of one view. It is never modified.
@@ -78,22 +71,6 @@ type readSet struct {
 	targets targets
 	record  *state.Group // nil if the group has none
 }
-
-type heldFrame struct {
-	membership *membership
-	groupstore.Delivery
-	since  time.Time
-	unsent bool   // the program does not have it yet
-	shown  string // see noteShown
-}
-
-// delivery is a frame that Redis has assigned to the consumer, before its data is read.
-type delivery struct {
-	groupstore.Delivery
-	membership *membership
-}
-
-func (d *delivery) id() string { return groupstore.ID(&d.Delivery) }
 
 // Open connects a consumer. When Open returns, the consumer's group exists and gets every
 // frame that is written from then on. If only some of the consumer's clusters are
@@ -201,7 +178,6 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 		hub: h, spec: in, self: groupstore.Consumer{Group: group, ID: in.Consumer, Session: rand.Text()}, began: time.Now(),
 		log:    h.cfg.Logger.With("group", group, "consumer", in.Consumer),
 		opened: make(chan struct{}), ready: make(chan struct{}, 1),
-		memberships: map[wire.ClusterName]*membership{}, held: map[string]heldFrame{}, claimed: map[string]bool{}, lent: map[string]*framecache.Loan{},
 		prepared: map[wire.SourceID]uint64{},
 	}
 	c.moves = newMoves(h, &c.spec, c)
@@ -209,130 +185,41 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c.sharer = newSharer(c)
 	c.pace = h.cfg.Demand.Add(c.self.Session)
 	c.times = h.metrics.timesOf(group)
-	for _, id := range in.Held {
-		c.claimed[id] = true
-	}
+	c.reader = &Reader{Spec: &c.spec, Memory: h.cfg.Memory, ReadLocal: h.cfg.ReadLocal}
+	c.memberships = NewSet(MembershipConfig{
+		Self: c.self, Spec: &c.spec, Host: host{c}, Sharer: c.sharer, Reader: c.reader, View: h.cfg.View,
+		Buffers: &h.buffers, Log: c.log, Ready: c.ready, Timeout: h.clusterTimeout, Patience: h.patience,
+	})
 	c.ctx, c.stop = context.WithCancel(h.ctx)
 	c.workers = job.WithCancel(c.stop)
 	h.metrics.consumers.Inc()
 	return c
 }
 
-// joinAll joins the group on all clusters at once, and returns notes about those that
-// cannot be reached.
-func (c *Consumer) joinAll(ctx context.Context) (notes []string, err error) {
-	memberships := c.all()
-	errs := make([]error, len(memberships))
-	var joining job.Group
-	for i, m := range memberships {
-		joining.Go(func() { errs[i] = c.sync(ctx, m) })
-	}
-	joining.Wait()
-	for i, err := range errs {
-		if err == nil {
-			continue
-		}
-		notes = append(notes, fmt.Sprintf("cluster %s is unreachable; its sources are added when it recovers: %v", memberships[i].cluster.Name(), err))
-		if errors.Is(err, wire.ErrConflict) || len(notes) == len(memberships) {
-			return nil, err
-		}
-	}
-	return notes, nil
-}
-
-// followMappings adjusts the memberships whenever the mappings or the group's record change.
-func (c *Consumer) followMappings(view *state.View, m *matcher) {
-	for failed := false; failed || view.Changed(c.ctx) == nil; {
-		view = c.hub.cfg.View()
-		pause := timing.ReplanAfter
-		if m.advance(view) || failed {
-			if m.record != nil && m.record.Forward != c.spec.Forward {
-				c.stop() // the consumer learns the reason when it reconnects
-				return
-			}
-			err := c.syncMemberships(view, m)
-			if !failed {
-				c.warn("cannot follow the sources' mappings", err)
-			}
-			failed, pause = err != nil, timing.MinMappingInterval
-		}
-		if !retry.Sleep(c.ctx, pause) {
-			return
-		}
+func (c *Consumer) isOpen() bool {
+	select {
+	case <-c.opened:
+		return true
+	default:
+		return false
 	}
 }
 
-// syncMemberships tells each membership which sources are mapped to its cluster, and adds missing memberships.
-func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
-	wanted := map[wire.ClusterName]targets{}
-	for _, name := range m.formerClusters() {
-		wanted[name] = targets{}
-	}
-	for source, t := range m.targets {
-		if wanted[t.Cluster] == nil {
-			wanted[t.Cluster] = targets{}
-		}
-		wanted[t.Cluster][source] = t
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := c.readSet.Swap(&readSet{index: v.Index(), named: assign.Selection{Sources: c.spec.Sources, Except: maps.Clone(m.except)}, targets: m.targets, record: m.record})
-	renamed := before != nil && !maps.Equal(before.named.Except, m.except)
-	var errs []error
-	for name := range wanted {
-		errs = append(errs, c.addMembershipLocked(v, name))
-	}
-	for name, m := range c.memberships {
-		if !isOpen(v, name) {
-			c.removeMembershipLocked(m)
-			continue
-		}
-		isVacated := wanted[name] == nil && m.wanted != nil // its last handover has ended
-		if before != nil && (!m.member || isVacated || !maps.Equal(wanted[name], m.wanted)) {
-			job.Signal(m.changed)
-		}
-		if m.wanted = wanted[name]; renamed {
-			m.redescribeLocked()
-		}
-	}
-	return errors.Join(errs...)
+// names reports whether the consumer may get the frames of a source.
+func (c *Consumer) names(source wire.SourceID) bool {
+	r := c.readSet.Load()
+	return r.targets[source] != nil || r.named.Has(source)
 }
 
-func (c *Consumer) hasMembership(name wire.ClusterName) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.memberships[name] != nil
-}
-
-func (c *Consumer) all() []*membership {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Collect(maps.Values(c.memberships))
-}
-
-// joinedClusters returns the clusters on which the consumer has a membership.
-func (c *Consumer) joinedClusters() []*frames.Cluster {
-	var clusters []*frames.Cluster
-	for _, m := range c.all() {
-		clusters = append(clusters, m.cluster)
+// groupPlan describes the consumer's group to a cluster.
+func (c *Consumer) groupPlan(cluster wire.ClusterName) (g groupstore.GroupPlan) {
+	if record := c.readSet.Load().record; record != nil {
+		g = plan.Group(record, cluster)
 	}
-
-	return clusters
-}
-
-// downClusters returns the joined clusters whose last call has failed.
-func (c *Consumer) downClusters() map[wire.ClusterName]bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	down := map[wire.ClusterName]bool{}
-	for name, m := range c.memberships {
-		if m.down != nil {
-			down[name] = true
-		}
+	if !g.Permanent && g.Revised == 0 {
+		g.KeepLast, g.Spread = c.spec.KeepLast, c.spec.Spread
 	}
-
-	return down
+	return g
 }
 
 // currentTargets returns the copies of sources that the consumer reads now. It takes no lock.
@@ -348,10 +235,10 @@ func (c *Consumer) Close(resumable bool) {
 	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
 	c.hub.cfg.Demand.Remove(c.self.Session)
-	c.locked(c.releaseUnsentLocked)
+	c.locked(Locked.ReleaseUnsent)
 	var leaving job.Group
-	for _, m := range c.all() {
-		if !m.member {
+	for _, m := range c.memberships.List() {
+		if !m.IsMember() {
 			continue
 		}
 		leaving.Go(func() {
@@ -360,11 +247,11 @@ func (c *Consumer) Close(resumable bool) {
 			var err error
 			switch {
 			case c.superseded.Load(): // the newer session may be about to take over on this cluster
-				err = c.sendLastUpdates(ctx, m)
+				err = m.SendLastUpdates(ctx)
 			case resumable:
-				err = c.suspend(ctx, m)
+				err = m.Suspend(ctx)
 			default:
-				err = c.depart(ctx, m)
+				err = m.Leave(ctx)
 			}
 			if err != nil && !errors.Is(err, groupstore.ErrSuperseded) {
 				c.log.Warn("cannot update the group on disconnect; the consumer's frames are redelivered when it expires", "within", timing.ConsumerTTL, "err", err)

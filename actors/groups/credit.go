@@ -13,7 +13,7 @@ import (
 type credit struct {
 	latest atomic.Pointer[push] // from the listener
 
-	// Guarded by Consumer.mu:
+	// Guarded by Membership.mu:
 	last    groupstore.Credit // the highest number so far
 	out     groupstore.Credit // the credit whose frame the consumer will accept
 	since   time.Time         // when out was left
@@ -37,9 +37,9 @@ func (cr *credit) receive(message string) wire.SourceID {
 	return d.Frame.Source()
 }
 
-// redeemLocked returns the frame that was pushed against the credit that is out. Messages for
+// redeem returns the frame that was pushed against the credit that is out. Messages for
 // other credits are outdated: their frames came with the withdrawal, or have gone back.
-func (cr *credit) redeemLocked() (groupstore.Delivery, bool) {
+func (cr *credit) redeem() (groupstore.Delivery, bool) {
 	p := cr.latest.Swap(nil)
 	if p == nil || p.credit != cr.out {
 		return groupstore.Delivery{}, false
@@ -48,31 +48,23 @@ func (cr *credit) redeemLocked() (groupstore.Delivery, bool) {
 	return p.Delivery, true
 }
 
-// renewLocked makes a demand withdraw the credit that is out, and leave another if wait is set.
-func (cr *credit) renewLocked(d *groupstore.Demand, wait bool) {
+// renew makes a demand withdraw the credit that is out, and leave another if wait is set.
+func (cr *credit) renew(d *groupstore.Demand, wait bool, now time.Time) {
 	d.Withdraw, cr.out = cr.out, 0
 	if wait {
 		cr.last++
-		d.Credit, cr.out, cr.since = cr.last, cr.last, time.Now()
+		d.Credit, cr.out, cr.since = cr.last, cr.last, now
 	}
 }
 
-// isRecentLocked reports whether a credit is out that was left since the last renewal.
-func (cr *credit) isRecentLocked() bool { return cr.out != 0 && time.Since(cr.since) < timing.Renewal }
+func (cr *credit) isOut() bool { return cr.out != 0 }
 
-// revokeLocked gives up the credit that is out. The membership's next updates tell Redis.
-func (cr *credit) revokeLocked() {
+// isOld reports whether a credit is out that was left before the last renewal.
+func (cr *credit) isOld(now time.Time) bool { return cr.isOut() && now.Sub(cr.since) >= timing.Renewal }
+
+// revoke gives up the credit that is out. The membership's next updates tell Redis.
+func (cr *credit) revoke() {
 	if cr.out != 0 {
 		cr.revoked, cr.out = cr.out, 0
 	}
-}
-
-// creditedLocked returns the membership that has a credit out, or nil.
-func (c *Consumer) creditedLocked() *membership {
-	for _, m := range c.memberships {
-		if m.credit.out != 0 {
-			return m
-		}
-	}
-	return nil
 }

@@ -144,9 +144,9 @@ func TestPushRecoversFromLostMessage(t *testing.T) {
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g"})
 	defer c.Close(false)
 	fx.awaitSubscribed(c)
-	m := c.all()[0]
+	m := c.memberships.List()[0]
 	lost := make(chan string, 2)
-	m.listener.subscribe(t.Context(), c.self.PushChannel(), m, func(message string) {
+	fx.listenerOf(m).subscribe(t.Context(), c.self.PushChannel(), m, func(message string) {
 		if message != "" {
 			lost <- message
 		}
@@ -158,7 +158,7 @@ func TestPushRecoversFromLostMessage(t *testing.T) {
 	} {
 		ctx, stop := context.WithCancel(t.Context())
 		result := fx.wait(ctx, c, done...)
-		c.locked(func() { // no renewal of the credit between the check and the frame
+		c.locked(func(Locked) { // no renewal of the credit between the check and the frame
 			if len(fx.creditOf(c)) != 2 {
 				t.Fatal("the credit is gone")
 			}
@@ -167,7 +167,7 @@ func TestPushRecoversFromLostMessage(t *testing.T) {
 		message := <-lost
 		notice(stop)
 		done = []string{fx.wantFirstDelivery(result(), n)}
-		m.credit.receive(message) // too late: it must not deliver the frame again
+		m.ReceivePush(message) // too late: it must not deliver the frame again
 		stop()
 	}
 	fx.must(c.End(t.Context(), done, nil))
@@ -235,7 +235,7 @@ func TestPushKeepsOrderWithOlderLuaLibrary(t *testing.T) {
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	result := fx.wait(t.Context(), c)
-	c.locked(func() { // the consumer cannot react in between
+	c.locked(func(Locked) { // the consumer cannot react in between
 		fx.write("cam-1", 1, 1)
 		fx.must(fx.rdb.FCall(t.Context(), "framedb_group_announce_6", nil, frame("cam-1", 1).String(), "0", "8x8", " ").Err())
 		fx.put("cam-1", 2)

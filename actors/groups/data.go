@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
@@ -53,7 +54,7 @@ func (c *Consumer) answerGet(conn net.Conn, get *wire.GetData) error {
 //
 // Errors: ErrConflict (the consumer does not hold the frame), ErrNotFound, ErrUnavailable.
 func (c *Consumer) get(ctx context.Context, get *wire.GetData) (data *wire.NamedData, release func(), err error) {
-	h, err := c.readable(get.ID)
+	h, cluster, err := c.readable(get.ID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -62,7 +63,6 @@ func (c *Consumer) get(ctx context.Context, get *wire.GetData) (data *wire.Named
 		return nil, nil, err
 	}
 
-	cluster := h.membership.cluster
 	ctx, cancel := context.WithTimeout(ctx, getTimeout)
 	defer cancel()
 	batch, current, err := cluster.GetMarked(ctx, []string{key}, []frames.Marked{{Frame: h.Frame, Mark: h.Mark}})
@@ -81,18 +81,18 @@ func (c *Consumer) get(ctx context.Context, get *wire.GetData) (data *wire.Named
 	return &wire.NamedData{Name: get.Name, Format: format, Length: int64(len(value.Data)), Bytes: value.Data}, batch.Release, nil
 }
 
-// readable returns a frame that the program holds. A token bounds the sources that a consumer names, but
-// not the frames that it claims when it reconnects, so the source is checked again.
-func (c *Consumer) readable(id string) (heldFrame, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// readable returns a frame that the program holds, and its cluster. A token bounds the sources that a
+// consumer names, but not the frames that it claims when it reconnects, so the source is checked again.
+func (c *Consumer) readable(id string) (Held, *frames.Cluster, error) {
+	all := c.memberships.Lock()
+	defer all.Unlock()
 
-	h, isHeld := c.held[id]
-	if isHeld && !h.unsent && plan.Matches(c.spec.Sources, h.Frame.Source()) {
-		return h, nil
+	h, m := all.Find(id)
+	if m != nil && !h.Unsent && plan.Matches(c.spec.Sources, h.Frame.Source()) {
+		return h, m.Cluster(), nil
 	}
-	if err := c.checkClaimLocked(id); err != nil {
-		return h, err
+	if err := all.CheckClaim(id, time.Now()); err != nil {
+		return h, nil, err
 	}
-	return h, wire.Errorf(wire.CodeConflict, "frame %.200q is finished, or has gone back to the group: get its data while you hold it", id)
+	return h, nil, wire.Errorf(wire.CodeConflict, "frame %.200q is finished, or has gone back to the group: get its data while you hold it", id)
 }

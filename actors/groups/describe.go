@@ -7,10 +7,11 @@ import (
 
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
-// dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.
-func dimensions(size string) (width, height int) {
+// Dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.
+func Dimensions(size string) (width, height int) {
 	w, h, _ := strings.Cut(size, "x")
 	width, err1 := strconv.Atoi(w)
 	height, err2 := strconv.Atoi(h)
@@ -22,9 +23,9 @@ func dimensions(size string) (width, height int) {
 
 // identify returns the format of one size of a frame, and its dimensions as it is shown.
 // They come from the picture's header, or else from the writer and the size's name.
-func identify(g *delivery, key string, data []byte) (format string, width, height int) {
+func identify(g *groupstore.Delivery, key string, data []byte) (format string, width, height int) {
 	_, size, _ := wire.ParseDataKey(key)
-	width, height = dimensions(size)
+	width, height = Dimensions(size)
 	h, isPicture := images.Probe(data)
 	if !isPicture {
 		return g.Format, width, height

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 func TestDescribeReturnsDisplayedDimensions(t *testing.T) {
@@ -29,7 +30,7 @@ func TestDescribeReturnsDisplayedDimensions(t *testing.T) {
 		{"raw pixels like a GIF", "4x3", "", "GIF89a" + strings.Repeat("x", 30), " 4x3"},
 		{"gray pixels like a GIF", "6x6", "gray", "GIF89a" + strings.Repeat("x", 30), "gray 6x6"},
 	} {
-		var d delivery
+		var d groupstore.Delivery
 		d.Frame, d.Sizes, d.Format = wire.NewFrameKey("cam", 0, 0, 1), strings.Split(c.sizes, ","), c.format
 		f := describe(&d, d.Frame.Data(d.Sizes[0]), []byte(c.data))
 		if got := fmt.Sprintf("%s %dx%d", f.Format, f.Width, f.Height); got != c.want {

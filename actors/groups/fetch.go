@@ -2,7 +2,6 @@ package groups
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -10,163 +9,190 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
-// fetch is one request to a cluster for frames and their data. Its fields are guarded by Consumer.mu.
-type fetch struct {
+// This file has the decisions about the loop's work, in the order in which loop.go asks for them.
+
+// Fetch is one request to a cluster for frames and their data.
+type Fetch struct {
 	groupstore.Demand
-	push      bool // it may leave a credit if it gets no frame
-	last      bool // its Take has stopped waiting
+	Push bool // it may leave a credit if it gets no frame
+	Last bool // its Take has stopped waiting
+
 	abandoned bool // its frames go back as unused
 }
 
-func (m *membership) abandonFetchLocked() {
-	if m.fetch != nil {
-		m.fetch.abandoned = true
+func (s *machine) startFetch(f *Fetch, now time.Time) {
+	s.wakeLoop(now)
+	s.fetch = f
+	s.asked, s.askAt = now, time.Time{}
+	s.due.Store(false)
+}
+
+func (s *machine) abandonFetch() {
+	if s.fetch != nil {
+		s.fetch.abandoned = true
 	}
 }
 
-// fetchLocked takes frames from a cluster, reads their data, and adds them to c.fetched. If the data
-// cannot be read, they go back as unused. The caller holds m.calls too.
-func (c *Consumer) fetchLocked(ctx context.Context, m *membership, f *fetch) error {
-	taken, err := c.deliverLocked(ctx, m, f)
-	if err != nil {
-		m.exhausted = f.last
-		m.due.Store(true)
-		return err
-	}
-	c.planNextFetchLocked(m, f, taken)
-
-	got := c.holdLocked(m, f, taken.List)
-	if len(got) == 0 {
-		return nil
-	}
-
-	read := &Frames{}
-	err = c.unlocked(func() error { return c.read(ctx, read, m, got) })
-	if err != nil {
-		m.exhausted = f.last
-		for _, d := range got {
-			c.giveBackLocked(d.id())
-		}
-	}
-	c.refetchBehindRestartsLocked(m, got, groupstore.SkippedRestarts(taken))
-	c.addFetchedLocked(read)
-
-	return err
-}
-
-// refetchBehindRestartsLocked keeps the report of a restart in order. If the frame with that report
-// is skipped, Redis moves the report to the source's next delivery. So the source's later frames in
-// got are released and fetched again. sources lists the sources for which Deliver skipped such a frame.
-func (c *Consumer) refetchBehindRestartsLocked(m *membership, got []delivery, sources []wire.SourceID) {
-	for _, d := range got {
-		switch {
-		case len(sources) > 0 && slices.Contains(sources, d.Frame.Source()):
-			c.giveBackLocked(d.id())
-			m.due.Store(true)
-		case d.Restarted && !c.held[d.id()].unsent:
-			sources = append(sources, d.Frame.Source())
-		}
+// flush has the updates sent.
+func (s *machine) flush(now time.Time) {
+	if s.mayCall() && s.needsFlush() {
+		s.wakeLoop(now)
+		s.flushing = true
 	}
 }
 
-// deliverLocked asks a cluster for frames, unless it has pushed one.
-func (c *Consumer) deliverLocked(ctx context.Context, m *membership, f *fetch) (taken groupstore.Delivered, err error) {
-	if d, ok := m.credit.redeemLocked(); ok {
-		return groupstore.Delivered{List: []groupstore.Delivery{d}, More: true}, nil
+// needsFlush leaves a doubt to the next fetch while a credit is out, because reconciling would
+// return a frame whose message is on its way.
+func (s *machine) needsFlush() bool {
+	return s.hasUpdates() || (s.uncertain && !s.credit.isOut())
+}
+
+func (s *machine) isFetching() bool { return s.fetch != nil }
+func (s *machine) isFlushing() bool { return s.flushing }
+func (s *machine) isBusy() bool     { return s.isFetching() || s.isFlushing() }
+
+func (s *machine) wakeLoop(now time.Time) {
+	if !s.isBusy() {
+		s.busySince = now
 	}
-	if f.abandoned {
-		m.due.Store(true)
-		return taken, nil
+	job.Signal(s.work)
+}
+
+// answerLocally returns the result of a fetch that needs no call: Redis has pushed a frame, or the
+// fetch is abandoned.
+func (s *machine) answerLocally() (taken groupstore.Delivered, isAnswered bool) {
+	if d, ok := s.credit.redeem(); ok {
+		return groupstore.Delivered{List: []groupstore.Delivery{d}, More: true}, true
+	}
+	if s.fetch.abandoned {
+		s.due.Store(true)
+		return taken, true
 	}
 
-	began := time.Now()
-	ctx, cancel := c.boundLocked(ctx)
-	defer cancel()
+	return taken, false
+}
 
-	demand, push := f.Demand, f.push
-	m.checkMasterLocked()
-	if m.uncertain && m.credit.out != 0 {
+// deliveryPlan says how a fetch asks Redis.
+type deliveryPlan struct {
+	demand    groupstore.Demand
+	push      bool // the call may leave a credit
+	reconcile bool // the updates must be sent first; the call itself carries only acknowledgements
+}
+
+func (s *machine) planDelivery() deliveryPlan {
+	p := deliveryPlan{demand: s.fetch.Demand, push: s.fetch.Push}
+	s.checkMaster()
+	if s.uncertain && s.credit.isOut() {
 		// Reconciling would return a frame whose message is on its way. That follows next time.
-		demand.Frames, push = 0, false
-		m.due.Store(true)
-	} else if m.uncertain || len(m.returns)+len(m.forwards) > 0 {
-		if err := c.reconcileLocked(ctx, m); err != nil {
-			return taken, m.failLocked(err, began)
-		}
+		p.demand.Frames, p.push = 0, false
+		s.due.Store(true)
+		return p
 	}
 
-	demand.Done = slices.Clone(m.acks)
-	m.credit.renewLocked(&demand, push && c.hasOneClusterLocked()) // several clusters could each push a frame
-	err = c.unlocked(func() (err error) {
-		if err = c.witness.reportPassed(ctx, m.cluster); err == nil {
-			taken, err = clusterpool.Groups(m.cluster).Deliver(ctx, c.self, demand)
-		}
-		return err
-	})
-	if err != nil && demand.Withdraw != 0 {
-		m.uncertain = true
+	p.reconcile = s.uncertain || len(s.returns)+len(s.forwards) > 0
+	return p
+}
+
+// beginDelivery returns the demand to send. endDelivery must follow.
+func (s *machine) beginDelivery(p deliveryPlan, now time.Time) groupstore.Demand {
+	p.demand.Done = slices.Clone(s.acks)
+	s.credit.renew(&p.demand, p.push && s.set.hasOne(), now) // several clusters could each push a frame
+
+	return p.demand
+}
+
+// endDelivery notes the answer to a demand, and returns the error for the consumer.
+func (s *machine) endDelivery(sent groupstore.Demand, taken groupstore.Delivered, err error, began time.Time) error {
+	if err != nil && sent.Withdraw != 0 {
+		s.uncertain = true
 	}
 
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
-		job.Signal(m.changed) // makes sync rejoin the group
+		job.Signal(s.changed) // makes Sync rejoin the group
 		err = nil
 	case err != nil && !errors.Is(err, wire.ErrTooLarge):
-		return taken, m.failLocked(err, began)
+		return s.fail(err, began)
 	}
-	m.acks = slices.Delete(m.acks, 0, len(demand.Done))
+
+	s.acks = slices.Delete(s.acks, 0, len(sent.Done))
 	if !taken.Credited {
-		m.credit.out = 0
+		s.credit.out = 0
 	}
 
-	return taken, err
+	return err
 }
 
-// planNextFetchLocked decides whether a cluster is asked again without a notification.
-func (c *Consumer) planNextFetchLocked(m *membership, f *fetch, taken groupstore.Delivered) {
-	if len(taken.List)+taken.Unreadable > 0 {
-		if taken.More || c.hasOneClusterLocked() {
-			m.due.Store(true)
+// planNextFetch decides whether the cluster is asked again without a notification.
+func (s *machine) planNextFetch(taken groupstore.Delivered, err error, now time.Time) {
+	switch {
+	case err != nil:
+		s.exhausted = s.fetch.Last
+		s.due.Store(true)
+	case len(taken.List)+taken.Unreadable > 0:
+		if taken.More || s.set.hasOne() {
+			s.due.Store(true)
 		}
-		return
-	}
-
-	m.exhausted = f.last
-	if taken.More { // their sources are paused, or are in the batch already
-		m.askAt = time.Now().Add(min(cmp.Or(taken.RetryIn, timing.PollInterval), timing.PollInterval))
+	default:
+		s.exhausted = s.fetch.Last
+		if taken.More { // their sources are paused, or are in the batch already
+			s.askAt = now.Add(min(cmp.Or(taken.RetryIn, timing.PollInterval), timing.PollInterval))
+		}
 	}
 }
 
-// holdLocked records that the consumer holds frames. Every frame passes here on its way to a
-// program. One of a source that the consumer does not name goes back: Redis may not have assigned
-// that source again since the consumer's ID came back with other sources.
-func (c *Consumer) holdLocked(m *membership, f *fetch, list []groupstore.Delivery) []delivery {
-	got := make([]delivery, 0, len(list))
-	for _, d := range list {
+// endRead queues the frames of got that were read. After an error, all go back as unused.
+// restarted lists the sources for which Redis has skipped a frame with the report of a restart.
+func (s *machine) endRead(got []groupstore.Delivery, read *Batch, restarted []wire.SourceID, err error) {
+	if err != nil {
+		s.exhausted = s.fetch.Last
+		for _, d := range got {
+			s.giveBack(groupstore.ID(&d))
+		}
+	}
+
+	// If the frame with the report of a restart is skipped, Redis moves the report to the source's next
+	// delivery. So the source's later frames go back, and are fetched again.
+	for _, d := range got {
 		switch {
-		case f.abandoned:
-			m.returns[d.Mark] = unused
-		case !c.names(d.Frame.Source()):
-			m.returns[d.Mark] = unused
-			m.exhausted = f.last
-			m.redescribeLocked()
-		default:
-			held := delivery{Delivery: d, membership: m}
-			got = append(got, held)
-			c.forgetLocked(held.id()) // a new master may deliver a frame that waits in c.fetched
-			c.held[held.id()] = heldFrame{membership: m, Delivery: d, since: time.Now(), unsent: true}
+		case len(restarted) > 0 && slices.Contains(restarted, d.Frame.Source()):
+			s.giveBack(groupstore.ID(&d))
+			s.due.Store(true)
+		case d.Restarted && !s.held[groupstore.ID(&d)].Unsent:
+			restarted = append(restarted, d.Frame.Source())
 		}
 	}
 
-	return got
+	s.addFetched(read)
 }
 
-// names reports whether the consumer may get the frames of a source.
-func (c *Consumer) names(source wire.SourceID) bool {
-	r := c.readSet.Load()
-	return r.targets[source] != nil || r.named.Has(source)
+func (s *machine) endFetch(err error) { s.fetch, s.failure = nil, err }
+
+func (s *machine) endFlush(err error, began time.Time) error {
+	if err != nil {
+		s.failure = s.fail(err, began)
+		return s.failure
+	}
+
+	return nil
+}
+
+// endWork follows endFetch or endFlush. It returns the error if the cluster is at fault.
+func (s *machine) endWork(err error, began, now time.Time) error {
+	if errors.Is(err, wire.ErrTooLarge) { // the cluster is well
+		err = nil
+	}
+	s.busySince = now
+	s.noteLatency(now.Sub(began), err)
+
+	// More updates may have been noted during the call.
+	s.flushing = s.needsFlush() && (err == nil || s.down == nil)
+	if s.flushing {
+		job.Signal(s.work)
+	}
+
+	return err
 }

@@ -65,7 +65,7 @@ func (fx *fixture) hub(node wire.NodeName) *Hub {
 		},
 	})
 	h.clusterTimeout, h.recordTimeout = time.Minute, time.Minute
-	h.patience = patience{healthy: time.Minute, slow: time.Minute}
+	h.patience = Patience{Healthy: time.Minute, Slow: time.Minute}
 	fx.t.Cleanup(h.Close)
 	return h
 }

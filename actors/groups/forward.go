@@ -12,7 +12,6 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
@@ -31,17 +30,16 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	if !c.spec.Forward {
 		return wire.InField("forward", wire.Errorf(wire.CodeInvalidArgument, "the consumer is no stage: connect with forward set"))
 	}
-	var h heldFrame
-	c.locked(func() { h = c.held[f.ID] })
-	if h.membership == nil || h.unsent {
+	h, m := c.find(f.ID)
+	if m == nil || h.Unsent {
 		return c.forwardUnheld(f.ID)
 	}
-	m, d := h.membership, &h.Delivery
-	v, target, err := c.stageOf(ctx, d.Frame.Source(), m.cluster.Name())
+	d := &h.Delivery
+	v, target, err := c.stageOf(ctx, d.Frame.Source(), m.Cluster().Name())
 	if err != nil {
 		return err
 	}
-	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, cmp.Or(h.shown, pickSize(d.Sizes, c.spec.Size)))
+	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, cmp.Or(h.Shown, PickSize(d.Sizes, c.spec.Size)))
 	if err != nil {
 		return err
 	}
@@ -50,38 +48,27 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	}
 	c.prepareRecording(ctx, v, target)
 
-	step := &forwarding{target: target, buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
+	step := &Forwarding{Target: target, Buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
 	if c.hub.checkFleet() == nil { // an older agent would not hand on the frames that wait
 		step.OrderWait = orderWait
 	}
-	c.locked(func() {
-		m.failure = nil
-		m.forwards = append(m.forwards, step)
-		c.flushLocked(m)
-	})
+	m.BeginForward(step)
 	err = c.awaitUpdates(ctx)
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	isUnreachable := errors.Is(m.failure, wire.ErrUnavailable) || errors.Is(m.failure, wire.ErrOutcomeUnknown)
-	if err == nil && (c.hasOneClusterLocked() || !isUnreachable) {
-		err = m.failure
-	}
-	if err != nil && m.removeForwardLocked(step) {
+	if err := m.EndForward(step, f.ID, &h, err); err != nil {
 		return err
 	}
 
-	c.endLoan(f.ID)
-	c.forgetLocked(f.ID)
-	c.timeLocked(&h)
+	c.reader.EndLoan(f.ID)
+	c.times.observe(&h, time.Now())
 	return nil
 }
 
-// forwarding is a frame that the program has handed on.
-type forwarding struct {
-	groupstore.Forwarding
-	target *wire.Mapping
-	buffer *buffers.Buffer // it is reused only after a success, because a failed call may still read it
+// find returns a held frame and its membership, which is nil if the consumer does not hold the frame.
+func (c *Consumer) find(id string) (Held, *Membership) {
+	all := c.memberships.Lock()
+	defer all.Unlock()
+
+	return all.Find(id)
 }
 
 // noteShown notes the pixels to which a stage's boxes refer, if the size's name does not give them.
@@ -90,96 +77,31 @@ func (c *Consumer) noteShown(f *wire.ConsumedFrame) {
 		return
 	}
 	_, size, _ := wire.ParseDataKey(f.Key)
-	if width, height := dimensions(size); width == f.Width && height == f.Height {
+	if width, height := Dimensions(size); width == f.Width && height == f.Height {
 		return
 	}
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if h, isHeld := c.held[f.ID]; isHeld {
-		h.shown = fmt.Sprintf("%dx%d", f.Width, f.Height)
-		c.held[f.ID] = h
-	}
-}
-
-// removeForwardLocked reports whether the step was still waiting.
-func (m *membership) removeForwardLocked(step *forwarding) bool {
-	at := slices.Index(m.forwards, step)
-	if at >= 0 {
-		m.forwards = slices.Delete(m.forwards, at, at+1)
-	}
-
-	return at >= 0
-}
-
-// sendForwardsLocked hands on a membership's waiting frames, in order. The caller holds m.calls too.
-func (c *Consumer) sendForwardsLocked(ctx context.Context, m *membership) error {
-	for len(m.forwards) > 0 {
-		step := m.forwards[0]
-		if err := c.unlocked(func() error { return c.sendForward(ctx, m, step) }); err != nil {
-			return err
-		}
-		m.removeForwardLocked(step)
-		c.hub.buffers.Put(step.buffer)
-	}
-
-	return nil
+	all := c.memberships.Lock()
+	defer all.Unlock()
+	all.Amend(f.ID, func(h Held) Held {
+		h.Shown = fmt.Sprintf("%dx%d", f.Width, f.Height)
+		return h
+	})
 }
 
 // forwardUnheld answers for a frame that is finished, or that others have got. A consumer that has
 // reconnected may also hold it on a cluster that it has not reached yet. After the timeout, the
 // program goes on, and that cluster delivers the frame again if it returns.
 func (c *Consumer) forwardUnheld(id string) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.checkClaimLocked(id); err != nil {
+	all := c.memberships.Lock()
+	defer all.Unlock()
+	if err := all.CheckClaim(id, time.Now()); err != nil {
 		return err
 	}
 
-	c.endLoan(id)
-	delete(c.claimed, id)
+	c.reader.EndLoan(id)
+	all.DropClaim(id)
 	return nil
-}
-
-// checkClaimLocked returns ErrUnavailable while a frame may be on a cluster that the consumer has not reached yet.
-func (c *Consumer) checkClaimLocked(id string) error {
-	for name, m := range c.memberships {
-		if c.claimed[id] && !m.member && !c.overdue && time.Since(c.began) < c.hub.clusterTimeout {
-			return wire.Errorf(wire.CodeUnavailable, "cluster %s does not answer", name)
-		}
-	}
-	return nil
-}
-
-// sendForward first subscribes the next groups if the cluster's owner has not done so yet. A frame on a
-// cluster that its source has left is forwarded there.
-func (c *Consumer) sendForward(ctx context.Context, m *membership, step *forwarding) error {
-	v, store, f := c.hub.cfg.View(), clusterpool.Groups(m.cluster), step.Forwarding
-	f.Former = true
-	for _, target := range v.MappingsOf(f.To) { // it may have moved while the step waited
-		if target.Cluster == m.cluster.Name() {
-			f.Index, f.Former = target.ModifyIndex, false
-		}
-	}
-
-	var readers groupstore.Plan
-	if f.Former {
-		readers, f.Index = plan.Readers(v, step.target, m.cluster.Name())
-	}
-
-	err := store.Forward(ctx, c.self, f)
-	if errors.Is(err, groupstore.ErrUnplanned) {
-		if !f.Former {
-			readers = plan.Sources(v, f.To)[m.cluster.Name()]
-		}
-		if err = store.Subscribe(ctx, readers); err == nil {
-			err = store.Forward(ctx, c.self, f)
-		}
-	}
-	if errors.Is(err, groupstore.ErrUnplanned) {
-		return wire.Errorf(wire.CodeUnavailable, "cluster %s has lost its subscriptions", m.cluster.Name())
-	}
-	return err
 }
 
 // stageOf returns the mapping to which the consumer forwards a parent's frames on a cluster.

@@ -24,10 +24,6 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// shutdownTTL replaces timing.ConsumerTTL after a clean shutdown, when the agent is likely to
-// restart.
-const shutdownTTL = time.Minute
-
 // Config configures a Hub. Node, View, Path and Logger are required.
 type Config struct {
 	Node wire.NodeName
@@ -75,7 +71,7 @@ type Hub struct {
 	metrics        hubMetrics
 	clusterTimeout time.Duration
 	recordTimeout  time.Duration
-	patience       patience
+	patience       Patience
 	leader         *catchup.Limiter
 	buffers        buffers.Pool // for the data that stages forward
 
@@ -105,7 +101,7 @@ func New(cfg Config) *Hub {
 			feature.Groups: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
 		})
 	}
-	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: patience{healthy: healthyPatience, slow: slowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: Patience{Healthy: HealthyPatience, Slow: SlowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

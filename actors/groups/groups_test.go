@@ -151,10 +151,10 @@ func TestFrameIsRedeliveredAfterLostAcknowledgement(t *testing.T) {
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	fx.write("cam-1", 1, 1)
-	fx.take(c, 1)
-	c.mu.Lock()
-	clear(c.held) // the consumer is done with it, and Redis does not know
-	c.mu.Unlock()
+	_, ids := fx.take(c, 1)
+	// The consumer is done with it, and Redis does not know.
+	h, m := c.find(ids[0])
+	fx.must(m.EndForward(&Forwarding{}, ids[0], &h, nil))
 	polltest.Until(t, "a subscription", func() error {
 		if channels, err := fx.rdb.PubSubChannels(t.Context(), c.self.ReadyChannel()).Result(); len(channels) == 0 {
 			return fmt.Errorf("none: %v", err)

@@ -11,8 +11,10 @@ const idleAfter = time.Second
 
 // idleState is the state of a consumer whose program has stopped asking for frames.
 type idleState struct {
-	timer    *time.Timer // guarded by Consumer.mu; nil unless Idle was called since the last Take
-	declared atomic.Bool // the group is to know; changed with Consumer.mu held
+	// timer is nil unless Idle was called since the last Take. It is changed with Consumer.mu held.
+	timer atomic.Pointer[time.Timer]
+	// declared says that the group is to know. It is changed with Consumer.mu held.
+	declared atomic.Bool
 }
 
 // Idle gives the consumer's sources to others of its group, unless Take is called within
@@ -20,35 +22,35 @@ type idleState struct {
 func (c *Consumer) Idle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.releaseUnsentLocked()
-	if c.idle.timer != nil {
+	c.locked(Locked.ReleaseUnsent)
+	if c.idle.timer.Load() != nil {
 		return
 	}
 	var timer *time.Timer
 	timer = time.AfterFunc(idleAfter, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.declareIdleLocked(c.idle.timer == timer)
+		c.declareIdleLocked(c.idle.timer.Load() == timer)
 	})
-	c.idle.timer = timer
+	c.idle.timer.Store(timer)
 }
 
 func (c *Consumer) wake() {
+	if c.idle.timer.Load() == nil {
+		return
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.idle.timer != nil {
-		c.idle.timer.Stop()
-		c.idle.timer = nil
+	if timer := c.idle.timer.Swap(nil); timer != nil {
+		timer.Stop()
 		c.declareIdleLocked(false)
 	}
 }
 
 // declareIdleLocked makes each membership store the consumer's description and assign the sources.
 func (c *Consumer) declareIdleLocked(idle bool) {
-	if c.idle.declared.Swap(idle) == idle {
-		return
-	}
-	for _, m := range c.memberships {
-		m.redescribeLocked()
+	if c.idle.declared.Swap(idle) != idle {
+		c.locked(Locked.Redescribe)
 	}
 }

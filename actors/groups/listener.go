@@ -26,21 +26,21 @@ type listener struct {
 	connects atomic.Int64
 
 	mu       sync.Mutex
-	channels map[string]map[*membership]func(string) // guarded by mu
+	channels map[string]map[*Membership]func(string) // guarded by mu
 	pubsub   *redis.PubSub                           // guarded by mu; nil while there is no connection
 }
 
 func newListener(to *frames.Cluster, log *slog.Logger) *listener {
-	return &listener{cluster: to, log: log.With("cluster", to.Name()), channels: map[string]map[*membership]func(string){}}
+	return &listener{cluster: to, log: log.With("cluster", to.Name()), channels: map[string]map[*Membership]func(string){}}
 }
 
 // subscribe registers f for each message on the channel. f is also called with an empty
 // message after each reconnect, because messages may have been lost.
-func (l *listener) subscribe(ctx context.Context, channel string, m *membership, f func(string)) {
+func (l *listener) subscribe(ctx context.Context, channel string, m *Membership, f func(string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.channels[channel] == nil {
-		l.channels[channel] = map[*membership]func(string){}
+		l.channels[channel] = map[*Membership]func(string){}
 	}
 	l.channels[channel][m] = f
 	if l.pubsub != nil {
@@ -48,7 +48,7 @@ func (l *listener) subscribe(ctx context.Context, channel string, m *membership,
 	}
 }
 
-func (l *listener) unsubscribe(ctx context.Context, m *membership) {
+func (l *listener) unsubscribe(ctx context.Context, m *Membership) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for channel, users := range l.channels {

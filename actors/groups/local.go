@@ -6,15 +6,16 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // copyLocal reads a key that Redis lacks from the agent that keeps it, if the frame belongs to
 // a local source. The data is valid until all is released.
-func (c *Consumer) copyLocal(ctx context.Context, all *Frames, del delivery, key string) (data []byte, isCurrent bool, err error) {
-	if c.hub.cfg.ReadLocal == nil {
+func (r *Reader) copyLocal(ctx context.Context, all *Batch, from *frames.Cluster, del groupstore.Delivery, key string) (data []byte, isCurrent bool, err error) {
+	if r.ReadLocal == nil {
 		return nil, false, nil
 	}
-	batch, current, err := del.membership.cluster.GetMarked(ctx, []string{frames.DescriptorKey(del.Frame)}, marksOf([]delivery{del}))
+	batch, current, err := from.GetMarked(ctx, []string{frames.DescriptorKey(del.Frame)}, marksOf([]groupstore.Delivery{del}))
 	if err != nil {
 		return nil, false, ignoreLost(err, wire.ErrTooLarge)
 	}
@@ -23,7 +24,7 @@ func (c *Consumer) copyLocal(ctx context.Context, all *Frames, del delivery, key
 	if !current[0] || !d.Has(key) {
 		return nil, false, nil
 	}
-	data, release, err := c.hub.cfg.ReadLocal(ctx, d.Node, d.ID, key)
+	data, release, err := r.ReadLocal(ctx, d.Node, d.ID, key)
 	if err != nil {
 		return nil, false, ignoreLost(err, wire.ErrNotFound)
 	}

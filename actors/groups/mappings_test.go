@@ -191,7 +191,7 @@ func TestRemovedClusterIsReported(t *testing.T) {
 		a.request(state.RemoveCluster{Name: "c1"})
 		a.do(state.PurgeCluster{Name: "c1"})
 		polltest.Until(t, "the consumer has left the cluster", func() error {
-			if memberships := private.all(); len(memberships) != 1 || memberships[0].cluster != fx.cluster {
+			if memberships := private.memberships.List(); len(memberships) != 1 || memberships[0].Cluster() != fx.cluster {
 				return fmt.Errorf("it has %d memberships", len(memberships))
 			}
 			return nil

@@ -13,17 +13,10 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// target is the copy of a source that a consumer reads, with its subscription. It is never
-// modified, and replaced only if it changes.
-type target struct {
-	*wire.Mapping
-	subscription groupstore.Subscription
-	// displaced lists the clusters of copies that the group may have read before.
-	displaced []wire.ClusterName
-}
-
-// targets is never modified.
-type targets map[wire.SourceID]*target
+type (
+	target  = Target
+	targets = Targets
+)
 
 // matcher resolves a consumer's sources from view to view. For a source that its group's
 // record selects, it plans what the Keeper plans. For others it plans from the consumer's
@@ -165,11 +158,11 @@ func (m *matcher) resolve(v *state.View, source wire.SourceID) *target {
 	defer delete(m.lost, source)
 	t := &target{Mapping: c.Mapping}
 	if c.Pattern != nil {
-		t.subscription, t.displaced = plan.Subscription(v, m.group, c), m.displaced(v, source)
+		t.Subscription, t.Displaced = plan.Subscription(v, m.group, c), m.displaced(v, source)
 	} else {
-		t.subscription = m.subscription(v, before, c.Mapping)
+		t.Subscription = m.subscription(v, before, c.Mapping)
 	}
-	if before != nil && before.Mapping == t.Mapping && plan.Equal(before.subscription, t.subscription) && slices.Equal(before.displaced, t.displaced) {
+	if before != nil && before.Mapping == t.Mapping && plan.Equal(before.Subscription, t.Subscription) && slices.Equal(before.Displaced, t.Displaced) {
 		return before
 	}
 	return t
@@ -197,7 +190,7 @@ func (m *matcher) subscription(v *state.View, before *target, now *wire.Mapping)
 	case m.targets == nil:
 		s.Last = m.spec.Last
 	case before != nil && before.Cluster == now.Cluster:
-		s = before.subscription
+		s = before.Subscription
 	case now.Stage != nil && now.CreateIndex > m.previous: // the stage has moved, and reports its own gaps
 	case before != nil && before.NodeTag != now.NodeTag: // nothing tells which frames of this copy the group has had
 		s.Last, s.Restart, s.Stay = 0, true, v.Index()
@@ -256,7 +249,7 @@ func (m *matcher) formerClusters() (clusters []wire.ClusterName) {
 		}
 	}
 	for _, t := range m.targets {
-		clusters = append(clusters, t.displaced...)
+		clusters = append(clusters, t.Displaced...)
 	}
 	return clusters
 }

@@ -46,7 +46,7 @@ type moves struct {
 }
 
 // movesConsumer is what moves needs from its Consumer. The methods about clusters take
-// Consumer.mu, so only the goroutine of run calls them.
+// its locks, so only the goroutine of run calls them.
 type movesConsumer interface {
 	currentTargets() targets
 	joinedClusters() []*frames.Cluster
@@ -77,7 +77,7 @@ func (m *moves) notified(cluster wire.ClusterName, source wire.SourceID) {
 	all := m.consumer.currentTargets()
 	if source == "" {
 		for source, t := range all {
-			if t.subscription.Held {
+			if t.Subscription.Held {
 				m.markForCheck(source)
 			}
 		}
@@ -240,7 +240,7 @@ func (m *moves) clustersWithFrames(v *state.View, joined []wire.ClusterName, dow
 		}
 		if t := m.consumer.currentTargets()[key.source]; t != nil {
 			clusters = append(clusters, t.Cluster)
-			clusters = append(clusters, t.displaced...)
+			clusters = append(clusters, t.Displaced...)
 		}
 		if mapping := m.mappingOf(v, key); mapping != nil { // a return ends the handover before the targets follow
 			clusters = append(clusters, mapping.Cluster)

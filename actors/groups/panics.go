@@ -19,18 +19,9 @@ func (h *Hub) crashed(p *job.Panic) {
 	h.cfg.Crashes.Record(crashlog.Consumer, "", p)
 }
 
-// locked calls f with c.mu held, and releases it even if f panics.
-func (c *Consumer) locked(f func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	f()
-}
-
-// unlocked releases c.mu, which the caller holds, for a call to a cluster. Anything that c.mu guards
-// may have changed when it returns.
-func (c *Consumer) unlocked(call func() error) error {
-	c.mu.Unlock()
-	defer c.mu.Lock()
-
-	return call()
+// locked calls f with the locks of all memberships held, and releases them even if f panics.
+func (c *Consumer) locked(f func(all Locked)) {
+	all := c.memberships.Lock()
+	defer all.Unlock()
+	f(all)
 }

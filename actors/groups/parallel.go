@@ -26,7 +26,7 @@ func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame
 	var done []string
 	for n := 0; count == 0 || n < count; n += len(done) {
 		if done, err = c.next(ctx, done, f); err != nil || ctx.Err() != nil {
-			c.noteReturns(done, unused) // Close sends them
+			c.noteReturns(done, Unused) // Close sends them
 			return err
 		}
 	}

@@ -1,17 +1,16 @@
 package groups
 
 import (
-	"context"
 	"time"
 
-	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 )
 
 const (
-	// healthyPatience is the pause that a cluster causes once, when it stops answering.
-	healthyPatience = 250 * time.Millisecond
-	// slowPatience is the pause that each call to a slow cluster causes.
-	slowPatience = 2 * time.Millisecond
+	// HealthyPatience is the pause that a cluster causes once, when it stops answering.
+	HealthyPatience = 250 * time.Millisecond
+	// SlowPatience is the pause that each call to a slow cluster causes.
+	SlowPatience = 2 * time.Millisecond
 	// idlePatience is how long a request waits for its updates while no other cluster has a frame.
 	idlePatience = time.Second
 
@@ -21,100 +20,83 @@ const (
 	maxLatency  = 40 * time.Millisecond
 )
 
-// patience says how long a request waits for one cluster before it turns to the others.
-type patience struct{ healthy, slow time.Duration }
+// Patience says how long a request waits for one cluster before it turns to the others.
+type Patience struct{ Healthy, Slow time.Duration }
 
-func (m *membership) noteLatencyLocked(took time.Duration, err error) {
+func (s *machine) noteLatency(took time.Duration, err error) {
 	if err != nil {
-		m.latency = maxLatency
+		s.latency = maxLatency
 		return
 	}
-	m.latency += (min(took, maxLatency) - m.latency) / 4
+	s.latency += (min(took, maxLatency) - s.latency) / 4
 }
 
-func isFetching(m *membership) bool { return m.fetch != nil }
-func isFlushing(m *membership) bool { return m.flushing }
+// patience returns how long a request waits for the membership's work. worked is how long the
+// program took for its last frames, and isStalled says that some cluster has stopped answering.
+func (s *machine) patience(worked time.Duration, isStalled bool) time.Duration {
+	p := s.set.cfg.Patience
+	switch {
+	case s.starved:
+		return s.set.cfg.Timeout
+	case s.latency < slowLatency && !isStalled:
+		return p.Healthy
+	}
 
-// patienceLocked returns until when a request waits for the busy memberships, or the zero time if that
-// is over. It also reports whether any of them may still answer.
-func (c *Consumer) patienceLocked(now time.Time, isBusy func(*membership) bool) (until time.Time, busy bool) {
+	// A slow program loses little by waiting, and frames that were fetched ahead would grow old.
+	return min(max(p.Slow, worked/4), p.Healthy)
+}
+
+// FetchDeadline returns until when a request waits for the fetches, or the zero time if that is over.
+// It also reports whether any of them may still answer. worked is how long the program took for its last frames.
+func (all Locked) FetchDeadline(now time.Time, worked time.Duration) (until time.Time, fetching bool) {
+	return all.deadline(now, worked, (*machine).isFetching)
+}
+
+// deadline is FetchDeadline for the memberships that isAwaited selects.
+func (all Locked) deadline(now time.Time, worked time.Duration, isAwaited func(*machine) bool) (until time.Time, busy bool) {
+	cfg := &all.set.cfg
+
 	// Clusters tend to die together. They must not add up their pauses.
 	isStalled := false
-	for _, m := range c.memberships {
-		isHopeless := !c.hasOneClusterLocked() && now.Sub(m.busySince) >= c.hub.clusterTimeout
-		busy = busy || (isBusy(m) && !isHopeless)
-		if (isFetching(m) || isFlushing(m)) && now.Sub(m.busySince) >= c.hub.patience.healthy {
-			isStalled = true
-		}
+	for _, m := range all.list {
+		waited := now.Sub(m.state.busySince)
+		isHopeless := len(all.list) > 1 && waited >= cfg.Timeout
+		busy = busy || (isAwaited(m.state) && !isHopeless)
+		isStalled = isStalled || (m.state.isBusy() && waited >= cfg.Patience.Healthy)
 	}
 	switch {
 	case !busy:
 		return time.Time{}, false
-	case c.hasOneClusterLocked():
-		return now.Add(c.hub.patience.healthy), true
+	case len(all.list) == 1:
+		return now.Add(cfg.Patience.Healthy), true
 	}
 
-	for _, m := range c.memberships {
-		if at := m.busySince.Add(c.patienceWithLocked(m, isStalled)); isBusy(m) && at.After(now) {
-			until = earliest(until, at)
+	for _, m := range all.list {
+		at := m.state.busySince.Add(m.state.patience(worked, isStalled))
+		if isAwaited(m.state) && at.After(now) {
+			until = timing.Earliest(until, at)
 		}
 	}
 
 	return until, true
 }
 
-func (c *Consumer) patienceWithLocked(m *membership, isStalled bool) time.Duration {
-	p := c.hub.patience
-	switch {
-	case m.starved:
-		return c.hub.clusterTimeout
-	case m.latency < slowLatency && !isStalled:
-		return p.healthy
-	}
-
-	// A slow program loses little by waiting, and frames that were fetched ahead would grow old.
-	return min(max(p.slow, c.worked/4), p.healthy)
-}
-
-// awaitUpdates waits until the clusters have the updates that were flushed. It stops waiting for a slow
-// cluster as soon as that would hold up frames.
-func (c *Consumer) awaitUpdates(ctx context.Context) error {
-	for {
-		var wakeAt time.Time
-		c.locked(func() { wakeAt = c.updatesDeadlineLocked(time.Now()) })
-		if wakeAt.IsZero() {
-			return nil
-		}
-
-		select {
-		case <-c.ready:
-		case <-time.After(time.Until(wakeAt)):
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-c.ctx.Done():
-			return wire.Errorf(wire.CodeUnavailable, "the consumer is closed")
-		}
-	}
-}
-
-// updatesDeadlineLocked returns when awaitUpdates must look again, or the zero time if it is done.
-func (c *Consumer) updatesDeadlineLocked(now time.Time) time.Time {
-	until, flushing := c.patienceLocked(now, isFlushing)
+// FlushDeadline returns until when a request waits for the updates that were flushed, or the zero time
+// if that is over. It stops waiting for a slow cluster as soon as that would hold up frames.
+func (all Locked) FlushDeadline(now time.Time, worked time.Duration) time.Time {
+	until, flushing := all.deadline(now, worked, (*machine).isFlushing)
 	if !flushing || !until.IsZero() {
 		return until
 	}
 
-	for _, h := range c.held {
-		if !h.membership.flushing {
+	for _, m := range all.list {
+		s := m.state
+		mayHaveFrames := s.mayCall() && (s.due.Load() || !s.askAt.IsZero())
+		if !s.flushing && (len(s.held) > 0 || mayHaveFrames) {
 			return time.Time{}
 		}
-	}
-	for _, m := range c.memberships {
-		if !m.flushing && c.mayCallLocked(m) && (m.due.Load() || !m.askAt.IsZero()) {
-			return time.Time{}
-		}
-		if at := m.busySince.Add(idlePatience); m.flushing && at.After(now) {
-			until = earliest(until, at)
+		if at := s.busySince.Add(idlePatience); s.flushing && at.After(now) {
+			until = timing.Earliest(until, at)
 		}
 	}
 

@@ -16,7 +16,7 @@ import (
 func newImpatientFleet(t *testing.T, nodes int) fleet {
 	f := newFleet(t, nodes, 1)
 	f[0].clusterTimeout = time.Hour
-	f[0].patience = patience{healthy: healthyPatience, slow: slowPatience}
+	f[0].patience = Patience{Healthy: HealthyPatience, Slow: SlowPatience}
 
 	return f
 }
@@ -34,31 +34,29 @@ func (f fleet) fetchLate(c *Consumer, number int) {
 	f[1].put("cam-2a", number)
 	resume := f[1].stall()
 	defer resume()
-	polltest.Until(t, "a call to the stalled cluster", polltest.Holds(func() (calling bool) {
-		c.locked(func() { c.markDue(c.memberships["c2"]) })
+	polltest.Until(t, "a call to the stalled cluster", polltest.Holds(func() bool {
+		c.memberships.On("c2").MarkDue()
 		f[0].put("cam-1a", 0)
 		f[0].want(c, 0)
-		c.locked(func() { calling = isFetching(c.memberships["c2"]) })
-		return calling
+		return progress(c, "c2").Fetching
 	}))
 
 	resume()
-	polltest.Until(t, "its end", polltest.Holds(func() (ended bool) {
-		c.locked(func() { ended = !isFetching(c.memberships["c2"]) })
-		return ended
-	}))
+	polltest.Until(t, "its end", polltest.Holds(func() bool { return !progress(c, "c2").Fetching }))
 }
 
-// awaitCall waits until a membership's loop is at work.
-func awaitCall(t *testing.T, m *membership) {
-	t.Helper()
-	polltest.Until(t, "a call", polltest.Holds(func() bool {
-		isFree := m.calls.TryLock()
-		if isFree {
-			m.calls.Unlock()
-		}
-		return !isFree
-	}))
+func progress(c *Consumer, cluster wire.ClusterName) Progress {
+	all := c.memberships.Lock()
+	defer all.Unlock()
+
+	return all.Progress(c.memberships.On(cluster))
+}
+
+func (h *Hub) listenerOf(m *Membership) *listener {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	return h.listeners[m.Cluster()]
 }
 
 func TestStalledClustersDelayOnlyTheirOwnSources(t *testing.T) {
@@ -92,18 +90,18 @@ func TestTakeAsksTheNextClusterAtOnceIfOneOwesAnUpdate(t *testing.T) {
 	c := f[0].joinAs("a")
 	defer c.Close(false)
 
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	all := c.memberships.Lock()
+	defer all.Unlock()
 	now := time.Now()
-	healthy, stalled := c.memberships["c1"], c.memberships["c2"]
-	healthy.asked = now
-	stalled.flushing, stalled.busySince = true, now.Add(-time.Second)
-	c.markDue(healthy)
-	c.markDue(stalled)
+	all.Flush(now.Add(-time.Second)) // both have yet to reconcile after their first join
+	all.Sweep()
 
-	c.advanceLocked(&taking{Want: Want{Frames: 1, Wait: time.Minute}, all: &Frames{}, until: now.Add(time.Minute)}, now)
-	if !isFetching(healthy) {
-		t.Error("the Take sleeps although the healthy cluster has a frame")
+	take := &taking{Want: Want{Frames: 1, Wait: time.Minute}, consumer: c, answer: &Frames{}, until: now.Add(time.Minute)}
+	take.advance(all, now)
+	for _, m := range c.memberships.List() {
+		if !all.Progress(m).Fetching {
+			t.Errorf("the Take sleeps although cluster %s has a frame", m.Cluster().Name())
+		}
 	}
 }
 
@@ -119,10 +117,7 @@ func TestTakeGetsANewFrameWhileItWaitsForAStalledCluster(t *testing.T) {
 		got, _ := c.Take(t.Context(), Want{Frames: 1})
 		answers <- got
 	}()
-	polltest.Until(t, "the healthy cluster has no frame", polltest.Holds(func() (exhausted bool) {
-		c.locked(func() { exhausted = c.memberships["c1"].exhausted })
-		return exhausted
-	}))
+	polltest.Until(t, "the healthy cluster has no frame", polltest.Holds(func() bool { return progress(c, "c1").Exhausted }))
 
 	f[0].put("cam-1a", 1)
 	got := <-answers
@@ -142,7 +137,8 @@ func TestLateFrameIsNotTheSecondOfItsSourceInALiveBatch(t *testing.T) {
 
 	batch := &Frames{List: []Frame{{ConsumedFrame: wire.ConsumedFrame{Source: "cam-2a"}}}}
 	defer batch.Release()
-	c.locked(func() { c.fillLocked(&taking{Want: Want{Frames: 2}, all: batch}, time.Now()) })
+	take := &taking{Want: Want{Frames: 2}, consumer: c, answer: batch}
+	c.locked(func(all Locked) { take.fill(all, time.Now()) })
 	if len(batch.List) != 1 {
 		t.Fatalf("the batch has %d frames of one source, want 1", len(batch.List))
 	}
@@ -180,10 +176,7 @@ func TestForwardWaitsInTheAgentWhileAClusterIsDown(t *testing.T) {
 	_, ids := f[0].take(stage, 1)
 
 	f[1].must(f[1].rdb.HSet(t.Context(), "framedb:group:d", "ending", 1).Err()) // Redis refuses the renewals
-	polltest.Until(t, "the cluster is down", polltest.Holds(func() (down bool) {
-		stage.locked(func() { down = stage.memberships["c2"].down != nil })
-		return down
-	}))
+	polltest.Until(t, "the cluster is down", polltest.Holds(func() bool { return stage.downClusters()["c2"] }))
 	f[0].must(stage.forward(t.Context(), &wire.Forward{ID: ids[0]}, nil))
 
 	f[1].must(f[1].rdb.HDel(t.Context(), "framedb:group:d", "ending").Err())
@@ -199,7 +192,7 @@ func TestLateFrameDoesNotOvertakeAReturnedOne(t *testing.T) {
 	_, held := f[0].take(c, 1)
 
 	f.fetchLate(c, 101)
-	f[0].must(c.Return(t.Context(), held, unused))
+	f[0].must(c.Return(t.Context(), held, Unused))
 	f[0].want(c, 100, 101)
 }
 
@@ -213,13 +206,10 @@ func TestFrameOnItsWayDoesNotOvertakeAReturnedOne(t *testing.T) {
 	resume := f[1].stall()
 	defer resume()
 
-	var m *membership
-	c.locked(func() {
-		m = c.memberships["c2"]
-		c.startFetchLocked(m, &fetch{Demand: groupstore.Demand{Frames: 1, Most: wire.MinHeld}})
-	})
-	awaitCall(t, m)
-	c.noteReturns(held, unused)
+	fetch := &Fetch{Demand: groupstore.Demand{Frames: 1, Most: wire.MinHeld}}
+	c.locked(func(all Locked) { all.Ask(c.memberships.On("c2"), fetch, time.Now()) })
+	polltest.Until(t, "a call", polltest.Holds(func() bool { return progress(c, "c2").Calling }))
+	c.noteReturns(held, Unused)
 
 	resume()
 	f[0].want(c, 100, 101)
@@ -293,9 +283,8 @@ func TestTakeFindsFramesWhoseNotificationWasLost(t *testing.T) {
 	polltest.Until(t, "the consumer listens", polltest.Holds(func() bool {
 		return len(f[1].rdb.PubSubChannels(t.Context(), c.self.RunChannel()).Val()) > 0
 	}))
-	var m *membership
-	c.locked(func() { m = c.memberships["c2"] })
-	m.listener.unsubscribe(t.Context(), m)
+	m := c.memberships.On("c2")
+	f[0].listenerOf(m).unsubscribe(t.Context(), m)
 
 	for n := range 2 { // by a renewal
 		f[1].put("cam-2a", n)

@@ -6,56 +6,96 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
-// read fetches the data of a membership's deliveries, and appends the frames to all.List. The group skips
-// a frame whose data is gone or that lacks the requested size. The caller must not hold c.mu.
-func (c *Consumer) read(ctx context.Context, all *Frames, m *membership, got []delivery) error {
+// Reader reads frames for one consumer. It is safe for concurrent use.
+type Reader struct {
+	Spec *wire.Consume
+	// Memory and ReadLocal are as in groups.Config. Each may be nil.
+	Memory    *framecache.Server
+	ReadLocal func(ctx context.Context, holder wire.NodeName, id, key string) (data []byte, release func(), err error)
+
+	loans loans
+	notes sizeNotes
+}
+
+// ReadFrame is a frame with its data, which is either in Data or in shared memory.
+type ReadFrame struct {
+	wire.ConsumedFrame
+	Data []byte
+	Loan *framecache.Loan // nil unless the frame is in shared memory
+}
+
+// Batch holds frames that were read together.
+type Batch struct {
+	Frames []ReadFrame
+	// Lost and WithoutSize list the frames that the group must skip: their data is gone or too
+	// large, or they lack the requested size.
+	Lost, WithoutSize []groupstore.Delivery
+
+	releases []func()
+}
+
+// Release frees the frames' Data. It does not end their loans.
+func (b *Batch) Release() {
+	for _, release := range b.releases {
+		release()
+	}
+	b.releases = nil
+}
+
+// Read returns the data of a cluster's deliveries, in their order. After an error, the batch has what
+// was read until then, and must be released too.
+func (r *Reader) Read(ctx context.Context, from *frames.Cluster, got []groupstore.Delivery) (all *Batch, err error) {
+	all = &Batch{}
 	var keys []string
-	var readable, unreadable []delivery
+	var readable []groupstore.Delivery
 	for _, d := range got {
-		size := pickSize(d.Sizes, c.spec.Size)
+		size := PickSize(d.Sizes, r.Spec.Size)
 		if size == "" {
-			c.sizes.lacks(d, c.spec.Size)
-			unreadable = append(unreadable, d)
+			r.notes.lacks(d, r.Spec.Size)
+			all.WithoutSize = append(all.WithoutSize, d)
 			continue
 		}
 		readable, keys = append(readable, d), append(keys, d.Frame.Data(size))
 	}
 
-	rest, remoteKeys := c.lend(ctx, all, m, readable, keys)
-	lost, err := c.copy(ctx, all, m, rest, remoteKeys)
+	rest, remoteKeys := r.lend(ctx, all, from.Name(), readable, keys)
+	all.Lost, err = r.copy(ctx, all, from, rest, remoteKeys)
 	if err != nil {
-		return err
+		return all, err
 	}
-	sortForDelivery(all.List, readable)
+	sortForDelivery(all.Frames, readable)
 
-	return errors.Join(c.skip(ctx, m, groupstore.Lost, lost), c.skip(ctx, m, groupstore.WithoutSize, unreadable))
+	return all, nil
 }
+
+// TakeNotes returns the notes about missing sizes that the program has not had yet.
+func (r *Reader) TakeNotes() []string { return r.notes.take() }
 
 // sortForDelivery sorts frames into delivery order.
-func sortForDelivery(list []Frame, got []delivery) {
+func sortForDelivery(list []ReadFrame, got []groupstore.Delivery) {
 	at := make(map[string]int, len(got))
 	for i, d := range got {
-		at[d.id()] = i
+		at[groupstore.ID(&d)] = i
 	}
-	slices.SortFunc(list, func(a, b Frame) int { return at[a.ID] - at[b.ID] })
+	slices.SortFunc(list, func(a, b ReadFrame) int { return at[a.ID] - at[b.ID] })
 }
 
-// copy reads frames from Redis and appends them to all.List. It returns the deliveries
+// copy reads frames from Redis and appends them to all.Frames. It returns the deliveries
 // whose data is gone or too large.
-func (c *Consumer) copy(ctx context.Context, all *Frames, m *membership, got []delivery, keys []string) (lost []delivery, err error) {
+func (r *Reader) copy(ctx context.Context, all *Batch, from *frames.Cluster, got []groupstore.Delivery, keys []string) (lost []groupstore.Delivery, err error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	batch, current, err := m.cluster.GetMarked(ctx, keys, marksOf(got))
+	batch, current, err := from.GetMarked(ctx, keys, marksOf(got))
 	if errors.Is(err, wire.ErrTooLarge) {
 		if i := slices.Index(keys, wire.AsError(err).Field); i >= 0 {
-			lost, err = c.copy(ctx, all, m, slices.Concat(got[:i], got[i+1:]), slices.Concat(keys[:i], keys[i+1:]))
+			lost, err = r.copy(ctx, all, from, slices.Concat(got[:i], got[i+1:]), slices.Concat(keys[:i], keys[i+1:]))
 			return append(lost, got[i]), err
 		}
 	}
@@ -66,12 +106,12 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, m *membership, got []d
 	for i, d := range got {
 		data, isCurrent := batch.Frames[i].Data, current[i]
 		if isCurrent && batch.Frames[i].Missing {
-			if data, isCurrent, err = c.copyLocal(ctx, all, d, keys[i]); err != nil {
+			if data, isCurrent, err = r.copyLocal(ctx, all, from, d, keys[i]); err != nil {
 				return nil, err
 			}
 		}
 		if isCurrent {
-			all.List = append(all.List, Frame{ConsumedFrame: describe(&d, keys[i], data), Data: data})
+			all.Frames = append(all.Frames, ReadFrame{ConsumedFrame: describe(&d, keys[i], data), Data: data})
 		} else {
 			lost = append(lost, d)
 		}
@@ -79,7 +119,7 @@ func (c *Consumer) copy(ctx context.Context, all *Frames, m *membership, got []d
 	return lost, nil
 }
 
-func marksOf(got []delivery) []frames.Marked {
+func marksOf(got []groupstore.Delivery) []frames.Marked {
 	marks := make([]frames.Marked, len(got))
 	for i, d := range got {
 		marks[i] = frames.Marked{Frame: d.Frame, Mark: d.Mark}
@@ -87,31 +127,9 @@ func marksOf(got []delivery) []frames.Marked {
 	return marks
 }
 
-// skip finishes frames without showing them to the consumer.
-func (c *Consumer) skip(ctx context.Context, m *membership, reason groupstore.Outcome, got []delivery) error {
-	if len(got) == 0 {
-		return nil
-	}
-	marks := make([]groupstore.Mark, len(got))
-	for i, d := range got {
-		marks[i] = d.Mark
-	}
-	if _, err := clusterpool.Groups(m.cluster).EndFrames(ctx, c.self, reason, marks); err != nil {
-		return err
-	}
-
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, d := range got {
-		delete(c.held, d.id())
-	}
-
-	return nil
-}
-
-// pickSize returns want if the frame has that size, and "" if not. An empty want selects the
+// PickSize returns want if the frame has that size, and "" if not. An empty want selects the
 // largest size.
-func pickSize(sizes []string, want string) string {
+func PickSize(sizes []string, want string) string {
 	if want != "" {
 		if slices.Contains(sizes, want) {
 			return want
@@ -120,7 +138,7 @@ func pickSize(sizes []string, want string) string {
 	}
 	best, maxPixels := "", -1
 	for _, size := range sizes {
-		if w, h := dimensions(size); w*h > maxPixels {
+		if w, h := Dimensions(size); w*h > maxPixels {
 			best, maxPixels = size, w*h
 		}
 	}
@@ -128,21 +146,21 @@ func pickSize(sizes []string, want string) string {
 }
 
 // describe returns the description of a frame.
-func describe(g *delivery, key string, data []byte) wire.ConsumedFrame {
+func describe(g *groupstore.Delivery, key string, data []byte) wire.ConsumedFrame {
 	format, width, height := identify(g, key, data)
 	return wire.ConsumedFrame{
-		ID: g.id(), Source: g.Frame.Source(), Origin: groupstore.OriginOf(&g.Delivery), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
+		ID: groupstore.ID(g), Source: g.Frame.Source(), Origin: groupstore.OriginOf(g), Key: key, Time: g.Time, Width: width, Height: height, Format: format,
 		Meta: g.Meta, Dropped: g.Dropped, DroppedBefore: g.DroppedBefore, Deliveries: g.Deliveries, Restarted: g.Restarted, Length: int64(len(data)),
-		Names: groupstore.NamesOf(&g.Delivery), Largest: largestForBoxes(g, key),
+		Names: groupstore.NamesOf(g), Largest: largestForBoxes(g, key),
 	}
 }
 
 // largestForBoxes returns the value for wire.ConsumedFrame.Largest.
-func largestForBoxes(g *delivery, key string) string {
+func largestForBoxes(g *groupstore.Delivery, key string) string {
 	if len(g.Sizes) < 2 || !bytes.Contains(g.Meta, []byte(`"boxes"`)) {
 		return ""
 	}
-	if largest := pickSize(g.Sizes, ""); g.Frame.Data(largest) != key {
+	if largest := PickSize(g.Sizes, ""); g.Frame.Data(largest) != key {
 		return largest
 	}
 	return ""

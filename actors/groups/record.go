@@ -120,7 +120,7 @@ func (h *Hub) recordFirst(ctx context.Context, in *wire.Consume) error {
 // as long as it is connected. isNew says that the record lacked some of them at first.
 func (c *Consumer) keepRecorded(isNew bool) {
 	pause := retry.NewBackoff(timing.MinMappingInterval, 2*time.Second)
-	for accepted, renew := len(c.all()) > 0, false; c.ctx.Err() == nil; {
+	for accepted, renew := len(c.memberships.List()) > 0, false; c.ctx.Err() == nil; {
 		v := c.hub.cfg.View()
 		g := recordOf(v, &c.spec)
 		isNew = isNew || !covers(g, &c.spec)

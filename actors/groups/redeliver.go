@@ -12,32 +12,29 @@ import (
 // after they have received the next one.
 const exclusiveFor = 5 * time.Second
 
-// pauseLocked returns until when the program gets no frame, because the one that it holds or the next one
+// pause returns until when the program gets no frame, because the one that it holds or the next one
 // is on its last delivery. It returns the zero time if there is no such pause.
-func (c *Consumer) pauseLocked(now time.Time) time.Time {
-	if h, held := c.held[c.exclusive]; !held || h.unsent {
+func (c *Consumer) pause(all Locked, now time.Time) time.Time {
+	if h, m := all.Find(c.exclusive); m == nil || h.Unsent {
 		c.exclusive = ""
-	} else if until := h.since.Add(exclusiveFor); now.Before(until) {
+	} else if until := h.Since.Add(exclusiveFor); now.Before(until) {
 		return until
 	}
-	if len(c.fetched) == 0 {
-		return time.Time{}
-	}
 
-	next := c.held[c.fetched[0].ID]
-	if until := next.since.Add(exclusiveFor); next.isLastDelivery() && now.Before(until) && c.isWorkingLocked() {
+	next, m := all.Next()
+	if until := next.Since.Add(exclusiveFor); m != nil && isLastDelivery(&next) && now.Before(until) && isWorking(all) {
 		return until
 	}
 
 	return time.Time{}
 }
 
-func (h *heldFrame) isLastDelivery() bool { return h.Failures >= groupstore.MaxFailures-1 }
+func isLastDelivery(h *Held) bool { return h.Failures >= groupstore.MaxFailures-1 }
 
-// isWorkingLocked reports whether the program has a frame that it has not finished.
-func (c *Consumer) isWorkingLocked() bool {
-	for _, h := range c.held {
-		if !h.unsent {
+// isWorking reports whether the program has a frame that it has not finished.
+func isWorking(all Locked) bool {
+	for _, h := range all.Frames() {
+		if !h.Unsent {
 			return true
 		}
 	}

@@ -184,17 +184,6 @@ func (h *Hub) replaceSettings(ctx context.Context, in *wire.Consume) error {
 	return waitError{wire.Errorf(wire.CodeUnavailable, "group %s keeps its settings until the agents have a leader: %v", in.Group, err)}
 }
 
-// revise takes revised settings to a membership's cluster, which would refuse the consumer without them.
-func (c *Consumer) revise(ctx context.Context, m *membership) error {
-	p := c.groupPlan(m.cluster.Name())
-	if p.Revised == 0 || (p.Revised == m.revised && m.joined != nil) {
-		return nil
-	}
-
-	m.revised = p.Revised
-	return clusterpool.Groups(m.cluster).Revise(ctx, c.self.Group, p)
-}
-
 // groupStates returns a group's state on each of its clusters that answers, and the errors of the others.
 func (h *Hub) groupStates(ctx context.Context, v *state.View, g *state.Group, patterns []string) (found []groupstore.GroupState, failed map[wire.ClusterName]error) {
 	var mu sync.Mutex

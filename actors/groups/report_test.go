@@ -104,7 +104,7 @@ func TestGroupRestartPassesASkippedFrameWithinItsBatch(t *testing.T) {
 		entry := fx.rdb.LIndex(t.Context(), queue, 0).Val()
 		fx.must(fx.rdb.LSet(t.Context(), queue, 0, strings.Replace(entry, " 8x8 ", replacement, 1)).Err())
 	}
-	c.locked(func() { c.largest = 1 }) // or the first fetch takes a single frame
+	c.largest = 1 // or the first fetch takes a single frame
 
 	got := map[wire.SourceID]string{}
 	for left := 9; left > 0; {

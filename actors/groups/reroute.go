@@ -138,9 +138,8 @@ func (c *Consumer) forwardIfRouted(ctx context.Context, f *wire.Forward, buffer 
 		return wire.Errorf(wire.CodeUnavailable, "the stage %s is being changed", c.spec.Group)
 	}
 
-	var source wire.SourceID
-	c.locked(func() { source = c.held[f.ID].Frame.Source() })
-	if g.Skipped[source] != "" { // the first frame of the new parent reports the gap
+	h, _ := c.find(f.ID)
+	if g.Skipped[h.Frame.Source()] != "" { // the first frame of the new parent reports the gap
 		return c.End(ctx, []string{f.ID}, nil)
 	}
 	return err

@@ -121,11 +121,13 @@ func TestFrameIsDeliveredAloneOnItsLastAttempt(t *testing.T) {
 	c := fx.join(wire.Consume{Sources: []string{"cam-*"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	shift := func(d time.Duration) { // moves the deliveries in time
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		for id, h := range c.held {
-			h.since = h.since.Add(d)
-			c.held[id] = h
+		all := c.memberships.Lock()
+		defer all.Unlock()
+		for id := range all.Frames() {
+			all.Amend(id, func(h Held) Held {
+				h.Since = h.Since.Add(d)
+				return h
+			})
 		}
 	}
 	fx.put("cam-2", 7)

@@ -126,7 +126,7 @@ func (c *Consumer) markRestarted(ctx context.Context, v *state.View, t *target) 
 	if err != nil {
 		return err
 	}
-	s := t.subscription
+	s := t.Subscription
 	s.Reports = append(slices.Clone(s.Reports), groupstore.Report{Index: v.Index(), Restarted: true})
 	return clusterpool.Groups(to).Subscribe(ctx, groupstore.Plan{
 		Index:   v.Index(),

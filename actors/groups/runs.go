@@ -26,7 +26,7 @@ const drainInterval = 100 * time.Millisecond
 // A membership's loop calls reportPassed before it asks for frames. The goroutine that answers requests
 // calls the rest, in this order: passEnds, hasPassed and hasUnsent before it waits, and addEnds.
 //
-// The lock order is polling, then runEnds.mu. No goroutine holds both polling and Consumer.mu.
+// The lock order is polling, then runEnds.mu. No goroutine holds both polling and the lock of a membership.
 type witness struct {
 	hub      *Hub
 	self     groupstore.Consumer
@@ -40,7 +40,7 @@ type witness struct {
 	polling sync.Mutex
 }
 
-// witnessConsumer is what a witness needs from its Consumer. joinedClusters and skipReason take Consumer.mu.
+// witnessConsumer is what a witness needs from its Consumer. skipReason takes the lock of a membership.
 type witnessConsumer interface {
 	currentTargets() targets
 	joinedClusters() []*frames.Cluster
@@ -137,7 +137,7 @@ func (w *witness) hasUnsent() bool {
 }
 
 // addEnds adds the ends of runs to an answer. To save time, it sets AllEnded beside frames only if
-// there are new ends. It may ask the clusters, so the caller must not hold Consumer.mu.
+// there are new ends. It may ask the clusters, so the caller must not have locked the memberships.
 func (w *witness) addEnds(ctx context.Context, all *Frames) {
 	if all.Ended = w.ends.send(); len(all.List) > 0 && len(all.Ended) == 0 {
 		return

@@ -148,10 +148,10 @@ func (c *Consumer) applyRequest(r wire.ConsumeRequest) {
 	if r.Validate() != nil || r.Forward != nil { // it has not been forwarded
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ackLocked(r.Ack)
-	c.returnLocked(r.Nack, groupstore.ReturnOf(&r))
+	c.locked(func(all Locked) {
+		c.ack(all, r.Ack)
+		c.nack(all, r.Nack, groupstore.ReturnOf(&r))
+	})
 }
 
 // answer handles one request. It stops waiting for frames when the consumer disconnects or
@@ -169,7 +169,13 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, request
 		}
 		r.Forward = nil
 	}
-	c.applyRequest(r.ConsumeRequest)
+
+	want := Want{Frames: r.Take, Wait: milliseconds(r.Wait), Linger: milliseconds(r.Linger)}
+	if r.Take > 0 && len(r.Nack) == 0 && !r.Idle {
+		want.Done = r.Ack // the usual request, which locks the memberships only for its Take
+	} else {
+		c.applyRequest(r.ConsumeRequest)
+	}
 	if r.Idle {
 		c.Idle()
 	}
@@ -178,7 +184,6 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, request
 	}
 	got, gone := &Frames{}, false
 	if err == nil && r.Take > 0 {
-		want := Want{Frames: r.Take, Wait: milliseconds(r.Wait), Linger: milliseconds(r.Linger)}
 		got, next, gone, err = c.takeUntil(ctx, want, requests)
 	}
 	if err != nil {
@@ -189,7 +194,7 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, request
 	}
 	defer got.Release()
 	if gone {
-		c.noteReturns(got.ids(), unused)
+		c.noteReturns(got.ids(), Unused)
 		return nil, net.ErrClosed
 	}
 	return next, c.sendFrames(conn, got)
@@ -205,7 +210,7 @@ func (c *Consumer) refuse(conn net.Conn, err error) error {
 
 // sendFrames answers with frames. They are unused if nothing could be sent.
 func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
-	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List)), Ended: got.Ended, AllEnded: got.AllEnded, Notes: c.sizes.take()}
+	answer := wire.ConsumeAnswer{Frames: make([]wire.ConsumedFrame, len(got.List)), Ended: got.Ended, AllEnded: got.AllEnded, Notes: c.reader.TakeNotes()}
 	var data net.Buffers
 	for i, f := range got.List {
 		if answer.Frames[i] = f.ConsumedFrame; len(f.Data) > 0 { // even an empty buffer costs a system call
@@ -216,7 +221,7 @@ func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
 	}
 	err := send(conn, answer, data)
 	if errors.Is(err, errNotSent) {
-		c.noteReturns(got.ids(), unused)
+		c.noteReturns(got.ids(), Unused)
 	}
 	return err
 }

@@ -14,14 +14,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/locality"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 const (
-	// gatherTime lets the other consumers join a cluster that is new to the group before its sources are shared.
-	gatherTime = timing.MinMappingInterval + 50*time.Millisecond
 	// standInAfter is how long a consumer leaves a source without an owner to the group's first consumer.
 	standInAfter = 500 * time.Millisecond
 	// shareInterval is the least time between two runs of a sharer.
@@ -29,62 +26,6 @@ const (
 	// maxShares bounds the rounds of one run. A later run continues.
 	maxShares = 3
 )
-
-// sharedAt is what the assignment of a cluster's sources depends on.
-type sharedAt struct {
-	generation string
-	master     wire.NodeName
-	nodes      uint64 // the index of that table, which says what is draining
-}
-
-// assignSources sees to it that a cluster's sources have the right consumers after a join or a renewal.
-//
-// Sharing reads all clusters of the group, so not every consumer does it after every change. One that comes,
-// goes or changes does it itself. All else is left to the consumer with the lowest ID.
-func (c *Consumer) assignSources(ctx context.Context, m *membership, j groupstore.Joined, redescribed bool) error {
-	claims, all := m.claims, m.rebalance
-	m.claims, m.rebalance = nil, false // after an error, m.joined is nil
-
-	v := c.hub.cfg.View()
-	if !v.HasFleet() || c.isAlone() {
-		if !all {
-			if done, err := clusterpool.Groups(m.cluster).ClaimSources(ctx, c.self, claims); done || err != nil {
-				return err
-			}
-		}
-		return assign.Balance(ctx, m.cluster, c.self.Group)
-	}
-
-	before := m.shared
-	m.shared = sharedAt{j.Generation, locality.MasterNode(v, m.cluster.Name()), v.TableIndex(wire.TableNodes)}
-	mayLackOwner := all || len(claims) > 0
-	switch {
-	case redescribed || !c.isOpen():
-		c.sharer.shareIn(0)
-	case j.First && j.Entered:
-		c.sharer.pause(gatherTime)
-		c.sharer.shareIn(0)
-	case j.First && (mayLackOwner || m.shared != before):
-		c.sharer.shareIn(0)
-	case mayLackOwner:
-		c.sharer.suspect(m.cluster.Name())
-	}
-
-	return nil
-}
-
-// isAlone reports whether the group has no other consumer on any of this consumer's clusters.
-func (c *Consumer) isAlone() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, m := range c.memberships {
-		if m.hasPeers {
-			return false
-		}
-	}
-
-	return true
-}
 
 // sharer assigns the sources of a consumer's group on all its clusters together. [assign.Plan] decides.
 // No other lock is taken while mu is held.
@@ -103,26 +44,26 @@ func newSharer(c *Consumer) *sharer {
 	return &sharer{consumer: c, changed: make(chan struct{}, 1), suspects: map[wire.ClusterName]bool{}}
 }
 
-func (s *sharer) shareIn(delay time.Duration) {
+func (s *sharer) ShareIn(delay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.shareAt = earliest(s.shareAt, time.Now().Add(delay))
+	s.shareAt = timing.Earliest(s.shareAt, time.Now().Add(delay))
 	job.Signal(s.changed)
 }
 
-func (s *sharer) pause(d time.Duration) {
+func (s *sharer) Pause(d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pausedUntil = time.Now().Add(d)
 }
 
-// suspect has the sources shared if one on a cluster still lacks an owner after standInAfter. The
+// Suspect has the sources shared if one on a cluster still lacks an owner after standInAfter. The
 // first consumer may not name that source, or its agent may be gone.
-func (s *sharer) suspect(name wire.ClusterName) {
+func (s *sharer) Suspect(name wire.ClusterName) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.suspects[name] = true
-	s.checkAt = earliest(s.checkAt, time.Now().Add(standInAfter))
+	s.checkAt = timing.Earliest(s.checkAt, time.Now().Add(standInAfter))
 	job.Signal(s.changed)
 }
 
@@ -130,7 +71,7 @@ func (s *sharer) suspect(name wire.ClusterName) {
 func (s *sharer) timer() <-chan time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := earliest(s.shareAt, s.checkAt)
+	at := timing.Earliest(s.shareAt, s.checkAt)
 	if at.IsZero() {
 		return nil
 	}
@@ -180,9 +121,9 @@ func (s *sharer) shareIfDue(ctx context.Context) {
 		settled = s.share(ctx, skipped)
 	}
 	if !settled {
-		s.shareIn(timing.MinMappingInterval)
+		s.ShareIn(timing.MinMappingInterval)
 	} else if len(skipped) > 0 {
-		s.shareIn(timing.Renewal)
+		s.ShareIn(timing.Renewal)
 	}
 }
 

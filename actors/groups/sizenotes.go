@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/groupstore"
 )
 
 // maxSizeNotes bounds the sources about which a consumer is told. They usually share one cause.
@@ -20,7 +21,7 @@ type sizeNotes struct {
 }
 
 // lacks notes that a frame is skipped.
-func (n *sizeNotes) lacks(d delivery, size string) {
+func (n *sizeNotes) lacks(d groupstore.Delivery, size string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 

@@ -94,7 +94,7 @@ func TestUnmappedSourceLeavesGroupsWhenDrained(t *testing.T) {
 	reconcile()
 	fx.want(c, 1, 2)
 	polltest.Until(t, "the consumer leaves the cluster", func() error {
-		if reconcile(); len(c.all()) > 0 {
+		if reconcile(); len(c.memberships.List()) > 0 {
 			return errors.New("it has a membership")
 		}
 		return nil

@@ -3,11 +3,11 @@ package groups
 import (
 	"cmp"
 	"context"
-	"errors"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -92,31 +92,28 @@ func (c *Consumer) takeOrInterrupt(ctx context.Context, w Want, interrupt *inter
 // taking is the state of one Take.
 type taking struct {
 	Want
-	all *Frames
+	consumer *Consumer
+	answer   *Frames
 	// until is when the wait ends: after Wait, or Linger after the first frame.
 	until       time.Time
+	begun       bool // it has made its first step
 	interrupted bool // the program has sent another request or is gone
 	full        bool // the answer takes no further frame
 	swept       bool // all clusters have been made due
 	flushed     bool // the updates are on their way
+	unconfirmed bool // the answer is complete, but must wait for those updates
 	err         error
 }
 
 // take lets the memberships' loops fetch frames until the answer is complete. It makes no call itself.
 func (c *Consumer) take(ctx context.Context, w Want, interrupt *interruption) (*Frames, error) {
-	t := &taking{Want: w, all: &Frames{}, until: time.Now().Add(w.Wait), full: w.Frames <= 0}
-	c.locked(func() { c.beginLocked(t) })
+	answer := &Frames{}
+	t := &taking{Want: w, consumer: c, answer: answer, until: time.Now().Add(w.Wait), full: w.Frames <= 0}
 
 	timer := time.NewTimer(maxWaiting)
 	defer timer.Stop()
 	requests, canceled := interrupt.requests, ctx.Done()
-	for {
-		var wakeAt time.Time
-		c.locked(func() { wakeAt = c.advanceLocked(t, time.Now()) })
-		if wakeAt.IsZero() {
-			break
-		}
-
+	for wakeAt := t.step(); !wakeAt.IsZero(); wakeAt = t.step() {
 		timer.Reset(time.Until(wakeAt))
 		select {
 		case <-c.ready:
@@ -130,203 +127,173 @@ func (c *Consumer) take(ctx context.Context, w Want, interrupt *interruption) (*
 		}
 	}
 
-	c.locked(c.endTakeLocked)
-	c.awaitUpdates(c.ctx)
+	if t.unconfirmed {
+		c.awaitUpdates(c.ctx)
+	}
 	c.answered = time.Now()
-	if t.err != nil && len(t.all.List) == 0 {
+	if t.err != nil && len(answer.List) == 0 {
 		return nil, t.err
 	}
 
-	return t.all, nil
+	return answer, nil
 }
 
-func (c *Consumer) beginLocked(t *taking) {
-	c.ackLocked(t.Done)
-	c.rejoinLocked()
+// step does all that is possible without waiting, with one round of the memberships' locks. It returns
+// when to call it again at the latest, or the zero time if the answer is complete.
+func (t *taking) step() time.Time {
+	all := t.consumer.memberships.Lock()
+	defer all.Unlock()
+	if !t.begun {
+		t.begin(all)
+	}
+
+	now := time.Now()
+	wakeAt := t.advance(all, now)
+	if wakeAt.IsZero() {
+		all.EndTake(now)
+		t.unconfirmed = !all.FlushDeadline(now, t.consumer.worked).IsZero()
+	}
+
+	return wakeAt
+}
+
+func (t *taking) begin(all Locked) {
+	c := t.consumer
+	t.begun = true
+	c.ack(all, t.Done)
+	all.BeginTake()
 	if !c.answered.IsZero() {
 		c.worked = time.Since(c.answered)
 	}
-
-	for _, m := range c.memberships {
-		m.failure, m.exhausted = nil, false
-		if m.fetch != nil {
-			m.fetch.last = false // it belongs to an earlier Take
-		}
-		// The call to an only cluster also carries the acknowledgements, and leaves a credit.
-		if c.hasOneClusterLocked() || !m.askAt.IsZero() || m.fetch != nil {
-			m.due.Store(true)
-		}
-	}
 }
 
-// endTakeLocked gives up a credit that a slow cluster has not withdrawn in time.
-func (c *Consumer) endTakeLocked() {
-	if m := c.creditedLocked(); m != nil {
-		m.credit.revokeLocked()
-		m.uncertain = true
-		c.flushLocked(m)
-	}
-}
-
-// advanceLocked adds the frames that have arrived to the answer, and asks for further ones. It returns
-// when to call it again at the latest, or the zero time if the answer is complete.
-func (c *Consumer) advanceLocked(t *taking, now time.Time) time.Time {
+// advance adds the frames that have arrived to the answer, and asks for further ones. Its result is that of step.
+func (t *taking) advance(all Locked, now time.Time) time.Time {
+	c := t.consumer
 	if c.ctx.Err() != nil {
 		t.err = wire.Errorf(wire.CodeUnavailable, "the consumer is closed")
 		return time.Time{}
 	}
 
-	pausedUntil := c.fillLocked(t, now)
-	t.err = cmp.Or(t.err, c.takeErrorLocked())
+	pausedUntil := t.fill(all, now)
+	t.err = cmp.Or(t.err, all.TakeError())
 	over := t.full || t.err != nil || t.interrupted || !now.Before(t.until) || c.witness.hasUnsent()
-	wantsMore := !t.full && t.err == nil && len(c.fetched) == 0 && pausedUntil.IsZero()
+	wantsMore := !t.full && t.err == nil && pausedUntil.IsZero()
 
 	// Clusters are asked one at a time, so that no more frames are fetched than the answer takes. The
 	// patience with one that still owes the answer to an update may be over at once.
-	patientUntil, fetching := c.patienceLocked(now, isFetching)
-	for patientUntil.IsZero() && c.askNextLocked(t, now, wantsMore, over) {
-		patientUntil, fetching = c.patienceLocked(now, isFetching)
+	patientUntil, fetching := all.FetchDeadline(now, c.worked)
+	for patientUntil.IsZero() && t.askNext(all, now, wantsMore, over) {
+		patientUntil, fetching = all.FetchDeadline(now, c.worked)
 	}
 	if !t.flushed {
 		t.flushed = true
-		c.flushAllLocked()
+		all.Flush(now)
 	}
 
 	switch {
 	case !patientUntil.IsZero() && !t.full:
 		return patientUntil
 	case !over && wantsMore:
-		return earliest(t.until, c.nextRetryLocked(now))
+		return timing.Earliest(t.until, all.NextRetry(now))
 	case !over:
-		return earliest(t.until, pausedUntil)
-	case fetching && wantsMore && len(t.all.List) == 0 && !t.interrupted:
-		if now.Sub(t.until) < c.hub.clusterTimeout && c.reconsiderLocked() {
+		return timing.Earliest(t.until, pausedUntil)
+	case fetching && wantsMore && len(t.answer.List) == 0 && !t.interrupted:
+		if now.Sub(t.until) < c.hub.clusterTimeout && all.Reconsider() {
 			return now
 		}
-		return now.Add(c.hub.patience.healthy) // no other cluster has a frame, so waiting for the slow one delays none
+		return now.Add(c.hub.patience.Healthy) // no other cluster has a frame, so waiting for the slow one delays none
 	}
 
 	return time.Time{}
 }
 
-// reconsiderLocked lets a Take ask again the clusters that had no frame and have signaled one since.
-// It reports whether there are any.
-func (c *Consumer) reconsiderLocked() (found bool) {
-	for _, m := range c.memberships {
-		if m.exhausted && m.failure == nil && m.due.Load() {
-			m.exhausted, found = false, true
+// fill moves fetched frames into the answer, until it is full or none waits. If a pause prevents
+// that, it returns its end.
+func (t *taking) fill(all Locked, now time.Time) (pausedUntil time.Time) {
+	size, wasEmpty := t.answer.bytes(), len(t.answer.List) == 0
+	for !t.full {
+		pausedUntil = t.consumer.pause(all, now)
+		h, m := all.Next()
+		if !pausedUntil.IsZero() || m == nil {
+			break
 		}
+		if len(t.answer.List) > 0 && (h.Failures > 0 || t.repeatsSource(m.Cluster().Name(), h.Frame.Source())) {
+			t.full = true
+			break
+		}
+
+		f := all.Send(m, now)
+		t.add(&f, &h)
+		size += int(f.Length)
+		t.full = h.Failures > 0 || len(t.answer.List) >= t.Frames || size >= maxAnswer
+	}
+	if wasEmpty && len(t.answer.List) > 0 {
+		t.until = now.Add(t.Linger)
 	}
 
-	return found
+	return pausedUntil
 }
 
-// askNextLocked starts the next fetch, if there is a reason for one.
-func (c *Consumer) askNextLocked(t *taking, now time.Time, wantsMore, over bool) bool {
-	var next *membership
+// repeatsSource reports whether a frame would be the second of its source in the batch, with keep_last 1.
+// Redis prevents that, but a slow cluster's frame was asked for before the batch began.
+func (t *taking) repeatsSource(cluster wire.ClusterName, source wire.SourceID) bool {
+	isSame := func(f Frame) bool { return f.Source == source }
+
+	return t.consumer.groupPlan(cluster).KeepLast == 1 && slices.ContainsFunc(t.answer.List, isSame)
+}
+
+func (t *taking) add(f *Fetched, h *Held) {
+	t.answer.List = append(t.answer.List, Frame{ConsumedFrame: f.ConsumedFrame, Data: f.Data, loan: f.Loan})
+	t.answer.releases = append(t.answer.releases, f.Release)
+
+	c := t.consumer
+	c.reader.KeepLoan(&f.ReadFrame)
+	c.largest = max(c.largest, int(f.Length))
+	if isLastDelivery(h) {
+		c.exclusive = f.ID
+	}
+}
+
+// askNext starts the next fetch, if there is a reason for one.
+func (t *taking) askNext(all Locked, now time.Time, wantsMore, over bool) bool {
+	var next *Membership
 	if wantsMore {
-		next = c.nextDueLocked(now)
+		next = all.NextDue(now)
 	}
 
 	// A program that does not wait may be ahead of the notification of a frame that it has just written.
-	if next == nil && wantsMore && t.Wait == 0 && len(t.all.List) == 0 && !t.swept {
+	isEmpty := len(t.answer.List) == 0
+	if next == nil && wantsMore && t.Wait == 0 && isEmpty && !t.swept {
 		t.swept = true
-		for _, m := range c.memberships {
-			m.due.Store(true)
-		}
-		next = c.nextDueLocked(now)
+		all.Sweep()
+		next = all.NextDue(now)
+	}
+	if next == nil {
+		return over && all.WithdrawCredit(time.Now())
 	}
 
-	if next != nil {
-		// A spread group has no owner to push to.
-		push := len(t.all.List) == 0 && !over && !c.spec.Spread
-		c.startFetchLocked(next, &fetch{Demand: c.demandOf(t), push: push, last: over})
-		return true
-	}
-	if m := c.creditedLocked(); over && m != nil && m.fetch == nil && c.mayCallLocked(m) {
-		c.startFetchLocked(m, &fetch{Demand: groupstore.Demand{Most: math.MaxInt32}, last: true}) // withdraws the credit
-		return true
-	}
+	// A spread group has no owner to push to.
+	push := isEmpty && !over && !t.consumer.spec.Spread
+	all.Ask(next, &Fetch{Demand: t.demand(), Push: push, Last: over}, time.Now())
 
-	return false
+	return true
 }
 
 // maxAnswer is the size in bytes at which no more frames are added to an answer.
 const maxAnswer = 32 << 20
 
-// demandOf asks for the frames that an answer still has room for.
-func (c *Consumer) demandOf(t *taking) groupstore.Demand {
+// demand asks for the frames that the answer still has room for.
+func (t *taking) demand() groupstore.Demand {
 	n := 1 // the frame size is unknown until one has been read
-	if c.largest > 0 {
-		n = max(1, (maxAnswer-t.all.bytes())/c.largest)
+	if largest := t.consumer.largest; largest > 0 {
+		n = max(1, (maxAnswer-t.answer.bytes())/largest)
 	}
 
-	demand := groupstore.Demand{Frames: min(n, t.Frames-len(t.all.List)), Most: max(wire.MinHeld, 4*t.Frames)}
-	for _, f := range t.all.List {
+	demand := groupstore.Demand{Frames: min(n, t.Frames-len(t.answer.List)), Most: max(wire.MinHeld, 4*t.Frames)}
+	for _, f := range t.answer.List {
 		demand.Batch = append(demand.Batch, f.Source)
 	}
 
 	return demand
-}
-
-// nextDueLocked returns the membership that may have frames and was asked longest ago, or nil.
-func (c *Consumer) nextDueLocked(now time.Time) (next *membership) {
-	for _, m := range c.memberships {
-		if m.fetch != nil || m.exhausted || m.expired || !c.mayCallLocked(m) {
-			continue
-		}
-		if m.credit.out != 0 && !c.hasOneClusterLocked() { // the credit must end, whatever the others have
-			return m
-		}
-
-		isRetryDue := !m.askAt.IsZero() && !now.Before(m.askAt)
-		isDue := m.due.Load() || isRetryDue || c.witness.hasPassed(m.cluster)
-		if isDue && (next == nil || m.asked.Before(next.asked)) {
-			next = m
-		}
-	}
-
-	return next
-}
-
-// nextRetryLocked returns when a cluster must be asked without a notification, or the zero time.
-func (c *Consumer) nextRetryLocked(now time.Time) (at time.Time) {
-	for _, m := range c.memberships {
-		if m.askAt.After(now) {
-			at = earliest(at, m.askAt)
-		}
-	}
-
-	return at
-}
-
-// takeErrorLocked returns the error that ends a Take: a refusal, or the failure of all clusters.
-func (c *Consumer) takeErrorLocked() (last error) {
-	failed := 0
-	for _, m := range c.memberships {
-		err := m.failure
-		if err == nil && (!c.hasOneClusterLocked() || errors.Is(m.down, wire.ErrConflict)) {
-			err = m.down
-		}
-		if errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrConflict) {
-			return err
-		}
-		if err != nil {
-			failed, last = failed+1, err
-		}
-	}
-	if failed < len(c.memberships) {
-		return nil
-	}
-
-	return last
-}
-
-// earliest returns the earlier time. A zero time stands for never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
-		return b
-	}
-
-	return a
 }

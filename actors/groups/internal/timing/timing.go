@@ -17,3 +17,12 @@ const (
 	// ReplanAfter is the least interval between two plans of one cluster.
 	ReplanAfter = 10 * time.Millisecond
 )
+
+// Earliest returns the earlier time. A zero time stands for never.
+func Earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+
+	return a
+}
