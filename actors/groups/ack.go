@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 )
@@ -13,7 +14,7 @@ import (
 // ignores frames that the consumer does not hold. If the consumer uses several clusters and
 // one is slow or down, that cluster receives its updates later.
 func (c *Consumer) End(ctx context.Context, ack, nack []string) error {
-	c.locked(func(all Locked) {
+	c.locked(func(all membership.Locked) {
 		c.ack(all, ack)
 		c.nack(all, nack, groupstore.Return{})
 		all.ClearFailures()
@@ -36,11 +37,11 @@ func (c *Consumer) Return(ctx context.Context, ids []string, ret groupstore.Retu
 }
 
 func (c *Consumer) noteReturns(ids []string, ret groupstore.Return) {
-	c.locked(func(all Locked) { c.nack(all, ids, ret) })
+	c.locked(func(all membership.Locked) { c.nack(all, ids, ret) })
 }
 
 // ack forgets the frames and notes the acknowledgements in their memberships.
-func (c *Consumer) ack(all Locked, ids []string) {
+func (c *Consumer) ack(all membership.Locked, ids []string) {
 	now := time.Now()
 	for _, id := range ids {
 		c.reader.EndLoan(id)
@@ -51,7 +52,7 @@ func (c *Consumer) ack(all Locked, ids []string) {
 }
 
 // nack forgets the frames and notes in their memberships that they go back.
-func (c *Consumer) nack(all Locked, ids []string, ret groupstore.Return) {
+func (c *Consumer) nack(all membership.Locked, ids []string, ret groupstore.Return) {
 	for _, id := range ids {
 		c.reader.EndLoan(id)
 	}
@@ -70,7 +71,7 @@ func (c *Consumer) nack(all Locked, ids []string, ret groupstore.Return) {
 func (c *Consumer) awaitUpdates(ctx context.Context) error {
 	for {
 		var wakeAt time.Time
-		c.locked(func(all Locked) { wakeAt = all.FlushDeadline(time.Now(), c.worked) })
+		c.locked(func(all membership.Locked) { wakeAt = all.FlushDeadline(time.Now(), c.worked) })
 		if wakeAt.IsZero() {
 			return nil
 		}

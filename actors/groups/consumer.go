@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
@@ -48,8 +50,8 @@ type Consumer struct {
 	// superseded is set when a cluster has a newer session of the consumer.
 	superseded atomic.Bool
 
-	memberships *Set    // one for each cluster; they have the frames that the consumer holds
-	reader      *Reader // reads their data
+	memberships *membership.Set   // one for each cluster; they have the frames that the consumer holds
+	reader      *framedata.Reader // reads their data
 
 	// mu is held while memberships are added or removed, and is taken before their locks. A frame's
 	// way to the program does not need it.
@@ -185,8 +187,8 @@ func (h *Hub) newConsumer(in wire.Consume) *Consumer {
 	c.sharer = newSharer(c)
 	c.pace = h.cfg.Demand.Add(c.self.Session)
 	c.times = h.metrics.timesOf(group)
-	c.reader = &Reader{Spec: &c.spec, Memory: h.cfg.Memory, ReadLocal: h.cfg.ReadLocal}
-	c.memberships = NewSet(MembershipConfig{
+	c.reader = &framedata.Reader{Spec: &c.spec, Memory: h.cfg.Memory, ReadLocal: h.cfg.ReadLocal}
+	c.memberships = membership.NewSet(membership.Config{
 		Self: c.self, Spec: &c.spec, Host: host{c}, Sharer: c.sharer, Reader: c.reader, View: h.cfg.View,
 		Buffers: &h.buffers, Log: c.log, Ready: c.ready, Timeout: h.clusterTimeout, Patience: h.patience,
 	})
@@ -235,7 +237,7 @@ func (c *Consumer) Close(resumable bool) {
 	c.hub.contain(c.workers.Wait)
 	c.hub.metrics.consumers.Dec()
 	c.hub.cfg.Demand.Remove(c.self.Session)
-	c.locked(Locked.ReleaseUnsent)
+	c.locked(membership.Locked.ReleaseUnsent)
 	var leaving job.Group
 	for _, m := range c.memberships.List() {
 		if !m.IsMember() {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -158,7 +159,7 @@ func TestPushRecoversFromLostMessage(t *testing.T) {
 	} {
 		ctx, stop := context.WithCancel(t.Context())
 		result := fx.wait(ctx, c, done...)
-		c.locked(func(Locked) { // no renewal of the credit between the check and the frame
+		c.locked(func(membership.Locked) { // no renewal of the credit between the check and the frame
 			if len(fx.creditOf(c)) != 2 {
 				t.Fatal("the credit is gone")
 			}
@@ -235,7 +236,7 @@ func TestPushKeepsOrderWithOlderLuaLibrary(t *testing.T) {
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})
 	defer c.Close(false)
 	result := fx.wait(t.Context(), c)
-	c.locked(func(Locked) { // the consumer cannot react in between
+	c.locked(func(membership.Locked) { // the consumer cannot react in between
 		fx.write("cam-1", 1, 1)
 		fx.must(fx.rdb.FCall(t.Context(), "framedb_group_announce_6", nil, frame("cam-1", 1).String(), "0", "8x8", " ").Err())
 		fx.put("cam-1", 2)

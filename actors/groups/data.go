@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -83,7 +84,7 @@ func (c *Consumer) get(ctx context.Context, get *wire.GetData) (data *wire.Named
 
 // readable returns a frame that the program holds, and its cluster. A token bounds the sources that a
 // consumer names, but not the frames that it claims when it reconnects, so the source is checked again.
-func (c *Consumer) readable(id string) (Held, *frames.Cluster, error) {
+func (c *Consumer) readable(id string) (membership.Held, *frames.Cluster, error) {
 	all := c.memberships.Lock()
 	defer all.Unlock()
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
@@ -65,7 +66,7 @@ func (fx *fixture) hub(node wire.NodeName) *Hub {
 		},
 	})
 	h.clusterTimeout, h.recordTimeout = time.Minute, time.Minute
-	h.patience = Patience{Healthy: time.Minute, Slow: time.Minute}
+	h.patience = membership.Patience{Healthy: time.Minute, Slow: time.Minute}
 	fx.t.Cleanup(h.Close)
 	return h
 }

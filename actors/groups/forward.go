@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
@@ -39,7 +41,7 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	if err != nil {
 		return err
 	}
-	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, cmp.Or(h.Shown, PickSize(d.Sizes, c.spec.Size)))
+	meta, err := groupstore.ForwardedMeta(d, target.Origin(), f.Meta, cmp.Or(h.Shown, framedata.PickSize(d.Sizes, c.spec.Size)))
 	if err != nil {
 		return err
 	}
@@ -48,7 +50,7 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 	}
 	c.prepareRecording(ctx, v, target)
 
-	step := &Forwarding{Target: target, Buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
+	step := &membership.Forwarding{Target: target, Buffer: buffer, Forwarding: groupstore.Forwarding{Mark: d.Mark, To: target.Source, Format: d.Format, Meta: meta, Data: f.Data}}
 	if c.hub.checkFleet() == nil { // an older agent would not hand on the frames that wait
 		step.OrderWait = orderWait
 	}
@@ -64,7 +66,7 @@ func (c *Consumer) forward(ctx context.Context, f *wire.Forward, buffer *buffers
 }
 
 // find returns a held frame and its membership, which is nil if the consumer does not hold the frame.
-func (c *Consumer) find(id string) (Held, *Membership) {
+func (c *Consumer) find(id string) (membership.Held, *membership.Membership) {
 	all := c.memberships.Lock()
 	defer all.Unlock()
 
@@ -77,13 +79,13 @@ func (c *Consumer) noteShown(f *wire.ConsumedFrame) {
 		return
 	}
 	_, size, _ := wire.ParseDataKey(f.Key)
-	if width, height := Dimensions(size); width == f.Width && height == f.Height {
+	if width, height := framedata.Dimensions(size); width == f.Width && height == f.Height {
 		return
 	}
 
 	all := c.memberships.Lock()
 	defer all.Unlock()
-	all.Amend(f.ID, func(h Held) Held {
+	all.Amend(f.ID, func(h membership.Held) membership.Held {
 		h.Shown = fmt.Sprintf("%dx%d", f.Width, f.Height)
 		return h
 	})

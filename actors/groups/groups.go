@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
@@ -71,7 +72,7 @@ type Hub struct {
 	metrics        hubMetrics
 	clusterTimeout time.Duration
 	recordTimeout  time.Duration
-	patience       Patience
+	patience       membership.Patience
 	leader         *catchup.Limiter
 	buffers        buffers.Pool // for the data that stages forward
 
@@ -101,7 +102,7 @@ func New(cfg Config) *Hub {
 			feature.Groups: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
 		})
 	}
-	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: Patience{Healthy: HealthyPatience, Slow: SlowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
+	h := &Hub{cfg: cfg, clusterTimeout: timing.ClusterTimeout, recordTimeout: recordTimeout, patience: membership.Patience{Healthy: membership.HealthyPatience, Slow: membership.SlowPatience}, leader: catchup.New(cfg.CatchUp), metrics: newHubMetrics(cfg), listeners: map[*frames.Cluster]*listener{}}
 	h.ctx, h.stop = context.WithCancel(context.Background())
 	return h
 }

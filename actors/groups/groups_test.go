@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -154,7 +155,7 @@ func TestFrameIsRedeliveredAfterLostAcknowledgement(t *testing.T) {
 	_, ids := fx.take(c, 1)
 	// The consumer is done with it, and Redis does not know.
 	h, m := c.find(ids[0])
-	fx.must(m.EndForward(&Forwarding{}, ids[0], &h, nil))
+	fx.must(m.EndForward(&membership.Forwarding{}, ids[0], &h, nil))
 	polltest.Until(t, "a subscription", func() error {
 		if channels, err := fx.rdb.PubSubChannels(t.Context(), c.self.ReadyChannel()).Result(); len(channels) == 0 {
 			return fmt.Errorf("none: %v", err)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -13,7 +14,7 @@ import (
 // host is a Consumer as its memberships see it. It keeps these methods out of the Consumer's public ones.
 type host struct{ c *Consumer }
 
-var _ Host = host{}
+var _ membership.Host = host{}
 
 func (h host) Names(source wire.SourceID) bool                    { return h.c.names(source) }
 func (h host) Plan(cluster wire.ClusterName) groupstore.GroupPlan { return h.c.groupPlan(cluster) }
@@ -45,7 +46,7 @@ func (h host) Superseded() {
 	h.c.stop() // closes the connection
 }
 
-func (h host) RemoveIf(m *Membership, isDone func() bool) bool {
+func (h host) RemoveIf(m *membership.Membership, isDone func() bool) bool {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
 

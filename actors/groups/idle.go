@@ -3,6 +3,8 @@ package groups
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 )
 
 // idleAfter is how long a consumer keeps its sources after its loop has ended. A program
@@ -22,7 +24,7 @@ type idleState struct {
 func (c *Consumer) Idle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.locked(Locked.ReleaseUnsent)
+	c.locked(membership.Locked.ReleaseUnsent)
 	if c.idle.timer.Load() != nil {
 		return
 	}
@@ -51,6 +53,6 @@ func (c *Consumer) wake() {
 // declareIdleLocked makes each membership store the consumer's description and assign the sources.
 func (c *Consumer) declareIdleLocked(idle bool) {
 	if c.idle.declared.Swap(idle) != idle {
-		c.locked(Locked.Redescribe)
+		c.locked(membership.Locked.Redescribe)
 	}
 }

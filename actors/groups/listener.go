@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/internal/retry"
@@ -26,21 +27,21 @@ type listener struct {
 	connects atomic.Int64
 
 	mu       sync.Mutex
-	channels map[string]map[*Membership]func(string) // guarded by mu
-	pubsub   *redis.PubSub                           // guarded by mu; nil while there is no connection
+	channels map[string]map[*membership.Membership]func(string) // guarded by mu
+	pubsub   *redis.PubSub                                      // guarded by mu; nil while there is no connection
 }
 
 func newListener(to *frames.Cluster, log *slog.Logger) *listener {
-	return &listener{cluster: to, log: log.With("cluster", to.Name()), channels: map[string]map[*Membership]func(string){}}
+	return &listener{cluster: to, log: log.With("cluster", to.Name()), channels: map[string]map[*membership.Membership]func(string){}}
 }
 
 // subscribe registers f for each message on the channel. f is also called with an empty
 // message after each reconnect, because messages may have been lost.
-func (l *listener) subscribe(ctx context.Context, channel string, m *Membership, f func(string)) {
+func (l *listener) subscribe(ctx context.Context, channel string, m *membership.Membership, f func(string)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.channels[channel] == nil {
-		l.channels[channel] = map[*Membership]func(string){}
+		l.channels[channel] = map[*membership.Membership]func(string){}
 	}
 	l.channels[channel][m] = f
 	if l.pubsub != nil {
@@ -48,7 +49,7 @@ func (l *listener) subscribe(ctx context.Context, channel string, m *Membership,
 	}
 }
 
-func (l *listener) unsubscribe(ctx context.Context, m *Membership) {
+func (l *listener) unsubscribe(ctx context.Context, m *membership.Membership) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for channel, users := range l.channels {

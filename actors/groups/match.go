@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/plan"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
@@ -14,8 +15,8 @@ import (
 )
 
 type (
-	target  = Target
-	targets = Targets
+	target  = membership.Target
+	targets = membership.Targets
 )
 
 // matcher resolves a consumer's sources from view to view. For a source that its group's

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/assign"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
@@ -93,7 +94,7 @@ func (c *Consumer) syncMemberships(v *state.View, m *matcher) error {
 		}
 	}
 	if before != nil && !maps.Equal(before.named.Except, m.except) {
-		c.locked(Locked.Redescribe)
+		c.locked(membership.Locked.Redescribe)
 	}
 
 	return errors.Join(errs...)
@@ -135,7 +136,7 @@ func (c *Consumer) addMembershipLocked(v *state.View, name wire.ClusterName, wan
 }
 
 // maintain keeps a membership in Redis from when the consumer is open, and then releases its listener.
-func (c *Consumer) maintain(ctx context.Context, m *Membership, l *listener) {
+func (c *Consumer) maintain(ctx context.Context, m *membership.Membership, l *listener) {
 	defer c.hub.unlisten(l)
 	select {
 	case <-c.opened:
@@ -149,7 +150,7 @@ func (c *Consumer) maintain(ctx context.Context, m *Membership, l *listener) {
 }
 
 // subscribe connects a membership to the notifications of its cluster.
-func (c *Consumer) subscribe(m *Membership, l *listener) {
+func (c *Consumer) subscribe(m *membership.Membership, l *listener) {
 	ctx, name := c.hub.ctx, m.Cluster().Name()
 	ready := func(source wire.SourceID) {
 		m.MarkDue()

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/internal/crashlog"
 )
@@ -20,7 +21,7 @@ func (h *Hub) crashed(p *job.Panic) {
 }
 
 // locked calls f with the locks of all memberships held, and releases them even if f panics.
-func (c *Consumer) locked(f func(all Locked)) {
+func (c *Consumer) locked(f func(all membership.Locked)) {
 	all := c.memberships.Lock()
 	defer all.Unlock()
 	f(all)

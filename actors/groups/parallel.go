@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -26,7 +27,7 @@ func (h *Hub) Each(ctx context.Context, in wire.Consume, count int, f func(frame
 	var done []string
 	for n := 0; count == 0 || n < count; n += len(done) {
 		if done, err = c.next(ctx, done, f); err != nil || ctx.Err() != nil {
-			c.noteReturns(done, Unused) // Close sends them
+			c.noteReturns(done, membership.Unused) // Close sends them
 			return err
 		}
 	}

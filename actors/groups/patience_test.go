@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -16,7 +17,7 @@ import (
 func newImpatientFleet(t *testing.T, nodes int) fleet {
 	f := newFleet(t, nodes, 1)
 	f[0].clusterTimeout = time.Hour
-	f[0].patience = Patience{Healthy: HealthyPatience, Slow: SlowPatience}
+	f[0].patience = membership.Patience{Healthy: membership.HealthyPatience, Slow: membership.SlowPatience}
 
 	return f
 }
@@ -45,14 +46,14 @@ func (f fleet) fetchLate(c *Consumer, number int) {
 	polltest.Until(t, "its end", polltest.Holds(func() bool { return !progress(c, "c2").Fetching }))
 }
 
-func progress(c *Consumer, cluster wire.ClusterName) Progress {
+func progress(c *Consumer, cluster wire.ClusterName) membership.Progress {
 	all := c.memberships.Lock()
 	defer all.Unlock()
 
 	return all.Progress(c.memberships.On(cluster))
 }
 
-func (h *Hub) listenerOf(m *Membership) *listener {
+func (h *Hub) listenerOf(m *membership.Membership) *listener {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
@@ -138,7 +139,7 @@ func TestLateFrameIsNotTheSecondOfItsSourceInALiveBatch(t *testing.T) {
 	batch := &Frames{List: []Frame{{ConsumedFrame: wire.ConsumedFrame{Source: "cam-2a"}}}}
 	defer batch.Release()
 	take := &taking{Want: Want{Frames: 2}, consumer: c, answer: batch}
-	c.locked(func(all Locked) { take.fill(all, time.Now()) })
+	c.locked(func(all membership.Locked) { take.fill(all, time.Now()) })
 	if len(batch.List) != 1 {
 		t.Fatalf("the batch has %d frames of one source, want 1", len(batch.List))
 	}
@@ -192,7 +193,7 @@ func TestLateFrameDoesNotOvertakeAReturnedOne(t *testing.T) {
 	_, held := f[0].take(c, 1)
 
 	f.fetchLate(c, 101)
-	f[0].must(c.Return(t.Context(), held, Unused))
+	f[0].must(c.Return(t.Context(), held, membership.Unused))
 	f[0].want(c, 100, 101)
 }
 
@@ -206,10 +207,10 @@ func TestFrameOnItsWayDoesNotOvertakeAReturnedOne(t *testing.T) {
 	resume := f[1].stall()
 	defer resume()
 
-	fetch := &Fetch{Demand: groupstore.Demand{Frames: 1, Most: wire.MinHeld}}
-	c.locked(func(all Locked) { all.Ask(c.memberships.On("c2"), fetch, time.Now()) })
+	fetch := &membership.Fetch{Demand: groupstore.Demand{Frames: 1, Most: wire.MinHeld}}
+	c.locked(func(all membership.Locked) { all.Ask(c.memberships.On("c2"), fetch, time.Now()) })
 	polltest.Until(t, "a call", polltest.Holds(func() bool { return progress(c, "c2").Calling }))
-	c.noteReturns(held, Unused)
+	c.noteReturns(held, membership.Unused)
 
 	resume()
 	f[0].want(c, 100, 101)

@@ -3,6 +3,7 @@ package groups
 import (
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
@@ -14,7 +15,7 @@ const exclusiveFor = 5 * time.Second
 
 // pause returns until when the program gets no frame, because the one that it holds or the next one
 // is on its last delivery. It returns the zero time if there is no such pause.
-func (c *Consumer) pause(all Locked, now time.Time) time.Time {
+func (c *Consumer) pause(all membership.Locked, now time.Time) time.Time {
 	if h, m := all.Find(c.exclusive); m == nil || h.Unsent {
 		c.exclusive = ""
 	} else if until := h.Since.Add(exclusiveFor); now.Before(until) {
@@ -29,10 +30,10 @@ func (c *Consumer) pause(all Locked, now time.Time) time.Time {
 	return time.Time{}
 }
 
-func isLastDelivery(h *Held) bool { return h.Failures >= groupstore.MaxFailures-1 }
+func isLastDelivery(h *membership.Held) bool { return h.Failures >= groupstore.MaxFailures-1 }
 
 // isWorking reports whether the program has a frame that it has not finished.
-func isWorking(all Locked) bool {
+func isWorking(all membership.Locked) bool {
 	for _, h := range all.Frames() {
 		if !h.Unsent {
 			return true

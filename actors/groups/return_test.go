@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 )
@@ -124,7 +125,7 @@ func TestFrameIsDeliveredAloneOnItsLastAttempt(t *testing.T) {
 		all := c.memberships.Lock()
 		defer all.Unlock()
 		for id := range all.Frames() {
-			all.Amend(id, func(h Held) Held {
+			all.Amend(id, func(h membership.Held) membership.Held {
 				h.Since = h.Since.Add(d)
 				return h
 			})

@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
 )
@@ -148,7 +149,7 @@ func (c *Consumer) applyRequest(r wire.ConsumeRequest) {
 	if r.Validate() != nil || r.Forward != nil { // it has not been forwarded
 		return
 	}
-	c.locked(func(all Locked) {
+	c.locked(func(all membership.Locked) {
 		c.ack(all, r.Ack)
 		c.nack(all, r.Nack, groupstore.ReturnOf(&r))
 	})
@@ -194,7 +195,7 @@ func (c *Consumer) answer(ctx context.Context, conn net.Conn, r request, request
 	}
 	defer got.Release()
 	if gone {
-		c.noteReturns(got.ids(), Unused)
+		c.noteReturns(got.ids(), membership.Unused)
 		return nil, net.ErrClosed
 	}
 	return next, c.sendFrames(conn, got)
@@ -221,7 +222,7 @@ func (c *Consumer) sendFrames(conn net.Conn, got *Frames) error {
 	}
 	err := send(conn, answer, data)
 	if errors.Is(err, errNotSent) {
-		c.noteReturns(got.ids(), Unused)
+		c.noteReturns(got.ids(), membership.Unused)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/framecache"
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/demand"
@@ -157,7 +158,7 @@ func (t *taking) step() time.Time {
 	return wakeAt
 }
 
-func (t *taking) begin(all Locked) {
+func (t *taking) begin(all membership.Locked) {
 	c := t.consumer
 	t.begun = true
 	c.ack(all, t.Done)
@@ -168,7 +169,7 @@ func (t *taking) begin(all Locked) {
 }
 
 // advance adds the frames that have arrived to the answer, and asks for further ones. Its result is that of step.
-func (t *taking) advance(all Locked, now time.Time) time.Time {
+func (t *taking) advance(all membership.Locked, now time.Time) time.Time {
 	c := t.consumer
 	if c.ctx.Err() != nil {
 		t.err = wire.Errorf(wire.CodeUnavailable, "the consumer is closed")
@@ -210,7 +211,7 @@ func (t *taking) advance(all Locked, now time.Time) time.Time {
 
 // fill moves fetched frames into the answer, until it is full or none waits. If a pause prevents
 // that, it returns its end.
-func (t *taking) fill(all Locked, now time.Time) (pausedUntil time.Time) {
+func (t *taking) fill(all membership.Locked, now time.Time) (pausedUntil time.Time) {
 	size, wasEmpty := t.answer.bytes(), len(t.answer.List) == 0
 	for !t.full {
 		pausedUntil = t.consumer.pause(all, now)
@@ -243,12 +244,12 @@ func (t *taking) repeatsSource(cluster wire.ClusterName, source wire.SourceID) b
 	return t.consumer.groupPlan(cluster).KeepLast == 1 && slices.ContainsFunc(t.answer.List, isSame)
 }
 
-func (t *taking) add(f *Fetched, h *Held) {
+func (t *taking) add(f *membership.Fetched, h *membership.Held) {
 	t.answer.List = append(t.answer.List, Frame{ConsumedFrame: f.ConsumedFrame, Data: f.Data, loan: f.Loan})
 	t.answer.releases = append(t.answer.releases, f.Release)
 
 	c := t.consumer
-	c.reader.KeepLoan(&f.ReadFrame)
+	c.reader.KeepLoan(&f.Frame)
 	c.largest = max(c.largest, int(f.Length))
 	if isLastDelivery(h) {
 		c.exclusive = f.ID
@@ -256,8 +257,8 @@ func (t *taking) add(f *Fetched, h *Held) {
 }
 
 // askNext starts the next fetch, if there is a reason for one.
-func (t *taking) askNext(all Locked, now time.Time, wantsMore, over bool) bool {
-	var next *Membership
+func (t *taking) askNext(all membership.Locked, now time.Time, wantsMore, over bool) bool {
+	var next *membership.Membership
 	if wantsMore {
 		next = all.NextDue(now)
 	}
@@ -275,7 +276,7 @@ func (t *taking) askNext(all Locked, now time.Time, wantsMore, over bool) bool {
 
 	// A spread group has no owner to push to.
 	push := isEmpty && !over && !t.consumer.spec.Spread
-	all.Ask(next, &Fetch{Demand: t.demand(), Push: push, Last: over}, time.Now())
+	all.Ask(next, &membership.Fetch{Demand: t.demand(), Push: push, Last: over}, time.Now())
 
 	return true
 }

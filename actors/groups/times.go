@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -19,7 +20,7 @@ func (m *hubMetrics) timesOf(g wire.GroupName) groupTimes {
 }
 
 // observe records how long a finished frame took.
-func (t groupTimes) observe(h *Held, now time.Time) {
+func (t groupTimes) observe(h *membership.Held, now time.Time) {
 	if t.took == nil {
 		return
 	}

@@ -1,4 +1,6 @@
-package groups
+// Package framedata reads and describes the data of the frames that Redis has delivered to a consumer.
+// The data comes from shared memory, from Redis, or from the agent that keeps a local source.
+package framedata
 
 import (
 	"bytes"
@@ -23,8 +25,8 @@ type Reader struct {
 	notes sizeNotes
 }
 
-// ReadFrame is a frame with its data, which is either in Data or in shared memory.
-type ReadFrame struct {
+// Frame is a frame with its data, which is either in Data or in shared memory.
+type Frame struct {
 	wire.ConsumedFrame
 	Data []byte
 	Loan *framecache.Loan // nil unless the frame is in shared memory
@@ -32,7 +34,7 @@ type ReadFrame struct {
 
 // Batch holds frames that were read together.
 type Batch struct {
-	Frames []ReadFrame
+	Frames []Frame
 	// Lost and WithoutSize list the frames that the group must skip: their data is gone or too
 	// large, or they lack the requested size.
 	Lost, WithoutSize []groupstore.Delivery
@@ -78,12 +80,12 @@ func (r *Reader) Read(ctx context.Context, from *frames.Cluster, got []groupstor
 func (r *Reader) TakeNotes() []string { return r.notes.take() }
 
 // sortForDelivery sorts frames into delivery order.
-func sortForDelivery(list []ReadFrame, got []groupstore.Delivery) {
+func sortForDelivery(list []Frame, got []groupstore.Delivery) {
 	at := make(map[string]int, len(got))
 	for i, d := range got {
 		at[groupstore.ID(&d)] = i
 	}
-	slices.SortFunc(list, func(a, b ReadFrame) int { return at[a.ID] - at[b.ID] })
+	slices.SortFunc(list, func(a, b Frame) int { return at[a.ID] - at[b.ID] })
 }
 
 // copy reads frames from Redis and appends them to all.Frames. It returns the deliveries
@@ -111,7 +113,7 @@ func (r *Reader) copy(ctx context.Context, all *Batch, from *frames.Cluster, got
 			}
 		}
 		if isCurrent {
-			all.Frames = append(all.Frames, ReadFrame{ConsumedFrame: describe(&d, keys[i], data), Data: data})
+			all.Frames = append(all.Frames, Frame{ConsumedFrame: describe(&d, keys[i], data), Data: data})
 		} else {
 			lost = append(lost, d)
 		}

@@ -1,4 +1,4 @@
-package groups
+package membership
 
 import (
 	"sync/atomic"

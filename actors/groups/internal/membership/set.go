@@ -1,4 +1,4 @@
-package groups
+package membership
 
 import (
 	"slices"
@@ -13,7 +13,7 @@ import (
 // Set has the memberships of one consumer. It has no lock of its own: what concerns all memberships is
 // changed with all their locks held. The caller must not let calls of Add and RemoveIf overlap.
 type Set struct {
-	cfg    MembershipConfig
+	cfg    Config
 	began  time.Time
 	claims *claims
 
@@ -24,7 +24,7 @@ type Set struct {
 }
 
 // NewSet returns an empty set.
-func NewSet(cfg MembershipConfig) *Set {
+func NewSet(cfg Config) *Set {
 	s := &Set{cfg: cfg, began: time.Now(), claims: newClaims(cfg.Spec.Held)}
 	s.list.Store(new([]*Membership))
 

@@ -1,4 +1,4 @@
-package groups
+package framedata
 
 import (
 	"context"
@@ -35,7 +35,7 @@ func (r *Reader) lend(ctx context.Context, all *Batch, from wire.ClusterName, go
 		at := loan.Location()
 		f := describe(&got[i], keys[i], loan.Start(int(at.Length)))
 		f.Memory = &wire.SharedMemory{Segment: uint64(at.Segment), Offset: at.Offset}
-		all.Frames = append(all.Frames, ReadFrame{ConsumedFrame: f, Loan: loan})
+		all.Frames = append(all.Frames, Frame{ConsumedFrame: f, Loan: loan})
 	}
 	return others, remoteKeys
 }
@@ -56,7 +56,7 @@ func (r *Reader) isLent(id string) bool {
 }
 
 // KeepLoan keeps the shared memory of a frame that goes to the program, until EndLoan.
-func (r *Reader) KeepLoan(f *ReadFrame) {
+func (r *Reader) KeepLoan(f *Frame) {
 	if f.Loan == nil {
 		return
 	}

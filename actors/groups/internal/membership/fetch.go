@@ -1,4 +1,4 @@
-package groups
+package membership
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
@@ -146,7 +147,7 @@ func (s *machine) planNextFetch(taken groupstore.Delivered, err error, now time.
 
 // endRead queues the frames of got that were read. After an error, all go back as unused.
 // restarted lists the sources for which Redis has skipped a frame with the report of a restart.
-func (s *machine) endRead(got []groupstore.Delivery, read *Batch, restarted []wire.SourceID, err error) {
+func (s *machine) endRead(got []groupstore.Delivery, read *framedata.Batch, restarted []wire.SourceID, err error) {
 	if err != nil {
 		s.exhausted = s.fetch.Last
 		for _, d := range got {

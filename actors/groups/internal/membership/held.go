@@ -1,10 +1,11 @@
-package groups
+package membership
 
 import (
 	"slices"
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
 	"github.com/framedb/framedb/internal/groupstore"
 )
 
@@ -31,7 +32,7 @@ func (h *Held) Times(now time.Time) (took, age time.Duration) {
 // Fetched is a frame with its data, on its way to the program. It waits for a later answer if
 // its cluster was slow, or if it has failed before and must come alone.
 type Fetched struct {
-	ReadFrame
+	framedata.Frame
 	Release func() // frees its data
 
 	arrival uint64 // orders the frames of all clusters
@@ -71,7 +72,7 @@ func (s *machine) claim(list []groupstore.Delivery, now time.Time) {
 }
 
 // addFetched queues frames that were read together. Their data is freed with the last of them.
-func (s *machine) addFetched(read *Batch) {
+func (s *machine) addFetched(read *framedata.Batch) {
 	var users atomic.Int64
 	users.Store(int64(len(read.Frames)) + 1)
 	release := func() {
@@ -83,7 +84,7 @@ func (s *machine) addFetched(read *Batch) {
 
 	arrival := s.set.arrivals.Add(1)
 	for _, f := range read.Frames {
-		s.fetched = append(s.fetched, Fetched{ReadFrame: f, Release: release, arrival: arrival})
+		s.fetched = append(s.fetched, Fetched{Frame: f, Release: release, arrival: arrival})
 	}
 	s.pruneFetched()
 }

@@ -1,4 +1,9 @@
-package groups
+// Package membership ties a consumer to its group on one cluster. DESIGN.md draws the states.
+//
+// A machine holds the state of a membership and makes its decisions, without calls or a clock. A [Membership]
+// has the lock around it, and makes the calls to Redis. A [Set] has the memberships of one consumer,
+// and a request works on all of them through [Locked].
+package membership
 
 import (
 	"context"
@@ -7,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -16,13 +22,13 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// MembershipConfig is the same for all memberships of a consumer. All fields are required.
-type MembershipConfig struct {
+// Config is the same for all memberships of a consumer. All fields are required.
+type Config struct {
 	Self    groupstore.Consumer
 	Spec    *wire.Consume
 	Host    Host
 	Sharer  Sharer
-	Reader  DataReader
+	Reader  Reader
 	View    func() *state.View
 	Buffers *buffers.Pool // gets the buffers of forwarded data back
 	Log     *slog.Logger
@@ -63,9 +69,9 @@ type Host interface {
 	RemoveIf(m *Membership, isDone func() bool) bool
 }
 
-// DataReader reads the data of frames, as [Reader] does.
-type DataReader interface {
-	Read(ctx context.Context, from *frames.Cluster, got []groupstore.Delivery) (*Batch, error)
+// Reader reads the data of frames, as [framedata.Reader] does.
+type Reader interface {
+	Read(ctx context.Context, from *frames.Cluster, got []groupstore.Delivery) (*framedata.Batch, error)
 }
 
 // Target is the copy of a source that a consumer reads, with its subscription. It is never

@@ -1,10 +1,11 @@
-package groups
+package membership
 
 import (
 	"context"
 	"errors"
 	"time"
 
+	"github.com/framedb/framedb/actors/groups/internal/framedata"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/internal/groupstore"
 	"github.com/framedb/framedb/internal/retry"
@@ -68,7 +69,7 @@ func (m *Membership) fetchLocked(ctx context.Context) error {
 		return nil
 	}
 
-	var read *Batch
+	var read *framedata.Batch
 	err = m.unlocked(func() (err error) {
 		read, err = m.set.cfg.Reader.Read(ctx, m.cluster, got)
 		if err != nil {
