@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -42,6 +43,8 @@ type connection struct {
 	source   wire.SourceID
 }
 
+var _ video.SharedRecording = connection{}
+
 // Dir returns the directory for ffmpeg's segments.
 func (c connection) Dir() string { return c.folder.path }
 
@@ -49,6 +52,21 @@ func (c connection) Dir() string { return c.folder.path }
 func (c connection) Clock(pts int64, at time.Time) {
 	c.recorder.copies.extend(c.source, at)
 	c.folder.clock.Store(at.UnixNano() - pts*100_000/9) // a tick is 1/90,000 s
+}
+
+// Hold keeps the segments from being closed.
+func (c connection) Hold(on bool) { c.folder.held.Store(on) }
+
+// EndBefore cuts off the video that another connection has too. If that fails, it is stored twice.
+func (c connection) EndBefore(pts int64) {
+	c.folder.mu.Lock()
+	defer c.folder.mu.Unlock()
+
+	for _, file := range c.folder.unclosed() {
+		if err := recording.CutVideo(filepath.Join(c.folder.path, file.Name()), pts); err != nil {
+			c.recorder.cfg.Logger.Warn("cannot cut a segment", "source", c.source, "err", err)
+		}
+	}
 }
 
 // End takes the last segments, after ffmpeg has exited.

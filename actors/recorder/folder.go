@@ -34,6 +34,8 @@ type folder struct {
 	folderInfo
 	// clock is the latest time of PTS 0 in Unix nanoseconds, or 0. Only a camera sets it.
 	clock atomic.Int64
+	// held keeps finished segments open; see video.SharedRecording.
+	held atomic.Bool
 	// discarded is the recording whose segments the user has given up, if any. Recorder.mu guards it.
 	discarded wire.RecordingOf
 
@@ -123,7 +125,7 @@ func (r *Recorder) collect(f *folder) (bytes int64) {
 		if info, err := file.Info(); err == nil {
 			bytes += info.Size()
 		}
-		if i < len(files)-1 && !f.zero.IsZero() {
+		if i < len(files)-1 && !f.zero.IsZero() && !f.held.Load() {
 			r.close(f, file.Name())
 		}
 	}

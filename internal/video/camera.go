@@ -28,7 +28,7 @@ type Recording interface {
 	End()
 }
 
-// Camera decodes a network camera. Run calls its functions one at a time.
+// Camera decodes a network camera. Run calls its functions one at a time, except Record.
 type Camera struct {
 	Address wire.CameraAddress
 	// CA holds the authorities of the camera's certificate, in PEM. Without it, any is accepted.
@@ -41,7 +41,8 @@ type Camera struct {
 	// Failed is called when a connection has ended.
 	Failed func(*Failure)
 	// Record is called before each connection whose video can be copied, which JPEGs cannot.
-	// It may be nil, or return nil.
+	// It may be nil, or return nil. If decoding falls behind, a second connection takes over the
+	// recording, and calls it concurrently.
 	Record func() Recording
 
 	pictureTimeout time.Duration // 0 means the constant
@@ -50,8 +51,13 @@ type Camera struct {
 	delivered      int64
 	patience       patience // the zero value means the default
 	relief         relief
+	connected      func(*packetClock) // if it is not nil, it is called for each ffmpeg
 
 	teardownTimeout time.Duration // 0 means the constant
+
+	second          *secondConnection // records instead, if it is not nil
+	oneSessionUntil time.Time         // the camera has refused a second connection
+	recordsToo      bool              // the latest connection had a recording
 
 	// What earlier connections have shown:
 	attempted     bool   // there has been one
@@ -84,9 +90,11 @@ func (c *Camera) Run(ctx context.Context) {
 		c.started, c.times = time.Now(), captureTimes{latest: math.MinInt64}
 	}
 	c.patience = cmp.Or(c.patience, defaultPatience())
+	defer c.endSecond()
 
 	for backoff := retry.NewBackoff(500*time.Millisecond, 5*time.Second); ; {
 		before := c.delivered
+		c.noteConnection()
 		c.reviewEffort()
 		err := c.attempt(ctx)
 		if ctx.Err() != nil {
@@ -104,6 +112,7 @@ func (c *Camera) Run(ctx context.Context) {
 			continue
 		}
 
+		c.noteFailure(c.delivered > before)
 		c.wrongStamps = false // the camera may have been restarted
 		failure := failureOf(err)
 		failure.Detail = quotable(failure.Detail, secrets(c.Address))
@@ -188,11 +197,13 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}
 
 	var recording Recording
-	if c.Record != nil && !in.stills {
+	if c.Record != nil && !in.stills && c.second == nil {
 		if recording = c.Record(); recording != nil {
 			defer recording.End()
 		}
 	}
+	c.recordsToo = recording != nil
+
 	stdin, toStdin, err := os.Pipe()
 	if err != nil {
 		return err
@@ -213,6 +224,10 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}
 
 	packets := &packetClock{recording: recording, lag: in.lag, pace: &conn.pace, timesFrames: c.decoding().Keyframes && !in.stills && !c.copiesOnly()}
+	if c.connected != nil {
+		c.connected(packets)
+	}
+
 	var packetLines *os.File
 	if recording != nil || packets.timesFrames {
 		if packetLines, p.packets, err = os.Pipe(); err != nil {
@@ -233,7 +248,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	var following sync.WaitGroup
 	supervised, endSupervision := context.WithCancel(ctx)
 	following.Go(func() {
-		if err := c.supervise(supervised, p, &conn.pace); err != nil {
+		if err := c.supervise(supervised, conn); err != nil {
 			stop(err)
 		}
 	})
@@ -245,7 +260,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		d.close()
 		following.Wait()
 		_, isOtherTransfer := errors.AsType[otherTransfer](err)
-		packets.end(isOtherTransfer || err == errOtherWay)
+		packets.end(c.second == nil && (isOtherTransfer || err == errOtherWay))
 	}()
 
 	before := c.delivered

@@ -21,6 +21,8 @@ const (
 
 // patience holds the times after which a Camera reacts to a slow decoder. Tests shorten them.
 type patience struct {
+	// splitAfter is the backlog at which the recording gets a second connection.
+	splitAfter time.Duration
 	// oldAfter is the backlog at which frames are dropped. If it stays for failAfter, the connection ends.
 	oldAfter, failAfter time.Duration
 	// retryAfter is how long decoding gives way at first. That doubles up to maxRetryAfter.
@@ -28,7 +30,10 @@ type patience struct {
 }
 
 func defaultPatience() patience {
-	return patience{oldAfter: 3 * time.Second, failAfter: 10 * time.Second, retryAfter: time.Minute, maxRetryAfter: 15 * time.Minute}
+	return patience{
+		splitAfter: 1500 * time.Millisecond, oldAfter: 3 * time.Second, failAfter: 10 * time.Second,
+		retryAfter: time.Minute, maxRetryAfter: 15 * time.Minute,
+	}
 }
 
 // Effort says how much of a camera's video is decoded.
@@ -65,15 +70,26 @@ func (c *Camera) decoding() Options {
 func (c *Camera) copiesOnly() bool { return c.RecordOnly || c.relief.effort == DecodeNothing }
 
 // supervise follows the pace of a connection. It returns why that must end, or nil when ctx ends.
-func (c *Camera) supervise(ctx context.Context, ffmpeg *process, pace *pace) error {
+func (c *Camera) supervise(ctx context.Context, conn *connection) error {
 	for pause := idlePause; retry.Sleep(ctx, pause); {
-		pause = pace.check(ffmpeg)
+		var backlog time.Duration
+		if pause = conn.pace.check(conn.frames.process); pause == busyPause {
+			backlog = conn.pace.backlog(time.Now())
+		}
+		if err := c.protectRecording(ctx, conn.packets, backlog); err != nil {
+			return err
+		}
 
-		now := time.Now()
+		limit := c.patience.oldAfter + c.patience.failAfter
+		isHandingOver := c.recordsToo && c.second != nil
+		if isHandingOver {
+			limit += handoverTime
+		}
+
 		switch {
-		case pause == busyPause && pace.backlog(now) > c.patience.oldAfter+c.patience.failAfter:
+		case backlog > limit:
 			return errTooSlow
-		case c.relief.effort != DecodeAsAsked && now.After(c.relief.until):
+		case c.relief.effort != DecodeAsAsked && time.Now().After(c.relief.until) && !isHandingOver:
 			return errOtherWay
 		}
 	}
@@ -87,25 +103,37 @@ func (c *Camera) relieve() *Failure {
 
 	switch r := &c.relief; {
 	case c.copiesOnly() || c.sendsStills:
+	case c.recordsToo && c.second == nil:
+		c.giveWayToRecording()
 	case c.transfer != "":
 		c.giveUpToneMapping(failure)
 	case r.threads == 0 && width*height > largeStream && runtime.GOMAXPROCS(0) > 1 && !c.decoding().Keyframes:
 		r.threads = min(runtime.GOMAXPROCS(0), maxThreads)
 	case !c.decoding().Keyframes:
-		c.giveWay(DecodeKeyframes)
+		c.giveWay()
 	}
 	return failure
 }
 
-// giveWay decodes less for a while. The while grows if decoding was too slow again soon after the last one.
-func (c *Camera) giveWay(effort Effort) {
+// giveWay decodes only keyframes for a while. The while grows if decoding was too slow again soon after the last one.
+func (c *Camera) giveWay() {
 	r := &c.relief
 	if time.Since(r.until) > c.patience.maxRetryAfter {
 		r.pause = 0
 	}
 
 	r.pause = min(max(2*r.pause, c.patience.retryAfter), c.patience.maxRetryAfter)
-	r.effort, r.until = effort, time.Now().Add(r.pause)
+	r.effort, r.until = DecodeKeyframes, time.Now().Add(r.pause)
+}
+
+// giveWayToRecording takes large steps and keeps them long, because each new connection costs the
+// recording some seconds.
+func (c *Camera) giveWayToRecording() {
+	effort := DecodeKeyframes
+	if c.decoding().Keyframes {
+		effort = DecodeNothing
+	}
+	c.relief.effort, c.relief.until = effort, time.Now().Add(2*c.patience.maxRetryAfter)
 }
 
 // reviewEffort decodes as asked again, if that is due.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -116,5 +117,73 @@ func TestRecordingOfCameraWithWrongRateIsStampedByArrival(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestDecodingGivesWayToRecordingOfCameraWithOneSession(t *testing.T) {
+	t.Parallel()
+	for name, limit := range map[string]videotest.SessionLimit{"refuses": videotest.RefusesSecond, "drops": videotest.DropsFirst} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var b brake
+			b.set(200 * time.Millisecond)
+
+			var ticks atomic.Int64
+			server := videotest.NewCameraWith(t, videotest.Quirks{Sessions: limit}, slowVideo, "")
+			w := watch(t, server.URL(), "", Camera{
+				Options:  b.options(),
+				Record:   func() Recording { return clockedDir{segmentDir(t.TempDir()), &ticks} },
+				patience: patience{splitAfter: time.Second / 2, oldAfter: time.Second, failAfter: time.Hour, maxRetryAfter: time.Hour},
+			})
+
+			f := w.await("")
+			for f.Effort == DecodeAsAsked {
+				f = w.await("")
+			}
+
+			b.set(2 * time.Second)
+			for f.Effort != DecodeNothing {
+				f = w.await("")
+			}
+			if !f.Late || f.Pictures != nil {
+				t.Errorf("got %+v, want a frame that is counted as dropped", f)
+			}
+
+			before := ticks.Load()
+			polltest.Until(t, "the recording goes on", polltest.Holds(func() bool { return ticks.Load() > before }))
+		})
+	}
+}
+
+func TestRecordingIsCutWhereSecondConnectionBegins(t *testing.T) {
+	const second = ticksPerSecond
+	now := time.Now()
+	follow := func(checksums string, isCertain bool, end time.Time) *packetClock {
+		p := &packetClock{recording: segmentDir("")}
+		for i, checksum := range checksums {
+			p.noteLine(packet{key: true, checksum: string(checksum), pts: int64(i)*second + 1}, int64(i)*second)
+		}
+		p.set(int64(len(checksums)-1)*second+1, end, true, isCertain)
+		return p
+	}
+
+	for name, c := range map[string]struct {
+		first *packetClock
+		want  int64 // or -1 if it has not reached the keyframe x, which was captured now
+	}{
+		"it is behind":               {follow("abc", true, now.Add(-time.Second)), -1},
+		"it has the keyframe":        {follow("abxd", true, now.Add(time.Second)), 2 * second},
+		"its times are late":         {follow("abcx", false, now.Add(3*time.Second)), 3 * second},
+		"it only seems to be past":   {follow("abc", false, now.Add(2*time.Second)), -1},
+		"an earlier one looks alike": {follow("xxxx", true, now), 3 * second},
+		"the sessions' bytes differ": {follow("abcd", true, now.Add(time.Second)), 2*second + 1},
+	} {
+		got := int64(-1)
+		if c.first.reaches(follow("x", true, now)) {
+			got = c.first.cut.before
+		}
+		if got != c.want {
+			t.Errorf("%s: got a cut at %d, want %d", name, got, c.want)
+		}
 	}
 }

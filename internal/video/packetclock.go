@@ -27,6 +27,11 @@ type packetClock struct {
 	captured  time.Time // guarded by mu: its time; zero before the first packet
 	isWarm    bool      // guarded by mu: see clock.isSet
 	hasFrames bool      // guarded by mu: a frame has set the recording's clock
+	isCertain bool      // guarded by mu: see clock.isCertain
+
+	firstKeyframe keyframe   // guarded by mu
+	keyframes     []keyframe // guarded by mu: the latest ones, if there is a recording
+	cut           *cut       // guarded by mu: set when a second connection has taken over
 }
 
 // packetOutput returns the arguments that write the PTS of each packet to a descriptor. The muxer
@@ -49,11 +54,14 @@ func (p *packetClock) follow(output io.Reader, c clock, stop func(error)) {
 // read returns the error of the clock, or nil at the end of the lines.
 func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 	var first time.Time
+	var ticks int64
 	for {
-		ticks, err := readTicks(lines)
+		line, err := readPacket(lines)
 		if err != nil {
 			return nil // ffmpeg's end says why
 		}
+		p.noteLine(line, ticks)
+		ticks = line.pts
 
 		arrival, pts := time.Now(), ticksToDuration(ticks)
 		isReordered := pts < c.pts && c.pts-pts < maxSkew
@@ -77,7 +85,7 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 			p.pace.note(arrival, age, c.isCertain(since))
 		}
 		if c.strays == 0 {
-			p.set(ticks, arrival.Add(-age), c.isSet(since))
+			p.set(ticks, arrival.Add(-age), c.isSet(since), c.isCertain(since))
 		}
 	}
 }
@@ -87,11 +95,11 @@ func (p *packetClock) needsOtherStamps(c *clock) bool {
 	return c.erratic && !c.stampsArrivals && p.recording != nil && p.lag == 0
 }
 
-func (p *packetClock) set(ticks int64, captured time.Time, isWarm bool) {
+func (p *packetClock) set(ticks int64, captured time.Time, isWarm, isCertain bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	p.ticks, p.captured, p.isWarm = ticks, captured, isWarm
+	p.ticks, p.captured, p.isWarm, p.isCertain = ticks, captured, isWarm, isCertain
 	if isWarm {
 		p.recordLocked()
 	}
@@ -130,6 +138,8 @@ func (p *packetClock) end(wasTrial bool) {
 	defer p.mu.Unlock()
 
 	switch {
+	case p.cut != nil:
+		p.cutLocked()
 	case p.isWarm || p.hasFrames || p.recording == nil:
 	case wasTrial:
 		os.Remove(filepath.Join(p.recording.Dir(), "000000.ts")) // it may not exist

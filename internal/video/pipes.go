@@ -67,6 +67,7 @@ func readShownSize(r *bufio.Reader, size string) (string, error) {
 // packet is a line of the format framecrc. Its times are in the stream's time base.
 type packet struct {
 	stream, dts, pts, duration, size int64
+	checksum                         string
 	key                              bool
 	discarded                        bool // an edit list hides it
 }
@@ -81,6 +82,7 @@ func parsePacket(line string) (p packet, err error) {
 			return packet{}, errMalformed
 		}
 	}
+	p.checksum, _, _ = strings.Cut(fields[5], ",")
 	flags := 1 // they are left out if they say only that it is a keyframe
 	if _, text, found := strings.Cut(fields[5], "F=0x"); found {
 		_, _ = fmt.Sscanf(text, "%x", &flags)
@@ -89,18 +91,23 @@ func parsePacket(line string) (p packet, err error) {
 	return p, nil
 }
 
-// readTicks returns the PTS of the next frame in the format framecrc.
-func readTicks(r *bufio.Reader) (int64, error) {
+// readPacket returns the next packet or frame in the format framecrc.
+func readPacket(r *bufio.Reader) (packet, error) {
 	for {
 		line, err := readLine(r)
 		if err != nil {
-			return 0, err
+			return packet{}, err
 		}
 		if !strings.HasPrefix(line, "#") {
-			p, err := parsePacket(line)
-			return p.pts, err
+			return parsePacket(line)
 		}
 	}
+}
+
+// readTicks returns the PTS of the next frame in the format framecrc.
+func readTicks(r *bufio.Reader) (int64, error) {
+	p, err := readPacket(r)
+	return p.pts, err
 }
 
 // readPartLength reads the head of the next part in the format mpjpeg.

@@ -47,8 +47,9 @@ type Camera struct {
 	stop     func()
 
 	mu       sync.Mutex
-	stream   *gortsplib.ServerStream // guarded by mu
-	captured map[int]time.Time       // guarded by mu
+	stream   *gortsplib.ServerStream  // guarded by mu
+	player   *gortsplib.ServerSession // guarded by mu: the latest, while it lasts
+	captured map[int]time.Time        // guarded by mu
 }
 
 // Quirks are the ways in which a Camera differs from the usual one.
@@ -58,6 +59,7 @@ type Quirks struct {
 	RefuseTCP  int
 	SHA256     bool // the only digest that it accepts
 	StampedFPS int  // the rate of its timestamps
+	Sessions   SessionLimit
 }
 
 // NewCamera starts a camera that lasts until the test ends. The default is a video of a minute.
@@ -266,7 +268,11 @@ func (h handler) OnSetup(c *gortsplib.ServerHandlerOnSetupCtx) (*base.Response, 
 	return h.admit(c.Conn, c.Request)
 }
 
-func (h handler) OnPlay(*gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error) {
+func (h handler) OnPlay(c *gortsplib.ServerHandlerOnPlayCtx) (*base.Response, error) {
+	if !h.admitPlayer(c.Session) {
+		return &base.Response{StatusCode: base.StatusNotEnoughBandwidth}, nil
+	}
+
 	h.Plays.Add(1)
 	return &base.Response{StatusCode: base.StatusOK}, nil
 }

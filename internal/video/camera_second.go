@@ -1,0 +1,142 @@
+package video
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// SharedRecording is a Recording that a second connection can continue without an overlap.
+type SharedRecording interface {
+	Recording
+	// Hold keeps finished segments on disk while it is on, because EndBefore may still cut them.
+	Hold(on bool)
+	// EndBefore discards the video from a PTS on. It is called after ffmpeg has exited, and before End.
+	EndBefore(pts int64)
+}
+
+const (
+	// handoverTime is how much longer a slow ffmpeg may run, to reach the start of the second connection.
+	handoverTime = time.Minute
+	// A camera has only one session if a second connection does not last secondTrial beside the
+	// decoder's new one, or if that fails maxRefusals times in a row.
+	secondTrial = time.Minute
+	maxRefusals = 3
+	// oneSessionTime is how long such a camera is not asked again.
+	oneSessionTime = time.Hour
+)
+
+// secondConnection records a camera whose first connection cannot keep up. It ends at its first failure.
+type secondConnection struct {
+	stop    context.CancelFunc
+	done    chan struct{}
+	ended   time.Time                   // set when done is closed
+	packets atomic.Pointer[packetClock] // of its current ffmpeg
+
+	joined   time.Time // when the decoder first connected beside it
+	refusals int       // of the decoder
+}
+
+// startSecond starts a connection that lasts until it fails or endSecond is called.
+func (c *Camera) startSecond(ctx context.Context) {
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s := &secondConnection{stop: stop, done: make(chan struct{})}
+	copier := &Camera{
+		Address: c.Address, CA: c.CA, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
+		checked: true, onlyUDP: c.onlyUDP, wrongStamps: c.wrongStamps, connected: s.packets.Store,
+		Deliver: func(Frame, string) {},
+		Failed:  func(*Failure) { stop() },
+		Record: func() Recording {
+			recording := c.Record()
+			if recording == nil {
+				stop()
+			}
+			return recording
+		},
+	}
+
+	c.second = s
+	go func() {
+		defer close(s.done)
+		copier.Run(ctx)
+		s.ended = time.Now()
+	}()
+}
+
+func (s *secondConnection) hasEnded() bool {
+	select {
+	case <-s.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// endSecond stops the second connection, if there is one, and waits for it.
+func (c *Camera) endSecond() {
+	if c.second != nil {
+		c.second.stop()
+		<-c.second.done
+		c.second = nil
+	}
+}
+
+// reviewSecond gives up a second connection that has ended, or that keeps the decoder out. The
+// next connection then records again.
+func (c *Camera) reviewSecond() {
+	s := c.second
+	if s == nil || (!s.hasEnded() && s.refusals < maxRefusals) {
+		return
+	}
+
+	c.endSecond()
+	if s.joined.IsZero() || s.ended.Sub(s.joined) < secondTrial || s.refusals >= maxRefusals {
+		c.oneSessionUntil = time.Now().Add(oneSessionTime)
+	}
+}
+
+// noteConnection is called before each connection of the decoder.
+func (c *Camera) noteConnection() {
+	c.reviewSecond()
+	if c.second != nil && c.second.joined.IsZero() {
+		c.second.joined = time.Now()
+	}
+}
+
+// noteFailure counts the connections that have failed without a frame beside a second one.
+func (c *Camera) noteFailure(hadFrames bool) {
+	switch {
+	case c.second == nil:
+	case hadFrames:
+		c.second.refusals = 0
+	default:
+		c.second.refusals++
+	}
+}
+
+// protectRecording keeps the backlog of a connection's decoder from harming the recording. It
+// returns why the connection must end, or nil.
+func (c *Camera) protectRecording(ctx context.Context, packets *packetClock, backlog time.Duration) error {
+	switch {
+	case packets.recording == nil:
+		if c.second != nil && c.second.hasEnded() {
+			return errOtherWay
+		}
+	case c.copiesOnly():
+	case c.second != nil && c.second.hasEnded():
+		c.reviewSecond()
+		packets.hold(false)
+	case c.second != nil:
+		if packets.reaches(c.second.packets.Load()) {
+			return errOtherWay
+		}
+	case time.Now().Before(c.oneSessionUntil):
+		if backlog > c.patience.oldAfter {
+			return errTooSlow
+		}
+	case backlog > c.patience.splitAfter:
+		packets.hold(true)
+		c.startSecond(ctx)
+	}
+	return nil
+}

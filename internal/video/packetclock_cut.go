@@ -1,0 +1,107 @@
+package video
+
+import (
+	"slices"
+	"time"
+)
+
+// keptKeyframes is how many keyframes a packetClock remembers.
+const keptKeyframes = 256
+
+// keyframe identifies a keyframe in two connections to one camera, whose timestamps differ.
+type keyframe struct {
+	size     int64
+	checksum string
+	// ticks is its PTS, and next that of the following packet. The first packet has only the latter.
+	ticks, next int64
+}
+
+// cut is where a second connection continues a recording.
+type cut struct {
+	before int64 // the PTS of its first frame
+	// The PTS ticks was captured at this time, by the second connection's clock.
+	ticks    int64
+	captured time.Time
+}
+
+// noteLine takes a line of packetOutput, which has the PTS of the following packet.
+func (p *packetClock) noteLine(line packet, previousPTS int64) {
+	if !line.key || p.recording == nil {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	k := keyframe{line.size, line.checksum, previousPTS, line.pts}
+	if len(p.keyframes) == 0 {
+		p.firstKeyframe = k
+	}
+	p.keyframes = append(p.keyframes[max(0, len(p.keyframes)-keptKeyframes):], k)
+}
+
+func (p *packetClock) timeOfLocked(ticks int64) time.Time {
+	return p.captured.Add(ticksToDuration(ticks - p.ticks))
+}
+
+// start returns the keyframe that begins the recording and the time of its field next, once that is known.
+func (p *packetClock) start() (k keyframe, at time.Time, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.firstKeyframe, p.timeOfLocked(p.firstKeyframe.next), p.isWarm && len(p.keyframes) > 0
+}
+
+// reaches reports whether the recording has all video up to the start of a second one, which may
+// be nil. It notes where to cut.
+func (p *packetClock) reaches(second *packetClock) bool {
+	if second == nil {
+		return false
+	}
+	start, at, ok := second.start()
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !ok || p.captured.IsZero() {
+		return false
+	}
+
+	// A backlog can only make our times too late. So an earlier keyframe is another one with the same bytes.
+	i := slices.IndexFunc(p.keyframes, func(k keyframe) bool { return p.timeOfLocked(k.next).After(at.Add(-maxLag)) })
+	if i < 0 {
+		return false
+	}
+	for _, k := range p.keyframes[i:] {
+		if k.size == start.size && k.checksum == start.checksum {
+			p.cut = &cut{k.ticks, k.next, at}
+			return true
+		}
+	}
+
+	// Some cameras encode each session anew. Then the times must do, once they are clearly past.
+	margin := maxSkew
+	if p.isCertain {
+		margin = maxLag
+	}
+	if p.captured.Sub(at) < margin {
+		return false
+	}
+	ticks := p.ticks - int64(p.captured.Sub(at).Seconds()*ticksPerSecond)
+	p.cut = &cut{ticks, ticks, at}
+	return true
+}
+
+func (p *packetClock) hold(on bool) {
+	if shared, ok := p.recording.(SharedRecording); ok {
+		shared.Hold(on)
+	}
+}
+
+// cutLocked ends the recording where the second connection has begun. That one had no backlog, so
+// its clock is the better one.
+func (p *packetClock) cutLocked() {
+	p.recording.Clock(p.cut.ticks, p.cut.captured.Round(0).Add(-p.lag))
+	if shared, ok := p.recording.(SharedRecording); ok {
+		shared.EndBefore(p.cut.before)
+	}
+}
