@@ -106,6 +106,7 @@ type agent struct {
 	actors    *actors.Actors
 	mappings  mappingCheck
 	mover     *placement.Mover
+	host      placement.Host
 	// registered is true once the log is replayed and this node is in the store with its tags.
 	// Until then the store is stale.
 	registered atomic.Bool
@@ -382,7 +383,7 @@ func (a *agent) startActors(context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.store.HandleCalls(a.actors.Handle)
+	a.store.HandleCalls(a.host.Handler(a.actors.Handle))
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("actors", func() error {
 		if a.store.WaitReady(ctx) != nil {

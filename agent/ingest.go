@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // ingestFlush is how long shutdown keeps writing buffered frames before it spools the
@@ -58,7 +59,8 @@ func (a *agent) openIngest(context.Context) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	fetching, stopFetching := context.WithCancel(ctx)
+	a.host.Holds = &placement.Holds{Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp}
+	fetching, stopFetching := context.WithCancel(placement.WithHolds(ctx, a.host.Holds))
 	ingestDone := a.background("ingest", func() error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down

@@ -7,7 +7,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video"
 )
 
 // openMover prepares the moves of placed sources. An actor runs them.
@@ -15,16 +17,65 @@ func (a *agent) openMover(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.mover = &placement.Mover{
 		Planner: placement.NewPlanner(a.driver.Name(), a.members, pool),
-		Store:   a.store, Groups: a.consumers, Logger: a.log,
+		Store:   a.store, Groups: a.consumers, Network: agentCalls{a}, Logger: a.log,
 		Leader: a.isLeader, MayTakeOver: a.store.MayTakeOver,
-		Answers: func(ctx context.Context, n *wire.Node) bool { return n.Name == a.node || a.responds(ctx, n) },
+		Answers:   func(ctx context.Context, n *wire.Node) bool { return n.Name == a.node || a.store.Answers(ctx, n.Name) },
+		ServesAPI: a.apiResponds,
 	}
 
+	a.host.View, a.host.Ingest, a.host.DiskFull = a.store.View, a.ingest.IngestStatus, a.lacksSpace
+	a.host.Mover, a.host.Trials = a.mover, placement.NewTrials(a.seesPicture)
+
 	a.lifecycle.started("connections for placement", func(context.Context) error {
+		a.host.Trials.Close()
 		pool.Close()
 		return nil
 	})
 	return nil
+}
+
+// agentCalls is a placement.Network that reaches this agent without a connection.
+type agentCalls struct{ *agent }
+
+func (a agentCalls) Call(ctx context.Context, to wire.NodeName, request []byte) ([]byte, error) {
+	if to == a.node {
+		return a.host.Handler(a.actors.Handle)(ctx, request)
+	}
+	return a.store.Call(ctx, to, request)
+}
+
+// lacksSpace reports whether the disk is full, or too full to record a camera.
+func (a *agent) lacksSpace() bool {
+	free, _, known := a.diskSpace()
+	return a.diskFull() || (known && free < recording.MinFree)
+}
+
+// seesPicture connects once to the camera of a source, and reports whether a whole picture arrives.
+func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees bool) {
+	v := a.store.View()
+	row, found := v.Ingestion(source)
+	if !found || row.Camera == nil {
+		return false
+	}
+	address, _ := v.Camera(source)
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	camera := video.Camera{
+		Address: address, CA: row.Camera.CA, RecordOnly: row.Record != nil && row.Record.Only,
+		Options: video.Options{FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, Keyframes: row.Keyframes, Sizes: []string{"64x64"}},
+		Failed:  func(*video.Failure) { cancel() },
+		Deliver: func(f video.Frame, _ string) {
+			f.Release()
+			if !f.Damaged {
+				sees = true
+				cancel()
+			}
+		},
+	}
+
+	camera.Run(ctx)
+	return sees
 }
 
 // registerMaxCameras registers the node again, with its max_cameras, once all agents know that field.

@@ -137,6 +137,9 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Stopping: s.stopping,
 	})
 	planner := placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
+	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
+		planner.AskLeader(raft)
+	}
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: planner, Connections: cfg.connections(), Stopping: s.stopping,

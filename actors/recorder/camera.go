@@ -10,16 +10,12 @@ import (
 	"github.com/framedb/framedb/internal/video"
 )
 
-// minFree is the free disk space below which a camera connects without recording. Its
-// ffmpeg would end at the first failed write, and with it the live frames.
-const minFree = 16 << 20
-
 // Begin prepares the recording of one connection to a camera. It reports its error as a finding,
 // and counts the time until a call succeeds as lost. So call it every few seconds until then.
 func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (video.Recording, error) {
 	key := findingKey{"camera", string(source)}
 	f, err := r.begin(folderInfo{source, to})
-	if err == nil && r.freeBytes() < minFree {
+	if err == nil && r.freeBytes() < recording.MinFree {
 		r.end(f)
 		err = fmt.Errorf("the disk of %s is full", r.cfg.Dir)
 	}

@@ -68,7 +68,7 @@ var layers = []struct {
 	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/video"}, "agents and the command line read recordings by the same rules"},
 	{"internal/locality", []string{"client/wire", "internal/groupstore", "internal/metadata", "raftstore/state"}, "it only reads states that others have fetched"},
 	{"internal/runs", []string{"client/wire", "internal/clusterpool", "internal/feature", "internal/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
-	{"internal/placement", []string{"client/wire", "internal/clusterpool", "internal/findings", "internal/metadata", "internal/recording", "raftstore/state"}, "the API and the leader place sources by the same rules"},
+	{"internal/placement", []string{"client/wire", "internal/clusterpool", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/retry", "internal/video", "raftstore/state"}, "the API and the leader place sources by the same rules"},
 	{"internal/pattern", []string{"client/wire"}, "the agent and apply refuse the same patterns"},
 	{"internal/framekeys", []string{"client/wire"}, "it knows the names of keys, and sends no command"},
 	{"internal/framewrite", []string{"client/ingest/images", "client/sharedmem", "client/wire", "internal/framekeys", "internal/groupstore", "internal/metadata", "internal/redismaster", "internal/resp"}, "programs and agents write a frame by the same rules"},

@@ -30,6 +30,7 @@ type subscription struct {
 // DrainStatus tells what the drain of a node waits for, and what stays there.
 func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.NodeName) wire.DrainStatus {
 	r := drainReport{fleet: p.fleet(v), name: name}
+	r.verdict = p.verdicts.get(v, 0) // it must not be older than the moves in v
 	r.Pending, r.Staying = []wire.DrainItem{}, []wire.DrainItem{}
 
 	owned := v.ClustersOwnedBy(name)
@@ -45,6 +46,9 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 	for _, c := range owned {
 		if !StaysOnNode(c, p.nodeBound) || c.Status.Phase == wire.PhaseRemoving {
 			continue
+		}
+		if working[c.Name] {
+			r.addUnconfirmed(c)
 		}
 		if !working[c.Name] && isDrained(v, c, p.nodeBound) {
 			continue // it is off, and a frame that waited there would have a handover
@@ -69,6 +73,15 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 	return r.DrainStatus
 }
 
+// addUnconfirmed waits for the cameras that have left a cluster, and may have to return to it.
+func (r *drainReport) addUnconfirmed(c *wire.Cluster) {
+	for source, home := range r.verdict.Homes {
+		if m, mapped := r.view.Mapping(source, c.NodeTag); mapped && home == c.Name && m.Cluster != home {
+			r.Pending = append(r.Pending, wire.DrainItem{Source: source, Cluster: c.Name, Reason: "its camera has yet to deliver to " + string(m.Cluster)})
+		}
+	}
+}
+
 // addMappings reports the sources that still write to a cluster.
 func (r *drainReport) addMappings(c *wire.Cluster) {
 	l := r.layout(c.NodeTag, nil)
@@ -76,6 +89,11 @@ func (r *drainReport) addMappings(c *wire.Cluster) {
 	moves, stranded := l.vacate(from)
 
 	for _, m := range moves {
+		if r.verdict.Returned[m.Source] {
+			r.Staying = append(r.Staying, wire.DrainItem{Source: m.Source, Cluster: c.Name, Reason: "no other node gets a picture from its camera", Command: "framedb status"})
+			continue
+		}
+
 		item := wire.DrainItem{Source: m.Source, Cluster: c.Name, Reason: "it has yet to move"}
 		if r.running[c.Name][m.Source] {
 			item.Reason = "its run finishes first"

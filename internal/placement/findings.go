@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
@@ -19,8 +20,14 @@ func (m *Mover) Findings() (list []wire.Finding) {
 	}
 
 	f := m.Planner.fleet(m.Store.View())
+	if latest := m.verdict.Load(); latest != nil {
+		f.verdict = *latest
+	}
+
 	for _, tag := range placedTags(f.view) {
-		if moves := f.layout(tag, nil).balance(); len(moves) > 0 {
+		// A balance would send the sources back that have just fled. Their own finding advises it.
+		hasFled := slices.ContainsFunc(list, func(other wire.Finding) bool { return other.Command == balanceCommand(tag) })
+		if moves := f.layout(tag, nil).balance(); len(moves) > 0 && !hasFled {
 			list = append(list, unevenFinding(tag, len(moves)))
 		}
 		list = append(list, f.unusedNodeFindings(tag)...)
@@ -68,13 +75,17 @@ func unevenFinding(tag wire.NodeTag, moves int) wire.Finding {
 		Grade: wire.GradeWarning, Check: findings.Placement, Notice: true, Sources: moves,
 		What:    fmt.Sprintf("node tag %s is uneven: %s could move", tag, findings.Count(moves, "placed source")),
 		Remedy:  "Balance it when it suits you. Each camera that moves pauses briefly.",
-		Command: "framedb source balance --node-tag " + string(tag),
+		Command: balanceCommand(tag),
 	}
+}
+
+func balanceCommand(tag wire.NodeTag) string {
+	return "framedb source balance --node-tag " + string(tag)
 }
 
 // strandedFinding reports the sources of a cluster that find no room. They still work if their
 // node is only draining.
-func strandedFinding(l layout, from *cluster, stranded []move, dead bool) wire.Finding {
+func strandedFinding(l layout, from *cluster, stranded []move, why condition) wire.Finding {
 	first := stranded[0]
 	f := wire.Finding{
 		Grade: wire.GradeWrong, Check: findings.Placement, Cluster: from.name, Node: from.node.name, Source: first.Source, Sources: len(stranded),
@@ -82,9 +93,7 @@ func strandedFinding(l layout, from *cluster, stranded []move, dead bool) wire.F
 		Command: "framedb cluster list",
 	}
 
-	condition := "dead"
-	if !dead {
-		condition = "draining"
+	if why == draining {
 		f.Grade, f.Notice = wire.GradeWarning, true
 	}
 
@@ -92,7 +101,7 @@ func strandedFinding(l layout, from *cluster, stranded []move, dead bool) wire.F
 	if len(stranded) > 1 {
 		subject += fmt.Sprintf(" and %d more", len(stranded)-1)
 	}
-	f.What = fmt.Sprintf("%s cannot leave the %s node %s: %s", subject, condition, from.node.name, l.whyNoRoom(first.NodeTag, first.kind))
+	f.What = fmt.Sprintf("%s cannot leave the %s node %s: %s", subject, why, from.node.name, l.whyNoRoom(first.NodeTag, first.kind))
 	return f
 }
 

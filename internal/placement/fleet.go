@@ -26,6 +26,7 @@ type fleet struct {
 	alive   map[wire.NodeName]bool
 	cameras map[wire.NodeName]int // never modified
 	nodes   map[wire.NodeName]*node
+	verdict verdict
 }
 
 func (f *fleet) node(name wire.NodeName) *node {
@@ -83,7 +84,7 @@ func (f *fleet) layout(tag wire.NodeTag, running runs) layout {
 
 func (f *fleet) isOpen(c *wire.Cluster) bool {
 	owner, registered := f.view.Node(c.Status.Owner)
-	return registered && f.alive[owner.Name] && !owner.Draining && owner.Carries(c.NodeTag) && f.hasMaster(c)
+	return registered && f.alive[owner.Name] && !owner.Draining && owner.Carries(c.NodeTag) && f.hasMaster(c) && f.verdict.Unwell[c.Name] == ""
 }
 
 // hasMaster reports whether a cluster could take frames when its owner last reported.

@@ -16,6 +16,8 @@ const (
 	roundInterval = time.Second
 	// moveTimeout limits the moves of one round, so that the probes go on.
 	moveTimeout = 10 * time.Second
+	// stopTimeout limits the wait for a camera's stop, so that the other moves of the round go on.
+	stopTimeout = 5 * time.Second
 	// parallelMoves is the number of moves that are proposed at once.
 	parallelMoves = 32
 )
@@ -32,25 +34,40 @@ type Groups interface {
 	Committed(ctx context.Context, cmd state.Command, index uint64)
 }
 
-// Mover moves the placed sources of draining and dead nodes, while its agent is the Raft leader.
+// Mover moves the placed sources of draining, dead and failing nodes, while its agent is the Raft leader.
 type Mover struct {
 	Planner *Planner
 	Store   Store
 	Groups  Groups
+	Network Network
 	Logger  *slog.Logger
 	// Leader reports whether this agent is the leader, and the current term.
 	Leader func() (leads bool, term uint64)
-	// Answers probes a node's agent.
-	Answers func(context.Context, *wire.Node) bool
+	// Answers probes a node's agent on its Raft port, and ServesAPI on the port of its API.
+	Answers, ServesAPI func(context.Context, *wire.Node) bool
 	// MayTakeOver is false while a silent node may be at work on the larger side of a split.
 	MayTakeOver func(wire.NodeName) bool
 
-	// Only the goroutine of Run uses these.
-	term    uint64
-	silent  map[tenure]silence
-	refused map[*wire.Mapping]bool // the moves that have failed in the last round
+	fakeRedis func([]*wire.Cluster) runs // replaces the probes of Redis in tests
 
-	problems atomic.Pointer[[]wire.Finding] // of the last round
+	// Only the goroutine of Run uses these.
+	term uint64
+	memory
+
+	// These are of the last round.
+	problems atomic.Pointer[[]wire.Finding]
+	verdict  atomic.Pointer[verdict]
+}
+
+// memory is what the rounds of one term have seen.
+type memory struct {
+	lastRound time.Time
+	silent    map[tenure]silence
+	faults    map[tenure]fault
+	watches   map[wire.SourceID]*watch
+	trials    map[wire.NodeName][]wire.SourceID // what the next round asks each node to try
+	refused   map[*wire.Mapping]bool            // the moves that have failed in the last round
+	left      map[wire.ClusterName]exodus
 }
 
 // tenure names a cluster under one owner. A new owner does not inherit the former one's silence.
@@ -59,12 +76,15 @@ type tenure struct {
 	node    wire.NodeName
 }
 
-// departure is a move away from a draining or dead node.
+// departure is a move that the Mover has planned.
 type departure struct {
 	move
 	node         wire.NodeName
 	dead         bool
+	lost         bool // the node is alive, but the frames in its Redis are out of reach
 	redisAnswers bool
+	cause        string // empty for a drain or a death
+	rescued      *watch // if that has decided the move
 }
 
 // Run makes a round each second until ctx ends.
@@ -83,108 +103,166 @@ func (m *Mover) Run(ctx context.Context) {
 	}
 }
 
-// round probes, plans and moves once. It returns what could not move.
+// round probes, plans and moves once. It returns the findings of what it has seen.
 func (m *Mover) round(ctx context.Context, now time.Time) (problems []wire.Finding) {
 	leads, term := m.Leader()
-	if !leads || term != m.term {
-		m.term = term
-		m.silent = nil // a node may have answered another leader meanwhile
+	v := m.Store.View()
+	var tags []wire.NodeTag
+	if leads {
+		tags = watchedTags(v)
 	}
-	if !leads {
+
+	if len(tags) == 0 || term != m.term {
+		m.term = term
+		m.memory = memory{} // a node may have answered another leader meanwhile
+		m.verdict.Store(nil)
+	}
+	if len(tags) == 0 {
 		return nil
 	}
 
-	v := m.Store.View()
-	tags := placedTags(v)
-	clusters := clustersOn(v, tags)
-	alive := m.probeAgents(ctx, v, clusters)
-	leaving, running := m.findLeaving(ctx, v, clusters, alive, now)
-	if len(leaving) == 0 {
-		return nil
-	}
+	p := m.probe(ctx, v, tags)
 
 	f := m.Planner.fleet(v)
-	f.alive = alive // gossip needs longer to notice a second death
+	f.verdict = verdict{Unwell: m.findUnwell(f, withChoice(v, tags), p, now)}
+	f.alive = p.alive // gossip needs longer to notice a second death
 
-	var departures []departure
-	for _, tag := range tags {
-		if !slices.ContainsFunc(v.ClustersOnTag(tag), func(c *wire.Cluster) bool { return leaving[c.Name] }) {
+	cameras := m.watchCameras(f, p, now)
+	m.lastRound = now
+
+	// A drain must know a camera's home before it sees the camera move.
+	published := f.verdict
+	published.Homes, published.Returned = m.homes(v, now)
+	m.verdict.Store(&published)
+
+	leaving := m.findLeaving(f, clustersOn(v, tags), p, now)
+	departures, problems := m.planLeaving(f, tags, leaving, p)
+
+	isPlanned := map[*wire.Mapping]bool{}
+	for _, d := range departures {
+		isPlanned[d.Mapping] = true
+	}
+	cameras = slices.DeleteFunc(cameras, func(c placedCamera) bool { return isPlanned[c.mapping] })
+	departures = append(departures, m.planRescues(f, p, cameras, now)...)
+
+	m.stopStrays(ctx, v, p)
+	problems = append(problems, m.moveAll(ctx, departures, now)...)
+	return slices.Concat(problems, faultFindings(f, p), m.exodusFindings(v, now), returnedFindings(cameras))
+}
+
+// findUnwell updates the faults, and returns the clusters that get no sources.
+func (m *Mover) findUnwell(f *fleet, clusters []*wire.Cluster, p *probes, now time.Time) map[wire.ClusterName]part {
+	unwell := map[wire.ClusterName]part{}
+	faults := map[tenure]fault{}
+	for _, c := range clusters {
+		t := tenure{c.Name, nodeOf(c)}
+		faults[t] = m.faults[t].after(p.failedPart(f, c), now)
+		if faults[t].hasLasted(faultAfter, now) {
+			unwell[c.Name] = faults[t].part
+		}
+	}
+	m.faults = faults
+	return unwell
+}
+
+// condition is why all placed sources must leave a cluster. Its value describes the node.
+type condition string
+
+const (
+	draining     condition = "draining"
+	dead         condition = "dead"
+	cutOff       condition = "unreachable" // only its API answers
+	withoutRedis condition = "failing"
+)
+
+const silentRedisCause = "its Redis did not answer"
+
+// findLeaving updates the silences. It returns the clusters whose placed sources must move.
+func (m *Mover) findLeaving(f *fleet, clusters []*wire.Cluster, p *probes, now time.Time) map[wire.ClusterName]condition {
+	leaving := map[wire.ClusterName]condition{}
+	silent := map[tenure]silence{}
+	for _, c := range clusters {
+		// Older agents cannot confirm that a camera has stopped.
+		lacksRedis := hasHosts(f.view) && !c.AcrossNodes && f.view.HasPlaced(c.Name) && p.lacksRedis(f, c)
+		mayLeave := m.mayLeave(f.view, c, p)
+		if !mayLeave && !lacksRedis {
 			continue
 		}
 
-		l := f.layout(tag, running)
-		for _, c := range l {
-			if !leaving[c.name] {
-				continue
-			}
-
-			dead := !alive[c.node.name]
-			moves, stranded := l.vacate(c)
-			for _, planned := range moves {
-				departures = append(departures, departure{planned, c.node.name, dead, running.answered(c.name)})
-			}
-			if len(stranded) > 0 {
-				problems = append(problems, strandedFinding(l, c, stranded, dead))
-			}
-		}
-	}
-	return append(problems, m.moveAll(ctx, departures)...)
-}
-
-// probeAgents returns which of the clusters' nodes answer.
-func (m *Mover) probeAgents(ctx context.Context, v *state.View, clusters []*wire.Cluster) map[wire.NodeName]bool {
-	ctx, cancel := context.WithTimeout(ctx, roundInterval)
-	defer cancel()
-
-	var names []wire.NodeName
-	for _, c := range clusters {
-		names = append(names, nodeOf(c))
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-
-	answers := inParallel(names, func(name wire.NodeName) bool {
-		n, registered := v.Node(name)
-		return registered && m.Answers(ctx, n)
-	})
-
-	alive := map[wire.NodeName]bool{}
-	for i, name := range names {
-		alive[name] = answers[i]
-	}
-	return alive
-}
-
-// findLeaving probes the Redis of silent and draining nodes, and updates the silences. It returns
-// the clusters whose placed sources must move.
-func (m *Mover) findLeaving(ctx context.Context, v *state.View, clusters []*wire.Cluster, alive map[wire.NodeName]bool, now time.Time) (map[wire.ClusterName]bool, runs) {
-	var affected []*wire.Cluster
-	for _, c := range clusters {
-		n, registered := v.Node(nodeOf(c))
-		if !registered || c.AcrossNodes || !v.HasPlaced(c.Name) {
-			continue // a cluster across nodes fails over instead
-		}
-		if !alive[n.Name] || (n.Draining && StaysOnNode(c, m.Planner.nodeBound)) {
-			affected = append(affected, c)
-		}
-	}
-	running := m.Planner.runsOn(ctx, v, affected, roundInterval)
-
-	leaving := map[wire.ClusterName]bool{}
-	silent := map[tenure]silence{}
-	for _, c := range affected {
 		t := tenure{c.Name, nodeOf(c)}
-		silent[t] = m.silent[t].after(now, alive[t.node], running.answered(c.Name))
-		if alive[t.node] || silent[t].isDeath(now) {
-			leaving[c.Name] = true
+		s := m.silent[t].after(now, p.alive[t.node], p.running.answered(c.Name))
+		s.raft = sinceWhen(p.onlyAPI[t.node], m.silent[t].raft, now)
+		s.redis = sinceWhen(lacksRedis, m.silent[t].redis, now)
+		silent[t] = s
+
+		switch {
+		case lasted(s.raft, cutOffAfter, now):
+			leaving[c.Name] = cutOff
+		case s.isDeath(now):
+			leaving[c.Name] = dead
+		case lasted(s.redis, leaveAfter, now):
+			leaving[c.Name] = withoutRedis
+		case mayLeave && p.alive[t.node]:
+			leaving[c.Name] = draining
 		}
 	}
 	m.silent = silent
-	return leaving, running
+	return leaving
+}
+
+// planLeaving returns the moves that vacate the leaving clusters, and the sources that find no room.
+func (m *Mover) planLeaving(f *fleet, tags []wire.NodeTag, leaving map[wire.ClusterName]condition, p *probes) (departures []departure, problems []wire.Finding) {
+	for _, tag := range tags {
+		if !slices.ContainsFunc(f.view.ClustersOnTag(tag), func(c *wire.Cluster) bool { return leaving[c.Name] != "" }) {
+			continue
+		}
+
+		l := f.layout(tag, p.running)
+		for _, c := range l {
+			c.open = c.open && leaving[c.name] == ""
+		}
+
+		for _, c := range l {
+			why := leaving[c.name]
+			if why == "" {
+				continue
+			}
+			if why == draining {
+				m.keepReturned(c)
+			}
+
+			d := departure{node: c.node.name, dead: why == dead || why == cutOff, lost: why == withoutRedis, redisAnswers: p.running.answered(c.name)}
+			switch why {
+			case cutOff:
+				d.cause = "the leader could not reach the node's Raft port"
+			case withoutRedis:
+				d.cause = silentRedisCause
+			}
+
+			moves, stranded := l.vacate(c)
+			for _, d.move = range moves {
+				departures = append(departures, d)
+			}
+			if len(stranded) > 0 {
+				problems = append(problems, strandedFinding(l, c, stranded, why))
+			}
+		}
+	}
+	return departures, problems
+}
+
+// keepReturned keeps a drain from moving the cameras again that had to return. They move after a trial.
+func (m *Mover) keepReturned(c *cluster) {
+	for k := range kinds {
+		c.movable[k] = slices.DeleteFunc(c.movable[k], func(mapping *wire.Mapping) bool {
+			w := m.watches[mapping.Source]
+			return k.isCamera() && w != nil && w.returned
+		})
+	}
 }
 
 // moveAll makes the moves of one round. The next round plans the remaining ones again.
-func (m *Mover) moveAll(ctx context.Context, departures []departure) (problems []wire.Finding) {
+func (m *Mover) moveAll(ctx context.Context, departures []departure, now time.Time) (problems []wire.Finding) {
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
 
@@ -197,6 +275,7 @@ func (m *Mover) moveAll(ctx context.Context, departures []departure) (problems [
 
 		for i, d := range batch {
 			if errs[i] == nil {
+				m.noteMove(d, now)
 				continue
 			}
 
@@ -213,12 +292,27 @@ func (m *Mover) moveAll(ctx context.Context, departures []departure) (problems [
 	return problems
 }
 
+// noteMove remembers a move that has been made.
+func (m *Mover) noteMove(d departure, now time.Time) {
+	if d.rescued != nil {
+		d.rescued.rescue(d.to, now)
+	}
+	if d.cause == "" {
+		return
+	}
+
+	if m.left == nil {
+		m.left = map[wire.ClusterName]exodus{}
+	}
+	m.left[d.Cluster] = exodus{d.NodeTag, d.node, d.Source, m.left[d.Cluster].moves + 1, d.cause, now}
+}
+
 // paced leaves out all but a few of the cameras that are still running. A camera that was refused
 // does not count, so that it does not hold up the others.
 func (m *Mover) paced(departures []departure) (due []departure) {
 	cameras := 0
 	for _, d := range departures {
-		if d.kind.isCamera() && !d.dead && !m.refused[d.Mapping] {
+		if d.kind.isCamera() && !d.dead && d.cause == "" && !m.refused[d.Mapping] {
 			if cameras == CamerasPerSecond {
 				continue
 			}
@@ -232,7 +326,7 @@ func (m *Mover) paced(departures []departure) (due []departure) {
 // move takes the path of framedb source reassign.
 func (m *Mover) move(ctx context.Context, d departure) error {
 	// A dead Redis has no groups to copy, and would cost each move a timeout.
-	if !d.dead || d.redisAnswers {
+	if (!d.dead && !d.lost) || d.redisAnswers {
 		if err := m.Groups.PrepareMove(ctx, d.Source, d.NodeTag, d.to.name); err != nil {
 			return err
 		}
@@ -242,13 +336,21 @@ func (m *Mover) move(ctx context.Context, d departure) error {
 		return nil // the leader reports that itself
 	}
 
-	cmd := state.ReassignSource{Source: d.Source, NodeTag: d.NodeTag, Cluster: d.to.name, ModifyIndex: d.ModifyIndex, Restarted: d.dead}
+	if !d.dead && d.kind.isCamera() && hasHosts(m.Store.View()) {
+		stopping, cancel := context.WithTimeout(ctx, stopTimeout)
+		defer cancel()
+		if err := m.stop(stopping, d.node, stopOrder{d.Source, d.ModifyIndex}); err != nil {
+			return err
+		}
+	}
+
+	cmd := state.ReassignSource{Source: d.Source, NodeTag: d.NodeTag, Cluster: d.to.name, ModifyIndex: d.ModifyIndex, Restarted: d.dead || d.lost}
 	result, err := m.Store.Propose(ctx, "", cmd)
 	if err != nil {
 		return err
 	}
 
 	m.Groups.Committed(ctx, cmd, result.Index)
-	m.Logger.Info("moved a placed source", "source", d.Source, "from", d.Cluster, "to", d.to.name, "node_is_dead", d.dead)
+	m.Logger.Info("moved a placed source", "source", d.Source, "from", d.Cluster, "to", d.to.name, "node_is_dead", d.dead, "cause", d.cause)
 	return nil
 }

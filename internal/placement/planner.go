@@ -1,6 +1,6 @@
 // Package placement decides which cluster of a node tag gets a source: when it is mapped, when
-// its node drains or dies, and for balance. A [Planner] answers questions on any agent. The
-// [Mover] of the Raft leader makes the moves of drains and deaths.
+// its node drains, dies or fails, and for balance. A [Planner] answers questions on any agent. The
+// [Mover] of the Raft leader makes the moves that no user asks for one by one.
 package placement
 
 import (
@@ -28,6 +28,7 @@ type Planner struct {
 	members   func() []wire.Member
 	clusters  *clusterpool.Pool
 	cameras   cameraCache
+	verdicts  verdicts
 }
 
 // NewPlanner returns a Planner for the named driver. members tells which agents are alive.
@@ -37,6 +38,7 @@ func NewPlanner(driver string, members func() []wire.Member, clusters *clusterpo
 
 func (p *Planner) fleet(v *state.View) *fleet {
 	f := &fleet{view: v, alive: map[wire.NodeName]bool{}, cameras: p.cameras.get(v), nodes: map[wire.NodeName]*node{}}
+	f.verdict = p.verdicts.get(v, verdictAge)
 	for _, m := range p.members() {
 		f.alive[m.Name] = m.Alive
 	}

@@ -41,6 +41,7 @@ func newSite(t *testing.T, maxCameras int) *site {
 		Planner: NewPlanner("process", s.members, pool), Store: s, Groups: s, Logger: slog.New(slog.DiscardHandler),
 		Leader:      func() (bool, uint64) { return true, s.term },
 		Answers:     func(_ context.Context, n *wire.Node) bool { return !s.dead[n.Name] },
+		ServesAPI:   func(context.Context, *wire.Node) bool { return false },
 		MayTakeOver: func(wire.NodeName) bool { return !s.minority },
 	}
 	return s

@@ -19,8 +19,8 @@ func CheckTag(v *state.View, tag wire.NodeTag, name wire.ClusterName) error {
 		name, c.NodeTag, tag))
 }
 
-// CheckMove refuses a move to another tag, and that of a placed source to a node that is down
-// or drained. It leaves all other faults to the store.
+// CheckMove refuses a move to another tag, and that of a placed source to a node that is down,
+// drained or unwell. It leaves all other faults to the store.
 //
 // Errors: ErrConflict, with Field "cluster".
 func (p *Planner) CheckMove(v *state.View, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error {
@@ -38,13 +38,16 @@ func (p *Planner) CheckMove(v *state.View, source wire.SourceID, tag wire.NodeTa
 		return nil
 	}
 
-	switch {
-	case !p.fleet(v).alive[n.Name]:
+	switch f := p.fleet(v); {
+	case !f.alive[n.Name]:
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
 			"%s is on node %s, which does not answer: choose another cluster, or start that node first", to, n.Name))
 	case n.Draining:
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
 			"%s is on node %s, which is drained: choose another cluster, or run framedb node drain %[2]s --undo", to, n.Name))
+	case f.verdict.Unwell[to] != "":
+		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
+			"%s gets no sources, because %s: choose another cluster, or repair node %s first", to, f.verdict.Unwell[to], n.Name))
 	}
 	return nil
 }

@@ -23,3 +23,7 @@ func Argument(of wire.RecordingOf) string {
 	}
 	return string(of.Source)
 }
+
+// MinFree is the free disk space below which a camera connects without recording. Its
+// ffmpeg would end at the first failed write, and with it the live frames.
+const MinFree = 16 << 20

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -69,6 +70,14 @@ func rawBytes(sizes string) (n int64) {
 // isConfirmed reports whether this node is sure that no other node runs the source's camera.
 func (i *Intake) isConfirmed(source wire.SourceID) bool {
 	return i.cfg.Staleness() < maxStaleness || !couldBeTakenOver(i.cfg.View(), i.cfg.Node, source)
+}
+
+// runMovable runs a camera that is not pinned, except while the leader moves it to another node.
+func (i *Intake) runMovable(ctx context.Context, f *ingest.Fetcher) {
+	placement.HoldsOf(ctx).Run(ctx, f.Source, func(ctx context.Context) {
+		i.runConfirmed(ctx, f)
+		f.Suspended("it is moving to another node")
+	})
 }
 
 // runConfirmed runs a camera while this node is sure to be its place. Unlike a queue's elements,

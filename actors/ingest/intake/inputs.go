@@ -100,7 +100,7 @@ func (i *Intake) supervise(ctx context.Context, service *ingest.Service, in inpu
 	defer log.Info("input stopped")
 	fetch := f.Run
 	if in.Kind == ingest.InputCamera && !in.Camera.Pinned {
-		fetch = func(ctx context.Context) { i.runConfirmed(ctx, f) }
+		fetch = func(ctx context.Context) { i.runMovable(ctx, f) }
 	}
 	job.Repeat(ctx, crashPause, fetch, func(p *job.Panic) { log.Error("input crashed; restarting", "in", crashPause, "panic", p) })
 }
