@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +22,8 @@ type books struct {
 	byID   map[string]*frame // by the ID at the camera
 	// died is when the server of a camera died. Its frames from before then may be lost.
 	died map[wire.SourceID]time.Time
+	// hung is when the Redis of a camera stopped. A write that was unanswered then may reach two clusters.
+	hung map[wire.SourceID]time.Time
 }
 
 // frame is one picture of a camera, through all stages.
@@ -28,6 +31,8 @@ type frame struct {
 	camera     wire.SourceID
 	captured   time.Time
 	checksum   uint32
+	writer     string // the part of its ID that names an agent's run
+	isFirst    bool   // of that writer, since the camera has started or moved
 	deliveries map[wire.GroupName]delivery
 }
 
@@ -54,7 +59,9 @@ func (b *books) record(group wire.GroupName, node wire.NodeName, got *client.Fra
 
 	f := b.byID[id]
 	if f == nil {
-		f = &frame{got.Origin, got.Time, checksum, map[wire.GroupName]delivery{}}
+		f = &frame{camera: got.Origin, captured: got.Time, checksum: checksum, deliveries: map[wire.GroupName]delivery{}}
+		f.writer, _, _ = strings.Cut(id, "__")
+		f.isFirst = b.writerLocked(f.camera) != f.writer
 		b.byID[id] = f
 		b.frames = append(b.frames, f)
 	}
@@ -64,14 +71,24 @@ func (b *books) record(group wire.GroupName, node wire.NodeName, got *client.Fra
 	switch {
 	case f.checksum != checksum || f.camera != got.Origin:
 		return fmt.Errorf("%s differs from the first delivery of %s", got.ID, id)
-	case again && earlier.id != got.ID:
+	case again && earlier.id != got.ID && f.captured.After(b.hung[f.camera]):
 		return fmt.Errorf("%s was forwarded twice, as %s and %s", id, earlier.id, got.ID)
 	case got.Dropped > 0:
 		return fmt.Errorf("%s reports %d dropped frames, want none", got.ID, got.Dropped)
-	case got.Restarted && b.died[got.Origin].IsZero():
-		return fmt.Errorf("%s reports a restart, although its camera has lost no server", got.ID)
+	case got.Restarted && !f.isFirst && b.died[got.Origin].IsZero():
+		return fmt.Errorf("%s reports a restart, although its camera has neither moved nor lost a server", got.ID)
 	}
 	return nil
+}
+
+// writerLocked returns the writer of a camera's latest frame.
+func (b *books) writerLocked(camera wire.SourceID) string {
+	for _, f := range slices.Backward(b.frames) {
+		if f.camera == camera {
+			return f.writer
+		}
+	}
+	return ""
 }
 
 // excuse records that the server of the cameras has died.
@@ -80,6 +97,17 @@ func (b *books) excuse(cameras []wire.SourceID, died time.Time) {
 	defer b.mu.Unlock()
 	for _, camera := range cameras {
 		b.died[camera] = died
+	}
+}
+
+// excuseHang records that the Redis of the cameras has stopped.
+func (b *books) excuseHang(cameras []wire.SourceID, hung time.Time) {
+	b.excuse(cameras, hung)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, camera := range cameras {
+		b.hung[camera] = hung
 	}
 }
 
@@ -134,6 +162,18 @@ func (b *books) checkRestarted(cameras []wire.SourceID, died time.Time) error {
 		for _, camera := range cameras {
 			if got := b.since(died, g.Name, camera); !got[0].restarted {
 				return fmt.Errorf("%s has got %+v after the death, want the first with restarted", g.Name, got)
+			}
+		}
+	}
+	return nil
+}
+
+// checkGapReported checks that each group has got a frame with restarted, of each camera and from after a time.
+func (b *books) checkGapReported(cameras []wire.SourceID, after time.Time) error {
+	for _, g := range groups {
+		for _, camera := range cameras {
+			if !slices.ContainsFunc(b.since(after, g.Name, camera), func(d delivery) bool { return d.restarted }) {
+				return fmt.Errorf("%s has no frame of %s with restarted, want one", g.Name, camera)
 			}
 		}
 	}

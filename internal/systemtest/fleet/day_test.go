@@ -2,7 +2,9 @@ package fleet
 
 import (
 	"fmt"
+	"os"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -19,6 +21,8 @@ func TestFleetKeepsItsBooksForADay(t *testing.T) {
 		{"start", f.awaitEvenAndLocal},
 		{"drain and return", f.drainAndReturn},
 		{"balance", f.balance},
+		{"move without a picture", f.moveIntoTheDark},
+		{"hung Redis", f.hangRedis},
 		{"death", f.loseServer},
 		{"loss of the voters", f.loseVoters},
 	} {
@@ -60,6 +64,50 @@ func (f *fleet) drainAndReturn() {
 func (f *fleet) balance() {
 	f.framedb("source balance --node-tag %s", tag)
 	f.awaitEvenAndLocal()
+}
+
+// moveIntoTheDark moves a camera to a server that cannot start ffmpeg. The camera must leave it
+// again, while that server's own camera goes on.
+func (f *fleet) moveIntoTheDark() {
+	n := f.nodes[3]
+	own, moved := f.camerasOn(n), f.camerasOn(f.nodes[4])
+	f.must(os.Rename(n.ffmpeg, n.ffmpeg+".gone"))
+
+	f.books.excuse(moved, time.Now()) // it may return to the same agent
+	f.framedb("source reassign %s cameras-%s", moved[0], n.Name)
+	f.until("the camera leaves again", func() error {
+		if got := f.camerasOn(n); !slices.Equal(got, own) {
+			return fmt.Errorf("got the cameras %v on %s, want %v", got, n.Name, own)
+		}
+		return nil
+	})
+
+	f.nodes[0].AwaitOutput("status --all", 0, fmt.Sprintf("source %s left node %s", moved[0], n.Name), "ffmpeg is not installed on "+string(n.Name))
+	f.must(os.Rename(n.ffmpeg+".gone", n.ffmpeg))
+}
+
+// hangRedis stops a server's Redis while its agent answers, and resumes it when its camera runs elsewhere.
+func (f *fleet) hangRedis() {
+	n := f.nodes[3]
+	displaced := f.camerasOn(n)
+	signal := func(sig syscall.Signal) {
+		for _, pid := range n.RedisPIDs() {
+			f.must(syscall.Kill(pid, sig))
+		}
+	}
+
+	signal(syscall.SIGSTOP)
+	hung := time.Now()
+	f.books.excuseHang(displaced, hung)
+	f.awaitFrames(f.cameras, 2)
+	if left := f.camerasOn(n); len(left) > 0 {
+		f.t.Fatalf("got the cameras %v on the node whose Redis hangs, want none", left)
+	}
+	f.until("the groups learn of the gap", func() error { return f.books.checkGapReported(displaced, hung) })
+	f.nodes[0].AwaitOutput("status --all", 0, fmt.Sprintf("source %s left node %s", displaced[0], n.Name), "because its Redis did not answer")
+
+	signal(syscall.SIGCONT)
+	f.awaitClusters()
 }
 
 // loseServer cuts a server's power, and starts it again when its camera runs elsewhere.

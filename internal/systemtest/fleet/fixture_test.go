@@ -3,6 +3,9 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -44,17 +47,23 @@ type fleet struct {
 type node struct {
 	*agenttest.Agent
 	api          *client.Client
+	ffmpeg       string // its own link to the program
 	stopPrograms func()
 }
 
 func startFleet(t *testing.T) *fleet {
-	f := &fleet{t: t, books: &books{byID: map[string]*frame{}, died: map[wire.SourceID]time.Time{}}}
+	f := &fleet{t: t, books: &books{byID: map[string]*frame{}, died: map[wire.SourceID]time.Time{}, hung: map[wire.SourceID]time.Time{}}}
 	url := videotest.NewCamera(t, videotest.Spec{Frames: 60 * fps, FPS: fps}, "").URL()
 
 	d := agenttest.NewDeployment(t, nodes, agenttest.QuickSpill, "FRAMEDB_NODE_TAG="+tag, fmt.Sprint("FRAMEDB_MAX_VOTERS=", voters))
 	d.Env = append(d.Env, "FRAMEDB_JOIN="+d.Agents[0].Gossip()) // they learn of the others by gossip
+	ffmpeg, err := exec.LookPath("ffmpeg")
+	f.must(err)
 	for _, a := range d.Agents {
-		f.nodes = append(f.nodes, &node{Agent: a, api: a.Client()})
+		link := filepath.Join(t.TempDir(), "ffmpeg")
+		f.must(os.Symlink(ffmpeg, link))
+		a.Env = append(a.Env, "FRAMEDB_FFMPEG="+link)
+		f.nodes = append(f.nodes, &node{Agent: a, api: a.Client(), ffmpeg: link})
 	}
 	d.StartReady()
 	f.awaitVoters()
