@@ -149,10 +149,23 @@ func (d *Driver) apply(ctx context.Context, o *Objects) (map[objectKey]objectVer
 			return nil, err
 		}
 	}
-	if err := applyOne(ctx, c.Budgets(ns), o.Budget, versions); err != nil {
+	if err := d.applyBudget(ctx, o, versions); err != nil {
 		return nil, err
 	}
 	return versions, applyOne(ctx, c.StatefulSets(ns), o.Set, versions)
+}
+
+// applyBudget deletes the budget of a cluster that must have none. An earlier version has created it.
+func (d *Driver) applyBudget(ctx context.Context, o *Objects, versions map[objectKey]objectVersion) error {
+	budgets := d.cfg.Client.Budgets(d.cfg.Namespace)
+	if o.Budget != nil {
+		return applyOne(ctx, budgets, o.Budget, versions)
+	}
+
+	if err := budgets.Delete(ctx, o.Set.Name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
+		return err
+	}
+	return nil
 }
 
 func applyOne[T Object, L any](ctx context.Context, to Resource[T, L], object T, versions map[objectKey]objectVersion) error {

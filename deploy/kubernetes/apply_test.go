@@ -389,3 +389,18 @@ func TestForeignStatefulSetIsReplaced(t *testing.T) {
 		t.Error("it is replaced each time")
 	}
 }
+
+// An evicted member of such a cluster cannot start on another node, so a budget would block kubectl drain.
+func TestClusterOnOneNodeHasNoDisruptionBudget(t *testing.T) {
+	fx := newFixture(t)
+	s := spec(3)
+	fx.apply("alpha", s) // leaves a budget, as earlier versions did
+
+	s.Node = "n2"
+	fx.apply("alpha", s)
+
+	want := slices.DeleteFunc(slices.Clone(alphasObjects), func(name string) bool { return strings.HasPrefix(name, "PodDisruptionBudget") })
+	if got := fx.objectNames(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

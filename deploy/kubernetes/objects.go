@@ -41,7 +41,7 @@ type Objects struct {
 	Secret    *corev1.Secret
 	ConfigMap *corev1.ConfigMap
 	Services  []*corev1.Service
-	Budget    *policyv1.PodDisruptionBudget
+	Budget    *policyv1.PodDisruptionBudget // nil for a cluster that names its node
 	Set       *appsv1.StatefulSet
 }
 
@@ -51,7 +51,10 @@ func (o *Objects) All() []Object {
 	for _, s := range o.Services {
 		all = append(all, s)
 	}
-	return append(all, o.Budget, o.Set)
+	if o.Budget != nil {
+		all = append(all, o.Budget)
+	}
+	return append(all, o.Set)
 }
 
 // Objects builds the objects. It is a pure function of the design.
@@ -145,8 +148,13 @@ func port(name string, number int32) corev1.ServicePort {
 	}
 }
 
-// budget allows one eviction at a time, and none while a member is still syncing.
+// budget allows one eviction at a time, and none while a member is still syncing. A cluster that names
+// its node has none: its first evicted member could start nowhere, so the node's drain would never end.
 func (d *Design) budget() *policyv1.PodDisruptionBudget {
+	if d.Spec.Node != "" {
+		return nil
+	}
+
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta: typeMeta(policyv1.SchemeGroupVersion, "PodDisruptionBudget"), ObjectMeta: d.meta(setName(d.Name)),
 		Spec: policyv1.PodDisruptionBudgetSpec{
