@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -14,8 +15,8 @@ import (
 // clusters to other nodes. They remove the clusters that name the node, and recreate the
 // others empty. Otherwise it does nothing.
 //
-// Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster that
-// no other node can take; nothing was changed), and those of the store.
+// Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster or a
+// source that no other node can take; nothing was changed), and those of the store.
 func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
 	if err := a.cfg.Store.CatchUp(ctx); err != nil {
 		return err
@@ -30,9 +31,20 @@ func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
 	if node, known := view.Node(name); known && a.cfg.Answers != nil && a.cfg.Answers(probe, node) {
 		return wire.Errorf(wire.CodeConflict, "node %q responds: stop its agent first", name)
 	}
+
+	var removed []wire.ClusterName
+	for _, cmd := range assign {
+		if row, _ := view.Cluster(cmd.Cluster); row.Node == name {
+			removed = append(removed, row.Name)
+		}
+	}
+	if err := placement.ClearIn(ctx, removed...); err != nil {
+		return err
+	}
+
 	for _, cmd := range assign {
 		// The removal comes first, or else the new owner would start the cluster.
-		if row, _ := view.Cluster(cmd.Cluster); row.Node == name {
+		if slices.Contains(removed, cmd.Cluster) {
 			if _, err := a.cfg.Store.Propose(ctx, "", state.RemoveCluster{Name: cmd.Cluster}); err != nil {
 				return err
 			}

@@ -36,6 +36,7 @@ import (
 type sharedDeps struct {
 	web         *web.Server
 	control     *control.Service
+	planner     *placement.Planner
 	clusters    *clusterpool.Pool
 	peerClient  *http.Client     // sends requests to other agents
 	bucketFiles *buckets.Service // nil unless Config.Objects is an agent's
@@ -62,8 +63,12 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	}
 	s.bucketFiles = buckets.ServiceOf(cfg.Objects)
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
+	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
+		s.planner.AskLeader(raft)
+	}
 	s.control = control.New(control.Config{
-		Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
+		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
 		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(), Buckets: s.bucketFiles,
@@ -136,23 +141,20 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Stopping: s.stopping,
 	})
-	planner := placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
-	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
-		planner.AskLeader(raft)
-	}
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
-		Planner: planner, Connections: cfg.connections(), Stopping: s.stopping,
+		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
 	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
 	return areas{
 		compat: compat.New(compat.Config{
 			Driver: cfg.Driver, Namespace: cfg.Namespace, Store: cfg.Store, Nodes: adaptNodes(cfg.Nodes), Control: s.control, Clusters: s.clusters,
+			Planner: s.planner,
 		}),
 		resources: resources.New(resources.Config{
 			Node: cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
-			Planner: planner, Usage: usage,
+			Planner: s.planner, Usage: usage,
 		}),
 		status: status.New(status.Config{
 			Node: cfg.Node, Version: cfg.Version, Driver: cfg.Driver, Socket: cfg.Socket, SocketDir: cfg.SocketDir, StartedAt: cfg.StartedAt,

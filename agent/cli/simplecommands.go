@@ -48,7 +48,7 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "cluster", use: "info NAME", aliases: "show", short: "Show a cluster, its members and Sentinel's current view",
 			complete: a.completeClusters(1), run: clusterInfo},
 		{group: "cluster", use: "remove NAME...", aliases: "rm delete", short: "Remove clusters with their data",
-			long:     "Their sources move to the least loaded remaining cluster on the node tag.\n" + removalHelp,
+			long:     "Their sources move to the node tag's other clusters, by the rules of a drain.\n" + removalHelp,
 			complete: a.completeClusters(-1), question: "Remove %s with all data?", hasWait: true, run: removeAll(removeCluster)},
 
 		{group: "group", use: "events", short: "List failed frames, consumers that died, and groups that ended", long: groupEventsHelp, run: groupEvents},

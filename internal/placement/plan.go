@@ -88,8 +88,10 @@ func byCameras(a, b *cluster) int {
 }
 
 // emptiest returns the destination of a source that moves, or nil.
-func (l layout) emptiest(k kind) *cluster {
-	return l.best(k, func(a, b *cluster) int { return cmp.Or(cmp.Compare(a.load(k), b.load(k)), byCameras(a, b)) })
+func (l layout) emptiest(k kind) *cluster { return l.best(k, byLoad(k)) }
+
+func byLoad(k kind) func(a, b *cluster) int {
+	return func(a, b *cluster) int { return cmp.Or(cmp.Compare(a.load(k), b.load(k)), byCameras(a, b)) }
 }
 
 // shift moves one source of a kind.

@@ -4,6 +4,7 @@ package compat
 import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -14,6 +15,7 @@ type Config struct {
 	Nodes     control.Nodes
 	Control   *control.Service
 	Clusters  *clusterpool.Pool
+	Planner   *placement.Planner
 }
 
 // Service has the handlers, which the table of routes in package httpapi names.

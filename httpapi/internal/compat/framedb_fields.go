@@ -12,8 +12,8 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// placement holds the placement fields of a /framedb request.
-type placement struct {
+// placementFields holds the placement fields of a /framedb request.
+type placementFields struct {
 	// Selector is a node tag, or a Kubernetes node selector of the form {"framedb": tag}.
 	Selector json.RawMessage `json:"node_selector"`
 	Tag      *wire.NodeTag   `json:"node_tag"`
@@ -25,7 +25,7 @@ type placement struct {
 
 // tag returns the requested node tag and the field that it came from. The selector takes
 // precedence, then the tag. If no field is set, it returns CodeMissingField for want.
-func (p *placement) tag(s *Service, v *state.View, want string) (tag wire.NodeTag, field string, err error) {
+func (p *placementFields) tag(s *Service, v *state.View, want string) (tag wire.NodeTag, field string, err error) {
 	switch {
 	case len(p.Selector) > 0 && !selectsNothing(p.Selector):
 		field = "node_selector"

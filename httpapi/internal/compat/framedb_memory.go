@@ -19,7 +19,7 @@ import (
 // newMemory is the body of POST /framedb/instances.
 type newMemory struct {
 	ID wire.FrameDBID `json:"framedb_id"`
-	placement
+	placementFields
 	Metadata    json.RawMessage `json:"metadata"`
 	RedisConfig redisConfig     `json:"redis_config"`
 }

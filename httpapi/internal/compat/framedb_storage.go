@@ -29,7 +29,7 @@ type storageParts struct {
 
 type newStorage struct {
 	ID wire.FrameDBID `json:"framedb_id"`
-	placement
+	placementFields
 	storageParts
 }
 

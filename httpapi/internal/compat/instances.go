@@ -83,6 +83,13 @@ func (s *Service) ReassignInstance(c *gin.Context, in *reassignRequest) (web.Rep
 	if err != nil {
 		return web.Reply{}, err
 	}
+
+	// The store refuses a cluster of another tag.
+	if row, exists := s.cfg.Store.View().Cluster(name); exists && row.NodeTag == in.NodeTag {
+		if _, err := s.cfg.Control.ClearClusters(c, name); err != nil {
+			return web.Reply{}, err
+		}
+	}
 	if _, _, err := control.Propose[wire.RemovedCluster](s.cfg.Control, c, state.ReassignInstance{NodeTag: in.NodeTag, Cluster: name}); err != nil {
 		return web.Reply{}, err
 	}

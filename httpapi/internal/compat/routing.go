@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -98,7 +99,20 @@ func (s *Service) CreateMapping(c *gin.Context, in *mappingRequest) (web.Reply, 
 	if err := in.check(); err != nil {
 		return web.Reply{}, err
 	}
-	return s.changeMapping(c, in.Source, state.CreateMapping{Source: in.Source, NodeTag: in.NodeTag, Metadata: in.Metadata})
+
+	v := s.cfg.Store.View()
+	requested := state.CreateMapping{Source: in.Source, NodeTag: in.NodeTag, Metadata: in.Metadata}
+	cluster, err := s.cfg.Planner.Choose(v, requested, placement.LeadsCamera(v, in.Source, in.NodeTag))
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	cmd := requested
+	cmd.Cluster = cluster
+	if err := s.cfg.Control.ProposeAs(c, requested, cmd); err != nil {
+		return web.Reply{}, err
+	}
+	return web.OK(s.mappingInfoOf(s.cfg.Store.View(), in.Source))
 }
 
 func (s *Service) RemoveMapping(c *gin.Context, in *mappingRequest) (web.Reply, error) {
@@ -126,11 +140,15 @@ func (s *Service) ReassignSource(c *gin.Context, in *reassignRequest) (web.Reply
 	}
 	// The first FrameDB's programs name the cluster that the source leaves.
 	if m, mapped := v.Mapping(in.Source, in.NodeTag); mapped && m.Cluster == name {
-		other, exists := v.LeastLoadedBut(in.NodeTag, name)
-		if !exists {
+		if name, err = s.cfg.Planner.Elsewhere(v, m); err != nil {
+			return web.Reply{}, err
+		}
+		if name == "" {
 			return web.OK(s.mappingInfoOf(v, in.Source))
 		}
-		name = other.Name
+	}
+	if err := s.cfg.Planner.CheckMove(v, in.Source, in.NodeTag, name); err != nil {
+		return web.Reply{}, err
 	}
 	if err := s.cfg.Control.PrepareMove(c, in.Source, in.NodeTag, name); err != nil {
 		return web.Reply{}, err

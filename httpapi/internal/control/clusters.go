@@ -182,7 +182,15 @@ func (s *Service) RemoveCluster(c *gin.Context, name wire.ClusterName) (res wire
 	if err := web.Check("name", name); err != nil {
 		return res, 0, err
 	}
-	return Propose[wire.RemovedCluster](s, c, state.RemoveCluster{Name: name})
+
+	moved, err := s.ClearClusters(c, name)
+	if err != nil {
+		return res, 0, err
+	}
+
+	res, index, err = Propose[wire.RemovedCluster](s, c, state.RemoveCluster{Name: name})
+	res.Moved = append(moved, res.Moved...)
+	return res, index, err
 }
 
 // AwaitGone waits until a cluster whose removal was applied at index is gone,

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -64,6 +65,7 @@ type Config struct {
 	DiscardUnstored func(wire.RecordingOf) []wire.WaitingSegments
 
 	Clusters *clusterpool.Pool
+	Planner  *placement.Planner
 	// Others sends requests to other agents.
 	Others *http.Client
 	// Stopping is canceled when the shutdown begins, which ends all waits.

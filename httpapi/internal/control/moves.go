@@ -1,9 +1,14 @@
 package control
 
 import (
+	"context"
+	"encoding/json"
+
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // PrepareMove must be called before each proposal that moves a source. See
@@ -13,4 +18,32 @@ func (s *Service) PrepareMove(c *gin.Context, source wire.SourceID, tag wire.Nod
 		return nil
 	}
 	return s.cfg.Consumers.PrepareMove(c.Request.Context(), source, tag, to)
+}
+
+// ClearClusters must be called before each proposal that takes all sources off a cluster. See
+// placement.Planner.Clear.
+func (s *Service) ClearClusters(c *gin.Context, names ...wire.ClusterName) ([]wire.Mapping, error) {
+	if _, err := web.RequestID(c); err != nil {
+		return nil, err
+	}
+
+	ctx := c.Request.Context()
+	current := func() *state.View { return s.ViewWith(ctx, func(*state.View) bool { return false }) }
+	return s.cfg.Planner.Clear(current, func(cmd state.ReassignSource) (wire.Mapping, error) { return s.reassign(ctx, cmd) }, names...)
+}
+
+func (s *Service) reassign(ctx context.Context, cmd state.ReassignSource) (m wire.Mapping, err error) {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+
+	res, err := s.cfg.Store.Propose(ctx, "", cmd)
+	if err != nil {
+		return m, err
+	}
+	if s.cfg.Groups != nil {
+		s.cfg.Groups.Committed(ctx, cmd, res.Index)
+	}
+
+	err = json.Unmarshal(res.Value, &m)
+	return m, err
 }

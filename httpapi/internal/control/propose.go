@@ -27,6 +27,15 @@ func Propose[R any](s *Service, c *gin.Context, cmd state.Command) (value R, ind
 	return value, index, nil
 }
 
+// ProposeAs is like Propose, for a command that the agent has completed; see ProposeMappingAs.
+func (s *Service) ProposeAs(c *gin.Context, requested, cmd state.Command) error {
+	res, err := s.applyAs(c, requested, cmd)
+	if err == nil {
+		s.catchUp(c.Request.Context(), res.Index)
+	}
+	return err
+}
+
 // ProposeMapping applies a mapping command and responds with the store's encoded result.
 // It waits like Propose, unless the client sends HeaderMinIndex. Such a client passes the
 // indexes of its writes to its reads, so it need not wait for a follower to catch up.

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -56,7 +57,11 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	if release := s.cfg.GiveUpNode; release != nil {
-		if err := release(c.Request.Context(), name); err != nil {
+		ctx := placement.WithClearing(c.Request.Context(), func(names ...wire.ClusterName) error {
+			_, err := s.cfg.Control.ClearClusters(c, names...)
+			return err
+		})
+		if err := release(ctx, name); err != nil {
 			return web.Reply{}, err
 		}
 	}

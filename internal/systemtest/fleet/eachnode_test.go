@@ -33,7 +33,8 @@ func TestEachNodeClustersComeAndGoWithTheirNodes(t *testing.T) {
 	p.Framedb("apply -f "+agenttest.File(t, "clusters: [{name: cameras-n3, node_tag: site, node: n3}]"), 0)
 	p.Framedb("apply -f "+agenttest.File(t, "clusters: [{name: cameras-n3, node_tag: site}]"), 2, `stays on "n3"`)
 
-	p.Framedb("source map gate --node-tag site --cluster cameras-n3", 0)
+	p.Framedb(`source map gate --node-tag site --cluster cameras-n3 --metadata {"groups":true}`, 0)
+	p.Framedb("cluster update cameras-n1 --max-memory-policy allkeys-lru", 0)
 	lost.MustStop()
 	lost.KillServers()
 	polltest.Eventually(t, func() error { return p.TryFramedb(t.Context(), "node remove n3 --yes", 0) })
@@ -43,5 +44,5 @@ func TestEachNodeClustersComeAndGoWithTheirNodes(t *testing.T) {
 		}
 		return nil
 	})
-	p.Framedb("source list", 0, "gate site cameras-n1")
+	p.Framedb("source list", 0, "gate site cameras-n2")
 }
