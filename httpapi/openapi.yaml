@@ -3077,6 +3077,7 @@ components:
             master: {$ref: '#/components/schemas/FrameDBID'}
             owner: {$ref: '#/components/schemas/NodeName'}
             owner_epoch: {type: integer}
+            down_at_drain: {type: boolean, description: the owner was already down when its node was drained}
             data_loss:
               type: object
               description: the latest loss of all frames
@@ -3085,6 +3086,7 @@ components:
                 at: {type: string, format: date-time}
                 keys: {type: integer, description: 'the last observed number of keys, or -1'}
                 recreated: {type: boolean, description: neither processes nor files were left}
+                planned: {type: boolean, description: the cluster restarted after its node was drained}
                 from: {$ref: '#/components/schemas/NodeName'}
         create_index: {type: integer}
         modify_index: {type: integer}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/placement"
 )
 
@@ -102,8 +103,11 @@ func (r *Record) DataLoss() (DataLoss, bool) {
 // reportLoss adds the latest loss to a status, unless an agent of an older version would drop
 // the field.
 func (w *worker) reportLoss(s *wire.ClusterStatus) {
+	s.DownAtDrain = false // detectDataLoss has seen it
+
 	if loss, ok := w.cfg.Record.DataLoss(); ok && w.cfg.AllKeepLoss != nil && w.cfg.AllKeepLoss() {
 		loss.At = loss.At.UTC().Truncate(time.Second) // equal to its stored form
+		loss.Planned = loss.Planned && w.cfg.Store.View().FeatureLevel() >= int(feature.Buckets)
 		s.DataLoss = loss
 	}
 }
@@ -126,7 +130,8 @@ func (w *worker) detectDataLoss(ctx context.Context, in *Input) {
 		HasMaster: workingMaster(&in.Cluster, &in.Seen) != nil, Loss: r.loss.last, Restarted: restarted,
 	})
 
-	if restarted && outages.Planned(w.cfg.Cluster, r.loss.last) {
+	r.loss.last.Planned = outages.Planned(w.cfg.Cluster, r.loss.last)
+	if restarted && r.loss.last.Planned {
 		w.cfg.Logger.Info("the cluster restarted empty after its node was drained", "cluster", w.cfg.Cluster)
 	} else if restarted {
 		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and it has no backup", "cluster", w.cfg.Cluster)

@@ -86,6 +86,9 @@ type ClusterStatus struct {
 	// DataLoss is the latest loss of all frames. It is not stored while an agent of an older
 	// version is registered.
 	DataLoss DataLoss `json:"data_loss,omitzero"`
+	// DownAtDrain says that the owner was already down when its node was drained, so that its return
+	// is no planned restart. The owner's next report clears it. It is of data format 6.
+	DownAtDrain bool `json:"down_at_drain,omitempty"`
 }
 
 // DataLoss records that a cluster became empty: it restarted without backup, or was recreated.
@@ -97,6 +100,8 @@ type DataLoss struct {
 	// that had them before a takeover, or else empty.
 	Recreated bool     `json:"recreated,omitempty"`
 	From      NodeName `json:"from,omitempty"`
+	// Planned is true if the cluster restarted after its node was drained. It is of data format 6.
+	Planned bool `json:"planned,omitempty"`
 }
 
 // Instance is a Redis member or a persistent database, with its last known address.

@@ -15,6 +15,8 @@ func (s *site) change(step string) {
 	switch step {
 	case "drain", "undo":
 		s.do(state.DrainNode{Name: "n1", Draining: step == "drain"})
+	case "late":
+		s.do(state.DrainNode{Name: "n1", Draining: true, Down: true})
 	case "map":
 		s.addCameras("c1", 1)
 	case "move":
@@ -58,11 +60,17 @@ func TestOutageIsPlannedOnlyAfterCompleteDrain(t *testing.T) {
 		"drain down undo map empty":        false,
 		"drain down empty undo down empty": false,
 		"drain down recreated":             false,
+
+		"up reboot late down down empty":                false,
+		"reboot late down empty hour reboot down empty": true,
+		"drain up reboot late down empty":               true,
+		"drain down empty reboot up":                    true,
+		"drain down empty reboot down empty":            true,
+		"down empty drain reboot down empty":            false,
 	} {
 		s := newSite(t, 0)
-		c, _ := s.View().Cluster("c1")
 		now := time.Unix(1, 0)
-		var outages Outages
+		outages := &Outages{}
 		var loss wire.DataLoss
 
 		for step := range strings.FieldsSeq(story) {
@@ -70,11 +78,17 @@ func TestOutageIsPlannedOnlyAfterCompleteDrain(t *testing.T) {
 			switch step {
 			case "hour":
 				now = now.Add(time.Hour)
+			case "reboot":
+				outages = &Outages{}
 			case "empty", "recreated":
-				loss.At = now
+				loss = wire.DataLoss{At: now}
 				fallthrough
 			case "up", "down":
+				c, _ := s.View().Cluster("c1")
 				outages.Observe(s.View(), Round{Cluster: c, NodeBound: true, HasMaster: step == "up" || step == "empty", Loss: loss, Restarted: step == "empty"})
+
+				loss.Planned = outages.Planned("c1", loss)
+				s.do(state.ReportCluster{Name: "c1", Status: wire.ClusterStatus{Phase: wire.PhaseReady, Owner: "n1", OwnerEpoch: 1, DataLoss: loss}})
 			default:
 				s.change(step)
 			}

@@ -16,8 +16,8 @@ const LossProblemFor = 15 * time.Minute
 // the cluster was drained when its outage began, and stayed unused until it ended. A later view
 // cannot tell that: a real loss also closes the handovers, and balancing brings sources back.
 //
-// The zero value is ready, and safe for concurrent use. It knows nothing of earlier processes, so
-// their losses count as accidents.
+// The zero value is ready, and safe for concurrent use. Of earlier processes, it knows what they
+// have stored: wire.DataLoss.Planned and wire.ClusterStatus.DownAtDrain.
 type Outages struct {
 	mu       sync.Mutex
 	clusters map[wire.ClusterName]outage // guarded by mu
@@ -50,7 +50,7 @@ func (o *Outages) Observe(v *state.View, r Round) {
 	if !r.Loss.At.Equal(c.loss) {
 		// Only the latest loss is reported, so it must not end the alert of the one before.
 		hidesAccident := !c.planned && r.Loss.At.Sub(c.loss) <= LossProblemFor
-		c.planned = r.Restarted && c.drained && !hidesAccident
+		c.planned = r.Loss.Planned || (r.Restarted && c.drained && !hidesAccident)
 		c.loss = r.Loss.At
 	}
 
@@ -59,6 +59,9 @@ func (o *Outages) Observe(v *state.View, r Round) {
 		c.drained = isDrained(v, r.Cluster, r.NodeBound)
 	}
 	c.down = !r.HasMaster
+	if c.down && r.Cluster.Status.DownAtDrain {
+		c.drained = false
+	}
 
 	if o.clusters == nil {
 		o.clusters = map[wire.ClusterName]outage{}

@@ -65,6 +65,14 @@ func (c DrainNode) apply(t *tx) (any, error) {
 	row := *old
 	row.Draining, row.ModifyIndex = c.Draining, t.index
 	t.put(wire.TableNodes, &row)
+
+	if c.Draining && c.Down {
+		for _, owned := range t.ClustersOwnedBy(c.Name) {
+			marked := *owned
+			marked.Status.DownAtDrain = true
+			t.putCluster(&marked)
+		}
+	}
 	return &row, nil
 }
 

@@ -215,6 +215,9 @@ type RegisterNode struct {
 type DrainNode struct {
 	Name     wire.NodeName `json:"name"`
 	Draining bool          `json:"draining"`
+	// Down says that the node's agent does not answer; see wire.ClusterStatus.DownAtDrain. It is of
+	// data format 6.
+	Down bool `json:"down,omitempty"`
 }
 
 // RemoveNode deletes a node and its leftovers. Its agent registers again at its next

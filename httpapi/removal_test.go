@@ -1,0 +1,67 @@
+package httpapi_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+func TestEveryRouteThatChoosesAClusterAvoidsOneThatEvicts(t *testing.T) {
+	for _, c := range []struct {
+		method, path, body string
+		source             wire.SourceID
+	}{
+		{"DELETE", "/v1/clusters/from", "", "gate"},
+		{"DELETE", "/v1/nodes/n2", "", "gate"},
+		{"POST", "/cluster/removeCluster", `{"clusterName":"from"}`, "gate"},
+		{"POST", "/routing/reassignInstance", `{"nodeTag":"node-1","framedb":"from"}`, "gate"},
+		{"POST", "/routing/reassignSource", `{"nodeTag":"node-1","framedb":"from","sourceId":"gate"}`, "gate"},
+		{"POST", "/routing/createMapping", `{"nodeTag":"node-1","sourceId":"new","metadata":{"groups":true}}`, "new"},
+	} {
+		a := newAPI(t, func(cfg *httpapi.Config) {
+			cfg.GiveUpNode = func(ctx context.Context, _ wire.NodeName) error { return placement.ClearIn(ctx, "from") }
+		})
+		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"node-1"}}})
+		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2"}})
+		for name, policy := range map[wire.ClusterName]string{"evicts": "allkeys-lru", "from": "", "keeps": ""} {
+			spec := wire.ClusterSpec{NodeTag: "node-1", Replicas: 1, Quorum: 1, MaxMemory: 1 << 30, MaxMemoryPolicy: policy}
+			a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: spec})
+			a.store.report(name)
+		}
+		a.store.must(t, state.CreateMapping{Source: "gate", NodeTag: "node-1", Cluster: "from", Metadata: json.RawMessage(`{"groups":true}`)})
+
+		answer := a.do(c.method, c.path, c.body).want(t, 200)
+		if m, _ := a.store.View().Mapping(c.source, "node-1"); m.Cluster != "keeps" {
+			t.Errorf("%s: got the source on %s, want it on keeps", c.path, m.Cluster)
+		}
+		if c.path == "/v1/clusters/from" && len(decoded[wire.RemovedCluster](t, answer).Moved) != 1 {
+			t.Errorf("got %s, want one source as moved", answer.body)
+		}
+	}
+}
+
+func TestDrainOfADeadNodeMarksItsClustersOnceAllAgentsKnowThat(t *testing.T) {
+	for _, c := range []struct {
+		node  wire.NodeName
+		level feature.Level
+		want  bool
+	}{{"n2", feature.Buckets, true}, {"n1", feature.Buckets, false}, {"n2", feature.Fleet, false}} {
+		a := newAPI(t)
+		a.store.applied = nil
+		a.store.must(t, state.RecordFeatureLevel{Level: int(c.level)})
+		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: c.node, Tags: []wire.NodeTag{"site"}}})
+		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{"c"}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}})
+		a.store.must(t, state.AssignOwner{Item: state.Item{Cluster: "c"}, Owner: c.node})
+
+		a.do("PUT", "/v1/nodes/"+string(c.node)+"/drain", `{"draining":true}`).want(t, 200)
+		if row, _ := a.store.View().Cluster("c"); row.Status.DownAtDrain != c.want {
+			t.Errorf("%+v: got the mark %v", c, row.Status.DownAtDrain)
+		}
+	}
+}

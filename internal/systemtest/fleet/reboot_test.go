@@ -1,0 +1,35 @@
+package fleet
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+func TestSecondPlannedRebootRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	p := agenttest.Start(t, "FRAMEDB_NODE_TAG=site", "FRAMEDB_NODE_NAME=n1")
+	p.Framedb("cluster create c --node-tag site --replicas 1", 0)
+	p.Framedb("node drain n1", 0)
+
+	var former any
+	for reboot := range 2 {
+		p.PowerOff()
+		p.StartReady()
+
+		var loss map[string]any
+		polltest.Until(t, "the loss is stored", polltest.Holds(func() bool {
+			_, cluster := p.Call(http.MethodGet, "/v1/clusters/c", "")
+			status, _ := cluster["status"].(map[string]any)
+			loss, _ = status["data_loss"].(map[string]any)
+			return loss["at"] != former
+		}))
+		if loss["planned"] != true {
+			t.Fatalf("reboot %d: got %v, want a planned loss", reboot+1, loss)
+		}
+		former = loss["at"]
+	}
+	p.AwaitStatus(0, "after its node was drained")
+}
