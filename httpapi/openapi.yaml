@@ -3187,6 +3187,7 @@ components:
       properties:
         pending: {type: array, description: what the drain waits for, items: {$ref: '#/components/schemas/DrainItem'}}
         staying: {type: array, description: what the drain does not move, items: {$ref: '#/components/schemas/DrainItem'}}
+        drained: {type: boolean, description: 'the drain is complete, and nothing stays'}
     DrainItem:
       type: object
       required: [reason]

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -82,7 +81,7 @@ func (s *session) awaitDrained(ctx context.Context, node wire.Node, wait time.Du
 			drained.checked = checkedClusters(&status, node.Name)
 		}
 
-		unfinished := stillDraining(node.Name, remainingWork(&status, node.Name), sources.Pending)
+		unfinished := stillDraining(node.Name, placement.RemainingWork(&status, node.Name), sources.Pending)
 		// After a move, poll once more: a writer's last frame may be on its way to the former cluster.
 		if unfinished == nil && !wasMoving {
 			return drained, nil
@@ -116,50 +115,6 @@ func stillDraining(name wire.NodeName, work string, pending []wire.DrainItem) er
 
 func drainSubject(item wire.DrainItem) string {
 	return cmp.Or(string(item.Source), ifSet(item.Cluster, "cluster "+string(item.Cluster)), string(item.Instance), "the node")
-}
-
-// remainingWork describes the work that a draining node still has to hand over. It returns "" if
-// no other node could take any of it.
-func remainingWork(st *wire.Status, name wire.NodeName) string {
-	// others reports whether another live node that is not draining satisfies match.
-	others := func(match func(*wire.Member) bool) bool {
-		return slices.ContainsFunc(st.Members, func(m wire.Member) bool {
-			return m.Name != name && m.Alive && !m.Draining && match(&m)
-		})
-	}
-	var parts []string
-	me := memberNamed(st, name)
-	if me.Leader && others(func(m *wire.Member) bool { return m.Voter }) {
-		parts = append(parts, "the leadership")
-	}
-	if me.Voter && others(func(m *wire.Member) bool { return !m.Voter }) {
-		parts = append(parts, "a vote")
-	}
-	movable := 0
-	for _, c := range st.Clusters {
-		if placement.StaysOnNode(&c, placement.IsNodeBound(st.Driver)) {
-			continue
-		}
-		if c.Status.Owner == name && others(func(m *wire.Member) bool { return slices.Contains(m.Tags, c.NodeTag) }) {
-			movable++
-		}
-	}
-	if movable > 0 {
-		parts = append(parts, plural(movable, "cluster")+" that another agent can manage")
-	}
-	for _, c := range st.Clusters {
-		spare := others(func(m *wire.Member) bool {
-			return slices.Contains(m.Tags, c.NodeTag) && !slices.Contains(c.Placement, m.Name)
-		})
-		successor := others(func(m *wire.Member) bool { return slices.Contains(c.Placement, m.Name) })
-		switch ordinal := slices.Index(c.Placement, name); {
-		case ordinal >= 0 && spare:
-			parts = append(parts, "a member of cluster "+string(c.Name))
-		case ordinal >= 0 && successor && c.Status.Master == c.Name.Member(ordinal):
-			parts = append(parts, "the master of cluster "+string(c.Name))
-		}
-	}
-	return strings.Join(parts, " and ")
 }
 
 // memberNamed returns the named member, or the zero value if gossip does not know the
@@ -246,7 +201,7 @@ func drainedNodes(ctx context.Context, c *client.Client, st *wire.Status) map[wi
 	complete := make([]bool, len(st.Members))
 	var asking sync.WaitGroup
 	for i, m := range st.Members {
-		if !m.Draining || remainingWork(st, m.Name) != "" {
+		if !m.Draining || placement.RemainingWork(st, m.Name) != "" {
 			continue
 		}
 		asking.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/placement"
 )
 
 func TestDrainWaitsUntilNodeHasNoVoteOrWork(t *testing.T) {
@@ -77,7 +78,7 @@ func TestDrainWaitsOnlyForMovableWork(t *testing.T) {
 		"itself":               {wire.Member{Name: "node1", Alive: true, Tags: tagged}, ""},
 	} {
 		st.Members = []wire.Member{st.Members[0], tc.other}
-		if got := remainingWork(&st, "node1"); got != tc.left {
+		if got := placement.RemainingWork(&st, "node1"); got != tc.left {
 			t.Errorf("%s: left is %q, want %q", name, got, tc.left)
 		}
 	}
@@ -93,7 +94,7 @@ func TestDrainDoesNotWaitForClustersThatStay(t *testing.T) {
 			st.Clusters[i].Node = node
 		}
 
-		if got := remainingWork(&st, "node1"); got != "" {
+		if got := placement.RemainingWork(&st, "node1"); got != "" {
 			t.Errorf("%s: got %q, want nothing to wait for", driver, got)
 		}
 	}

@@ -18,6 +18,9 @@ type DrainStatus struct {
 	Pending []DrainItem `json:"pending"`
 	// Staying lists what the drain does not move.
 	Staying []DrainItem `json:"staying"`
+	// Drained is true if the node's drain is complete: both lists are empty, and it has handed over its
+	// vote and its clusters as far as other nodes can take them. Agents before data format 6 omit it.
+	Drained bool `json:"drained,omitempty"`
 }
 
 // DrainItem is a source that still uses a node, a persistent instance with data there, or a cluster

@@ -1,6 +1,6 @@
 // The overview: findings with their remedies, activity and resources.
 import { chart, command, empty, flat, h, icon, state, replaceIfChanged, table, screenReaderText } from './dom.js';
-import { get } from './api.js';
+import { get, path } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { drainNode, firstSteps, removeNode } from './actions.js';
@@ -16,6 +16,7 @@ export function overview() {
 	const figures = h('p.sum');
 	const [findings, strip, rates, all] = [h('div'), h('nav.now', { 'aria-label': 'Newest pictures', hidden: true }), h('div'), h('div')];
 	let status, activity, problems;
+	let drained = []; // names of nodes
 	const verdict = () => {
 		if (!problems && status && !status.clusters.length && !status.storage.length) title.textContent = 'Nothing is stored yet';
 		else if (problems != null) title.textContent = problems ? `${count(problems, 'problem')} to solve` : 'All is well';
@@ -25,12 +26,17 @@ export function overview() {
 		if (!status) return;
 		verdict();
 		rates.hidden = !status.clusters.length;
-		const parts = [status.clusters, status.storage, status.members, activity?.clusters, activity?.storage];
-		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity)] : [
-			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status)]));
+		const parts = [status.clusters, status.storage, status.members, drained, activity?.clusters, activity?.storage];
+		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drained)] : [
+			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drained)]));
 		drawFigures(figures, status, activity);
 	};
-	poll(5000, async (signal) => { status = await get('v1/status', { signal }); draw(); });
+	poll(5000, async (signal) => {
+		status = await get('v1/status', { signal });
+		draw();
+		drained = await drainedNodes(status, signal);
+		draw();
+	});
 	poll(10000, async (signal) => {
 		activity = await get('v1/activity', { signal });
 		replaceIfChanged(rates, JSON.stringify(activity.rates), () => plots(activity.rates));
@@ -56,6 +62,13 @@ export function overview() {
 		await forEachLimited(strip.children, (a) => a.show(signal));
 	});
 	return [h('div.head', title, figures), findings, strip, rates, all];
+}
+
+// drainedNodes returns the nodes whose drain is complete. Without an answer, a drain counts as going on.
+async function drainedNodes(status, signal) {
+	const draining = status.leader ? status.members.filter((m) => m.draining) : [];
+	const answers = await Promise.allSettled(draining.map((m) => get(`v1/nodes/${path(m.name)}/drain`, { signal })));
+	return draining.filter((_, i) => answers[i].value?.drained).map((m) => m.name);
 }
 
 function drawFigures(el, status, activity) {
@@ -124,16 +137,23 @@ function storageBar(s, usage) {
 	return s.external && usage && !usage.unreachable ? h('span.memory', `${memory(usage.used_bytes)}, external`) : memoryBar(usage, quantity(s.storage_size));
 }
 
-function tables(status, activity) {
+function tables(status, activity, drained) {
 	const usage = new Map(activity?.clusters.map((c) => [c.cluster, c]));
 	return h('div.halves',
 		h('section', h('h2', 'Clusters and storage'), h('div.panel', table('Clusters and storage', [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], [
 			...status.clusters.map((c) => [h('a', { href: '#/clusters' }, c.name), phase(c.status), memoryBar(usage.get(c.name), c.max_memory), c.status.owner ?? 'none']),
 			...status.storage.map((s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status), storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'])]))),
-		nodes(status));
+		nodes(status, drained));
 }
 
-const nodes = (status) => h('section', h('h2', 'Nodes'), h('div.panel', table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => [
-	m.name, m.alive ? state('ok', m.draining ? 'draining' : m.leader ? 'alive, leader' : 'alive') : state('warning', 'does not answer'), h('span.names', m.tags.join(', ')),
+function nodeState(m, drained) {
+	if (m.draining && drained.includes(m.name)) return state('ok', m.alive ? 'drained' : 'off');
+	if (!m.alive) return state('warning', 'does not answer');
+	if (m.draining) return state('ok', 'draining');
+	return state('ok', m.leader ? 'alive, leader' : 'alive');
+}
+
+const nodes = (status, drained) => h('section', h('h2', 'Nodes'), h('div.panel', table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => [
+	m.name, nodeState(m, drained), h('span.names', m.tags.join(', ')),
 	m.alive ? button(m.draining ? 'End the drain' : 'Drain', () => drainNode(m, m.draining), { kind: 'quiet', needs: 'admin', label: `${m.draining ? 'End the drain of' : 'Drain'} ${m.name}` })
 		: button('Remove', () => removeNode(m.name), { kind: 'quiet', needs: 'admin', label: `Remove ${m.name}` })]))));

@@ -139,7 +139,18 @@ func TestPageActionsConfirmAndApply(t *testing.T) {
 	b.click("Overview")
 	b.click("Drain edge-1")
 	b.confirm("Drain the node", "framedb node drain edge-1")
-	b.waitForText("td .state", "draining")
+	b.waitForText("td .state", "drained")
+
+	// The only node cannot be off and serve the page, so the page is told that it is.
+	b.eval("(window.realFetch = fetch, true)")
+	b.eval(`(window.fetch = async (url, options) => {
+		const response = await realFetch(url, options);
+		return String(url).endsWith('v1/status') ? new Response((await response.text()).replace('"alive":true', '"alive":false'), response) : response;
+	}, true)`)
+	b.waitForText("td .state", "off")
+	b.eval("(window.fetch = realFetch, true)")
+	b.waitForText("td .state", "drained")
+
 	b.click("End the drain of edge-1")
 	b.confirm("End the drain", "framedb node drain edge-1 --undo")
 	b.waitForText("td .state", "alive, leader")

@@ -67,12 +67,14 @@ func (s *Service) DrainStatus(c *gin.Context) (web.Reply, error) {
 	}
 
 	v := s.currentView(c)
-	if _, registered := v.Node(name); !registered {
+	node, registered := v.Node(name)
+	if !registered {
 		return web.Reply{}, wire.Errorf(wire.CodeNotFound, "node %q is unknown", name)
 	}
 
 	status := s.cfg.Planner.DrainStatus(c.Request.Context(), v, name)
 	s.addUnsent(c.Request, &status, v, name)
+	status.Drained = len(status.Pending)+len(status.Staying) == 0 && s.cfg.Planner.HasHandedOver(v, node)
 	return web.OK(status)
 }
 
