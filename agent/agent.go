@@ -40,6 +40,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/feature"
@@ -69,6 +70,7 @@ type agent struct {
 	counters  *refcount.Counters
 	crashes   *crashlog.Log
 	outages   placement.Outages
+	clocks    *clocks.Watch
 	started   time.Time
 	lifecycle lifecycle
 	demand    demand.Consumers // tells cameras what the consumers are doing
@@ -163,6 +165,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 func (a *agent) start(ctx context.Context) error {
 	steps := []func(context.Context) error{
 		a.openDataDir,
+		a.openClocks,
 		a.openCerts,
 		a.openRedisTLS,
 		a.openTokens,
@@ -185,6 +188,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.openMover,
 		a.startActors,
 		a.watchAddresses,
+		a.watchClocks,
 		a.registerHealthMetrics,
 		a.serve,
 		a.register,
@@ -373,7 +377,7 @@ func (a *agent) startActors(context.Context) error {
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
 		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: bucketDatabase{database{a.space}, a.buckets}, Backups: a.backups},
-		Objects: sweeper{a.objects}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
+		Objects: sweeper{a.objects, a.clocks}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
 		AllKeepAddress:   func() bool { return a.features().Allows(feature.Address) },

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/findings"
 )
 
@@ -30,6 +32,7 @@ type backups struct {
 	store   func(wire.FrameDBID) *objects.Store
 	slots   chan struct{} // semaphore for maxPlanned
 	now     func() time.Time
+	doubts  func() []clocks.Doubt
 }
 
 var (
@@ -43,6 +46,7 @@ func newBackups(targets []backup.Target, cfg backup.Config, store func(wire.Fram
 	b := &backups{
 		targets: targets, repos: map[wire.BackupTargetName]*backup.Repository{},
 		store: store, slots: make(chan struct{}, maxPlanned), now: time.Now,
+		doubts: func() []clocks.Doubt { return nil },
 	}
 	for i, t := range targets {
 		repo, err := backup.New(t, cfg)
@@ -71,6 +75,7 @@ func (a *agent) openBackups(context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.backups.doubts = a.clocks.Doubts
 	a.lifecycle.started("backup targets", func(context.Context) error { a.backups.close(); return nil })
 	return nil
 }
@@ -108,6 +113,12 @@ func (b *backups) Due(_ wire.FrameDBID, plan wire.BackupPlan, last, now time.Tim
 	schedule, err := b.schedule(plan)
 	if err != nil {
 		return false, err
+	}
+
+	// A backup with a time far ahead would count as the latest one, and stop all others until that time.
+	isFarAhead := func(d clocks.Doubt) bool { return d.Database == "" && max(d.Ahead, d.Jump) > clocks.Hold }
+	if slices.ContainsFunc(b.doubts(), isFarAhead) {
+		return false, nil
 	}
 	if last.IsZero() {
 		return true, nil
@@ -149,6 +160,12 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 	if err != nil {
 		return "", time.Time{}, err
 	}
+
+	// A fast clock hides objects as expired, so this backup must not displace an older one.
+	if slices.ContainsFunc(b.doubts(), func(d clocks.Doubt) bool { return d.Database == "" || d.Database == string(id) }) {
+		plan.Keep = 0
+	}
+
 	report, err := backup.Run(ctx, backup.Job{
 		Name: scheduledJob, Instant: schedule.Last(b.now()), FrameDB: id, Store: b.store(id),
 		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep, SkipDamaged: true,

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
@@ -78,6 +79,17 @@ func TestScheduledBackupRunsOncePerInstant(t *testing.T) {
 	if err != nil || len(all) != 2 || all[0].Name != "planned.20260301t120100z" || all[1].Name != "planned.20260301t120200z" {
 		t.Errorf("there are %+v, %v", all, err)
 	}
+
+	two[0].doubts = func() []clocks.Doubt { return []clocks.Doubt{{Database: "disk", Jump: 48 * time.Hour}} }
+	_, _, err = two[0].Run(t.Context(), "disk", plan)
+	if all, _ := two[0].repos["s3"].List(t.Context(), "disk"); len(all) != 3 || err != nil {
+		t.Errorf("with a doubtful database: got %d backups and %v, want a third one", len(all), err)
+	}
+	two[1].doubts = func() []clocks.Doubt { return []clocks.Doubt{{Ahead: 48 * time.Hour}} }
+	if due, err := two[1].Due("disk", plan, last, now.Add(48*time.Hour)); due || err != nil {
+		t.Errorf("with a fast clock: got %v and %v, want no backup", due, err)
+	}
+
 	for field, bad := range map[string]wire.BackupPlan{"backup.target": {Schedule: "@daily", Target: "nowhere"}, "backup.schedule": {Schedule: "soon", Target: "s3"}} {
 		if _, err := two[0].Due("disk", bad, last, now); wire.CodeOf(err) != wire.CodeInvalidArgument || wire.AsError(err).Field != field {
 			t.Errorf("%+v: %v", bad, err)

@@ -37,6 +37,7 @@ func (a *agent) findings() []wire.Finding {
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
+	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
 	list = append(list, a.mover.Findings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)

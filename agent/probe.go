@@ -28,9 +28,15 @@ func (a *agent) apiResponds(ctx context.Context, node *wire.Node) bool {
 
 // probeReady returns the HTTP status of another agent's /readyz, or 0 without an answer.
 func (a *agent) probeReady(ctx context.Context, addr string) int {
+	status, _ := a.askReady(ctx, addr)
+	return status
+}
+
+// askReady is like probeReady, and also returns the response's header.
+func (a *agent) askReady(ctx context.Context, addr string) (int, http.Header) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/readyz", nil)
 	if err != nil {
-		return 0
+		return 0, nil
 	}
 	req.Header.Set(wire.HeaderDeployment, a.store.Deployment())
 	network := a.network()
@@ -39,8 +45,8 @@ func (a *agent) probeReady(ctx context.Context, addr string) int {
 	}}
 	res, err := transport.RoundTrip(req)
 	if err != nil {
-		return 0
+		return 0, nil
 	}
 	defer res.Body.Close()
-	return res.StatusCode
+	return res.StatusCode, res.Header
 }

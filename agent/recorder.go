@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -48,5 +49,5 @@ func (a *agent) record(ctx context.Context) {
 		})
 		return err
 	}}
-	a.recorder.Run(ctx, groups, a.ingest.Quota())
+	a.recorder.Run(clocks.WithWatch(ctx, a.clocks), groups, a.ingest.Quota())
 }

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"time"
 
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
@@ -9,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clocks"
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.
@@ -42,7 +44,10 @@ func (d database) Prepare(ctx context.Context, at sqlstore.Server) error {
 }
 
 // sweeper implements sweep.Objects with the pool's stores.
-type sweeper struct{ pool *pool.Pool }
+type sweeper struct {
+	pool   *pool.Pool
+	clocks *clocks.Watch
+}
 
 var (
 	_ sweep.Objects      = sweeper{}
@@ -50,11 +55,16 @@ var (
 )
 
 func (s sweeper) Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
-	return s.pool.Store(id).Sweep(ctx, objects.DefaultSweepAges())
+	return s.sweep(ctx, id, objects.DefaultSweepAges())
 }
 
 func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
 	ages := objects.DefaultSweepAges()
 	ages.Quick = true
-	return s.pool.Store(id).Sweep(ctx, ages)
+	return s.sweep(ctx, id, ages)
+}
+
+func (s sweeper) sweep(ctx context.Context, id wire.FrameDBID, ages objects.SweepAges) (objects.Swept, error) {
+	limit := clocks.Limit{Trusts: func(now time.Time) bool { return s.clocks.TrustsDatabase(string(id), now) }}
+	return s.pool.Store(id).Sweep(clocks.WithLimit(ctx, limit), ages)
 }

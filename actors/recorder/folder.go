@@ -182,9 +182,10 @@ func (r *Recorder) end(f *folder) {
 	r.tidyLocked(f)
 }
 
-// tidyLocked removes a folder that is no longer needed.
+// tidyLocked removes a folder that is no longer needed. If end could not list the folder, it still has
+// segments that were never closed. They stay for the next agent.
 func (r *Recorder) tidyLocked(f *folder) {
-	if !r.open[f] && !slices.ContainsFunc(r.waiting, func(s *segment) bool { return s.folder == f }) {
+	if !r.open[f] && !slices.ContainsFunc(r.waiting, func(s *segment) bool { return s.folder == f }) && len(f.unclosed()) == 0 {
 		os.RemoveAll(f.path)
 	}
 }

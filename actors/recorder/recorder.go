@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
@@ -56,6 +57,7 @@ type Recorder struct {
 	copies  copies
 
 	mu         sync.Mutex
+	clocks     *clocks.Watch               // guarded by mu; that of Run's context, or nil
 	open       map[*folder]bool            // guarded by mu; still written to
 	waiting    []*segment                  // guarded by mu; oldest first
 	busy       map[wire.FrameDBID]bool     // guarded by mu; has an uploader
@@ -78,6 +80,10 @@ func New(cfg Config) *Recorder {
 // Run uploads segments, records frames and results, and trims instances, until ctx
 // ends. The view must be current. Segments count towards quota. After a panic, it may be called again.
 func (r *Recorder) Run(ctx context.Context, groups Groups, quota Quota) {
+	r.mu.Lock()
+	r.clocks = clocks.WatchOf(ctx)
+	r.mu.Unlock()
+
 	job.Run(ctx, func(ctx context.Context) { r.uploadAll(ctx, quota) }, func(ctx context.Context) { r.followGroups(ctx, groups) }, r.followResults, r.trimAll)
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -134,7 +135,8 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"after a crash": testLeftovers, "with a full instance and a full spool": testFull, "with a removed instance": testRemoved,
 		"expiry": testExpiry, "trimming": testTrimming, "with a full disk": testFullDisk, "without a clock": testWithoutClock,
 		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
-		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded,
+		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded, "with a doubtful clock": testDoubtfulClock,
+		"with a folder that was unreadable": testUnlistedSegment,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -234,6 +236,45 @@ func testExpiry(fx *fixture) {
 	check(fx.T, err)
 	if o := page.Objects[0]; o.Expires.Sub(o.Modified).Round(time.Hour) != time.Hour || o.ContentType != "video/mp2t" {
 		fx.Errorf("the object is %+v", o)
+	}
+}
+
+func testDoubtfulClock(fx *fixture) {
+	r := New(fx.cfg)
+	fx.writeSegments(r, wire.IngestRecord{Instance: "gone", Keep: time.Hour.Milliseconds()}, 1).End()
+	fx.writeSegments(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 2).End()
+	for _, s := range r.waiting[:2] {
+		s.written = time.Now().Add(-48 * time.Hour)
+	}
+
+	watch := clocks.New(time.Time{})
+	watch.SetPeers([]clocks.Reading{watch.Read(time.Now().Add(-48 * time.Hour))})
+	var running sync.WaitGroup
+	running.Go(func() { r.Run(clocks.WithWatch(fx.Context(), watch), Groups{}, spool.NewQuota(1<<30)) })
+	fx.Cleanup(running.Wait)
+
+	polltest.Until(fx, "the young segment is stored", polltest.Holds(func() bool { return slices.Equal(fx.storedIn("archive"), []int{1}) }))
+	if files, _ := filepath.Glob(fx.cfg.Dir + "/*/000000.ts*"); len(files) != 2 {
+		fx.Errorf("got %v, want both segments that seem expired", files)
+	}
+
+	watch.SetPeers(nil)
+	fx.awaitStored(1)
+}
+
+func testUnlistedSegment(fx *fixture) {
+	r := New(fx.cfg)
+	camera := fx.writeSegments(r, wire.IngestRecord{Instance: "archive"}, 2)
+	r.measure() // the second segment stays open
+
+	check(fx.T, os.Rename(camera.Dir(), camera.Dir()+"-away"))
+	camera.End()
+	check(fx.T, os.Rename(camera.Dir()+"-away", camera.Dir()))
+	r.Flush(fx.Context())
+
+	New(fx.cfg).Flush(fx.Context())
+	if got := fx.storedIn("archive"); !slices.Equal(got, []int{0, 1}) {
+		fx.Errorf("got the seconds %v, want 0 and 1", got)
 	}
 }
 

@@ -29,9 +29,24 @@ func (s *segment) recording() wire.RecordingOf {
 type routes struct {
 	view   *state.View
 	exists map[wire.FrameDBID]bool
+	// trustsClock is false while no segment may be deleted for its age.
+	trustsClock bool
 }
 
-func (r *Recorder) routes() routes { return routes{r.cfg.View(), map[wire.FrameDBID]bool{}} }
+// routes must be called with r.mu held.
+func (r *Recorder) routes() routes {
+	return routes{r.cfg.View(), map[wire.FrameDBID]bool{}, r.clocks.TrustsOwn()}
+}
+
+// isHeld reports whether a segment seems expired by a clock that is in doubt. It stays on the disk until that is settled.
+func (rs routes) isHeld(s *segment) bool {
+	if rs.trustsClock {
+		return false
+	}
+
+	settings, _ := settingsOf(rs.view, s)
+	return s.lifeLeft(settings) < time.Millisecond
+}
 
 // of returns the name of a segment's instance or set, and whether that exists.
 func (rs routes) of(s *segment) (name wire.FrameDBID, exists bool) {
@@ -152,7 +167,7 @@ func (rs routes) whyUnwanted(s *segment) (reason loss, unwanted bool) {
 	}
 
 	_, exists := rs.of(s)
-	return lostExpired, !exists && s.lifeLeft(settings) <= 0
+	return lostExpired, !exists && s.lifeLeft(settings) <= 0 && rs.trustsClock
 }
 
 // reportStranded renews the findings of stranded segments, and withdraws those that have ended.

@@ -142,7 +142,7 @@ func (r *Recorder) next(id wire.FrameDBID, wanted bool) *segment {
 	i := slices.IndexFunc(r.waiting, func(s *segment) bool {
 		name, exists := routes.of(s)
 		_, unwanted := routes.whyUnwanted(s)
-		return name == id && exists && !s.taken && !unwanted
+		return name == id && exists && !s.taken && !unwanted && !routes.isHeld(s)
 	})
 	if i < 0 || !wanted {
 		delete(r.busy, id)

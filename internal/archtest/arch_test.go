@@ -28,12 +28,12 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/bodies", "internal/jobwire", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/prefetch", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/clocks", "internal/jobwire", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/prefetch", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
+	{"actors", []string{"client", "deploy", "internal/clocks", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
 	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/eachnode", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/jobs", "internal/jobwire", "internal/keysource", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/objecttar", "internal/pattern", "internal/peerauth", "internal/placement", "internal/prefetch", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
@@ -49,6 +49,7 @@ var layers = []struct {
 	{"internal/keysource", []string{"client/objects", "client/wire", "internal/jobwire", "internal/recording"}, "the API and jobs bound keys by the same rules"},
 	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
 	{"internal/catchup", nil, "it paces a function, whatever the store is"},
+	{"internal/clocks", nil, "it compares times, whatever keeps them"},
 	{"internal/clusterpool", []string{"client", "internal/groupstore", "internal/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
 	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
 	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
@@ -65,7 +66,7 @@ var layers = []struct {
 	{"internal/prefetch", []string{"client/objects"}, "the API asks for what the object stores do"},
 	{"internal/demand", nil, "it only decides, from what cameras and consumers tell it"},
 	{"internal/rawjpeg", []string{"client/wire", "internal/video"}, "the API and the command line encode raw frames in the same way"},
-	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/video"}, "agents and the command line read recordings by the same rules"},
+	{"internal/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/clocks", "internal/video"}, "agents and the command line read recordings by the same rules"},
 	{"internal/locality", []string{"client/wire", "internal/groupstore", "internal/metadata", "raftstore/state"}, "it only reads states that others have fetched"},
 	{"internal/runs", []string{"client/wire", "internal/clusterpool", "internal/feature", "internal/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
 	{"internal/placement", []string{"client/wire", "internal/clusterpool", "internal/feature", "internal/findings", "internal/metadata", "internal/recording", "internal/retry", "internal/video", "raftstore/state"}, "the API and the leader place sources by the same rules"},
@@ -88,7 +89,7 @@ var layers = []struct {
 	{"internal", nil, "each folder here has a rule of its own"},
 	{"agent/cli", []string{"agent/demo", "client", "internal/jobexec", "internal/jobwire", "internal/eachnode", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

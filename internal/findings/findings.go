@@ -21,6 +21,7 @@ const (
 	Labels    = "labels"    // no live node carries a tag that is needed
 	Memory    = "memory"    // a cluster is nearly full, or has no limit
 	Disk      = "disk"      // a data directory runs out of space
+	Clocks    = "clocks"    // a clock differs from most agents, or has jumped
 	TLS       = "tls"       // a certificate expires
 	Security  = "security"  // tokens, secret files and passwords
 	FrameDBs  = "framedbs"  // a cluster or persistent instance is unhealthy

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/clocks"
 )
 
 // Trimmed says what Trim or Free has deleted.
@@ -40,8 +41,22 @@ func Trim(ctx context.Context, in Instance, limit int64) (Trimmed, error) {
 }
 
 // Free deletes the segments that were stored first, until that has freed the given bytes. It
-// keeps the newest one.
+// keeps the newest one. It begins with the expired segments, which no listing shows, and which
+// stay while the database's clock is in doubt.
 func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
+	expired := clocks.Room{Prefix: root, Bytes: bytes}
+	err := in.sweep(ctx, &expired)
+
+	var done Trimmed
+	if err == nil {
+		done, err = in.freeListed(ctx, bytes-expired.Freed)
+	}
+	done.Segments += expired.Objects
+	done.Bytes += expired.Freed
+	return done, err
+}
+
+func (in Instance) freeListed(ctx context.Context, bytes int64) (Trimmed, error) {
 	segments, _, err := in.oldestFirst(ctx)
 	if err != nil || len(segments) < 2 {
 		return Trimmed{}, err
@@ -53,10 +68,15 @@ func Free(ctx context.Context, in Instance, bytes int64) (Trimmed, error) {
 	}
 
 	// The parts of a large segment stay until a sweep.
+	return done, in.sweep(ctx, nil)
+}
+
+// sweep deletes nothing by its age, except for room. The instance's owner does that, because it follows the clock.
+func (in Instance) sweep(ctx context.Context, room *clocks.Room) error {
 	ages := objects.DefaultSweepAges()
 	ages.Quick = true
-	_, err = in.Store.Sweep(ctx, ages)
-	return done, err
+	_, err := in.Store.Sweep(clocks.WithLimit(ctx, clocks.Limit{Room: room}), ages)
+	return err
 }
 
 type storedSegment struct {

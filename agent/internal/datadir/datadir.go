@@ -25,6 +25,7 @@ import (
 //	agent.lock   locked while an agent runs
 //	node-name    the identity, written at the first start
 //	as-typed     marks a directory whose configuration was always read literally
+//	clock        empty; its time is when the agent last trusted its clock
 //	password     the Redis password, unless password_file names another
 //	agent.sock   the unix socket, unless socket says otherwise
 //	sockets/     the Redis sockets, unless socket_dir says otherwise
@@ -45,6 +46,7 @@ const (
 	LockFile     = "agent.lock"
 	NameFile     = "node-name"
 	AsTypedFile  = "as-typed"
+	ClockFile    = "clock"
 	PasswordFile = "password"
 	RaftDir      = "raft"
 	ProcessDir   = "process"

@@ -17,13 +17,15 @@ const (
 
 // sweepBucket replaces sweepUploads in a bucket. It removes a body only after the dead mark of its
 // version is committed, and forgets the version only after the body is gone.
-func (b *Backend) sweepBucket(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
-	if err := b.giveUpUploads(ctx, min(ages.Abandoned, bodyAbandoned)); err != nil {
-		return err
+func (b *Backend) sweepBucket(ctx context.Context, rules sweepRules, s *objects.Swept) error {
+	if rules.trusted != 0 {
+		if err := b.giveUpUploads(ctx, min(rules.Abandoned, bodyAbandoned)); err != nil {
+			return err
+		}
 	}
 
 	for {
-		dead, err := b.versionsOlder(ctx, true, min(ages.Replaced, b.bucket.Keep))
+		dead, err := b.versionsOlder(ctx, true, min(rules.Replaced, b.bucket.Keep))
 		if err != nil || len(dead) == 0 {
 			return err
 		}

@@ -52,7 +52,7 @@ func (b *Backend) Hidden(ctx context.Context) (objects.Backend, error) {
 }
 
 // sweepHidden frees the expired hidden objects. It creates no tables.
-func (b *Backend) sweepHidden(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
+func (b *Backend) sweepHidden(ctx context.Context, rules sweepRules, s *objects.Swept) error {
 	if b.hidden.Load() == nil {
 		_, err := list[int](ctx, b, "SELECT 1 FROM "+hiddenTables.metadata+" LIMIT 1")
 		if noSuchTable(err) {
@@ -65,7 +65,7 @@ func (b *Backend) sweepHidden(ctx context.Context, ages objects.SweepAges, s *ob
 			return err
 		}
 	}
-	return b.hidden.Load().sweepExpired(ctx, ages, s)
+	return b.hidden.Load().sweepExpired(ctx, rules, s)
 }
 
 func noSuchTable(err error) bool { return hasNumber(err, 1146) }

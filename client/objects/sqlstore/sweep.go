@@ -3,10 +3,12 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/clocks"
 )
 
 // Sizes of the steps of a sweep.
@@ -17,21 +19,52 @@ const (
 	pageStale    = maxList
 )
 
+// sweepRules says what one sweep may delete.
+type sweepRules struct {
+	objects.SweepAges
+	// trusted is a time that the server's clock was believed to show, in milliseconds. No object that
+	// expires later is deleted, so a jump during the sweep is harmless. If it is 0, no upload is given up either.
+	trusted int64
+}
+
+// rulesOf lets the agent judge the server's clock. A sweep without the agent's limit trusts that clock.
+func (b *Backend) rulesOf(ctx context.Context, ages objects.SweepAges) (sweepRules, error) {
+	limit, isLimited := clocks.LimitOf(ctx)
+	if !isLimited {
+		return sweepRules{ages, math.MaxInt64}, nil
+	}
+	if limit.Trusts == nil {
+		return sweepRules{ages, 0}, nil
+	}
+
+	asked := time.Now()
+	now, err := list[int64](ctx, b, "SELECT "+nowMS)
+	if err != nil || time.Since(asked) > clocks.MaxLatency || !limit.Trusts(time.UnixMilli(now[0])) {
+		return sweepRules{ages, 0}, err
+	}
+	return sweepRules{ages, now[0]}, nil
+}
+
 // Sweep frees all expired objects and invisible versions. If the disk is nearly full (see
 // SetRoom), it does not keep replaced versions for their readers. Unless the sweep is quick,
 // it then checks part of the metadata for rows that other programs overwrote or deleted.
 func (b *Backend) Sweep(ctx context.Context, ages objects.SweepAges) (objects.Swept, error) {
+	rules, err := b.rulesOf(ctx, ages)
+	if err != nil {
+		return objects.Swept{}, err
+	}
+
 	sweepVersions := b.sweepUploads
 	if b.bucket != nil {
 		sweepVersions = b.sweepBucket
 	} else if b.isScarce(ctx) {
-		ages.Replaced = 0
+		rules.Replaced = 0
 	}
 	var s objects.Swept
-	for _, step := range []func(context.Context, objects.SweepAges, *objects.Swept) error{
-		b.sweepExpired, b.sweepHidden, sweepVersions, b.sweepStale,
+	for _, step := range []func(context.Context, sweepRules, *objects.Swept) error{
+		b.sweepExpired, b.sweepForRoom, b.sweepHidden, sweepVersions, b.sweepStale,
 	} {
-		if err := step(ctx, ages, &s); err != nil {
+		if err := step(ctx, rules, &s); err != nil {
 			return s, err
 		}
 	}
@@ -60,44 +93,80 @@ func list[T any](ctx context.Context, b *Backend, query string, args ...any) ([]
 	return all, err
 }
 
-func (b *Backend) sweepExpired(ctx context.Context, _ objects.SweepAges, s *objects.Swept) error {
+const selectExpired = "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= " + nowMS
+
+func (b *Backend) sweepExpired(ctx context.Context, rules sweepRules, s *objects.Swept) error {
+	if rules.trusted == 0 {
+		return nil
+	}
+
 	for {
-		keys, err := list[string](ctx, b, "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= "+nowMS+" LIMIT ?", expireBatch)
+		keys, err := list[string](ctx, b, selectExpired+" AND expires <= ? LIMIT ?", rules.trusted, expireBatch)
 		if err != nil || len(keys) == 0 {
 			return err
 		}
-		var expired int
-		err = b.inTx(ctx, b.keepWaiting(ctx), "sweep", func(ctx context.Context, tx *sql.Tx, _ bool) (err error) {
-			expired, err = b.expire(ctx, tx, keys)
+
+		expired, _, err := b.expire(ctx, keys, rules.trusted)
+		s.Expired += expired
+		if err != nil || expired == 0 || len(keys) < expireBatch {
 			return err
-		})
-		if err != nil {
-			return err
-		}
-		if s.Expired += expired; expired == 0 || len(keys) < expireBatch {
-			return nil
 		}
 	}
 }
 
-// expire deletes those objects that are still expired, and returns their number. It keeps
-// rows that other programs have overwritten.
-func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, error) {
+// sweepForRoom serves a clocks.Room. It deletes one object at a time, because the clock may be wrong.
+func (b *Backend) sweepForRoom(ctx context.Context, _ sweepRules, s *objects.Swept) error {
+	limit, _ := clocks.LimitOf(ctx)
+	for room := limit.Room; room != nil && room.Freed < room.Bytes; {
+		keys, err := list[string](ctx, b, selectExpired+" AND LEFT(k, ?) = ? ORDER BY expires LIMIT 1", len(room.Prefix), []byte(room.Prefix))
+		if err != nil || len(keys) == 0 {
+			return err
+		}
+
+		expired, freed, err := b.expire(ctx, keys, math.MaxInt64)
+		if err != nil || expired == 0 {
+			return err
+		}
+		s.Expired += expired
+		room.Objects += expired
+		room.Freed += freed
+	}
+	return nil
+}
+
+// expire deletes those objects that are still expired, also at the time until, and returns their number
+// and size. It keeps rows that other programs have overwritten.
+func (b *Backend) expire(ctx context.Context, keys []string, until int64) (expired int, freed int64, err error) {
+	err = b.inTx(ctx, b.keepWaiting(ctx), "sweep", func(ctx context.Context, tx *sql.Tx, _ bool) error {
+		metas, err := b.expireIn(ctx, tx, keys, until)
+		expired, freed = len(metas), 0
+		for _, m := range metas {
+			freed += m.size
+		}
+		return err
+	})
+	if err != nil {
+		return 0, 0, err
+	}
+	return expired, freed, nil
+}
+
+func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until int64) ([]listed, error) {
 	binary := make([]any, len(keys))
 	for i, key := range keys {
 		binary[i] = []byte(key)
 	}
 	metas, now, err := b.selectMeta(ctx, tx, "k "+inList(binary)+" FOR UPDATE", binary)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	metas = slices.DeleteFunc(metas, func(m listed) bool { return !m.expired(now) })
+	metas = slices.DeleteFunc(metas, func(m listed) bool { return !m.expired(min(now, until)) })
 	if len(metas) == 0 {
-		return 0, nil
+		return nil, nil
 	}
 	rows, err := b.lockRows(ctx, tx, metas)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	var dropMetas, dropRows []any
 	var freed int64
@@ -105,7 +174,7 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 		freed += m.size
 		h := lockedKey{b: b, tx: tx, key: objects.Key(m.key), now: now, meta: m.meta}
 		if err := h.retireParts(ctx); err != nil {
-			return 0, err
+			return nil, err
 		}
 		dropMetas = append(dropMetas, []byte(m.key))
 		// No other program writes into a bucket, so a changed row is damaged. It must not stay as a foreign one.
@@ -115,13 +184,13 @@ func (b *Backend) expire(ctx context.Context, tx *sql.Tx, keys []string) (int, e
 	}
 	if len(dropRows) > 0 {
 		if _, err := tx.ExecContext(ctx, b.sql("DELETE FROM data_table WHERE `key` "+inList(dropRows)), dropRows...); err != nil {
-			return 0, err
+			return nil, err
 		}
 	}
 	if _, err = tx.ExecContext(ctx, b.sql("DELETE FROM framedb_objects WHERE k "+inList(dropMetas)), dropMetas...); err != nil {
-		return 0, err
+		return nil, err
 	}
-	return len(metas), b.account(ctx, tx, -freed)
+	return metas, b.account(ctx, tx, -freed)
 }
 
 // lockRows locks and describes the rows that have exactly the keys of metas.
@@ -183,9 +252,12 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 	return done, err
 }
 
-func (b *Backend) sweepUploads(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
+func (b *Backend) sweepUploads(ctx context.Context, rules sweepRules, s *objects.Swept) error {
 	old := nowMS + " - IF(dead = 1, ?, ?)"
-	args := []any{milliseconds(ages.Replaced), milliseconds(ages.Abandoned)}
+	if rules.trusted == 0 {
+		old += " AND dead = 1"
+	}
+	args := []any{milliseconds(rules.Replaced), milliseconds(rules.Abandoned)}
 	for {
 		versions, err := list[[]byte](ctx, b, "SELECT version FROM framedb_uploads WHERE touched <= "+old+" ORDER BY touched LIMIT ?",
 			append(args, sweepUploads)...)
@@ -243,8 +315,8 @@ func (b *Backend) change(ctx context.Context, query string, args ...any) (n int6
 }
 
 // sweepStale resumes where the previous sweep stopped, and wraps around at the end.
-func (b *Backend) sweepStale(ctx context.Context, ages objects.SweepAges, s *objects.Swept) error {
-	if ages.Quick {
+func (b *Backend) sweepStale(ctx context.Context, rules sweepRules, s *objects.Swept) error {
+	if rules.Quick {
 		return nil
 	}
 	b.mu.Lock()

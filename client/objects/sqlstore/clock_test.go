@@ -1,0 +1,44 @@
+package sqlstore_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+)
+
+func TestSweepDeletesByAgeOnlyUpToATrustedTime(t *testing.T) {
+	t.Parallel()
+	ctx, dsn := t.Context(), mysqltest.Start(t).Database()
+	right, db := objects.New(open(t, dsn, sqlstore.Config{})), plain(t, dsn)
+	for _, store := range []*objects.Store{right, right.Hidden()} {
+		if _, err := store.Put(ctx, "k", strings.NewReader("data"), objects.PutOptions{TTL: time.Hour}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	// One upload is running, and another version was deleted.
+	const versions = "INSERT INTO framedb_uploads (version, dead, touched) VALUES ('running', 0, ?), ('deleted', 1, 0)"
+	if _, err := db.Exec(versions, time.Now().UnixMilli()); err != nil {
+		t.Fatal(err)
+	}
+
+	// The variable timestamp sets the clock of a session.
+	future := time.Now().Add(48 * time.Hour).Truncate(time.Second)
+	fast := open(t, fmt.Sprint(dsn, "&timestamp=", future.Unix()), sqlstore.Config{})
+	expect := func(b *sqlstore.Backend, trusts func(time.Time) bool, want objects.Swept) {
+		t.Helper()
+		got, err := b.Sweep(clocks.WithLimit(ctx, clocks.Limit{Trusts: trusts}), objects.DefaultSweepAges())
+		if got != want || err != nil {
+			t.Errorf("got %+v and %v, want %+v", got, err, want)
+		}
+	}
+	expect(fast, func(now time.Time) bool { return !now.Equal(future) }, objects.Swept{Uploads: 1})
+	expect(fast, nil, objects.Swept{})
+	expect(fast, func(time.Time) bool { return true }, objects.Swept{Expired: 2, Uploads: 1})
+}
