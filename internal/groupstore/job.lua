@@ -1,6 +1,6 @@
 -- Jobs: runs that resume one another. The next run sends again what an interrupted one has left, so only the
 -- consumers that the writer has seen get a run's frames. This file continues run_end.lua.
--- luacheck: read globals count_until drop_entry field leg_of mark_at order witnesses
+-- luacheck: read globals count_until drop_entry field first_mark leg_of order witnesses
 -- luacheck: globals job
 --
 -- While a job's run awaits G on S, the field J<S> in the hash of G is "<the run's source> <its ID>".
@@ -66,7 +66,7 @@ end
 function job.discard(g, runs, run, leg)
   local list = 'framedb:waiting:' .. g .. ':' .. leg.source
   local before, last = job.marks_of(g, runs, run, leg)
-  local left = mark_at(list, 0) > before and count_until(list, last) or 0
+  local left = first_mark(g, leg.source, before) > before and count_until(list, last) or 0
   if left == 0 then return false end
 
   local entries = redis.call('LPOP', list, math.min(left, job.most_discarded))

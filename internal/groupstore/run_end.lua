@@ -253,6 +253,7 @@ end
 local function withholds_leg(t, runs, run, leg)
   if not run.resumed and redis.call('SISMEMBER', witnesses(run, leg), t.c) == 1 then return false end
 
+  t.last = 0 -- they may still lie behind an older frame that is held back
   local is_left = job.discard(t.g, runs, run, leg)
   if runs.changed then store_runs(runs) end
   return is_left

@@ -115,6 +115,34 @@ func TestJobDiscardsOnlyItsOwnFrames(t *testing.T) {
 	wantNext(t, c, m, 4, 2)
 }
 
+func TestJobHidesItsFramesBehindOneThatIsHeldBack(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	killed := worker(t, c, "A", "{}")
+	write(t, c, source, 1)
+	r := beginRun(t, c, ofJob("r1"))
+	r.write(2)
+	returnFrames(t, c, killed, backoff, wantNext(t, c, killed, 1, 0).Mark)
+	leave(t, c, killed)
+	r.abort("stopped")
+
+	wantTaken(t, c, worker(t, c, "B", "{}"))
+}
+
+func TestJobHidesItsFramesBehindOneThatIsLost(t *testing.T) {
+	t.Parallel()
+	rdb, c := single(t)
+	leave(t, c, consume(t, c, "g", "A", 10, source))
+	write(t, c, source, 1)
+	r := beginRun(t, c, ofJob("r1"))
+	r.write(2)
+	r.abort("stopped")
+	must(t, rdb.Del(t.Context(), key(1).Count()).Err())
+
+	wantTaken(t, c, consume(t, c, "g", "B", 10, source))
+	wantCounters(t, c, "g", counters{Dropped: 1, Lost: 1})
+}
+
 func TestJobLeavesItsFramesToConsumersThatStay(t *testing.T) {
 	t.Parallel()
 	_, c := single(t)
