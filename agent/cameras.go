@@ -14,6 +14,9 @@ import (
 // notice, like any silent source: the deployment itself works.
 func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 	for _, in := range inputs {
+		if c := in.Camera; c != nil && c.State != wire.CameraDown && c.RecordState == wire.CameraDown {
+			list = append(list, recordURLFinding(in))
+		}
 		if in.Camera == nil || in.Trouble == "" {
 			continue
 		}
@@ -35,6 +38,16 @@ func cameraFindings(inputs []wire.IngestInput) (list []wire.Finding) {
 		list[maxListedSources].Source, list = "", list[:maxListedSources+1]
 	}
 	return list
+}
+
+// recordURLFinding reports a camera that answers, while the stream of its recording does not.
+func recordURLFinding(in wire.IngestInput) wire.Finding {
+	return wire.Finding{
+		Grade: wire.GradeWrong, Check: findings.Recording, Node: in.Camera.Node, Source: in.Source,
+		What:    fmt.Sprintf("camera %s is not recorded on node %s, because its record URL gives no video: %s", in.Source, in.Camera.Node, in.Camera.RecordTrouble),
+		Remedy:  "Check the URL, and that the camera allows two sessions. The agent retries by itself.",
+		Command: fmt.Sprintf("framedb camera update %s --record-url URL", in.Source),
+	}
 }
 
 // strandedCameras returns the cameras whose node is dead or removed, by node. Only the first live

@@ -43,7 +43,16 @@ func (c *Client) DeleteIngestion(ctx context.Context, source wire.SourceID) (wir
 //
 // Errors: ErrForbidden, ErrInvalidArgument, ErrNotFound (the agent is older than this call).
 func (c *Client) HasCamera(ctx context.Context, source wire.SourceID, url, login string) (bool, error) {
-	r := newRequest(http.MethodPost, ingestionsPath).at(source).sub("compare").json(wire.IngestCamera{URL: url, Login: login})
+	return c.compareSecrets(ctx, source, wire.IngestCamera{URL: url, Login: login})
+}
+
+// HasRecordURL is like [Client.HasCamera], for the whole URL of the source's recording.
+func (c *Client) HasRecordURL(ctx context.Context, source wire.SourceID, url string) (bool, error) {
+	return c.compareSecrets(ctx, source, map[string]any{"url": url, "record": true})
+}
+
+func (c *Client) compareSecrets(ctx context.Context, source wire.SourceID, secrets any) (bool, error) {
+	r := newRequest(http.MethodPost, ingestionsPath).at(source).sub("compare").json(secrets)
 	answer, err := doJSON[struct {
 		Same bool `json:"same"`
 	}](ctx, c, r)

@@ -1117,6 +1117,7 @@ paths:
               required: [url]
               additionalProperties: false
               properties:
+                record: {type: boolean, description: compare with `record.url` instead}
                 url: {type: string, maxLength: 1000, description: the whole URL}
                 login: {type: string, description: 'user:password, unescaped'}
       responses:
@@ -2913,6 +2914,9 @@ components:
                   sends_jpeg: {type: boolean, description: the camera sends JPEGs over HTTP}
                   pixel_path: {type: string, enum: [direct, socket], description: "how raw pixels leave ffmpeg; direct takes one copy"}
                   pixel_path_reason: {type: string, description: why they take the socket}
+                  record_state: {enum: [connecting, streaming, down], description: that of the stream of `record.url`}
+                  record_trouble: {type: string, description: why that stream is down}
+                  record_restarts: {type: integer}
                   modify_index: {type: integer, description: that of the settings with which it runs; absent if they are outdated}
                   restarts: {type: integer}
               refused: {type: integer, description: elements or files dead-lettered since the input started}
@@ -3610,6 +3614,13 @@ components:
             instance: {$ref: '#/components/schemas/FrameDBID'}
             keep_ms: {type: integer, minimum: 0, description: the lifetime of the recording; 0 means 24 hours}
             only: {type: boolean, description: "record the camera and decode nothing, so the source gets no frames"}
+            url:
+              type: string
+              maxLength: 1000
+              description: >-
+                another stream of the camera, which is recorded instead of the decoded one. It is masked like the camera's URL.
+                Without a login of its own, it shares the camera's if the scheme, host and port are the same
+            offset_ms: {type: integer, minimum: -4000, maximum: 4000, description: how much later than the decoded stream that one leaves the camera}
     Ingestion:
       type: object
       required: [source_id, create_index, modify_index]
@@ -3637,6 +3648,8 @@ components:
         record: {$ref: '#/components/schemas/FrameDBID'}
         record_keep_ms: {type: integer, minimum: 0}
         record_only: {type: boolean, description: true also resets how the camera is decoded}
+        record_url: {type: string, maxLength: 1000, description: 'the stream to record, such as the main stream; the empty one also resets the offset'}
+        record_offset_ms: {type: integer, minimum: -4000, maximum: 4000}
     AddCamera:
       type: object
       required: [url]

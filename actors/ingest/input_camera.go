@@ -31,7 +31,8 @@ type CameraInput struct {
 	Pixels          wire.Pixels
 	Sizes           string // separated by spaces
 	Record          wire.IngestRecord
-	Pinned          bool // it runs here whoever owns its cluster
+	RecordAddress   wire.CameraAddress // of Record.URL
+	Pinned          bool               // it runs here whoever owns its cluster
 }
 
 // Recorder stores the segments that a camera's ffmpeg copies.
@@ -89,7 +90,7 @@ func (f *Fetcher) runCamera(ctx context.Context, log *slog.Logger) {
 	c.update(func(s *FetchStatus) { s.Camera.State, s.Camera.Cause, s.Trouble = wire.CameraConnecting, "", nil })
 	job.Run(ctx, func(ctx context.Context) {
 		defer close(c.backlog)
-		c.run(ctx, camera)
+		c.connect(ctx, camera)
 	}, c.store)
 }
 

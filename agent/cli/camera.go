@@ -18,7 +18,7 @@ type cameraFlags struct {
 	camera            wire.IngestCamera
 	loginFile, caFile string
 	record            wire.IngestRecord
-	keep              time.Duration
+	keep, offset      time.Duration
 }
 
 func (fl *cameraFlags) add(cmd *cobra.Command, spec *wire.IngestionSpec) {
@@ -40,6 +40,8 @@ func (fl *cameraFlags) addSettings(cmd *cobra.Command, spec *wire.IngestionSpec,
 	f.StringVar((*string)(&fl.record.Instance), "record", "", "also record the source in this bucket, set of buckets or other persistent instance")
 	f.DurationVar(&fl.keep, "record-keep", 0, "how long to keep the recording (default 24h)")
 	f.BoolVar(&fl.record.Only, "record-only", false, "record the camera and decode nothing, so the source gets no frames")
+	f.StringVar(&fl.record.URL, "record-url", "", "record this stream of the camera, such as its main stream, instead of the decoded one")
+	f.DurationVar(&fl.offset, "record-offset", 0, "how much later than the decoded stream that of --record-url leaves the camera, such as 200ms")
 }
 
 // addPictureFlags adds the flags that cameras and video files share.
@@ -53,10 +55,12 @@ func addPictureFlags(cmd *cobra.Command, keyframes *bool, rotate *int, fit *wire
 // apply adds the camera and the recording to spec.
 func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error {
 	given := cmd.Flags().Changed
-	if fl.record.Only && !given("record") {
-		return usagef(cmd, "--record-only needs --record, the persistent instance that stores the recording")
+	for flag, isSet := range map[string]bool{"record-only": fl.record.Only, "record-url": fl.record.URL != "", "record-offset": fl.offset != 0} {
+		if isSet && !given("record") {
+			return usagef(cmd, "--%s needs --record, the persistent instance that stores the recording", flag)
+		}
 	}
-	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only"} {
+	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only", "record-url", "record-offset"} {
 		if given(flag) && !given("camera") {
 			return usagef(cmd, "--%s needs --camera", flag)
 		}
@@ -65,7 +69,7 @@ func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error
 		return usagef(cmd, "--record-keep needs --record and a positive duration")
 	}
 	if given("record") {
-		fl.record.Keep, spec.Record = fl.keep.Milliseconds(), &fl.record
+		fl.record.Keep, fl.record.Offset, spec.Record = fl.keep.Milliseconds(), fl.offset.Milliseconds(), &fl.record
 	}
 	if !given("camera") {
 		return nil
@@ -121,7 +125,12 @@ func cameraCell(spec *wire.IngestionSpec) string {
 }
 
 func recordCell(r *wire.IngestRecord) string {
-	return ifSet(r.Only, "only ") + fmt.Sprintf("recorded in %s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
+	return ifSet(r.Only, "only ") + fmt.Sprintf("recorded in %s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep))) + recordURLCell(r)
+}
+
+// recordURLCell describes the recording's own stream, after a space. r must come from a response.
+func recordURLCell(r *wire.IngestRecord) string {
+	return ifSet(r.URL, " from "+r.URL) + ifSet(r.Offset, fmt.Sprintf(" with an offset of %d ms", r.Offset))
 }
 
 // cameraTable shows the inputs that are cameras, and returns the others.

@@ -99,6 +99,10 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 		}
 		s.printNotes(c)
 	})
+	if err == nil && streams && waited > 0 && c.Status.RecordState == wire.CameraDown {
+		return wire.Errorf(wire.CodeUnavailable, "--record-url gives no video: %s\nThe frames go on, and an agent keeps trying. To correct it, give --record-url to framedb camera update %s",
+			c.Status.RecordTrouble, c.Source)
+	}
 	if err != nil || streams || waited <= 0 {
 		return err
 	}
@@ -130,7 +134,7 @@ func (s *session) cameraList(all []wire.Camera) {
 
 		var recording string
 		if r := c.Record; r != nil {
-			recording = fmt.Sprintf("%s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep)))
+			recording = fmt.Sprintf("%s for %s", r.Instance, keepText(cmp.Or(r.Keep, wire.DefaultRecordKeep))) + recordURLCell(r)
 			pixels = ifSet(!r.Only, pixels)
 		}
 		t.row(c.Source, c.Status.URL, c.Status.Node, c.Status.State, c.Status.Size, rateCell(c), pixels, recording, c.Trouble)

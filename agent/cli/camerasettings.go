@@ -70,6 +70,9 @@ func (fl *settingsFlags) named(cmd *cobra.Command, source string) (settings wire
 		Record:     fl.record.Instance,
 		RecordKeep: ifGiven(cmd, "record-keep", fl.keep.Milliseconds()),
 		RecordOnly: ifGiven(cmd, "record-only", fl.record.Only),
+
+		RecordURL:    ifGiven(cmd, "record-url", fl.record.URL),
+		RecordOffset: ifGiven(cmd, "record-offset", fl.offset.Milliseconds()),
 	}, nil
 }
 
@@ -87,5 +90,6 @@ func inSettingsFlag(err error, urlFlag string) error {
 		"url": urlFlag, "login": "--login-file", "ca": "--ca-file", "node": "--node", "node_tag": "--node-tag", "cluster": "--cluster",
 		"fps": "--fps", "pixels": "--pixels", "sizes": "--sizes", "keyframes": "--keyframes", "rotate": "--rotate", "fit": "--fit",
 		"record": "--record", "record_keep_ms": "--record-keep (in ms)", "record_only": "--record-only", "wait": "--wait", "on_demand": "--on-demand",
+		"record_url": "--record-url", "record_offset_ms": "--record-offset (in ms)",
 	})
 }

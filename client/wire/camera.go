@@ -69,6 +69,13 @@ type IngestRecord struct {
 	Keep int64 `json:"keep_ms,omitempty"`
 	// Only records the source's camera without decoding it, so the source gets no frames.
 	Only bool `json:"only,omitempty"`
+	// URL is another stream of the source's camera, usually its main stream, which is recorded
+	// instead of the decoded one. It is a secret like IngestCamera.URL. If it has no login, it shares
+	// the camera's, provided that the scheme, the host and the port are the same.
+	URL string `json:"url,omitempty"`
+	// Offset is how many milliseconds later than the decoded stream that one leaves the camera, from
+	// -4000 to 4000. It is subtracted from the recording's times.
+	Offset int64 `json:"offset_ms,omitempty"`
 }
 
 // DefaultRecordKeep is 24 hours, in milliseconds.
@@ -124,6 +131,11 @@ type CameraStatus struct {
 	// which PixelPathReason gives the reason.
 	PixelPath       string `json:"pixel_path,omitempty"`
 	PixelPathReason string `json:"pixel_path_reason,omitempty"`
+	// RecordState is the state of the stream of IngestRecord.URL, if there is one. RecordTrouble says
+	// why it is down, and RecordRestarts counts its failures.
+	RecordState    CameraState `json:"record_state,omitempty"`
+	RecordTrouble  string      `json:"record_trouble,omitempty"`
+	RecordRestarts int64       `json:"record_restarts,omitempty"`
 	// ModifyIndex is that of the settings with which the camera runs, or 0 if they are outdated.
 	ModifyIndex uint64 `json:"modify_index,omitempty"`
 }
@@ -141,15 +153,17 @@ const maskedPath = "/..."
 var cameraHost = regexp.MustCompile(`^([A-Za-z0-9_][A-Za-z0-9_.-]*|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)
 
 // Address parses the URL and the login. Its errors name the field, and quote neither.
-func (c *IngestCamera) Address() (CameraAddress, error) {
+func (c *IngestCamera) Address() (CameraAddress, error) { return c.address("camera.url") }
+
+// address takes the name of the URL's field.
+func (c *IngestCamera) address(field string) (CameraAddress, error) {
 	a, err := parseCameraURL(c.URL)
 	if err != nil {
-		return CameraAddress{}, InField("camera.url", err)
+		return CameraAddress{}, InField(field, err)
 	}
 	if c.Login != "" && a.Login != "" {
 		return CameraAddress{}, InField("camera.login", Errorf(CodeInvalidArgument, "the URL has a login too: give only one"))
 	}
-	field := "camera.url"
 	if c.Login != "" {
 		field, a.Login = "camera.login", c.Login
 		if !strings.Contains(c.Login, ":") || !utf8.ValidString(c.Login) || strings.ContainsFunc(c.Login, unicode.IsControl) {
@@ -238,6 +252,10 @@ func CheckDecoding(fps float64, pixels Pixels, sizes []string) error {
 }
 
 func (s *IngestionSpec) validateCamera() error {
+	if err := s.validateRecordURL(); err != nil {
+		return err
+	}
+
 	decoding := s.decodingField()
 	switch only := s.Record != nil && s.Record.Only; {
 	case s.Camera == nil && decoding != "":

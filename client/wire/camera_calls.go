@@ -24,10 +24,12 @@ type CameraSettings struct {
 	// OnDemand is on for a new camera, unless it is named.
 	OnDemand *bool `json:"on_demand,omitempty"`
 
-	// Record, RecordKeep and RecordOnly are the fields of [IngestRecord].
-	Record     FrameDBID `json:"record,omitempty"`
-	RecordKeep *int64    `json:"record_keep_ms,omitempty"`
-	RecordOnly *bool     `json:"record_only,omitempty"`
+	// Record and the following are the fields of [IngestRecord].
+	Record       FrameDBID `json:"record,omitempty"`
+	RecordKeep   *int64    `json:"record_keep_ms,omitempty"`
+	RecordOnly   *bool     `json:"record_only,omitempty"`
+	RecordURL    *string   `json:"record_url,omitempty"`
+	RecordOffset *int64    `json:"record_offset_ms,omitempty"`
 }
 
 // AddCamera describes a new camera. Only URL is required. Without Pixels, the camera gets raw

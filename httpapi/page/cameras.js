@@ -16,6 +16,8 @@ const urlField = { name: 'url', label: 'Address', pattern: '(rtsp|rtmp|http)s?:/
 const userField = { name: 'user', label: 'User', pattern: '[^:]*' };
 const passwordField = { name: 'password', label: 'Password', type: 'password', autocomplete: 'new-password' };
 const fpsField = { name: 'fps', label: 'Frames a second', type: 'number', min: 0.001, max: 1000, step: 'any', hint: 'Empty: all frames' };
+const recordURLField = { ...urlField, name: 'recordURL', label: 'Address to record' };
+const offsetField = { name: 'offset', label: 'Its delay in ms', type: 'number', min: -4000, max: 4000, hint: 'How much later than the decoded stream it leaves the camera' };
 
 // masked hides what agents keep secret: the login, the path and the query.
 const masked = (url) => `${/^\w+:\/\//.exec(url)?.[0] ?? 'rtsp://'}${/^\w+:\/\/(?:.*@)?([^/?#]*)/.exec(url)?.[1] || 'HOST'}/...`;
@@ -27,10 +29,14 @@ const named = (v, fps = 0) => ({
 	login: v.user || v.password ? `${v.user}:${v.password}` : undefined,
 	fps: +v.fps === fps ? undefined : +v.fps,
 	node_tag: v.tag === automatic ? undefined : v.tag,
+	record_url: v.recordURL || undefined,
+	record_offset_ms: v.offset ? +v.offset : undefined,
 });
 const flags = (settings) => words(
 	settings.node_tag && `--node-tag ${settings.node_tag}`,
 	settings.login && '--login-file login.txt',
+	settings.record_url && `--record-url ${shell(masked(settings.record_url))}`,
+	settings.record_offset_ms !== undefined && `--record-offset ${settings.record_offset_ms}ms`,
 	settings.fps !== undefined && `--fps ${settings.fps}`);
 
 function outcome(camera) {
@@ -68,6 +74,10 @@ function correctCamera(id, settings) {
 			{ ...urlField, hint: `Empty: it stays ${settings.camera.url}` },
 			{ ...fpsField, value: settings.fps ?? '' },
 			{ ...userField, hint: 'Both empty: the login stays' }, passwordField,
+			...(settings.record && !settings.record.only ? [
+				{ ...recordURLField, hint: `Such as the main stream. Empty: it stays ${settings.record.url ?? 'the decoded stream'}` },
+				{ ...offsetField, value: settings.record.offset_ms ?? '' },
+			] : []),
 		],
 		line: (v) => words(`framedb camera update ${shell(id)}`, v.url && `--url ${shell(masked(v.url))}`, flags(named(v, settings.fps))),
 		confirm: 'Change the camera',
@@ -91,20 +101,34 @@ const removeCamera = (id) => runAction({
 	},
 });
 
-async function startRecording(id) {
+// recordOtherStream records another stream of a camera than the decoded one, and returns the camera.
+async function recordOtherStream(id, v) {
+	const settings = { record: v.to, record_keep_ms: v.hours * hour, record_url: v.recordURL };
+	return (await change('PATCH', cameraPath(id), settings)).body;
+}
+
+async function startRecording(id, hasCamera) {
 	const instances = await retry(() => get('v1/storage'));
 	const sets = new Set(instances.map((p) => p.bodies?.set).filter(Boolean));
+
+	let camera;
 	runAction({
 		title: `Record ${id}`,
 		text: instances.length ? 'Its other settings stay.' : 'A recording needs a bucket. Create one first: framedb bucket create archive',
 		fields: [
 			{ name: 'to', label: 'Bucket', options: [...sets, ...instances.map((p) => p.framedb_id)] },
 			{ name: 'hours', label: 'Hours to keep', type: 'number', min: 1, max: 1e6, value: 24, required: true },
-		],
-		line: (v) => `framedb recording start ${shell(id)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`,
+			hasCamera && { ...recordURLField, hint: 'Such as the main stream. Empty: the decoded stream' },
+		].filter(Boolean),
+		line: (v) => (v.recordURL
+			? `framedb camera update ${shell(id)} --record ${v.to ?? 'INSTANCE'} --record-keep ${+v.hours}h --record-url ${shell(masked(v.recordURL))}`
+			: `framedb recording start ${shell(id)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`),
 		confirm: 'Start the recording',
-		done: (v) => change('PUT', recordPath(id), { instance: v.to, keep_ms: v.hours * hour }),
-		success: (v) => `${id} is recorded in ${v.to}.`,
+		async done(v) {
+			if (v.recordURL) camera = await recordOtherStream(id, v);
+			else await change('PUT', recordPath(id), { instance: v.to, keep_ms: v.hours * hour });
+		},
+		success: (v) => (camera?.trouble ? outcome(camera) : `${id} is recorded in ${v.to}.`),
 	});
 }
 
@@ -120,5 +144,5 @@ const stopRecording = (id) => runAction({
 // cameraButtons are the actions for a source with these ingestion settings.
 export const cameraButtons = (id, settings = {}) => h('div.camera-actions',
 	settings.camera && button('Correct', () => correctCamera(id, settings), { needs: 'admin' }),
-	settings.record ? button('Stop recording', () => stopRecording(id), { needs: 'admin' }) : button('Record', () => startRecording(id), { needs: 'admin' }),
+	settings.record ? button('Stop recording', () => stopRecording(id), { needs: 'admin' }) : button('Record', () => startRecording(id, !!settings.camera), { needs: 'admin' }),
 	settings.camera && button('Remove', () => removeCamera(id), { kind: 'quiet danger', needs: 'admin' }));

@@ -48,6 +48,15 @@ func TestCameraIsAddedCorrectedRecordedAndRemoved(t *testing.T) {
 	b.confirm("Stop the recording", "framedb recording stop gate")
 	b.waitForText(".camera-actions button", "Record")
 
+	masked := strings.TrimSuffix(camera.URL(), "main") + "..."
+	b.click("Record")
+	b.fill("recordURL", camera.URL()+"?secret")
+	b.confirm("Start the recording", "framedb camera update gate --record archive --record-keep 24h --record-url "+masked)
+	b.waitForText(".camera-actions button", "Stop recording")
+	b.click("Correct")
+	b.fill("offset", "200")
+	b.confirm("Change the camera", "framedb camera update gate --record-offset 200ms")
+
 	b.click("Remove")
 	b.confirm("Remove the camera", "framedb camera remove gate")
 	b.waitForText(".empty h2", "No camera is mapped")

@@ -17,6 +17,9 @@ func (m *Manifest) nameCameraFiles() (notes []string) {
 		if in := &m.Ingestions[i]; in.Camera != nil {
 			in.CameraFile = "secrets/" + url.PathEscape(string(in.Source)) + ".camera"
 			notes = append(notes, fmt.Sprintf("ingestion %s: its camera's URL and login are not exported: write them into %s, each on a line", in.Source, in.CameraFile))
+			if in.recordURL() != "" {
+				notes[len(notes)-1] += ", and the URL of its recording on the third line"
+			}
 		}
 	}
 	return notes
@@ -32,7 +35,9 @@ func (in *ingestion) readCameraFile(dir string) error {
 		return err
 	}
 	camera := wire.IngestCamera{Node: in.Camera.Node, CA: in.Camera.CA}
-	camera.URL, camera.Login, _ = strings.Cut(text, "\n")
+	var recordURL string
+	camera.URL, text, _ = strings.Cut(text, "\n")
+	camera.Login, recordURL, _ = strings.Cut(text, "\n")
 	address, err := camera.Address()
 	if err != nil {
 		return err
@@ -41,7 +46,7 @@ func (in *ingestion) readCameraFile(dir string) error {
 		return fmt.Errorf("it names %s: give that as camera.url, or omit that field", address)
 	}
 	in.Camera = &camera
-	return nil
+	return in.takeRecordURL(recordURL)
 }
 
 // CompareCameras asks the agent which of the manifest's camera secrets it has already, and masks
@@ -54,6 +59,10 @@ func (m *Manifest) CompareCameras(ctx context.Context, c *client.Client, d *Depl
 		if in.Camera == nil || old == nil || in.cameraErr != nil {
 			continue
 		}
+		if err := in.compareRecordURL(ctx, c, new(live[in.Source])); err != nil {
+			return err
+		}
+
 		address, err := in.Camera.Address()
 		if err != nil || address.IsMasked() || address.String() != old.URL { // the plan reports errors
 			continue

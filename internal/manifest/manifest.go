@@ -77,7 +77,7 @@ func (m mapping) inFile() mapping {
 type ingestion struct {
 	Source wire.SourceID `json:"source_id"`
 	wire.IngestionSpec
-	// CameraFile holds the camera's URL and, on a second line, its login.
+	// CameraFile holds the camera's URL and, on a second line, its login. A third has Record.URL.
 	CameraFile string `json:"camera_file,omitempty"`
 
 	cameraErr error // why CameraFile is unusable

@@ -73,12 +73,13 @@ func (p *planner) planIngestions() {
 			continue
 		}
 		old, exists := live[in.Source]
-		if !p.checkCamera(e, in, old) || !p.check(e, in.Validate()) {
+		if !p.checkCamera(e, in, old) || !p.checkRecordURL(e, in, old) || !p.check(e, in.Validate()) {
 			continue
 		}
 		in.CameraFile, in.cameraErr = "", nil
 		values, risks := changedValues(old, in), ingestionRisks(in.Source, old.IngestionSpec, in.IngestionSpec)
 		hideCamera(values, in.Camera)
+		hideRecordURL(values, in.Record)
 		p.check(e, p.checkReferences(in, len(values) > 0))
 		put := func(ctx context.Context, c *client.Client) error {
 			return errorOf(c.PutIngestion(ctx, in.Source, in.IngestionSpec))

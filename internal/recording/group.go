@@ -12,7 +12,10 @@ import (
 // ByGroup reports whether a source is recorded frame by frame, through a consumer group. A
 // camera's own video is copied instead. Over HTTP, that shows only when it is connected.
 func ByGroup(spec *wire.IngestionSpec) bool {
-	return spec.Record != nil && !spec.Record.Only && (spec.Camera == nil || strings.HasPrefix(strings.ToLower(spec.Camera.URL), "http"))
+	if spec.Record == nil || spec.Record.Only || spec.Record.URL != "" {
+		return false
+	}
+	return spec.Camera == nil || strings.HasPrefix(strings.ToLower(spec.Camera.URL), "http")
 }
 
 // GroupPrefix begins the name of each group that records a source.

@@ -306,7 +306,7 @@ func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Reco
 	how.DirectRead = how.DirectRead && c.fallback == nil
 	switch {
 	case c.RecordOnly && in.stills:
-		return nil, unsupported("the camera sends JPEGs, which are recorded as frames: leave out --record-only")
+		return nil, unsupported("the camera sends JPEGs, which are recorded as frames: leave out --record-only and --record-url")
 	case c.copiesOnly():
 		p.args = slices.Concat(p.args, strings.Fields("-map 0:v:0 -c copy -avoid_negative_ts disabled -time_base 1:90000 -flush_packets 1 -f framecrc pipe:3"), segments)
 		return startPipeline(ctx, p, Options{FFmpeg: c.Options.FFmpeg}, nil)

@@ -11,6 +11,8 @@ import (
 type camera struct {
 	Source  wire.SourceID      `json:"source_id"`
 	Address wire.CameraAddress `json:"address"`
+	// Record is the address of wire.IngestRecord.URL.
+	Record wire.CameraAddress `json:"record,omitzero"`
 }
 
 func (c PutIngestion) apply(t *tx) (any, error) {
@@ -43,19 +45,26 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 	var address wire.CameraAddress
 	if requested := c.Spec.Camera; requested != nil {
 		var err error
-		if address, err = cameraAddress(requested, stored); err != nil {
+		if address, err = cameraAddress("camera.url", requested, stored); err != nil {
 			return nil, err
 		}
 		row.Camera = &wire.IngestCamera{URL: address.String(), Node: requested.Node, CA: requested.CA}
 	}
+
+	storedRecord, _ := t.RecordAddress(c.Source)
+	record, err := takeRecordAddress(row, storedRecord)
+	if err != nil {
+		return nil, err
+	}
+
 	if old, ok := t.Ingestion(c.Source); ok {
-		if reflect.DeepEqual(old.IngestionSpec, row.IngestionSpec) && address == stored {
+		if reflect.DeepEqual(old.IngestionSpec, row.IngestionSpec) && address == stored && record == storedRecord {
 			return old, nil
 		}
 		row.CreateIndex = old.CreateIndex
 	}
 	t.put(wire.TableIngestions, row)
-	t.setCamera(c.Source, address)
+	t.setCamera(camera{c.Source, address, record})
 	return row, nil
 }
 
@@ -74,25 +83,37 @@ func (t *tx) expectIngestion(source wire.SourceID, expected *uint64) error {
 
 // cameraAddress returns the address to store. Only the masked form of the stored address
 // inherits its secrets, so they never reach another host.
-func cameraAddress(requested *wire.IngestCamera, stored wire.CameraAddress) (wire.CameraAddress, error) {
+func cameraAddress(field string, requested *wire.IngestCamera, stored wire.CameraAddress) (wire.CameraAddress, error) {
 	address, err := requested.Address()
 	if err != nil || !address.IsMasked() {
 		return address, err
 	}
 	if address.String() != stored.String() {
-		return address, wire.InField("camera.url", wire.Errorf(wire.CodeInvalidArgument,
+		return address, wire.InField(field, wire.Errorf(wire.CodeInvalidArgument,
 			"%s stands for a stored URL, but the source has none for that host: give the whole URL", address))
 	}
 	stored.Login = cmp.Or(address.Login, stored.Login)
 	return stored, nil
 }
 
-// setCamera stores the address of a source's camera. The zero address deletes it.
-func (t *tx) setCamera(source wire.SourceID, address wire.CameraAddress) {
-	if address != (wire.CameraAddress{}) {
-		t.insert(tableCameras, &camera{source, address})
-	} else if _, found := t.Camera(source); found {
-		t.remove(tableCameras, &camera{Source: source})
+// takeRecordAddress masks the URL of a valid row's recording, and returns the address to store.
+func takeRecordAddress(row *wire.Ingestion, stored wire.CameraAddress) (wire.CameraAddress, error) {
+	if row.Record == nil || row.Record.URL == "" {
+		return wire.CameraAddress{}, nil
+	}
+
+	address, err := cameraAddress("record.url", &wire.IngestCamera{URL: row.Record.URL}, stored)
+	row.Record = new(*row.Record)
+	row.Record.URL = address.String()
+	return address, err
+}
+
+// setCamera stores the addresses of a source's camera. The zero Address deletes them.
+func (t *tx) setCamera(c camera) {
+	if c.Address != (wire.CameraAddress{}) {
+		t.insert(tableCameras, &c)
+	} else if _, found := t.Camera(c.Source); found {
+		t.remove(tableCameras, &c)
 	}
 }
 
@@ -105,6 +126,6 @@ func (c DeleteIngestion) apply(t *tx) (any, error) {
 		return nil, wire.Errorf(wire.CodeNotFound, "source %q has no ingestion of its own", c.Source)
 	}
 	t.delete(wire.TableIngestions, old)
-	t.setCamera(c.Source, wire.CameraAddress{})
+	t.setCamera(camera{Source: c.Source})
 	return old, nil
 }

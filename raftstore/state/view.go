@@ -218,6 +218,16 @@ func (v *View) Camera(s wire.SourceID) (wire.CameraAddress, bool) {
 	return row.Address, true
 }
 
+// RecordAddress returns the address of the stream that is recorded instead of a camera's decoded
+// one, including its secrets.
+func (v *View) RecordAddress(s wire.SourceID) (wire.CameraAddress, bool) {
+	row, found := findOne[camera](v, tableCameras, byID, string(s))
+	if !found {
+		return wire.CameraAddress{}, false
+	}
+	return row.Record, row.Record != wire.CameraAddress{}
+}
+
 // Ingestions returns all ingestion settings, sorted by source.
 func (v *View) Ingestions() []*wire.Ingestion {
 	return findAll[wire.Ingestion](v, string(wire.TableIngestions), byID)

@@ -32,6 +32,7 @@ func (i *Intake) cameraInput(v *state.View, row *wire.Ingestion) ingest.Input {
 	in.Address, _ = v.Camera(row.Source)
 	if row.Record != nil {
 		in.Record = *row.Record
+		in.RecordAddress, _ = v.RecordAddress(row.Source)
 	}
 	sizes := row.Sizes
 	if len(sizes) == 0 && row.Target == "" {

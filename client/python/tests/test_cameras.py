@@ -58,6 +58,10 @@ def test_camera_is_added_corrected_and_removed(db: framedb.FrameDB, url: str) ->
         db.start_recording("porch", "absent", keep=-1)
     with pytest.raises(framedb.InvalidArgumentError, match="rate"):
         db.update_camera("porch", rate=1)
+    with pytest.raises(framedb.InvalidArgumentError, match="record_offset"):
+        db.update_camera("porch", record_offset="soon")
+    with pytest.raises(framedb.NotFoundError, match="bucket create absent"):
+        db.update_camera("porch", record="absent", record_url=url, record_offset=timedelta(milliseconds=-200))
     db.stop_recording("porch")
 
     (listed,) = db.cameras()

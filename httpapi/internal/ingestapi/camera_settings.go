@@ -22,7 +22,7 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 	setIfNamed(&spec.Camera.Node, in.Node)
 	setIfNamed(&spec.Camera.CA, in.CA)
 
-	if in.Record != "" || in.RecordKeep != nil || (in.RecordOnly != nil && *in.RecordOnly) {
+	if in.Record != "" || in.RecordKeep != nil || isSet(in.RecordOnly) || isSet(in.RecordURL) || isSet(in.RecordOffset) {
 		if err := recordIn(v, spec, in.Record); err != nil {
 			return err
 		}
@@ -30,6 +30,9 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 	if spec.Record != nil {
 		setIfNamed(&spec.Record.Keep, in.RecordKeep)
 		setIfNamed(&spec.Record.Only, in.RecordOnly)
+		if err := applyRecordURL(v, source, spec.Record, in); err != nil {
+			return err
+		}
 	}
 	if isOnlyRecorded(spec) {
 		clearDecoding(spec)
@@ -49,6 +52,12 @@ func setIfNamed[T any](setting, named *T) {
 	if named != nil {
 		*setting = *named
 	}
+}
+
+// isSet reports whether a setting is named, and not as its default.
+func isSet[T comparable](named *T) bool {
+	var zero T
+	return named != nil && *named != zero
 }
 
 // clearDecoding resets the settings that only a decoded camera may have.
@@ -87,5 +96,6 @@ func inCameraField(err error) error {
 	return renameField(err, map[string]string{
 		"camera.url": "url", "camera.login": "login", "camera.ca": "ca", "camera.node": "node",
 		"record.instance": "record", "record.keep_ms": "record_keep_ms", "record.only": "record_only",
+		"record.url": "record_url", "record.offset_ms": "record_offset_ms",
 	})
 }

@@ -1,6 +1,7 @@
 package ingestapi
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -66,6 +67,7 @@ func describeCamera(v *state.View, row *wire.Ingestion, report agentReport) wire
 
 	if in, found := report.cameras[row.Source]; found {
 		camera.Status, camera.Trouble = *in.Camera, in.Trouble
+		camera.Trouble = cmp.Or(camera.Trouble, recordTrouble(&camera))
 	} else if report.err != nil {
 		camera.Status.State, camera.Status.Cause = wire.CameraDown, control.CauseNoAgent
 		camera.Trouble = report.err.Error()

@@ -47,6 +47,9 @@ func (s *Service) changeCamera(c *gin.Context, status int, change func(*cameraCh
 
 	r := &cameraChange{Service: s, c: c, source: source, waiting: waiting}
 	camera, err := change(r)
+	if err == nil {
+		camera = r.awaitRecording(camera)
+	}
 	camera.Notes = r.notes
 	return web.Reply{Status: status, Body: camera}, inCameraField(err)
 }
@@ -70,6 +73,9 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 	trial := copyOfSettings(v, r.source)
 	isNew := trial.Camera == nil
 	if err := addTo(v, &trial.IngestionSpec); err != nil {
+		return wire.Camera{}, err
+	}
+	if err := r.checkRecordURL(&trial.IngestionSpec); err != nil {
 		return wire.Camera{}, err
 	}
 	if err := r.mapSource(v, in, &trial.IngestionSpec); err != nil {
@@ -99,6 +105,7 @@ func addCamera(v *state.View, source wire.SourceID, spec *wire.IngestionSpec, in
 	if applySettings(v, source, spec, in) == nil {
 		address, _ := spec.Camera.Address() // applySettings has checked it
 		spec.Camera.URL, spec.Camera.Login = address.String(), ""
+		maskStoredRecordURL(v, source, spec.Record)
 
 		storedAddress, _ := v.Camera(source)
 		stored, _ := v.Ingestion(source)
@@ -155,6 +162,8 @@ func (s *Service) RemoveCamera(c *gin.Context) (web.Reply, error) {
 		clearDecoding(spec)
 		if isOnlyRecorded(spec) {
 			spec.Record = nil
+		} else if spec.Record != nil {
+			spec.Record.URL, spec.Record.Offset = "", 0
 		}
 		return nil
 	})

@@ -108,7 +108,7 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 	if err := s.checkMaySetCamera(c); err != nil && in.Camera != nil {
 		return err
 	}
-	if err := in.Validate(); err != nil {
+	if err := web.FirstError(in.Validate(), s.checkRecordURL(in)); err != nil {
 		return err
 	}
 	if in.Camera == nil {
@@ -154,6 +154,8 @@ func format4Field(in *wire.IngestionSpec) string {
 type CameraSecrets struct {
 	URL   string `json:"url"`
 	Login string `json:"login"`
+	// Record says that they are those of the recording's own stream.
+	Record bool `json:"record"`
 }
 
 // CompareCamera tells whether the stored camera has these secrets. It confirms guesses, so it
@@ -170,7 +172,11 @@ func (s *Service) CompareCamera(c *gin.Context, in *CameraSecrets) (web.Reply, e
 	if !s.cfg.Web.IsVouchedFor(c.Request) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "compare a camera's secrets on an agent's own machine, or configure tokens and use an admin's")
 	}
+
 	stored, _ := s.cfg.Store.View().Camera(source)
+	if in.Record {
+		stored, _ = s.cfg.Store.View().RecordAddress(source)
+	}
 	return web.OK(map[string]bool{"same": address == stored})
 }
 

@@ -36,6 +36,10 @@ class Camera:
     """The persistent instance that records it, or ""."""
     notes: Sequence[str]
     """What the call has decided, such as the pixels, and why."""
+    record_url: str = ""
+    """The shortened URL of the stream that is recorded instead of the decoded one, or ""."""
+    record_offset: float = 0.0
+    """The seconds by which that stream is later than the decoded one."""
 
 
 class CameraCalls:
@@ -51,7 +55,11 @@ class CameraCalls:
         `pixels`, the frames are raw pixels in shared memory if they fit. Repeating the call changes nothing.
         Frames that no consumer waits for are skipped, unless `on_demand` is False.
 
-        Raises UnavailableError with the cause if it waits for a picture in vain. The camera stays.
+        `record_url` records another stream of the camera, such as its main stream. `record_offset` (seconds or a
+        timedelta) says how much later than the decoded stream that one leaves the camera.
+
+        Raises UnavailableError with the cause if it waits for a picture in vain, or if `record_url` gives no video.
+        The camera stays.
         """
         return self._change_camera("POST", source, {"url": url, **settings}, wait)
 
@@ -65,15 +73,23 @@ class CameraCalls:
     def _change_camera(self, method: str, source: str, settings: dict[str, Any], wait: float) -> Camera:
         if (keep := settings.pop("record_keep", None)) is not None:
             settings["record_keep_ms"] = _lifetime("record_keep", keep)
+        if (offset := settings.pop("record_offset", None)) is not None:
+            settings["record_offset_ms"] = _offset(offset)
 
         query = {"wait": f"{round(wait * 1000)}ms"}
         response = self._client.request(method, path("cameras", source), json_body=settings, query=query, wait=wait)
-        camera = _camera(response.json())
+        fields = response.json()
+        camera = _camera(fields)
 
         if wait and camera.state != "streaming":
             raise UnavailableError(
                 f"{source} sends no picture: {camera.cause or 'it is still connecting'}",
                 remedy="the camera stays, and an agent keeps trying; correct it with update_camera",
+            )
+        if wait and fields["status"].get("record_state") == "down":
+            raise UnavailableError(
+                f"the record_url of {source} gives no video: {fields['status']['record_trouble']}",
+                remedy="the frames go on, and an agent keeps trying; correct it with update_camera",
             )
         return camera
 
@@ -107,13 +123,25 @@ class CameraCalls:
         self._client.request("DELETE", path("recorded-stages", stage))
 
 
+def _seconds(value: Any) -> float:
+    """Return the seconds of a number or a timedelta, and NaN for anything else."""
+    try:
+        return value.total_seconds() if isinstance(value, timedelta) else float(value)
+    except (TypeError, ValueError):
+        return math.nan
+
+
+def _offset(value: Any) -> int:
+    """Return seconds or a timedelta in milliseconds, which may be negative."""
+    seconds = _seconds(value)
+    if not math.isfinite(seconds):
+        raise invalid("record_offset", f"{value!r:.100} is not a duration: give seconds or a timedelta")
+    return round(seconds * 1000)
+
+
 def _lifetime(field: str, value: Any) -> int:
     """Return seconds or a timedelta in milliseconds."""
-    try:
-        seconds = value.total_seconds() if isinstance(value, timedelta) else float(value)
-    except (TypeError, ValueError):
-        seconds = math.nan
-
+    seconds = _seconds(value)
     if not 0.001 <= seconds < math.inf:
         raise invalid(field, f"{value!r:.100} is not a positive duration: give seconds or a timedelta")
     return round(seconds * 1000)
@@ -135,4 +163,6 @@ def _camera(fields: dict[str, Any]) -> Camera:
         local=fields["local"],
         record=fields.get("record", {}).get("instance", ""),
         notes=tuple(fields.get("notes", ())),
+        record_url=fields.get("record", {}).get("url", ""),
+        record_offset=fields.get("record", {}).get("offset_ms", 0) / 1000,
     )

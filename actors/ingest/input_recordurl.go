@@ -1,0 +1,74 @@
+package ingest
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/actors/internal/job"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
+)
+
+// connect runs a camera until ctx ends, and beside it the stream of its recording, if that has a URL.
+func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
+	in := c.Input.Camera
+	if in.Record.URL == "" {
+		c.run(ctx, camera)
+		return
+	}
+
+	copier := &video.Camera{
+		Address: in.recordAddress(), CA: in.CA, RecordOnly: true, Options: video.Options{FFmpeg: in.FFmpeg},
+		Record: c.recordWithOffset, Failed: c.recordingFailed,
+		Deliver: func(video.Frame, string) { c.setRecordState(wire.CameraStreaming) },
+	}
+	camera.Record = nil
+
+	c.setRecordState(wire.CameraConnecting)
+	defer c.setRecordState("")
+	job.Run(ctx, camera.Run, func(ctx context.Context) { c.run(ctx, copier) })
+}
+
+// recordAddress returns RecordAddress with the camera's login, which never goes to another host.
+func (in *CameraInput) recordAddress() wire.CameraAddress {
+	address := in.RecordAddress
+	if address.Login == "" && address.String() == in.Address.String() {
+		address.Login = in.Address.Login
+	}
+	return address
+}
+
+func (c *cameraFetcher) setRecordState(state wire.CameraState) {
+	c.update(func(s *FetchStatus) { s.Camera.RecordState, s.Camera.RecordTrouble = state, "" })
+}
+
+func (c *cameraFetcher) recordingFailed(reason *video.Failure) {
+	in := &c.Input.Camera
+	if reason.Cause == video.CauseLogin && in.recordAddress().Login == "" {
+		reason.Detail = "it gets the camera's login only on the same protocol, host and port: put user:password into the URL"
+	}
+	if c.Status().Camera.RecordState != wire.CameraDown {
+		c.log.Warn("the stream of the camera's recording is down; reconnecting", "record_url", in.Record.URL, "err", reason)
+	}
+
+	c.update(func(s *FetchStatus) {
+		s.Camera.RecordState, s.Camera.RecordTrouble = wire.CameraDown, reason.Error()
+		s.Camera.RecordRestarts++
+	})
+}
+
+func (c *cameraFetcher) recordWithOffset() video.Recording {
+	recording := c.record()
+	if recording == nil {
+		return nil
+	}
+	return offsetRecording{recording, time.Duration(c.Input.Camera.Record.Offset) * time.Millisecond}
+}
+
+// offsetRecording is the recording of a stream whose pictures leave the camera late.
+type offsetRecording struct {
+	video.Recording
+	offset time.Duration
+}
+
+func (r offsetRecording) Clock(pts int64, at time.Time) { r.Recording.Clock(pts, at.Add(-r.offset)) }

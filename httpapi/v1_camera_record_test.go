@@ -1,0 +1,77 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
+)
+
+const gateWithMainStream = `{"url":"rtsp://127.0.0.1:9/sub","record":"disk-1","record_url":"rtsp://u:secret@127.0.0.1:9/secret","record_offset_ms":200}`
+
+func TestRecordURLIsKeptSecretUntilRecordingEnds(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	wantStored := func(path string, offset int64) {
+		t.Helper()
+		got, _ := a.store.View().RecordAddress("gate")
+		record := settingsOfGate(a).Record
+		if got.Path != path || (record != nil && (record.Offset != offset || strings.Contains(record.URL, "secret"))) {
+			t.Fatalf("got %+v and %+v, want the path %q, the offset %d and a masked URL", got.Path, record, path, offset)
+		}
+	}
+
+	changeGate(a, "POST", gateWithMainStream).want(t, 201)
+	changeGate(a, "POST", gateWithMainStream).want(t, 201)
+	changeGate(a, "POST", strings.Replace(gateWithMainStream, "/secret", "/secret2", 1)).refused(t, wire.CodeAlreadyExists, "")
+	changeGate(a, "PATCH", `{"fps":2}`).want(t, 200)
+	a.do("PUT", "/v1/ingestions/gate/record", `{"keep_ms":9000}`).want(t, 200)
+	wantStored("/secret", 200)
+
+	for body, field := range map[string]string{
+		`{"record_url":"ftp://u:secret@a/secret"}`: "record_url",
+		`{"record_url":"rtsp://other/..."}`:        "record_url",
+		`{"record_only":true}`:                     "record_url",
+		`{"record_offset_ms":4001}`:                "record_offset_ms",
+		`{"record_url":"","record_offset_ms":1}`:   "record_offset_ms",
+	} {
+		changeGate(a, "PATCH", body).refused(t, wire.CodeInvalidArgument, field)
+	}
+	wantStored("/secret", 200)
+
+	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/secret2"}`).want(t, 200)
+	wantStored("/secret2", 200)
+	changeGate(a, "PATCH", `{"record_url":""}`).want(t, 200)
+	wantStored("", 0)
+
+	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/secret"}`).want(t, 200)
+	a.do("DELETE", "/v1/ingestions/gate/record", "").want(t, 200)
+	wantStored("", 0)
+	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/secret"}`).refused(t, wire.CodeMissingField, "record")
+}
+
+func TestRecordURLRequiresAgentSupport(t *testing.T) {
+	t.Parallel()
+	var older []wire.NodeName
+	a := newAPI(t, func(c *httpapiConfig) {
+		c.Features = func(level feature.Level) []wire.NodeName {
+			if level < feature.Buckets {
+				return nil
+			}
+			return older
+		}
+	}).populate()
+	older = []wire.NodeName{"n2"}
+
+	before := a.store.tables(t)
+	changeGate(a, "POST", gateWithMainStream).refused(t, wire.CodeConflict, "record_url")
+	const settings = `{"camera":{"url":"rtsp://127.0.0.1:9/sub"},"record":{"instance":"disk-1","url":"rtsp://127.0.0.1:9/main"}}`
+	requestFrom(a, "127.0.0.1:4000", "PUT", "/v1/ingestions/gate", settings).refused(t, wire.CodeConflict, "record.url")
+	if a.store.tables(t) != before {
+		t.Error("a refused request changed something")
+	}
+
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/main"}`).refused(t, wire.CodeConflict, "record_url")
+}
