@@ -37,12 +37,15 @@ func output(t *testing.T, program string, args ...string) []byte {
 func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 	t.Parallel()
 	const production = "--values " + chart + "/values-production.yaml"
+	const video = "--values " + chart + "/values-video.yaml"
 	for _, c := range []struct{ namespace, kustomize, helm string }{
 		{namespace, "", ""},
 		{"elsewhere", "--image example/framedb:v9", "--set image=example/framedb:v9"},
 		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m,resources.requests.memory=64Mi"},
 		{namespace, "--component podmonitor", "--set podMonitor=true"},
+		{namespace, "--overlay video", video},
 		{namespace, "--overlay production", production},
+		{namespace, "--overlay production --component video", production + " " + video},
 		{namespace, "--overlay production --component redis-tls", production + " --set redisTLSSecret=framedb-redis-tls"},
 		{"elsewhere", "--overlay production --component tokens --component podmonitor-tls", production + " --set tokensSecret=framedb-tokens,podMonitor=true"},
 	} {
