@@ -22,5 +22,7 @@ jobs:
         check-latest: true
     - name: Allow user namespaces, which Chromium and the tests of a full disk need
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+    - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do
+      run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core
     - uses: mamba-org/setup-micromamba@v2 # for the newest ffmpeg
     - run: .ci/run

@@ -19,6 +19,8 @@ jobs:
     - uses: actions/setup-go@v6
       with:
         go-version: "1.26"
+    - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do
+      run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core
     - name: Install TiDB
       run: |
         curl --proto '=https' -fsS https://tiup-mirrors.pingcap.com/install.sh | sh
