@@ -79,3 +79,21 @@ func TestSentinelRunsFromRedisServerBinary(t *testing.T) {
 	fx := newFixture(t, func(c *process.Config) { c.RedisSentinel = server })
 	fx.create("alpha", specWithoutFailover(1))
 }
+
+func TestSentinelStartsAfterItsProgramIsRemoved(t *testing.T) {
+	server, err := exec.LookPath("redis-server")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sentinel := filepath.Join(t.TempDir(), "redis-sentinel")
+	if err := os.Symlink(server, sentinel); err != nil {
+		t.Fatal(err)
+	}
+	fx := newFixture(t, func(c *process.Config) { c.RedisSentinel = sentinel })
+	fx.cfg.RedisSentinel = "" // for the driver that cleans up
+
+	if err := os.Remove(sentinel); err != nil {
+		t.Fatal(err)
+	}
+	fx.create("alpha", specWithoutFailover(1))
+}

@@ -57,7 +57,7 @@ func New(cfg Config) (*Driver, error) {
 		log:       cfg.Logger,
 		boot:      boot,
 		sentinels: sentinel.New(sentinel.Config{Password: cfg.Password, Authority: local.Authority, Logger: cfg.Logger}).Using(local.TLS),
-		ports:     ports{owned: map[int]bool{}},
+		ports:     newPorts(),
 		locks:     map[string]*dirLock{},
 	}
 	if err := d.openDirs(); err != nil {

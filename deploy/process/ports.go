@@ -3,6 +3,7 @@ package process
 import (
 	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -25,7 +26,11 @@ const (
 type ports struct {
 	mu    sync.Mutex
 	owned map[int]bool
+	// claims has the ports that are taken, and at which no server listens yet.
+	claims map[int]io.Closer
 }
+
+func newPorts() ports { return ports{owned: map[int]bool{}, claims: map[int]io.Closer{}} }
 
 func (p *ports) own(ports ...int) {
 	p.mu.Lock()
@@ -40,24 +45,64 @@ func (p *ports) release(ports ...int) {
 	defer p.mu.Unlock()
 	for _, n := range ports {
 		delete(p.owned, n)
+		p.dropClaimLocked(n)
 	}
 }
 
-// take reserves the first port in first..last that is neither reserved nor in use.
+// dropClaim ends the claim of a port at which a server listens now.
+func (p *ports) dropClaim(port int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.dropClaimLocked(port)
+}
+
+func (p *ports) dropAllClaims() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for port := range p.claims {
+		p.dropClaimLocked(port)
+	}
+}
+
+func (p *ports) dropClaimLocked(port int) {
+	if claim, found := p.claims[port]; found {
+		claim.Close()
+		delete(p.claims, port)
+	}
+}
+
+// claimLocked keeps the other agents of this machine from a port, and returns false if one of them
+// was first. A claim is an abstract unix socket, which all users see, and which ends with its process.
+func (p *ports) claimLocked(e wire.Endpoint) bool {
+	claim, err := net.ListenPacket("unixgram", "@framedb-port-"+address(e))
+	if err != nil {
+		return !errors.Is(err, syscall.EADDRINUSE) // a sandbox may forbid such sockets
+	}
+
+	p.claims[e.Port] = claim
+	return true
+}
+
+// take reserves and claims the first port in first..last that is neither reserved, claimed nor in use.
 func (p *ports) take(ctx context.Context, host string, first, last int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for n := first; n <= last; n++ {
-		if p.owned[n] {
+		// The claim comes first, because another agent drops its claim once its server listens.
+		e := wire.Endpoint{Host: host, Port: n}
+		if p.owned[n] || !p.claimLocked(e) {
 			continue
 		}
-		free, err := portIsFree(ctx, wire.Endpoint{Host: host, Port: n})
-		if err != nil {
-			return 0, err
-		}
+
+		free, err := portIsFree(ctx, e)
 		if free {
 			p.owned[n] = true
 			return n, nil
+		}
+
+		p.dropClaimLocked(n)
+		if err != nil {
+			return 0, err
 		}
 	}
 	return 0, wire.Errorf(wire.CodeUnavailable, "no port from %d to %d is free at %s: free a port or configure another base port", first, last, host)

@@ -127,6 +127,7 @@ func (d *Driver) Close(ctx context.Context) error {
 	if alreadyClosed {
 		return nil
 	}
+	defer d.ports.dropAllClaims()
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	if !d.cfg.StopOnClose {

@@ -136,6 +136,7 @@ func (d *Driver) start(ctx context.Context, s server, conf []byte) error {
 	d.log.Info("started", "kind", s.kind, "pid", id.PID, "address", address(s.Endpoint), "dir", s.dir)
 	failed := d.awaitResponse(ctx, s, id)
 	if failed == nil {
+		d.ports.dropClaim(s.Port)
 		return nil
 	}
 	if found, err := d.adoptOrphan(s, id); err != nil || found {
@@ -196,7 +197,7 @@ func (d *Driver) fork(s server) (identity, error) {
 	case redisServer:
 		program = d.cfg.RedisServer
 	case sentinelServer:
-		program = d.cfg.RedisSentinel
+		program = d.sentinelProgram()
 	}
 	attr := &os.ProcAttr{
 		Dir:   s.dir,
@@ -216,6 +217,15 @@ func (d *Driver) fork(s server) (identity, error) {
 	}
 	id := identity{PID: p.Pid, StartTicks: stat.startTicks, Boot: d.boot}
 	return id, writeJSON(s.pidFile(), id)
+}
+
+// sentinelProgram falls back to redis-server, which is the same program. An upgrade of the package may
+// remove redis-sentinel while the agent runs.
+func (d *Driver) sentinelProgram() string {
+	if _, err := os.Stat(d.cfg.RedisSentinel); errors.Is(err, fs.ErrNotExist) {
+		return d.cfg.RedisServer
+	}
+	return d.cfg.RedisSentinel
 }
 
 func openLog(path string) (*os.File, error) {

@@ -1,0 +1,32 @@
+package process
+
+import (
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/proctest"
+)
+
+func TestPortsOfTwoAgentsDifferBeforeAServerListens(t *testing.T) {
+	t.Parallel()
+	host := proctest.Loopback()
+	take := func(p *ports) int {
+		t.Helper()
+		t.Cleanup(p.dropAllClaims)
+		port, err := p.take(t.Context(), host, DefaultBaseStoragePort, maxPort)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return port
+	}
+
+	first, second := newPorts(), newPorts()
+	port := take(&first)
+	if got := take(&second); got == port {
+		t.Fatalf("got port %d twice, want two ports", port)
+	}
+
+	first.release(port)
+	if got := take(&second); got != port {
+		t.Errorf("got port %d, want the released port %d", got, port)
+	}
+}
