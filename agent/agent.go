@@ -191,6 +191,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.watchClocks,
 		a.registerHealthMetrics,
 		a.serve,
+		a.notifySystemd,
 		a.register,
 		a.registerMaxCameras,
 		a.followLabel,

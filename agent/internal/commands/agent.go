@@ -39,6 +39,7 @@ which overrides the file. SIGHUP is ignored: restart the agent to apply changes.
 			if checkOnly {
 				return check(cmd.OutOrStdout(), cfg)
 			}
+			config.ExtraOf(&cfg).NotifySocket = os.Getenv("NOTIFY_SOCKET")
 			signal.Ignore(syscall.SIGHUP) // sent when the terminal closes; there is no reload
 			return run(cmd.Context(), cfg, config.NewLogger(cfg, os.Stderr), nil)
 		},

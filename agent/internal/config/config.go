@@ -229,6 +229,8 @@ type Extra struct {
 	Temporary bool
 	// Forwarder is the program for process.Config.Forwarder.
 	Forwarder string
+	// NotifySocket is where systemd waits for the agent's start, or "" if it does not.
+	NotifySocket string
 	// Timing is zero, which selects the defaults, except in tests.
 	Timing instance.Timing
 	// Notes are for the log. They name values that are not used as they were typed.
