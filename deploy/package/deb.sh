@@ -6,6 +6,18 @@ version=${1#v}
 DEB_VERSION=${version/-/\~} # Debian sorts 1.2.3~rc1 before 1.2.3
 ARCH=$2 BINARY=$(realpath "$3")
 file=$(realpath "$4")/framedb_${version}_$ARCH.deb # without the tilde, which GitHub replaces in the name of a release's file
-export DEB_VERSION ARCH BINARY
+CHANGELOG=$(mktemp)
+trap 'rm -f "$CHANGELOG"' EXIT
+export DEB_VERSION ARCH BINARY CHANGELOG
 cd "$(dirname "$0")/../.."
+
+# Debian requires a changelog. Its date is the commit's, so that two builds agree.
+gzip -9 --no-name >"$CHANGELOG" <<TEXT
+framedb ($DEB_VERSION) unstable; urgency=medium
+
+  * docs/upgrading.md in the source says what has changed.
+
+ -- $(sed -n 's/^maintainer: //p' deploy/package/nfpm.yaml)  $(date --utc --rfc-email --date "@$(git log -1 --format=%ct 2>/dev/null || date +%s)")
+TEXT
+
 env -u GOOS -u GOARCH go run github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.47.0 package -f deploy/package/nfpm.yaml -p deb -t "$file"

@@ -4,14 +4,15 @@ arch: ${ARCH}
 platform: linux
 version: ${DEB_VERSION}
 version_schema: none
-maintainer: FrameDB
+maintainer: FrameDB maintainers <framedb@users.noreply.github.com>
 description: |
-  Keeps video frames, images and other large binary data on the node where they are needed.
+  store for video frames, images and other large binary data
+  FrameDB keeps data on the node where it is needed, and hands it to the
+  programs there. This package has the agent, the command line and a service.
 section: database
 priority: optional
 depends:
   - redis-server (>= 5:7.0)
-  - redis-sentinel (>= 5:7.0)
   - passwd
 recommends:
   - ffmpeg (>= 7:5.1)
@@ -19,10 +20,13 @@ recommends:
   - mariadb-server-core | mariadb-server-core-10.6 | virtual-mysql-server-core
 contents:
   - {src: "${BINARY}", dst: /usr/bin/framedb, expand: true, file_info: {mode: 0755}}
-  - {src: deploy/package/framedb.service, dst: /lib/systemd/system/framedb.service}
-  - {src: deploy/package/agent.yaml, dst: /etc/framedb/agent.yaml, type: "config|noreplace"}
-  - {src: LICENSE, dst: /usr/share/doc/framedb/copyright}
+  - {src: deploy/package/framedb.service, dst: /lib/systemd/system/framedb.service, file_info: {mode: 0644}}
+  - {src: deploy/package/agent.yaml, dst: /etc/framedb/agent.yaml, type: "config|noreplace", file_info: {mode: 0644}}
+  - {src: deploy/package/copyright, dst: /usr/share/doc/framedb/copyright, file_info: {mode: 0644}}
+  - {src: "${CHANGELOG}", dst: /usr/share/doc/framedb/changelog.gz, expand: true, file_info: {mode: 0644}}
+  - {src: deploy/package/lintian-overrides, dst: /usr/share/lintian/overrides/framedb, file_info: {mode: 0644}}
 scripts:
+  preinstall: deploy/package/preinstall.sh
   postinstall: deploy/package/postinstall.sh
   preremove: deploy/package/preremove.sh
   postremove: deploy/package/postremove.sh

@@ -11,7 +11,21 @@ if ! getent passwd framedb >/dev/null; then
 fi
 # The agent refuses to start as root in a directory of this user.
 [ -e /var/lib/framedb ] || install -d -o framedb -g framedb /var/lib/framedb
-if [ -d /run/systemd/system ]; then
-  systemctl daemon-reload
-  systemctl try-restart framedb.service
+[ -d /run/systemd/system ] || exit 0
+
+# Debian's service has no password, and takes the first port of the agent's own servers.
+if [ -e /run/framedb-brings-redis ]; then
+  rm /run/framedb-brings-redis
+  if systemctl --quiet disable --now redis-server.service; then
+    echo "The new service redis-server is turned off, because FrameDB starts its own servers."
+  fi
 fi
+# Earlier packages have brought this one. It stays, because you may have come to use it.
+if systemctl --quiet is-active redis-sentinel.service; then
+  echo "FrameDB does not need the service redis-sentinel, which by default listens on all addresses without a password." >&2
+  echo "Unless you use it, run: systemctl disable --now redis-sentinel" >&2
+fi
+
+# An agent that cannot start must not leave the package half installed.
+systemctl daemon-reload
+systemctl try-restart framedb.service || echo "The agent has not started again: see journalctl -u framedb" >&2
