@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
@@ -33,7 +36,23 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 				"Restrict it to the agent's user and group.", "chmod o-rw "+file)
 		}
 	}
-	return append(list, a.passwordFindings()...)
+	return slices.Concat(list, a.replacedTokensFindings(), a.passwordFindings())
+}
+
+// replacedTokensFindings reports a file of tokens that is mounted by itself, and was replaced outside
+// the container. The agent goes on reading the former file, which has no name any more.
+func (a *agent) replacedTokensFindings() (list []wire.Finding) {
+	for _, file := range []string{a.cfg.APITokensFile, a.cfg.NarrowTokensFile} {
+		var info unix.Stat_t
+		if unix.Stat(file, &info) != nil || info.Nlink > 0 {
+			continue
+		}
+
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Security, Node: a.node,
+			What:   fmt.Sprintf("%s was replaced outside the container of node %s, so its former tokens are still valid", file, a.node),
+			Remedy: "Check that the container's group can read the new file, and restart the container. Mount a folder in place of the file, and changes apply by themselves."})
+	}
+	return list
 }
 
 func (a *agent) logUnsafeSettings(context.Context) error {

@@ -194,3 +194,18 @@ func TestConfigAcceptsTokensThatGetAWarning(t *testing.T) {
 		t.Errorf("got %v, want a valid configuration", err)
 	}
 }
+
+func TestTokensFileMayBeAFolder(t *testing.T) {
+	folder := t.TempDir()
+	file := filepath.Join(folder, "tokens")
+	if err := os.WriteFile(file, []byte("ada admin 0123456789abcdef"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, given := range []string{folder, file} {
+		cfg, err := load(t, nil, []string{"FRAMEDB_API_TOKENS_FILE=" + given}, "")
+		if err != nil || cfg.APITokensFile != file {
+			t.Errorf("%s: got %q and %v, want %q", given, cfg.APITokensFile, err, file)
+		}
+	}
+}

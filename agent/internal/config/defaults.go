@@ -44,6 +44,7 @@ func (c *Config) applyDefaults(stopGiven bool) {
 	c.fillMembership()
 	fill(&c.GossipLabel, "framedb")
 	c.fillIngest()
+	c.fillTokensFile()
 	fill(&c.LogLevel, "info")
 	fill(&c.LogFormat, "text")
 	if c.DataDir != "" {
@@ -71,6 +72,14 @@ func (c *Config) fillIngest() {
 	fill(&c.IngestSpoolMinFree, spool.DefaultMinFree)
 	fill(&c.StorageMinFree, defaultStorageMinFree)
 	fill(&c.IngestSpillAfter, ingest.DefaultSpillAfter)
+}
+
+// fillTokensFile accepts a folder for api_tokens_file. A container must mount a folder to see a file
+// that is replaced, and one compose.yaml has to serve those who have a single file too.
+func (c *Config) fillTokensFile() {
+	if info, err := os.Stat(c.APITokensFile); err == nil && info.IsDir() {
+		c.APITokensFile = filepath.Join(c.APITokensFile, "tokens")
+	}
 }
 
 // fillPaths sets the paths that follow from DataDir.
