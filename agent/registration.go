@@ -17,9 +17,9 @@ import (
 const (
 	// registerPause separates attempts to register. An election takes a second or two.
 	registerPause = 250 * time.Millisecond
-	// versionsPause is the interval for checking whether an upgrade has finished, in case
-	// gossip reports no change.
-	versionsPause = 10 * time.Second
+	// memoryPause is the interval for checking the node's memory, and whether an upgrade has
+	// finished, in case gossip reports no change.
+	memoryPause = 10 * time.Second
 )
 
 // register records this node in the store once there is a leader. Until then the API
@@ -39,12 +39,12 @@ func (a *agent) register(ctx context.Context) error {
 	if a.features().Allows(feature.Memory) {
 		memory = a.nodeMemory()
 	}
-	if err := a.propose(ctx, memory); err != nil || memory > 0 {
+	if err := a.propose(ctx, memory); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("registration", func() error {
-		a.registerMemory(ctx)
+		a.followMemory(ctx)
 		return nil
 	})
 	a.lifecycle.started("registration", func(stop context.Context) error {
@@ -67,6 +67,9 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 		self.Node.Tags = a.nodeTags()
 		if a.store.View().HasFleet() {
 			self.Node.MaxCameras = a.cfg.MaxCameras
+		}
+		if a.features().Allows(feature.Buckets) {
+			self.DefaultMaxMemory = followingMaxMemory(a.store.View(), &self.Node)
 		}
 		_, err := a.store.Propose(ctx, "", self)
 		switch {
@@ -102,23 +105,22 @@ func (a *agent) nodeTags() (tags []wire.NodeTag) {
 	return tags
 }
 
-// registerMemory registers again, with the node's memory, once all agents know
-// that field.
-func (a *agent) registerMemory(ctx context.Context) {
-	for {
+// followMemory registers the node again when its memory differs from the registered one. That is so
+// when a limit is changed, and when the last agent that did not know the field has been upgraded.
+func (a *agent) followMemory(ctx context.Context) {
+	for ctx.Err() == nil {
 		changed := a.gossip.Changed()
-		if a.features().Allows(feature.Memory) {
-			if err := a.propose(ctx, a.nodeMemory()); err == nil || ctx.Err() != nil {
-				return
-			} else {
+		self, registered := a.store.View().Node(a.node)
+		if memory := a.nodeMemory(); registered && self.Memory != memory && a.features().Allows(feature.Memory) {
+			if err := a.propose(ctx, memory); err != nil && ctx.Err() == nil {
 				a.log.Warn("the node's memory is not registered yet", "err", err)
 			}
 		}
+
 		select {
 		case <-changed:
-		case <-time.After(versionsPause):
+		case <-time.After(memoryPause):
 		case <-ctx.Done():
-			return
 		}
 	}
 }

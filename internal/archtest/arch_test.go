@@ -28,13 +28,13 @@ var layers = []struct {
 	reason  string
 }{
 	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/bodies", "internal/clocks", "internal/jobwire", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/prefetch", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv"}, "a program that uses FrameDB must not carry the agent"},
+	{"client", []string{"internal/bodies", "internal/clocks", "internal/jobwire", "internal/buffers", "internal/framekeys", "internal/framewrite", "internal/groupstore", "internal/leanread", "internal/localfile", "internal/metadata", "internal/prefetch", "internal/redismaster", "internal/resp", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/reach"}, "a program that uses FrameDB must not carry the agent"},
 	{"deploy", []string{"client", "internal/atomicfile", "internal/tikv"}, "drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
 	{"actors", []string{"client", "deploy", "internal/clocks", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/locality", "internal/metadata", "internal/placement", "internal/recording", "internal/redismaster", "internal/video", "raftstore/state"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/eachnode", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/jobs", "internal/jobwire", "internal/keysource", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/objecttar", "internal/pattern", "internal/peerauth", "internal/placement", "internal/prefetch", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state"}, "it gets store and actors as interfaces"},
+	{"httpapi", []string{"client", "internal/backup", "internal/bodies", "internal/buckets", "internal/buffers", "internal/catchup", "internal/clusterpool", "internal/eachnode", "internal/feature", "internal/findings", "internal/framewrite", "internal/groupstore", "internal/jobs", "internal/jobwire", "internal/keysource", "internal/leanread", "internal/localfile", "internal/locality", "internal/metadata", "internal/objecttar", "internal/pattern", "internal/peerauth", "internal/placement", "internal/prefetch", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state", "internal/maxmemory"}, "it gets store and actors as interfaces"},
 	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/clusterpool", "internal/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
 	{"internal/testkit", []string{"internal/jobwire", "client", "httpapi", "internal/bodies", "internal/buckets", "internal/leanread", "internal/objectcache", "internal/s3client", "raftstore"}, "only tests import it"},
@@ -59,6 +59,7 @@ var layers = []struct {
 	{"internal/localfile", nil, "it receives a file and gives it a path, whatever the file is"},
 	{"internal/objectcache", []string{"internal/bodies"}, "it keeps files by name, and leaves checksums to their readers"},
 	{"internal/manifest", []string{"client", "deploy/kubernetes", "internal/backup", "internal/eachnode", "internal/metadata", "internal/pattern", "internal/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
+	{"internal/maxmemory", []string{"client/wire"}, "new and running clusters get the same default"},
 	{"internal/metadata", []string{"client/wire", "internal/framekeys"}, "programs and agents read metadata by the same rules"},
 	{"internal/objectdir", []string{"client/objects", "client/wire"}, "the object commands and ingest name and list objects by the same rules"},
 	{"internal/eachnode", []string{"client/wire"}, "the agent, the command line and apply choose the same names"},
@@ -75,6 +76,7 @@ var layers = []struct {
 	{"internal/framewrite", []string{"client/ingest/images", "client/sharedmem", "client/wire", "internal/framekeys", "internal/groupstore", "internal/metadata", "internal/redismaster", "internal/resp"}, "programs and agents write a frame by the same rules"},
 	{"internal/groupstore", []string{"client/wire", "internal/framekeys", "internal/redismaster", "internal/resp"}, "it keeps groups in Redis, whoever asks for them"},
 	{"internal/redismaster", []string{"client/redisdial", "client/sentinel", "client/wire", "internal/resp"}, "it reaches a master, whatever is stored there"},
+	{"internal/reach", []string{"client/wire"}, "it tries addresses, whatever listens there"},
 	{"internal/resp", []string{"client/wire"}, "it speaks the protocol of Redis"},
 	{"internal/leanread", nil, "the API asks for what the object stores do"},
 	{"internal/peerauth", nil, "it signs requests, whatever they mean"},
@@ -87,9 +89,9 @@ var layers = []struct {
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/jobexec", "internal/jobwire", "internal/eachnode", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/jobexec", "internal/jobwire", "internal/eachnode", "internal/filerun", "internal/findings", "internal/framewrite", "internal/manifest", "internal/metadata", "internal/objectdir", "internal/objecttar", "internal/rawjpeg", "internal/recording", "internal/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/placement", "internal/reach"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/backup", "internal/buckets", "internal/catchup", "internal/clusterpool", "internal/crashlog", "internal/demand", "internal/feature", "internal/findings", "internal/metadata", "internal/objectcache", "internal/recording", "internal/sqlconn", "internal/textfile", "internal/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/placement", "internal/maxmemory"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

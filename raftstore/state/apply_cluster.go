@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -86,6 +87,21 @@ func (c UpdateCluster) apply(t *tx) (any, error) {
 	}
 	t.putCluster(&row)
 	return &row, nil
+}
+
+// setDefaultMaxMemory changes the max_memory of those clusters that still have a default.
+func (t *tx) setDefaultMaxMemory(limits map[wire.ClusterName]int64) {
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		old, err := t.openCluster(name)
+		if err != nil || !old.MaxMemoryDefault || old.MaxMemory == limits[name] {
+			continue
+		}
+
+		row := *old
+		row.MaxMemory = limits[name]
+		row.Generation++
+		t.putCluster(&row)
+	}
 }
 
 func (c PlaceMembers) apply(t *tx) (any, error) {

@@ -16,6 +16,7 @@ func (c RegisterNode) apply(t *tx) (any, error) {
 			return nil, wire.InField("tags", err)
 		}
 	}
+	t.setDefaultMaxMemory(c.DefaultMaxMemory)
 	row.Label, row.Draining = "", false
 	row.CreateIndex, row.ModifyIndex = t.index, t.index
 	if old, ok := t.Node(row.Name); ok {

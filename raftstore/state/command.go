@@ -207,6 +207,9 @@ type UpdateMetadata struct {
 // users set. Result: wire.Node. Errors: ErrInvalidArgument.
 type RegisterNode struct {
 	Node wire.Node `json:"node"`
+	// DefaultMaxMemory has the new max_memory of the clusters that follow a change of the node's
+	// memory. It leaves alone a cluster whose max_memory a user has set. It needs data format 6.
+	DefaultMaxMemory map[wire.ClusterName]int64 `json:"default_max_memory,omitempty"`
 }
 
 // DrainNode starts or stops draining a node. A draining node gets no new clusters, and no
