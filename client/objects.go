@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/reach"
 )
 
 // Objects returns the object store of a persistent instance or a cluster. A cluster's name
@@ -24,7 +26,8 @@ import (
 // a failure or 30 seconds.
 //
 // The store of a bucket goes through an agent instead, and needs no password; see
-// [Client.Transport]. So does the store of a token that is limited to some instances. Such a
+// [Client.Transport]. So does the store of a token that is limited to some instances, and that
+// of a server that only the agent reaches, as in a container beside the agent's. Such a
 // store refuses ListSorted, Hidden, UserAtEnd and Sweep with ErrForbidden.
 //
 // The store may be kept and need not be closed. Connections close after a minute of
@@ -35,7 +38,7 @@ import (
 // being removed), ErrForbidden (no password; set Config.Password or FRAMEDB_PASSWORD_FILE,
 // or use the agent's unix socket), ErrInvalidArgument (also for the name of a set of buckets).
 func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store, error) {
-	_, err := c.locations.Locate(ctx, id)
+	place, err := c.locations.Locate(ctx, id)
 	if _, isIndirect := errors.AsType[indirectError](err); isIndirect {
 		return c.storeThroughAgent(id), nil
 	}
@@ -43,7 +46,33 @@ func (c *Client) Objects(ctx context.Context, id wire.FrameDBID) (*objects.Store
 		return nil, err
 	}
 
+	if c.findRoute(ctx, id, &place) == reach.ThroughAgent {
+		return c.storeThroughAgent(id), nil
+	}
 	return c.opened.Store(id), nil
+}
+
+// findRoute returns how this program reaches an instance. It remembers a direct route.
+func (c *Client) findRoute(ctx context.Context, id wire.FrameDBID, place *pool.Place) reach.Route {
+	at := c.locations.entry(id)
+	if at.reached.Load() {
+		return reach.Direct
+	}
+
+	addresses := reach.Sentinels(place.Members)
+	if place.Kind == wire.KindStorage {
+		if _, err := os.Stat(place.Socket); err == nil {
+			return reach.Direct
+		}
+		addresses = []string{place.Address}
+	}
+
+	route := reach.Find(ctx, addresses, func(ctx context.Context) error {
+		_, err := c.storeThroughAgent(id).Exists(ctx, reach.ProbeKey)
+		return err
+	})
+	at.reached.Store(route == reach.Direct)
+	return route
 }
 
 func (c *Client) storeThroughAgent(id wire.FrameDBID) *objects.Store {
@@ -74,7 +103,8 @@ type locationCache struct {
 
 // locationEntry is the cache entry of one instance. The holder of turn may refresh it.
 type locationEntry struct {
-	lock chan struct{}
+	lock    chan struct{}
+	reached atomic.Bool // the server has accepted a connection of this program
 
 	mu       sync.Mutex
 	location pool.Place // guarded by mu

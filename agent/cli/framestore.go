@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client"
@@ -13,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/framewrite"
 	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/reach"
 	"github.com/framedb/framedb/internal/redismaster"
 )
 
@@ -29,7 +31,7 @@ type frameStore interface {
 }
 
 // openFrames connects directly to Redis if the environment or the local agent provides the
-// password, and goes through the agent otherwise. The session closes the store.
+// password and there is a route, and goes through the agent otherwise. The session closes the store.
 func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, error) {
 	cfg := s.config()
 	cfg.NodeTags = []wire.NodeTag{m.NodeTag}
@@ -42,6 +44,9 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 			return nil, err
 		}
 		cfg.Password = password
+	}
+	if routed := (&routedFrames{s.client, m}); routed.isOnlyRoute(ctx) {
+		return routed, nil
 	}
 	db, err := client.Open(ctx, cfg)
 	if err != nil {
@@ -140,6 +145,20 @@ type routedFrames struct {
 }
 
 var _ frameStore = (*routedFrames)(nil)
+
+// isOnlyRoute reports whether the agent reaches the source's cluster, and this program does not.
+func (r *routedFrames) isOnlyRoute(ctx context.Context) bool {
+	source, err := r.client.Source(ctx, r.mapping.Source)
+	i := slices.IndexFunc(source.Routes, func(route wire.Route) bool { return route.NodeTag == r.mapping.NodeTag })
+	if err != nil || i < 0 {
+		return false
+	}
+
+	return reach.ThroughAgent == reach.Find(ctx, reach.Sentinels(source.Routes[i].Members), func(ctx context.Context) error {
+		_, err := r.get(ctx, string(r.mapping.Source)+"?0?0__0__1x1") // the frame need not exist
+		return err
+	})
+}
 
 func (r *routedFrames) put(ctx context.Context, w framewrite.Write) error {
 	if len(w.Sizes) != 1 {

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/reach"
 )
 
 // objectStore gives access to the objects of one instance.
@@ -17,9 +18,6 @@ type objectStore struct {
 	// rest is set if requests go through the agent.
 	rest *reststore.Backend
 }
-
-// probe is looked up to test the password. The key need not exist.
-const probe objects.Key = "framedb.probe"
 
 // openObjects connects directly to the database if it accepts the password from the
 // environment or the local agent. It goes through the agent otherwise, and for a bucket.
@@ -37,7 +35,7 @@ func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectSto
 
 	store, err := s.client.Objects(ctx, id)
 	if err == nil {
-		_, err = store.Exists(ctx, probe)
+		_, err = store.Exists(ctx, reach.ProbeKey) // tests the password
 	}
 	if errors.Is(err, wire.ErrForbidden) {
 		return indirect, nil

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import socket
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -21,6 +22,11 @@ _TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS", "M
 _FORBIDDEN = ("WRONGPASS", "NOAUTH", "NOPERM")
 _MAX_IDLE = 8
 _SOCKET_RETRY = 60.0  # seconds until a socket that timed out is tried again, which may block a call
+_ROUTE_RETRY = 60.0  # seconds until a cluster that only the agent reaches is tried again
+
+
+class NoRouteError(UnavailableError):
+    """The agent reaches a cluster, and this program does not. Nothing was sent."""
 
 
 class Cluster:
@@ -32,6 +38,8 @@ class Cluster:
         self.functions: dict[Any, str] = {}  # versions of Redis functions, by the server's run ID
         self.dialer = Dialer()
         self.recheck_tls: Callable[[], None] = lambda: None  # updates the dialer after a connection has failed
+        self.agent_reaches: Callable[[], bool] = lambda: False  # has an agent read from the master just now?
+        self._no_route_until = 0.0
         self._password, self._retry_for = password, retry_for
         self._lock = threading.Lock()
         self._idle: list[Connection] = []
@@ -50,7 +58,7 @@ class Cluster:
         """Call `call` with a connection to the master, and retry transient errors.
 
         Raises UnavailableError, and OutcomeUnknownError when `call` is not repeatable and its answer was
-        lost; refusals have the codes that agents give them.
+        lost; refusals have the codes that agents give them. Raises NoRouteError if only the agent reaches the master.
         """
         backoff = Backoff(self._retry_for)
         while True:
@@ -99,7 +107,44 @@ class Cluster:
             if verified := self._connect_to_master(address, run_id):
                 return verified
             self.close()  # the master has restarted or changed
-        return self._find()
+        return self._find() if run_id else self._find_first()
+
+    def check_route(self) -> None:
+        """Raise NoRouteError if only the agent reaches the master."""
+        if not self.run_id:
+            with contextlib.suppress(OSError, RedisError):
+                self._release(self._find_first())
+
+    def _find_first(self) -> Connection:
+        """Find a master that this program has never reached, and tell an outage from a missing route."""
+        now = time.monotonic()
+        if now >= self._no_route_until:
+            try:
+                return self._find()
+            except OSError:
+                if not self._lacks_route():
+                    raise
+            self._no_route_until = now + _ROUTE_RETRY
+
+        raise NoRouteError(
+            f"this program has no route to cluster {self.name}, which its agent reaches",
+            remedy="run it in the agent's network; in Compose, set network_mode: service:framedb",
+        )
+
+    def _lacks_route(self) -> bool:
+        if self._a_sentinel_accepts():
+            return False
+        if self._no_route_until:
+            return True  # as before, whatever state the cluster is in
+
+        # The cluster may start while the agent waits for it.
+        return self.agent_reaches() and not self._a_sentinel_accepts()
+
+    def _a_sentinel_accepts(self) -> bool:
+        for member in self.members:
+            with contextlib.suppress(OSError), socket.create_connection((member["host"], member["sentinel_port"]), 1.0):
+                return True
+        return False
 
     def _connect_to_master(self, address: str | tuple[str, int], run_id: bytes) -> Connection | None:
         """Return a new connection, or None if it reaches another process or one that is no master."""

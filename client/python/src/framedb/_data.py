@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from . import _metadata, _relay
 from ._client import Client, path
-from ._cluster import Cluster
+from ._cluster import Cluster, NoRouteError
 from ._errors import Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, UnavailableError
 from ._fork import register
 from ._formats import dimensions, expiry_of, needs_record, recorded_format
@@ -44,6 +44,8 @@ _FRAME_SIZES_TTL = 600
 _MAX_PROBED_SIZES = 8  # how many sizes of a source a decrement tries for every frame
 _DESCRIPTOR_PREFIX = "framedb:local:"  # with a frame's name, the key that says which agent has its data
 _GROUP_LIBRARY = "framedb_groups_"
+_PROBE_KEY = "?0?0__0__1x1"  # after a source's name, a key that need not exist
+_PROBE_TIMEOUT = 5.0
 
 
 class Route:
@@ -172,6 +174,7 @@ class Data:
                 # Clusters are used only through this object. A cycle of references would keep connections open.
                 cluster.recheck_tls = partial(Data._recheck_tls, weakref.proxy(self), name)
                 self._clusters[name] = cluster
+            cluster.agent_reaches = partial(self._agent_reaches, self._client, fields["source_id"], fields["node_tag"])
             cluster.set_members(fields["members"])
             cluster.dialer.state = next((str(m.get("tls") or "") for m in cluster.members), "")
             return cluster
@@ -184,6 +187,17 @@ class Data:
         except Error as e:
             _log.debug("the CA certificate is unavailable: %s", e)
             return ""
+
+    @staticmethod
+    def _agent_reaches(client: Client, source: str, tag: str) -> bool:
+        """Report whether an agent can read from the source's cluster on a node tag."""
+        target = f"{path('frames', source, source + _PROBE_KEY)}?node_tag={tag}"
+        timeout = min(_PROBE_TIMEOUT, 1 + client.settings.retry_for)
+        try:
+            client.current().request("GET", target, timeout=timeout)
+        except Error as e:
+            return isinstance(e, NotFoundError) and not e.field
+        return True
 
     def _recheck_tls(self, name: str) -> None:
         """Ask in the background whether the cluster's TLS was switched, because a hung agent must not delay a retry."""
@@ -211,11 +225,23 @@ class Data:
         self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, share: bool | None = None
     ) -> str:
         """Store a frame on each node tag of its source, announce it to the groups there, and return its key."""
-        if not self.is_direct:
-            return self._put_by_agent(source, sizes, announcement)
+        if self.is_direct:
+            with contextlib.suppress(NoRouteError):
+                return self._put_directly(source, sizes, announcement, share)
+        return self._put_by_agent(source, sizes, announcement)
+
+    def _put_directly(
+        self, source: str, sizes: dict[str, bytes | memoryview], announcement: Announcement, share: bool | None
+    ) -> str:
         routes = self.routes(source)
         frame = self.next_frame(source)
         writes = plan(source, {route.tag: route.metadata for route in routes}, sizes, announcement.meta)
+
+        # The agent writes to all tags, so a missing route must be known before the first write.
+        for route in routes:
+            if route.tag in writes:
+                route.cluster.check_route()
+
         for route in routes:
             if route.tag in writes:
                 wanted = {size: sizes[size] for size in writes[route.tag]}
@@ -369,8 +395,12 @@ class Data:
 
     def read(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
         """Return the data of a frame in one size with its recorded format, or None. The data may be 0.6 s old."""
-        if not self.is_direct:
-            return _relay.get(self._client, source, key)
+        if self.is_direct:
+            with contextlib.suppress(NoRouteError):
+                return self._read_directly(source, key)
+        return _relay.get(self._client, source, key)
+
+    def _read_directly(self, source: str, key: str) -> tuple[bytes | memoryview, str] | None:
         if found := self._read_shared(source, lambda memory, master: memory.read(master, key)):
             data, has_expiry = found
             if has_expiry is False or ((h := probe(data)) and key.endswith(f"__{h.width}x{h.height}")):
@@ -399,8 +429,12 @@ class Data:
 
     def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         """Return the values of keys in the source's cluster for this node, with None for missing keys."""
-        if not self.is_direct:
-            return [found[0] if (found := _relay.get(self._client, source, key)) else None for key in keys]
+        if self.is_direct:
+            with contextlib.suppress(NoRouteError):
+                return self._get_directly(source, keys)
+        return [found[0] if (found := _relay.get(self._client, source, key)) else None for key in keys]
+
+    def _get_directly(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         shared = self._read_shared(source, lambda memory, master: memory.get(master, keys)) or {}
         missing = [key for key in keys if key not in shared]
         route = self.route(source)
@@ -436,13 +470,17 @@ class Data:
     def sizes(self, source: str, frame: str) -> list[str]:
         """Return the sizes that a frame may have, the largest first."""
         names: set[str] = {s for route in self.routes(source) for s in route.sizes}
-        if not self.is_direct:
-            response = self._client.request("GET", path("frames", source), query={"limit": 10_000}).json()
-            names |= {s for f in response["frames"] if f["frame"] == frame for s in f["sizes"]}
-        else:
-            known = self.route(source).cluster.run(lambda c: c.execute("SMEMBERS", f"framedb:sizes:{source}"))
-            names |= {*(s.decode() for s in known), *self._local_sizes(source, frame)}
+        names |= self._stored_sizes(source, frame)
         return sorted(names, key=lambda s: (-math.prod(dimensions(s)), s))
+
+    def _stored_sizes(self, source: str, frame: str) -> set[str]:
+        if self.is_direct:
+            with contextlib.suppress(NoRouteError):
+                known = self.route(source).cluster.run(lambda c: c.execute("SMEMBERS", f"framedb:sizes:{source}"))
+                return {*(s.decode() for s in known), *self._local_sizes(source, frame)}
+
+        response = self._client.request("GET", path("frames", source), query={"limit": 10_000}).json()
+        return {s for f in response["frames"] if f["frame"] == frame for s in f["sizes"]}
 
     def close(self) -> None:
         """Close all Redis connections. The shared memory connection stays open while its views exist."""
