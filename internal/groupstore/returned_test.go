@@ -94,6 +94,38 @@ func TestBackoffLetsNoFramePassTheEndOfARun(t *testing.T) {
 	wantTaken(t, c, m, 2)
 }
 
+func TestBackoffLetsNoFramePassTheEndOfAStay(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	m := worker(t, c, "A", "{}")
+	beginStay(t, c, source, 3)
+	write(t, c, source, 1)
+	beginStay(t, c, source, 7) // the source has returned from another cluster
+	write(t, c, source, 5)
+	must(t, c.HoldSource(t.Context(), "g", source))
+	openStay(t, c, source, 3)
+
+	returnFrames(t, c, m, backoff, wantTaken(t, c, m, 1)...)
+	wantTaken(t, c, m)
+}
+
+// The limit bounds the work of a take.
+func TestBackoffPausesASourceWithManyReturnedFrames(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	m := worker(t, c, "A", "{}")
+	const limit = 64
+	for n := range limit + 1 {
+		write(t, c, source, n)
+	}
+
+	for _, d := range take(t, c, m, limit-1) {
+		returnFrames(t, c, m, backoff, d.Mark)
+	}
+	returnFrames(t, c, m, backoff, wantNext(t, c, m, limit-1, 0).Mark)
+	wantTaken(t, c, m)
+}
+
 func TestReturnedFrameGoesToAnotherWorker(t *testing.T) {
 	t.Parallel()
 	_, c := single(t)

@@ -156,6 +156,19 @@ func TestJobLeavesItsFramesToConsumersThatStay(t *testing.T) {
 	wantRuns(t, c, m, "r1 ended: stopped")
 }
 
+func TestJobGivesAReturnedFrameToNobodyOnceItHasResumed(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	beginRun(t, c, ofJob("r1")).write(1)
+	marks := wantTaken(t, c, m, 1)
+	beginRun(t, c, ofJob("r2"))
+
+	returnFrames(t, c, m, groupstore.Return{}, marks...)
+	wantTaken(t, c, m)
+	wantCounters(t, c, "g", counters{Dropped: 1})
+}
+
 // The frames of a consumer that has died with its agent come back while the next run is under way.
 func TestJobDiscardsFramesThatComeBackLate(t *testing.T) {
 	for _, job := range []string{"job", "other", ""} {

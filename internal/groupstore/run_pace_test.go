@@ -205,6 +205,23 @@ func TestRunWaitsWithoutReadingItsWindow(t *testing.T) {
 	}
 }
 
+func TestRunListsAFrameThatHasReplacedAFinishedOne(t *testing.T) {
+	t.Parallel()
+	_, c := single(t)
+	m := consume(t, c, "g", "A", 10, source)
+	r := beginRun(t, c, ofJob("r1"))
+	r.write(1)
+	_, known, err := c.UpdateRunAfter(t.Context(), source, r.update, groupstore.Progress{})
+	must(t, err)
+
+	acknowledge(t, c, m, wantTaken(t, c, m, 1))
+	r.write(2)
+	got, _, err := c.UpdateRunAfter(t.Context(), source, r.update, known)
+	if err != nil || len(got.Unfinished) != 1 || !got.Unfinished[key(2).String()] {
+		t.Errorf("got the unfinished frames %v, %v, want only the second", got.Unfinished, err)
+	}
+}
+
 func TestRunListsUnfinishedFramesInAFullRedis(t *testing.T) {
 	t.Parallel()
 	rdb, c := single(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 // In each case, both clusters are due, and the first one was asked longer ago.
@@ -121,6 +122,95 @@ func TestClaimEndsWhenTheProgramFinishesTheFrame(t *testing.T) {
 		held = append(held, h.Mark)
 	}
 	wantMarks(t, "held", held, "2")
+}
+
+func TestTakeGivesUpACreditThatIsStillOutAtItsEnd(t *testing.T) {
+	t.Parallel()
+	all, machines := newJoined(t, 2)
+	s := machines[0]
+	s.credit.renew(&groupstore.Demand{}, true, epoch) // from when this was the only cluster
+
+	all.EndTake(epoch)
+	if sent := s.beginUpdates(); !s.isFlushing() || sent.revoked != 1 {
+		t.Errorf("got flushing=%v and the updates %+v, want the credit to be revoked at once", s.isFlushing(), sent)
+	}
+}
+
+func TestMembershipIsVacantOnlyWithoutFramesAndUpdates(t *testing.T) {
+	t.Parallel()
+	all, machines := newJoined(t, 1)
+	s := machines[0]
+
+	arrive(s, deliveryOf("1"))
+	if s.isVacant() {
+		t.Error("it is vacant although it holds a frame")
+	}
+
+	all.Ack(idOf("1"), epoch)
+	if s.isVacant() {
+		t.Error("it is vacant although Redis lacks an acknowledgement")
+	}
+
+	s.endUpdates(s.beginUpdates(), nil)
+	if !s.isVacant() {
+		t.Error("it is not vacant although Redis has all updates")
+	}
+}
+
+func TestRemoveFreesFetchedFramesAndWakesTheRequest(t *testing.T) {
+	t.Parallel()
+	c := newConsumer(t, 2)
+	m := c.List()[0]
+	arrive(m.state, deliveryOf("1"))
+	isFreed := false
+	m.state.fetched[0].Release = func() { isFreed = true }
+
+	c.Remove(m)
+	if isWoken := len(c.cfg.Ready) == 1; !isFreed || !isWoken {
+		t.Errorf("got freed=%v and woken=%v, want both", isFreed, isWoken)
+	}
+}
+
+func TestRemoveLocksAllMemberships(t *testing.T) {
+	t.Parallel()
+	c := newConsumer(t, 2)
+
+	c.RemoveIf(c.List()[1], func() bool {
+		for _, m := range c.List() {
+			if m.mu.TryLock() {
+				m.mu.Unlock()
+				t.Errorf("the membership on %s is not locked", m.cluster.Name())
+			}
+		}
+		return true
+	})
+}
+
+func TestLockIncludesAMembershipThatWasAddedWhileItWaited(t *testing.T) {
+	t.Parallel()
+	c := newConsumer(t, 3)
+	list := c.List()
+	before := list[:2]
+	c.list.Store(&before)
+
+	list[1].mu.Lock()
+	locked := make(chan Locked)
+	go func() { locked <- c.Lock() }()
+	polltest.Until(t, "Lock has read the list", polltest.Holds(func() bool {
+		isFree := list[0].mu.TryLock()
+		if isFree {
+			list[0].mu.Unlock()
+		}
+		return !isFree
+	}))
+	c.list.Store(&list)
+	list[1].mu.Unlock()
+
+	all := <-locked
+	defer all.Unlock()
+	if len(all.list) != len(list) {
+		t.Errorf("got %d memberships, want %d", len(all.list), len(list))
+	}
 }
 
 // A wrong order of the locks would hang, and a missing lock would show with the race detector.
