@@ -259,7 +259,7 @@ func seconds(ms int64) string {
 
 func consumerCell(g wire.Group, id string) string {
 	if g.Spread && len(g.Consumers) > 0 {
-		return fmt.Sprintf("%d consumers", len(g.Consumers))
+		return plural(len(g.Consumers), "consumer")
 	}
 	return consumerName(g, id)
 }

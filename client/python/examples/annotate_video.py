@@ -4,7 +4,7 @@
     framedb source map boxes --groups --history 100
     framedb consume boxes --group saver --until-end --dir out &
     python annotate_video.py clip boxes &
-    framedb ingest --source clip --wait-for detector video.mp4
+    framedb ingest --source clip --wait-for annotator video.mp4
 
 No frame is lost, however slow the detector is, and all three programs end with the video. The agent's page shows the
 source `boxes`. A detector of your own takes the place of `moving`.
@@ -22,7 +22,7 @@ def main(source: str, target: str) -> None:
     """Run until the video ends. If it is damaged, the end of the target has that error too."""
     background = cv2.createBackgroundSubtractorMOG2(detectShadows=False)
     db = framedb.connect()
-    with db.consume(source, group="detector", until_end=True) as frames, db.run(target) as run:
+    with db.consume(source, group="annotator", until_end=True) as frames, db.run(target) as run:
         for frame in frames:
             picture = frame.numpy()
             boxes = moving(background, picture)

@@ -88,7 +88,7 @@ def test_video_is_annotated(agent: Agent, sources: Callable[[int], list[str]], g
         got = [(frame.meta["index"], len(frame.meta["boxes"])) for frame in found]
     assert (detecting.returncode, writing.returncode) == (0, 0)
     assert got == [(n, int(n == 70)) for n in range(80)]
-    remove_groups(agent, "detector")
+    remove_groups(agent, "annotator")
 
 
 def test_classifier_crops_right_behind_a_small_size(agent: Agent, db: framedb.FrameDB, source: str, group: str) -> None:
