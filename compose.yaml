@@ -13,16 +13,47 @@ services:
     stop_grace_period: 90s
     ports:
       # Without the address, other machines reach it too. Tokens then need TLS or a trusted network.
-      - 127.0.0.1:5000:5000
+      - 127.0.0.1:5000:5000 # the page and the REST API
+      - 127.0.0.1:5003:5003 # S3
     environment:
       FRAMEDB_API_TOKENS_FILE: /run/secrets/tokens
-    secrets: [tokens]
+      FRAMEDB_S3_LISTEN: :5003
+      FRAMEDB_SOCKET: /run/framedb/agent.sock
     volumes:
       - data:/var/lib/framedb
+      - socket:/run/framedb
+      # A folder with the file "tokens". A single file works too, but a container does not see it replaced.
+      - type: bind
+        source: .secrets/tokens
+        target: /run/secrets/tokens
+        read_only: true
+        bind: {create_host_path: false}
+    # For commands that you run in the container, such as `framedb demo`.
+    tmpfs: [/tmp]
+    healthcheck:
+      test: [CMD, framedb, node, list]
+      interval: 10s
+      timeout: 20s
+      start_period: 5m
 
-secrets:
-  tokens:
-    file: .secrets/tokens
+  # Your program goes here. Because of its profile, only `docker compose up -d app` starts it.
+  app:
+    profiles: [app]
+    build:
+      context: client/python
+      dockerfile: examples/container/Dockerfile
+    restart: unless-stopped
+    init: true
+    # The agent's own user needs no token on the socket.
+    user: 65532:65532
+    # Frames in shared memory and a bucket's files come through the socket.
+    network_mode: none
+    cap_drop: [ALL]
+    volumes:
+      - socket:/run/framedb:ro
+    depends_on:
+      framedb: {condition: service_healthy}
 
 volumes:
   data:
+  socket:

@@ -5,8 +5,8 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=dev
-RUN deploy/build.sh "${VERSION}" /out/usr/bin/framedb
+ARG VERSION
+RUN deploy/build.sh "${VERSION:-$(deploy/version.sh)}" /out/usr/bin/framedb
 
 # --target video adds ffmpeg, for agents that decode cameras.
 FROM debian:12-slim AS video
@@ -18,14 +18,14 @@ ENTRYPOINT ["/usr/bin/framedb"]
 # --target standalone adds Redis and MariaDB, for one agent that runs them itself; see compose.yaml.
 FROM video AS standalone
 USER root
-RUN apt-get update && apt-get install -y --no-install-recommends redis-server redis-sentinel mariadb-server-core && rm -rf /var/lib/apt/lists/*
-RUN install -d -o 65532 -g 65532 /var/lib/framedb
+RUN apt-get update && apt-get install -y --no-install-recommends redis-server mariadb-server-core && rm -rf /var/lib/apt/lists/*
+RUN install -d -o 65532 -g 65532 /var/lib/framedb /run/framedb
 USER 65532:65532
 # A new container has another host name and address, but must be the same node.
 ENV FRAMEDB_NODE_NAME=framedb FRAMEDB_NODE_TAG=node-1 FRAMEDB_ADVERTISE=127.0.0.1
 ENV FRAMEDB_SOCKET=/var/lib/framedb/agent.sock FRAMEDB_STOP_PROCESSES_ON_EXIT=true
 VOLUME /var/lib/framedb
-EXPOSE 5000
+EXPOSE 5000 5003
 CMD ["agent"]
 
 FROM scratch
