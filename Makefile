@@ -11,6 +11,7 @@ IMAGE       ?= localhost/framedb:$(VERSION)
 PREFIX      ?= /usr
 BENCH_ARGS  ?=
 E2E_ARGS    ?=
+ENGINES     ?=
 FUZZTIME    ?= 10s
 N           ?= 5
 SOAK        ?= 1h
@@ -120,6 +121,10 @@ test-models: setup python-agent ## Run the examples with real models; it downloa
 test-install: setup ## Run the README's job and the tutorial outside the checkout: with `go install` and pip from git, and with the .deb and the wheel
 	@deploy/dev/test-install.sh
 
+.PHONY: test-deploy
+test-deploy: ## Follow the manual with a real Docker and a real systemd, in a lab without a route out (sudo; ENGINES=compose or systemd)
+	@deploy/deploytest/run.sh $(ENGINES)
+
 .PHONY: test-tidb
 test-tidb: setup ## Run the tests of persistent instances on the tidb-server in PATH, as root
 	deploy/dev/test-tidb.sh
@@ -161,6 +166,7 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	GOOS=windows go build ./client/...
 	GOOS=darwin go build ./client/...
 	go vet -tags e2e ./deploy/e2e
+	go vet -tags deploy ./deploy/deploytest
 	go vet -tags replicated ./internal/systemtest/replicated
 	go run $(STATICCHECK) ./...
 	@deploy/dev/lint-scripts.sh

@@ -1,0 +1,108 @@
+//go:build deploy
+
+package deploytest
+
+import "testing"
+
+const (
+	install = "DEBIAN_FRONTEND=noninteractive apt-get install -y "
+	// servers prints the process IDs of the agent's Redis servers and databases.
+	servers = "pgrep -u framedb 'redis-server|mariadbd'"
+)
+
+// newServer returns a shell of root on a machine without FrameDB, and leaves it so when the test ends.
+func newServer(t *testing.T) deployment {
+	t.Helper()
+	s := newShell(t, "checkout")
+	s.prefix = append([]string{"sudo"}, s.prefix...)
+	if _, err := s.try("test ! -e /var/lib/framedb -a ! -e /etc/framedb"); err != nil {
+		t.Fatal("this machine has a FrameDB, which the test would delete")
+	}
+
+	s.finally("apt-get purge -y framedb redis-server redis-sentinel >/dev/null; rm -rf /var/lib/framedb /etc/systemd/system/framedb.service")
+	s.finally("systemctl stop framedb; systemctl kill --signal KILL framedb || true")
+	s.finally("journalctl -u framedb -n 60 --no-pager")
+	return deployment{s, "framedb"}
+}
+
+// giveWork gives the agent a cluster, a recorded camera and an object. kind is "bucket" or "storage".
+func (d deployment) giveWork(kind string) {
+	d.t.Helper()
+	d.run("framedb cluster create cameras --node-tag node-1")
+	d.run("framedb " + kind + " create archive --node-tag node-1")
+
+	user := *d.shell
+	user.prefix = user.prefix[1:]
+	d.run("framedb camera add gate " + user.startCamera("127.0.0.1") + " --record archive")
+
+	d.storeObject()
+	d.wantWorking()
+}
+
+// wantSame runs a command, before and after which another one must print the same.
+func (d deployment) wantSame(observation, line string, words ...string) {
+	d.t.Helper()
+	before := d.run(observation)
+	d.run(line, words...)
+	if after := d.run(observation); after != before {
+		d.t.Fatalf("%s: got\n%s\nafter %s, want\n%s", observation, after, line, before)
+	}
+}
+
+func TestSystemdFollowsTheManual(t *testing.T) {
+	d := newServer(t)
+	d.wantSame("ss --listening --tcp --udp --numeric --no-header", install+*files+"/framedb.deb")
+	d.run("systemctl enable --now framedb && framedb status")
+	d.giveWork("bucket")
+	d.runProgram("cd /; runuser -u nobody -- env PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
+
+	d.wantSame(servers, "systemctl restart framedb")
+	d.wantWorking()
+	d.run("framedb status --check")
+	t.Log(d.run("systemd-analyze security --threshold 35 framedb | tail -n 1"))
+
+	// The node's address comes late. By default, systemd would give up after five starts.
+	d.run("sed -i s/127.0.0.1:5000/192.0.2.1:5000/ /etc/framedb/agent.yaml")
+	d.run("! systemctl restart framedb && echo refused", "refused")
+	d.await("test $(systemctl show --value -p NRestarts framedb) -gt 7")
+	d.run("ip address add 192.0.2.1/32 dev lo")
+	d.finally("ip address del 192.0.2.1/32 dev lo")
+	d.await("systemctl is-active framedb")
+	d.wantWorking()
+
+	// A broken configuration fails a restart, but not an upgrade.
+	d.run("echo 'log_level: loud' >>/etc/framedb/agent.yaml")
+	d.run(install+"--reinstall "+*files+"/framedb.deb", "has not started again")
+	d.run("! systemctl restart framedb && echo refused", "refused")
+	d.run("sed -i /loud/d /etc/framedb/agent.yaml && systemctl restart framedb")
+
+	d.follow("servers.md", "Remove", "apt purge", "apt purge -y")
+	d.await("! pgrep -u framedb && echo none", "none")
+	d.run("test -d /var/lib/framedb/raft -a ! -e /etc/framedb/agent.yaml")
+
+	// A Redis that was there before is not ours to stop.
+	d.run("systemctl enable --now redis-server")
+	d.run(install + *files + "/framedb.deb")
+	d.run("systemctl is-active redis-server")
+}
+
+func TestSystemdUpgradesTheRelease(t *testing.T) {
+	d := newServer(t)
+	d.run(install + *files + "/release/framedb.deb")
+	d.run("systemctl enable --now framedb")
+	d.await("framedb status")
+	d.giveWork("storage")
+
+	d.wantSame(servers, install+*files+"/framedb.deb", "disable --now redis-sentinel")
+	d.run("cmp /proc/$(systemctl show --value -p MainPID framedb)/exe " + *files + "/out/usr/bin/framedb")
+	d.wantWorking()
+
+	// The agent does without the package that the release has brought.
+	d.run("apt-get purge -y redis-sentinel")
+	d.run("framedb cluster create later --node-tag node-1")
+
+	// An administrator's copy of the release's unit.
+	d.run("cp " + *files + "/release/deploy/package/framedb.service /etc/systemd/system && systemctl daemon-reload")
+	d.wantSame(servers, "systemctl restart framedb")
+	d.wantWorking()
+}
