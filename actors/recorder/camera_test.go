@@ -40,9 +40,9 @@ func TestRecordingOfSlowDecoderContinuesInSecondConnection(t *testing.T) {
 	var recordings atomic.Int64
 	camera := video.Camera{
 		Address: address, Deliver: func(video.Frame, string) {}, Failed: func(*video.Failure) {},
-		Options: video.Options{Pixels: wire.PixelsBGR24, DirectRead: true, Sizes: []string{"640x360"}, Alloc: func(string, int) video.Buffer {
+		Options: video.Options{Pixels: wire.PixelsBGR24, DirectRead: true, Sizes: []string{"640x360"}, Skip: func() bool {
 			<-time.After(200 * time.Millisecond)
-			return nil
+			return true
 		}},
 		Record: func() video.Recording {
 			recordings.Add(1)

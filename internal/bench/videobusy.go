@@ -64,6 +64,7 @@ func (v videoBench) busyCamera(width, height int, bitRate string) {
 	var frames int
 	var worst time.Duration
 	var status wire.Camera
+	plays := camera.Plays.Load()
 	period := wire.Period{From: time.Now(), To: time.Now().Add(window)}
 	v.step(func() {
 		v.crowdAgent()
@@ -72,8 +73,10 @@ func (v videoBench) busyCamera(width, height int, bitRate string) {
 	})
 
 	v.report(name+": largest error of a frame's time", worst.Seconds(), "s", goal{upper: 0.5},
-		fmt.Sprintf("%d frames in %v, %d dropped, %d connections; %s", frames, window, status.Status.Dropped, camera.Plays.Load(), status.Trouble))
-	v.report(name+": recorded", 100*v.recordedShare("gate", period), "%", goal{lower: 99}, "of the camera's pictures")
+		fmt.Sprintf("%d frames in %v, %d dropped, %d new connections, %d failures; %s", frames, window, status.Status.Dropped, camera.Plays.Load()-plays, status.Status.Restarts, status.Trouble))
+
+	share, gaps := v.recordedShare("gate", period)
+	v.report(name+": recorded", 100*share, "%", goal{lower: 99}, fmt.Sprintf("of the camera's pictures; %d gaps", gaps))
 }
 
 // crowdAgent moves the agent and its ffmpeg processes to one core, and starts busy programs there.
@@ -135,19 +138,18 @@ func (v videoBench) timeErrors(camera *videotest.Camera, size string, end time.T
 }
 
 // recordedShare counts pictures, so that video which is filed across too long a time does not count.
-func (v videoBench) recordedShare(source wire.SourceID, p wire.Period) float64 {
-	v.agent.await(v.ctx, func(ctx context.Context) error {
-		retry.Sleep(ctx, time.Second)
-		return errOf(v.agent.api.Recording(ctx, source, wire.Period{From: p.To}, false))
-	})
+func (v videoBench) recordedShare(source wire.SourceID, p wire.Period) (share float64, gaps int) {
+	// The first connection may still have a backlog, and the last segment is open.
+	retry.Sleep(v.ctx, 3*segmentLength)
+	found := must(v.agent.api.Recording(v.ctx, source, p, true))
 
 	var pictures float64
-	for _, s := range must(v.agent.api.Recording(v.ctx, source, p, true)).Segments {
+	for _, s := range found.Segments {
 		length := s.To.Sub(s.From)
 		inside := length - max(p.From.Sub(s.From), 0) - max(s.To.Sub(p.To), 0)
 		pictures += float64(s.Frames) * inside.Seconds() / length.Seconds()
 	}
-	return pictures / (25 * p.To.Sub(p.From).Seconds())
+	return pictures / (25 * p.To.Sub(p.From).Seconds()), len(found.Gaps)
 }
 
 // secondConnection compares what a record URL adds to a decoded camera with a camera that is only recorded.

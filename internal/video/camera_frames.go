@@ -103,7 +103,7 @@ func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
 	}
 
 	f.Time = c.times.next(f.arrival, f.arrival.Sub(c.started), age+conn.in.lag)
-	f.Late = !c.RecordOnly && conn.pace.backlog(time.Now()) > oldAfter
+	f.Late = f.Late || (!c.RecordOnly && conn.pace.backlog(time.Now()) > oldAfter)
 	if !isStray && !f.Late {
 		conn.packets.recordFrame(*f)
 	}

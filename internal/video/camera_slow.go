@@ -76,6 +76,10 @@ func (c *Camera) supervise(ctx context.Context, conn *connection) error {
 		if pause = conn.pace.check(conn.frames.process); pause == busyPause {
 			backlog = conn.pace.backlog(time.Now())
 		}
+		// Old frames are dropped anyway. Without their copies, ffmpeg may catch up.
+		hurries := &conn.frames.hurries
+		hurries.Store(backlog > c.patience.oldAfter || (hurries.Load() && backlog > maxLag))
+
 		if err := c.protectRecording(ctx, conn.packets, backlog); err != nil {
 			return err
 		}

@@ -17,13 +17,16 @@ type brake struct {
 
 func (b *brake) set(perPicture time.Duration) { b.perPicture.Store(int64(perPicture)) }
 
-// options returns those of a default camera. Its pictures are too large for a socket to hold many.
+// options returns those of a default camera, whose pictures are too large for a socket to hold many.
+// Each frame waits, even one that is discarded.
 func (b *brake) options() Options {
-	return Options{Pixels: wire.PixelsBGR24, DirectRead: true, Sizes: []string{"640x360"}, Alloc: func(_ string, n int) Buffer {
-		<-time.After(time.Duration(b.perPicture.Load()))
-		return make(heapBuffer, n)
+	return Options{Pixels: wire.PixelsBGR24, DirectRead: true, Sizes: []string{"640x360"}, Skip: func() bool {
+		b.wait()
+		return false
 	}}
 }
+
+func (b *brake) wait() { <-time.After(time.Duration(b.perPicture.Load())) }
 
 // slowVideo has a keyframe each second, and no picture twice in a test.
 var slowVideo = videotest.Spec{FPS: 10, Frames: 1800}
@@ -32,28 +35,40 @@ func TestCameraWithSlowDecoderKeepsTimesAndDropsOldFrames(t *testing.T) {
 	t.Parallel()
 	var b brake
 	server := videotest.NewCamera(t, slowVideo, "")
-	w := watch(t, server.URL(), "", Camera{Options: b.options(), patience: patience{oldAfter: 3 * time.Second, failAfter: time.Hour}})
+	slowCopies := b.options()
+	slowCopies.Skip, slowCopies.Alloc = nil, func(_ string, n int) Buffer {
+		b.wait()
+		return make(heapBuffer, n)
+	}
+
+	w := watch(t, server.URL(), "", Camera{Options: slowCopies, patience: patience{oldAfter: 3 * time.Second, failAfter: time.Hour}})
 	first := w.await("")
 	for first.Late {
 		first = w.await("")
 	}
 	b.set(400 * time.Millisecond)
 
-	// The wait for the decoder must not show in the times.
-	f := w.await("")
-	for ; !f.Late; f = w.await("") {
-		captured := server.Captured(w.number(f, 0)).Sub(server.Captured(w.number(first, 0)))
-		if got := f.Time.Sub(first.Time); got.Round(10*time.Millisecond) > captured {
-			t.Fatalf("got picture %d at %v after the first, want %v", w.number(f, 0), got, captured)
+	// The wait must not show in the times. After the old frames are dropped, pictures come again.
+	for dropped, after := 0, 0; after < 3; {
+		f := w.await("")
+		if f.Late {
+			if dropped++; f.Pictures != nil || dropped > 600 {
+				t.Fatalf("got %d old frames, the last with %d pictures; want some, without pictures", dropped, len(f.Pictures))
+			}
+			continue
 		}
-	}
-	if f.Pictures != nil {
-		t.Error("got an old frame with its pictures, want none")
-	}
+		if dropped > 0 {
+			after++
+		}
 
-	b.set(0)
-	for f.Late {
-		f = w.await("")
+		n := w.number(f, 0)
+		captured := server.Captured(n).Sub(server.Captured(w.number(first, 0)))
+		if got := f.Time.Sub(first.Time); got.Round(10*time.Millisecond) > captured && f.arrival.Sub(first.arrival) < window/2 {
+			t.Fatalf("got picture %d at %v after the first, want %v", n, got, captured)
+		}
+		if f.PTS-first.PTS != captured || f.Fallback != first.Fallback {
+			t.Fatalf("got picture %d at the PTS %v, and the fallback %v; want the frame's own picture, read as before", n, f.PTS, f.Fallback)
+		}
 	}
 	if w.failure != nil {
 		t.Errorf("got the failure %v, want none", w.failure)

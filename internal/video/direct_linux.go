@@ -31,6 +31,26 @@ func newHeadPipe() (r, w *os.File, err error) {
 	return r, w, nil
 }
 
+// widePipe is the number of pages of a pipe of heads that does not hold ffmpeg back.
+const widePipe = 64
+
+// resizeHeadPipe makes a pipe hold many writes, or one again. That fails while it has more than one.
+func resizeHeadPipe(pipe *os.File, wide bool) (isResized bool) {
+	want := os.Getpagesize()
+	if wide {
+		want *= widePipe
+	}
+
+	conn, err := pipe.SyscallConn()
+	if err != nil {
+		return false
+	}
+
+	var got int
+	_ = conn.Control(func(fd uintptr) { got, _ = unix.FcntlInt(fd, unix.F_SETPIPE_SZ, want) }) // got tells of both errors
+	return got == want
+}
+
 // unreadBytes returns the number of bytes in a pipe.
 func unreadBytes(pipe *os.File) (int, error) {
 	conn, err := pipe.SyscallConn()

@@ -15,3 +15,5 @@ func newHeadPipe() (r, w *os.File, err error) {
 func unreadBytes(*os.File) (int, error) { return 0, errors.ErrUnsupported }
 
 func readMemory(int, []byte, []span) error { return errors.ErrUnsupported }
+
+func resizeHeadPipe(*os.File, bool) bool { return false }

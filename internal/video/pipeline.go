@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -22,6 +23,9 @@ type pipeline struct {
 	process *process
 	readers sync.WaitGroup
 	stopped func() error // the error of the context
+
+	// hurries discards all pictures while it is set, so that ffmpeg need not wait for their copies.
+	hurries atomic.Bool
 
 	sized chan struct{} // closed when size is final
 	size  string        // of the video; empty if ffmpeg ended before it was known
@@ -46,6 +50,7 @@ type part struct {
 	arrival  time.Time
 	unpadded string
 	picture  Picture
+	hurried  bool // the picture was discarded; see pipeline.hurries
 }
 
 // decode starts p, whose arguments name the input. more adds outputs.
@@ -158,8 +163,9 @@ func (d *pipeline) readPictures(f io.ReadCloser, at int, size string) {
 		size = d.size
 	}
 	read := d.pictureReader(f)
+	hurried := false
 	alloc := func(size string, n int) Buffer {
-		if d.skipsNext(at) {
+		if d.skipsNext(at) || hurried {
 			return nil
 		}
 		return d.opts.alloc(size, n)
@@ -167,12 +173,26 @@ func (d *pipeline) readPictures(f io.ReadCloser, at int, size string) {
 
 	var err error
 	for size != "" && err == nil && d.awaitRoom() {
+		hurried = d.hurry(f, hurried)
+
 		var p Picture
 		if p, err = read(size, alloc); err == nil {
-			d.add(at, part{picture: p})
+			d.add(at, part{picture: p, hurried: hurried})
 		}
 	}
 	d.end(at, err)
+}
+
+// hurry reports whether an output's next picture is discarded. A pipe of heads is wide meanwhile, and
+// no picture is safe until it is narrow again.
+func (d *pipeline) hurry(output io.Reader, wasHurried bool) bool {
+	hurries := d.hurries.Load()
+	if hurries == wasHurried || !d.opts.readsDirectly() {
+		return hurries
+	}
+
+	isResized := resizeHeadPipe(output.(*os.File), hurries)
+	return hurries || !isResized
 }
 
 // skipsNext reports whether a pipe's next picture is skipped. The first pipe that reaches a frame
@@ -264,6 +284,7 @@ func (d *pipeline) take() (f Frame, ok bool) {
 			f.Unpadded = p.unpadded
 		} else {
 			f.Pictures = append(f.Pictures, p.picture)
+			f.Late = f.Late || p.hurried
 		}
 	}
 	if len(f.Pictures) > 0 {
