@@ -15,6 +15,14 @@ import (
 // are being written, in the history, waiting for groups, or held by programs.
 const sharedFrames = 8
 
+// What add says of its choice.
+const (
+	rawNote      = "its frames are raw pixels (bgr24) in shared memory, because they fit and cost the least processor time"
+	jpegNote     = "its frames are JPEGs, because %s"
+	unknownSize  = "the size of its pictures is not known yet"
+	otherRequest = "another request has asked for them"
+)
+
 // choosePixels switches a new camera to raw pixels in shared memory, if its first picture shows
 // that this is safe. It starts with JPEG, which is safe whenever the request ends.
 func (r *cameraChange) choosePixels(row *wire.Ingestion) (wire.Camera, error) {
@@ -24,23 +32,28 @@ func (r *cameraChange) choosePixels(row *wire.Ingestion) (wire.Camera, error) {
 		return first, err
 	}
 	if reason != "" {
-		r.note("its frames are JPEGs, because %s", reason)
+		r.note(jpegNote, reason)
 		return r.withRate(first), nil
 	}
 
-	r.note("its frames are raw pixels (bgr24) in shared memory, because they fit and cost the least processor time")
-	camera := r.withRate(r.awaitPicture(&raw))
+	r.note(rawNote)
+	return r.awaitSecondPicture(&raw, &first), nil
+}
+
+// awaitSecondPicture waits for a camera that has streamed with other pixels.
+func (r *cameraChange) awaitSecondPicture(row *wire.Ingestion, first *wire.Camera) wire.Camera {
+	camera := r.withRate(r.awaitPicture(row))
 	if camera.Status.State == wire.CameraConnecting { // the wait is over, but the camera has shown that it works
 		camera.Status = first.Status
 	}
-	return camera, nil
+	return camera
 }
 
 // switchToRaw returns the new settings, or the reason against raw pixels.
 func (r *cameraChange) switchToRaw(camera *wire.Camera) (row wire.Ingestion, reason string, err error) {
 	switch {
 	case camera.Status.State != wire.CameraStreaming:
-		return row, "the size of its pictures is not known yet", nil
+		return row, unknownSize, nil
 	case camera.Status.SendsJPEG:
 		return row, "the camera sends JPEGs", nil
 	}
@@ -63,7 +76,7 @@ func (r *cameraChange) switchToRaw(camera *wire.Camera) (row wire.Ingestion, rea
 		return nil
 	})
 	if err == nil && row.Pixels != wire.PixelsBGR24 {
-		reason = "another request has asked for them"
+		reason = otherRequest
 	}
 	return row, reason, err
 }
@@ -94,12 +107,19 @@ func (r *cameraChange) awaitNamedPixels(row *wire.Ingestion, in *wire.CameraSett
 
 // makeLocal makes this request's mapping local, if there is one.
 func (r *cameraChange) makeLocal() error {
-	if r.mapped == nil {
+	if r.mapped == nil || metadata.IsLocal(r.mapped.Metadata) {
 		return nil
 	}
+	return r.setMetadata(localMetadata)
+}
 
-	cmd := state.UpdateMetadata{Source: r.source, NodeTag: r.mapped.NodeTag, Metadata: json.RawMessage(localMetadata)}
-	_, _, err := control.Propose[wire.Mapping](r.cfg.Control, r.c, cmd)
+// setMetadata changes this request's mapping.
+func (r *cameraChange) setMetadata(text string) error {
+	cmd := state.UpdateMetadata{Source: r.source, NodeTag: r.mapped.NodeTag, Metadata: json.RawMessage(text)}
+	mapping, _, err := control.Propose[wire.Mapping](r.cfg.Control, r.c, cmd)
+	if err == nil {
+		r.mapped = &mapping
+	}
 	return err
 }
 

@@ -82,13 +82,17 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 		return wire.Camera{}, err
 	}
 
-	row, err := r.edit(r.c, r.source, addTo)
+	chooses := isNew && in.Pixels == "" && !isOnlyRecorded(&trial.IngestionSpec)
+	row, isGuessed, err := r.startCamera(&trial, chooses, addTo)
 	if err != nil {
 		r.undoMapping(err)
 		return wire.Camera{}, err
 	}
 
-	if isNew && in.Pixels == "" && !isOnlyRecorded(&row.IngestionSpec) {
+	if isGuessed {
+		return r.confirmRaw(&row)
+	}
+	if chooses {
 		return r.choosePixels(&row)
 	}
 	return r.awaitNamedPixels(&row, &in.CameraSettings), nil
