@@ -1340,7 +1340,7 @@ paths:
       parameters:
       - *nodeTagQuery
       - {name: local, in: query, description: "the ID in the descriptor of a local source's frame, for a caller that has read it; others need not give it", schema: {type: string}}
-      - &jpegFormat {name: format, in: query, description: 'send raw pixels as `image/jpeg`, as an `Accept` that names images does; other data that is no JPEG gets 409', schema: {enum: [jpeg]}}
+      - &jpegFormat {name: format, in: query, description: 'send raw pixels as `image/jpeg`, as an `Accept` that names images or a `User-Agent` of ffmpeg does; other data that is no JPEG gets 409', schema: {enum: [jpeg]}}
       - {name: holder, in: query, description: "with local: the descriptor's node; default: this one", schema: {type: string}}
       responses:
         '200':

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"image/color"
 	"image/jpeg"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -33,7 +34,8 @@ func TestReaderGetsEachPictureBeforeItGivesTheNext(t *testing.T) {
 	encode(t, r, "", shape{"gray", 10, 10}, []byte("ID3\x03\x00\x00\x00\x00\x00\x10")...)
 
 	shapes := []shape{{"bgr24", 1, 1}, {"bgr24", 640, 360}}
-	for _, format := range []string{"gray", "gray16le", "bgr24", "rgb24", "bgra", "rgba", "yuv420p", "nv12", "yuyv422"} {
+	for _, format := range strings.Fields(`gray gray16le gray16be bgr24 rgb24 bgra rgba argb abgr bgr0 rgb0 0rgb 0bgr bgr48le rgb48le
+		yuv420p yuvj420p nv12 nv21 yuyv422 uyvy422 yuv422p yuvj422p yuv444p yuvj444p`) {
 		shapes = append(shapes, shape{format, 33, 17})
 	}
 	for _, s := range shapes {
@@ -41,6 +43,12 @@ func TestReaderGetsEachPictureBeforeItGivesTheNext(t *testing.T) {
 			if _, got := encode(t, r, "", s, level); (got.R > 128) != (level > 128) {
 				t.Errorf("%v: got %v, want the picture of level %d", s, got, level)
 			}
+		}
+	}
+
+	for format, white := range map[string][]byte{"gray10le": {255, 3}, "gray12le": {255, 15}} {
+		if _, got := encode(t, r, "", shape{format, 33, 17}, white...); got.R < 250 {
+			t.Errorf("%s: got %v, want white", format, got)
 		}
 	}
 

@@ -9,6 +9,7 @@ type shape struct {
 }
 
 // length returns the bytes of one picture without padding, or 0 if it cannot be encoded.
+// The formats are those that the Python package reads.
 func (s shape) length() int {
 	if min(s.width, s.height) < 1 || max(s.width, s.height) > wire.MaxVideoSide {
 		return 0
@@ -19,15 +20,19 @@ func (s shape) length() int {
 	switch s.format {
 	case "gray":
 		return pixels
-	case "gray16le":
+	case "gray10le", "gray12le", "gray16le", "gray16be":
 		return 2 * pixels
-	case "bgr24", "rgb24":
+	case "bgr24", "rgb24", "yuv444p", "yuvj444p":
 		return 3 * pixels
-	case "bgra", "rgba":
+	case "bgra", "rgba", "argb", "abgr", "bgr0", "rgb0", "0rgb", "0bgr":
 		return 4 * pixels
-	case "yuv420p", "nv12":
+	case "bgr48le", "rgb48le":
+		return 6 * pixels
+	case "yuv420p", "yuvj420p", "nv12", "nv21":
 		return pixels + 2*halfWidth*halfHeight
-	case "yuyv422":
+	case "yuv422p", "yuvj422p":
+		return pixels + 2*halfWidth*s.height
+	case "yuyv422", "uyvy422":
 		return 4 * halfWidth * s.height
 	}
 	return 0

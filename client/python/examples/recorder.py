@@ -14,7 +14,11 @@ def main(sources: str, directory: str) -> None:
     for frame in framedb.consume(sources, group="recorder", keep_last=3000):
         if frame.dropped:
             print(f"{frame.source}: {frame.dropped} frames were lost before {frame.id}", file=sys.stderr)
-        Path(directory, f"{frame.id}.{frame.format or 'data'}").write_bytes(frame.data)
+
+        if frame.format == "bgr24":  # a camera's raw pixels, which no viewer opens
+            Path(directory, f"{frame.id}.jpeg").write_bytes(frame.jpeg())
+        else:
+            Path(directory, f"{frame.id}.{frame.format or 'data'}").write_bytes(frame.data)
 
 
 if __name__ == "__main__":

@@ -117,6 +117,22 @@ def test_recorder_records_every_frame(db: framedb.FrameDB, source: str, tmp_path
     assert written == [f"frame {n}" for n in range(20)]
 
 
+def test_example_recorder_and_opencv_get_jpegs_of_raw_pixels(
+    agent: Agent, db: framedb.FrameDB, source: str, tmp_path: Path
+) -> None:
+    picture = np.full((36, 64, 3), 80, np.uint8)
+    with running("recorder.py", source, str(tmp_path)):
+        eventually(lambda: has_joined(db, "recorder", source), "the program does not consume")
+        db.put(source, picture, format="bgr24")
+        eventually(lambda: any(p.stat().st_size for p in tmp_path.iterdir()), "the frame is missing")
+    (file,) = tmp_path.iterdir()
+    assert np.array_equal(cv2.imread(str(file)), picture)
+
+    found, shown = cv2.VideoCapture(f"http://{agent.addr}/v1/consume?source={source}&last=1&count=1").read()
+    assert found
+    assert shown.shape == picture.shape
+
+
 def test_example_gets_newest_frame_per_camera(
     db: framedb.FrameDB, sources: Callable[[int], list[str]], tmp_path: Path
 ) -> None:

@@ -48,20 +48,21 @@ def test_example_keeps_picture_and_clip_of_an_event(
 
     def write(start: int, numbers: Iterable[int]) -> None:
         for n in numbers:
-            db.put("door", np.full((32, 32, 3), n * 4, np.uint8), time=start + n / 2)
+            db.put("door", np.full((32, 32, 3), n * 4, np.uint8), time=start + n / 2, format="bgr24")
 
     with db.consume("door", group="alarm", forward=True) as alarm, running("keep_events.py", "alarm.*", "archive"):
         eventually(lambda: has_joined(db, "clips"), "the program does not consume")
         start = int(time.time()) - 10
         write(start, range(21))
         (event,) = alarm.take(timeout=60)
-        picture = bytes(event.data)
+        picture = event.numpy()
         event.forward()
         eventually(lambda: list(archive.list("events/alarm")), "the picture is not kept")
         write(start, [*range(21, 35), 60])  # the rest of the clip comes later
         eventually(lambda: len(list(archive.list("events/alarm"))) == 2, "the clip is not kept")
     still, clip = sorted(o.key for o in archive.list("events/alarm"))
-    assert (archive.get(still), still[-5:], archive.stat(clip).expires) == (picture, ".jpeg", "")
+    assert (still[-5:], archive.stat(still).content_type, archive.stat(clip).expires) == (".jpeg", "image/jpeg", "")
+    assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(still), np.uint8), cv2.IMREAD_COLOR), picture)
     assert archive.stat(clip).content_type == "video/mp4"
     with archive.open(clip) as file:
         video = cv2.VideoCapture(file, cv2.CAP_FFMPEG, [])

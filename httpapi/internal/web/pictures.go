@@ -16,7 +16,7 @@ import (
 type Pictures struct {
 	*rawjpeg.Reader
 	required bool // by ?format=jpeg
-	accepted bool // by the Accept header
+	accepted bool // by the Accept header, or by ffmpeg's User-Agent
 }
 
 // PicturesFor reads what a request asks for. Close the result.
@@ -26,8 +26,11 @@ func PicturesFor(c *gin.Context, pool *rawjpeg.Pool) (*Pictures, error) {
 		return nil, wire.InField("format", wire.Errorf(wire.CodeInvalidArgument, "%q is unknown: give jpeg, or leave it out for the stored bytes", Clip(format)))
 	}
 
-	c.Writer.Header().Add("Vary", "Accept")
-	return &Pictures{Reader: pool.Open(), required: format != "", accepted: namesImages(c.GetHeader("Accept"))}, nil
+	// ffmpeg, and so OpenCV, accepts anything, but cannot know the size of raw pixels.
+	accepted := namesImages(c.GetHeader("Accept")) || strings.HasPrefix(c.GetHeader("User-Agent"), "Lavf/")
+
+	c.Writer.Header().Add("Vary", "Accept, User-Agent")
+	return &Pictures{Reader: pool.Open(), required: format != "", accepted: accepted}, nil
 }
 
 // Wanted reports whether the request asks for pictures.

@@ -1,6 +1,7 @@
 package smoke
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/video"
 )
 
 // fetchFrame returns the content type and the body of a response.
@@ -91,6 +93,13 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 			}
 		}
 	}
+
+	var first bytes.Buffer
+	live := "http://" + p.Addr() + "/v1/consume?source=camera-001&count=3"
+	if err := video.Run(t.Context(), "", nil, &first, "-i", live, "-frames:v", "1", "-pix_fmt", "bgr24", "-f", "rawvideo", "-"); err != nil {
+		t.Fatalf("ffmpeg got no picture from plain HTTP: %v", err)
+	}
+	videotest.Number(t, size, first.Bytes())
 
 	const still = "/v1/frames/stills/stills%3F0%3F0__1"
 	_, stored := fetchFrame(p, byKey+"format=jpeg", "*/*")

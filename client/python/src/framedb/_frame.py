@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import re
 import sys
 import time as clock
@@ -11,8 +12,8 @@ from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ._boxes import corners_of, from_detections, is_detections, scale_boxes
-from ._errors import NotFoundError, UnavailableError, invalid
-from ._formats import dimensions, identify
+from ._errors import InvalidArgumentError, NotFoundError, UnavailableError, invalid
+from ._formats import dimensions, identify, is_raw
 from ._loop_exit import reason_of
 from ._values import meta_text
 
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
 _KEY = re.compile(r"(?P<frame>(?P<source>[^?]+)\?[^?]*\?[^?]*?__(?:0|[1-9]\d*))(?:__(?P<size>.+))?", re.DOTALL)
+_JPEG_QUALITY = 90
 _MAX_DELAY = 600  # seconds
 _MAX_FORWARDED_META = 16384  # bytes of JSON
 
@@ -70,6 +72,19 @@ class FrameData:
         picture: NDArray[Any] = decode(self.data, self.format, self.width, self.height, copy, native)
         return picture
 
+    def jpeg(self) -> bytes:
+        """Return the picture as a JPEG file. A stored JPEG keeps its bytes, and any other picture is encoded.
+
+        Raises InvalidArgumentError as `numpy` does.
+        """
+        if self.format == "jpeg":
+            return bytes(self.data)
+
+        from ._encode import encode
+
+        (data,) = encode(self.numpy(copy=False), "jpeg", _JPEG_QUALITY)[0].values()
+        return bytes(data)
+
     def __getstate__(self) -> dict[str, Any]:
         """Return the state for pickling, with a copy of the data."""
         return {**self.__dict__, "data": bytes(self.data)}
@@ -87,6 +102,9 @@ class FrameData:
         """Show the picture in a notebook."""
         if self.format in ("jpeg", "png"):
             return {f"image/{self.format}": bytes(self.data)}
+        if is_raw(self.format):
+            with contextlib.suppress(ImportError, InvalidArgumentError):
+                return {"image/jpeg": self.jpeg()}
         return {"text/plain": repr(self)}
 
 
