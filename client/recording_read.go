@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -81,12 +82,35 @@ func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions
 	if err != nil {
 		return nil, err
 	}
-	clip := &Clip{body: res.Body}
+	clip := &Clip{body: res.Body, causeOfCut: func() string { return r.causeOfCut(ctx, res.Header.Get(wire.HeaderAnswer)) }}
 	if json.Unmarshal([]byte(res.Header.Get(wire.HeaderCovers)), &clip.Covers) != nil && !opts.NoWait {
 		res.Body.Close()
 		return nil, wire.Errorf(wire.CodeConflict, "the agent cannot wait for a recording: upgrade it")
 	}
 	return clip, nil
+}
+
+// cutTimeout bounds the question why an answer was cut off.
+const cutTimeout = 5 * time.Second
+
+// causeOfCut asks the agent why it has stopped sending an answer.
+func (r *Recording) causeOfCut(ctx context.Context, answer string) string {
+	const unknown = "its log has the cause"
+	if answer == "" { // an older agent
+		return unknown
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
+	defer cancel()
+	res, err := r.get(ctx, recordingRequest(r.source, wire.Period{}).sub("cut").with("answer", answer))
+	if err != nil {
+		return unknown
+	}
+	defer res.Body.Close()
+
+	var cut struct{ Cause string }
+	_ = json.NewDecoder(res.Body).Decode(&cut) // or it stays empty
+	return cmp.Or(cut.Cause, unknown)
 }
 
 // get sends a request that only ctx limits.
@@ -112,15 +136,16 @@ func (r *Recording) get(ctx context.Context, req request) (*http.Response, error
 // Clip is an MP4 that an agent sends.
 type Clip struct {
 	// Covers is empty with NoWait and an agent of data format 3.
-	Covers wire.Coverage
-	body   io.ReadCloser
+	Covers     wire.Coverage
+	body       io.ReadCloser
+	causeOfCut func() string
 }
 
 // Read returns an ErrUnavailable if the agent stops before the end.
 func (c *Clip) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
 	if err == io.ErrUnexpectedEOF {
-		err = wire.Errorf(wire.CodeUnavailable, "the recording is incomplete, because the agent stopped sending it: its log has the cause")
+		err = wire.Errorf(wire.CodeUnavailable, "the recording is incomplete, because the agent stopped sending it: %s", c.causeOfCut())
 	}
 	return n, err
 }

@@ -153,6 +153,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/recordings/:source/ranges", path: "/v1/recordings/cam-1/ranges"},
 		{method: "GET", route: "/v1/recordings/:source/frames", path: "/v1/recordings/cam-1/frames?from=-5m"},
 		{method: "GET", route: "/v1/recordings/:source/results", path: "/v1/recordings/cam-1/results?from=-5m"},
+		{method: "GET", route: "/v1/recordings/:source/cut", path: "/v1/recordings/cam-1/cut?answer=A"},
 		{method: "GET", route: "/v1/recordings/:source/marks", path: "/v1/recordings/cam-1/marks?from=-5m&to=now"},
 		{method: "GET", route: "/v1/unstored", path: "/v1/unstored", status: 200},
 		{method: "DELETE", route: "/v1/unstored", path: "/v1/unstored?source=cam-9", status: 200},

@@ -89,7 +89,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	tokens.grant("writer", "sources=cam-*,lobby groups=mine")
 	for path, want := range map[string]int{
 		"/v1/recordings/vault?from=-1m": 403, "/v1/recordings/vault/ranges": 403, "/v1/recordings/vault/frames?from=-1m": 403,
-		"/v1/recordings/vault/results": 403, "/v1/recordings/vault/marks?from=-1m&to=now": 403,
+		"/v1/recordings/vault/results": 403, "/v1/recordings/vault/cut?answer=A": 403, "/v1/recordings/vault/marks?from=-1m&to=now": 403,
 		"/v1/status?brief": 200, "/v1/status?brief=false": 403,
 		"/v1/sources?prefix=cam-": 200, "/v1/sources?prefix=cam": 403, "/v1/sources?prefix=lobby": 403,
 		"/v1/ingest?source=cam-1": 200, "/v1/ingest?source=&source=cam-1": 403, "/v1/newest?source=cam-1&source=vault": 403,

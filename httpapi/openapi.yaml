@@ -1436,6 +1436,7 @@ paths:
         '200':
           description: a fragmented MP4
           headers: &recordingHeaders
+            X-Framedb-Answer: {description: 'the ID by which `/cut` says why the answer was cut off', schema: {type: string}}
             X-Framedb-Covers: {description: 'JSON with the true `from` and `to`, the first 50 `gaps`, the number of `more_gaps`, `pending` and `unreachable`', schema: {type: string}}
             X-Framedb-Unreachable: {description: 'the persistent instances that did not answer, separated by commas', schema: {type: string}}
           content: {video/mp4: {schema: {type: string, contentMediaType: video/mp4}}}
@@ -1493,6 +1494,18 @@ paths:
       - {name: label, in: query, description: only the results whose meta or one of whose boxes has this label, schema: {type: string}}
       responses:
         '200': {description: the results, content: {application/x-ndjson: {schema: {type: string}}}}
+        default: *failure
+  /v1/recordings/{source}/cut:
+    parameters: *sourcePath
+    get:
+      operationId: getRecordingCut
+      tags: [recordings]
+      summary: Say why an answer with a recording was cut off
+      description: Ask the agent that has sent the answer. It remembers its last 256 causes. For any other answer, `cause` is empty.
+      parameters:
+      - {name: answer, in: query, required: true, description: the header X-Framedb-Answer of that answer, schema: {type: string}}
+      responses:
+        '200': {description: the cause, content: {application/json: {schema: {type: object, required: [cause], properties: {cause: {type: string}}}}}}
         default: *failure
   /v1/recordings/{source}/marks:
     parameters: *sourcePath

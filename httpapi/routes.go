@@ -147,6 +147,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/recordings/:source/ranges", s.recorded.Ranges).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/frames", s.recorded.Frames).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/results", s.recorded.Results).Narrow(web.SourceInPath),
+		web.Reader.Get("/v1/recordings/:source/cut", s.recorded.Cut).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/recordings/:source/marks", s.recorded.Marks).Narrow(web.SourceInPath),
 		web.Reader.Get("/v1/unstored", s.recorded.Unstored).ForAgents(),
 		web.Admin.Delete("/v1/unstored", s.recorded.DiscardUnstored),

@@ -9,6 +9,10 @@ const HeaderUnreachable = "X-Framedb-Unreachable"
 // HeaderCovers carries the [Coverage] of a recording's video or frames, as JSON.
 const HeaderCovers = "X-Framedb-Covers"
 
+// HeaderAnswer carries the ID of an answer with a recording. If the agent cuts the answer off, it
+// tells the cause at /v1/recordings/SOURCE/cut?answer=ID.
+const HeaderAnswer = "X-Framedb-Answer"
+
 // Coverage says what an answer with a recording's video or frames holds.
 type Coverage struct {
 	// Period is the true start and end. A copied video begins at a keyframe before the period

@@ -16,7 +16,7 @@ export function setToken(token) {
 	if (token) sessionStorage.setItem(tokenKey, token); else sessionStorage.removeItem(tokenKey);
 }
 
-// Failure is a failed request. Its status is 0 if no complete response arrived.
+// Failure is a failed request. Its status is 0 if no complete response arrived. It then has the headers that did.
 export class Failure extends Error {
 	constructor(status, body) {
 		super(sentence(body.message ?? 'The agent does not answer.'));
@@ -55,7 +55,7 @@ export async function send(url, { as = 'json', headers = {}, signal, timeout = h
 	} catch {
 		signal?.throwIfAborted();
 		connectionEvents.lost();
-		throw new Failure(0, {});
+		throw Object.assign(new Failure(0, {}), { headers: response?.headers });
 	} finally {
 		clearTimeout(timer);
 		signal?.removeEventListener('abort', abort);

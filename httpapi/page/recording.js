@@ -67,6 +67,12 @@ export function recording(id, signal) {
 		line.showUntil(Date.parse(newest[0].to) + minute);
 		form.hidden = false;
 	}
+	// explainCut throws a failure again, with the agent's reason if that has cut its answer off.
+	async function explainCut(failure) {
+		const answer = failure.headers?.get('X-Framedb-Answer');
+		const cut = answer && await get(`${route}/cut?${new URLSearchParams({ answer })}`, { signal }).catch(() => null);
+		throw cut?.cause ? new Error(`This period cannot become a video: ${cut.cause}`) : failure;
+	}
 	async function play(requestSignal, start = from.value, end = to.value) {
 		const period = { from: new Date(start).toISOString(), to: new Date(end).toISOString() };
 		const query = new URLSearchParams(period);
@@ -79,7 +85,7 @@ export function recording(id, signal) {
 			about.replaceChildren(h('p', `This period has ${bytes(found.bytes)}, and the page plays up to ${bytes(maxBytes)}. Choose a shorter one, or get it in a shell.`), equivalent);
 			return;
 		}
-		const { body: clip, headers } = await send(`${route}?${query}`, { as: 'blob', signal: requestSignal });
+		const { body: clip, headers } = await send(`${route}?${query}`, { as: 'blob', signal: requestSignal }).catch(explainCut);
 		const covers = JSON.parse(headers.get('X-Framedb-Covers'));
 		await playback.load(line.stage(), covers, requestSignal);
 		URL.revokeObjectURL(video.src);

@@ -42,7 +42,6 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	b.waitUntil("results are marked", "visible('.track .marks').length")
 	b.eval("Object.assign(document.querySelector('[name=span]'), { selectedIndex: 0 }).dispatchEvent(new Event('change'))")
 	b.waitUntil("ten minutes are shown", "visible('.track .marks')[0].getBoundingClientRect().width > 50")
-	setHeight(380)
-	b.eval("visible('.track')[0].scrollIntoView({ block: 'center' })")
+	setHeight(880)
 	b.screenshot("timeline")
 }

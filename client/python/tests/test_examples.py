@@ -121,12 +121,14 @@ def test_example_recorder_and_opencv_get_jpegs_of_raw_pixels(
     agent: Agent, db: framedb.FrameDB, source: str, tmp_path: Path
 ) -> None:
     picture = np.full((36, 64, 3), 80, np.uint8)
-    with running("recorder.py", source, str(tmp_path)):
-        eventually(lambda: has_joined(db, "recorder", source), "the program does not consume")
+
+    def is_saved() -> bool:
         db.put(source, picture, format="bgr24")
-        eventually(lambda: any(p.stat().st_size for p in tmp_path.iterdir()), "the frame is missing")
-    (file,) = tmp_path.iterdir()
-    assert np.array_equal(cv2.imread(str(file)), picture)
+        return len(list(tmp_path.iterdir())) > 1  # so the first file is whole
+
+    with running("recorder.py", source, str(tmp_path)):
+        eventually(is_saved, "no frame is saved")
+    assert np.array_equal(cv2.imread(str(min(tmp_path.iterdir()))), picture)
 
     found, shown = cv2.VideoCapture(f"http://{agent.addr}/v1/consume?source={source}&last=1&count=1").read()
     assert found

@@ -145,3 +145,19 @@ def test_period_reads_local_times() -> None:
     ]:
         with pytest.raises(framedb.InvalidArgumentError, match=reason):
             period_query(wrong, None)
+
+
+def test_recording_says_why_a_clip_is_cut_off(recorder: Agent, recorded: framedb.FrameDB) -> None:
+    db, archive, start = recorded, recorded.objects("archive"), int(time.time()) - 100
+    db.map("yard")
+    recorder.run("ingestion", "set", "yard", "--record", "archive")
+    eventually(lambda: has_joined(db, "recording-yard"), "nothing records")
+    for second in (0, 1, 30, 31, 60):
+        db.put("yard", np.zeros((32, 32, 3), np.uint8), time=start + second)
+
+    db.recording("yard").mp4(start, start + 31).close()  # waits for the second segment
+    key = sorted(o.key for o in archive.list("") if "/yard/" in o.key)[1]
+    archive.put(key, b"damaged", meta=archive.stat(key).meta)
+
+    with pytest.raises(framedb.UnavailableError, match="stopped sending it: segment"):
+        b"".join(db.recording("yard").mp4(start, start + 31))

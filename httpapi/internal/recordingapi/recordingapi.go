@@ -51,6 +51,7 @@ const (
 type Service struct {
 	cfg                               Config
 	searches, videos, copies, waiting *web.Budget
+	cuts                              cutList
 }
 
 // New returns a Service; it starts nothing.

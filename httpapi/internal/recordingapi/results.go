@@ -38,7 +38,7 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 
 		switch {
 		case err != nil && out.Begun():
-			s.abort(ctx, r, err)
+			s.abort(ctx, c, r, err)
 		case err == nil && !out.Begun():
 			begin(c, r.source, &covers, as)
 		}

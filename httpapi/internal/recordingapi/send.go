@@ -2,6 +2,7 @@ package recordingapi
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -109,19 +110,14 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	reader := recording.Reader{Store: s.cfg.Objects.Store, FFmpeg: s.cfg.FFmpeg, Starts: func(at time.Time) { covers.From = at.UTC() }}
 	switch err = as.write(ctx, &reader, out, found.Segments, r.period); {
 	case err != nil && out.Begun():
-		s.abort(ctx, r, err)
+		s.abort(ctx, c, r, err)
 	case errors.Is(err, video.ErrNoFFmpeg):
 		err = wire.Errorf(wire.CodeConflict, "node %s: %v", s.cfg.Node, err)
+	case wire.CodeOf(err) == wire.CodeInternal && ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded):
+		s.cfg.Logger.Warn("a recording cannot be read", "source", r.source, "err", err)
+		err = wire.Errorf(wire.CodeInternal, "the recording cannot be read: %v", err)
 	}
 	return web.Reply{Written: true}, err
-}
-
-// abort closes the connection. The response has no length, so a regular end would pass for the whole period.
-func (s *Service) abort(ctx context.Context, r request, err error) {
-	if ctx.Err() == nil {
-		s.cfg.Logger.Warn("a recording was not sent to its end", "source", r.source, "err", err)
-	}
-	panic(http.ErrAbortHandler)
 }
 
 func coverageOf(r *wire.Recording) wire.Coverage {
@@ -145,6 +141,7 @@ func begin(c *gin.Context, source wire.SourceID, covers *wire.Coverage, as answe
 	name := strings.ReplaceAll(string(source), ":", "-") + covers.From.UTC().Format("-20060102-150405")
 	c.Header("Content-Disposition", fmt.Sprintf(`inline; filename="%s%s"`, name, as.extension))
 	c.Header("Cache-Control", "no-store")
+	c.Header(wire.HeaderAnswer, rand.Text())
 	text, _ := json.Marshal(covers) // cannot fail: its times are those of keys
 	c.Header(wire.HeaderCovers, string(text))
 	var missing []string

@@ -227,8 +227,8 @@ func TestFramesAreRecordedByAGroup(t *testing.T) {
 	check(t, err)
 	_, err = store.Put(t.Context(), info.Key, bytes.NewReader([]byte("damaged")), objects.PutOptions{User: info.User})
 	check(t, err)
-	if err := fx.client.RecordingMP4(t.Context(), "gate", wire.Period{From: start}, io.Discard); err == nil {
-		t.Error("a video with a damaged segment is sent without an error")
+	if err := fx.client.RecordingMP4(t.Context(), "gate", wire.Period{From: start}, io.Discard); !strings.Contains(fmt.Sprint(err), string(info.Key)) {
+		t.Errorf("got %v for a video with a damaged segment, want an error that names it", err)
 	}
 
 	fx.must("ingestion delete gate")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import http.client
 import json
 import math
@@ -13,7 +14,7 @@ from typing import Any, Generic, TypeAlias, TypeVar
 from urllib.parse import urlencode
 
 from ._client import Client, path
-from ._errors import ConflictError, UnavailableError
+from ._errors import ConflictError, Error, UnavailableError
 from ._frame import FrameData, parse_time
 from ._http import Agent
 from ._period import When, period_query
@@ -23,6 +24,7 @@ S = TypeVar("S", bound="_Answer[Any]")
 Item = TypeVar("Item", bound="RecordedFrame | RecordedResult")
 _Opened: TypeAlias = tuple[http.client.HTTPConnection, http.client.HTTPResponse]
 
+_CUT_TIMEOUT = 5  # seconds
 _RESUME_OVERLAP = 20  # seconds: items are not strictly in the order of their times, because segments overlap
 _RESULTS_CHUNK = 16 << 10
 _CHUNK_SIZE = 1 << 20
@@ -86,8 +88,15 @@ class _Answer(Generic[T]):
     pending: tuple[float, float] | None
     """The part of the period whose frames the source has sent, but the recording does not have yet."""
 
-    def __init__(self, source: str, connection: http.client.HTTPConnection, response: http.client.HTTPResponse) -> None:
+    def __init__(
+        self,
+        source: str,
+        connection: http.client.HTTPConnection,
+        response: http.client.HTTPResponse,
+        cause_of_cut: Callable[[str], str],
+    ) -> None:
         self._source, self._connection, self._response = source, connection, response
+        self._cause_of_cut = cause_of_cut
         self._ended = self._closed = False
         if "X-Framedb-Covers" not in response.headers:
             self.close()
@@ -108,7 +117,8 @@ class _Answer(Generic[T]):
             data = self._response.read(n)
         except (OSError, http.client.HTTPException) as e:
             self.close()
-            raise UnavailableError(f"the recording is incomplete, because the agent stopped sending it: {e!r}") from e
+            cause = self._cause_of_cut(self._response.headers.get("X-Framedb-Answer", "")) or repr(e)
+            raise UnavailableError(f"the recording is incomplete, because the agent stopped sending it: {cause}") from e
         if len(data) < n:
             self._ended = True
             self.close()
@@ -180,9 +190,10 @@ class _Resumable(_Answer[Item]):
         source: str,
         connection: http.client.HTTPConnection,
         response: http.client.HTTPResponse,
+        cause_of_cut: Callable[[str], str],
         reopen: Callable[[dict[str, str]], _Opened],
     ) -> None:
-        super().__init__(source, connection, response)
+        super().__init__(source, connection, response, cause_of_cut)
         self._reopen, self._position = reopen, _Position()
         self._unread = bytearray()  # of the current response
 
@@ -264,7 +275,7 @@ class Recording:
 
         It waits until `end` is recorded, for at most a minute after it. `end` may be ten minutes ahead.
         """
-        return Clip(self._source, *self._open("", period_query(start, end)))
+        return Clip(self._source, *self._open("", period_query(start, end)), self._cause_of_cut)
 
     def frames(self, start: When, end: When, fps: float | None = None, size: str | None = None) -> RecordedFrames:
         """Return the frames of a period, at most `fps` a second and scaled to a `size` such as "640x360".
@@ -272,7 +283,8 @@ class Recording:
         It waits like `mp4`. Recorded frames keep their bytes and meta, and a camera's video is decoded into JPEGs.
         """
         query = {**period_query(start, end), "fps": str(fps or 0), "size": size or ""}
-        return RecordedFrames(self._source, *self._open("/frames", query), partial(self._reopen, "/frames", query))
+        reopen = partial(self._reopen, "/frames", query)
+        return RecordedFrames(self._source, *self._open("/frames", query), self._cause_of_cut, reopen)
 
     def results(self, start: When = None, end: When = None, label: str | None = None) -> RecordedResults:
         """Return what a stage has forwarded in a period. The source must be the stage's, such as "detector.gate".
@@ -281,7 +293,21 @@ class Recording:
         recorded, for at most 20 s after it. A period in which the stage did not work is a gap, and not an error.
         """
         query = {**period_query(start, end), "label": "" if label is None else str(label)}
-        return RecordedResults(self._source, *self._open("/results", query), partial(self._reopen, "/results", query))
+        reopen = partial(self._reopen, "/results", query)
+        return RecordedResults(self._source, *self._open("/results", query), self._cause_of_cut, reopen)
+
+    def _cause_of_cut(self, answer: str) -> str:
+        """Return why the agent has stopped sending an answer, or "" if it does not say."""
+        if not answer:  # an older agent
+            return ""
+
+        target = f"{self._path}/cut?{urlencode({'answer': answer})}"
+        try:
+            connection, response = self._client.current().open("GET", target, None, {}, _CUT_TIMEOUT)
+            with contextlib.closing(connection):
+                return str(json.load(response)["cause"])
+        except (Error, OSError, http.client.HTTPException, ValueError):  # the agent may be gone
+            return ""
 
     def _reopen(self, route: str, query: dict[str, str], period: dict[str, str]) -> _Opened:
         return self._open(route, {**query, **period, "wait": "false"})
