@@ -31,6 +31,12 @@ func (s *session) noteRecording(ctx context.Context, in *wire.Ingestion) {
 	if len(source.Routes) > 0 {
 		remedy = fmt.Sprintf("framedb source metadata %s --node-tag %s --groups", in.Source, source.Routes[0].NodeTag)
 	}
+	if byGroup && len(source.Routes) > 0 && source.Routes[0].Stage != nil {
+		stage := source.Routes[0].Stage
+		s.note("warning: this stores the pictures of %s again. To record only the results, run framedb recording stop %s, then framedb recording start --stage %s --to %s",
+			stage.Origin, in.Source, stage.Group, in.Record.Instance)
+	}
+
 	switch {
 	case err != nil && !errors.Is(err, wire.ErrNotFound): // the settings are stored anyway
 	case in.Target != "" && (hasGroups || byGroup):

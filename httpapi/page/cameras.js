@@ -101,6 +101,19 @@ const removeCamera = (id) => runAction({
 	},
 });
 
+// recordingForm returns the text and the fields of a form that starts a recording.
+async function recordingForm(text, hours) {
+	const instances = await retry(() => get('v1/storage'));
+	const sets = new Set(instances.map((p) => p.bodies?.set).filter(Boolean));
+	return {
+		text: instances.length ? text : 'A recording needs a bucket. Create one first: framedb bucket create archive',
+		fields: [
+			{ name: 'to', label: 'Bucket', options: [...sets, ...instances.map((p) => p.framedb_id)] },
+			{ name: 'hours', label: 'Hours to keep', type: 'number', min: 1, max: 1e6, value: hours, required: true },
+		],
+	};
+}
+
 // recordOtherStream records another stream of a camera than the decoded one, and returns the camera.
 async function recordOtherStream(id, v) {
 	const settings = { record: v.to, record_keep_ms: v.hours * hour, record_url: v.recordURL };
@@ -108,18 +121,12 @@ async function recordOtherStream(id, v) {
 }
 
 async function startRecording(id, hasCamera) {
-	const instances = await retry(() => get('v1/storage'));
-	const sets = new Set(instances.map((p) => p.bodies?.set).filter(Boolean));
+	const { text, fields } = await recordingForm('Its other settings stay.', 24);
+	if (hasCamera) fields.push({ ...recordURLField, hint: 'Such as the main stream. Empty: the decoded stream' });
 
 	let camera;
 	runAction({
-		title: `Record ${id}`,
-		text: instances.length ? 'Its other settings stay.' : 'A recording needs a bucket. Create one first: framedb bucket create archive',
-		fields: [
-			{ name: 'to', label: 'Bucket', options: [...sets, ...instances.map((p) => p.framedb_id)] },
-			{ name: 'hours', label: 'Hours to keep', type: 'number', min: 1, max: 1e6, value: 24, required: true },
-			hasCamera && { ...recordURLField, hint: 'Such as the main stream. Empty: the decoded stream' },
-		].filter(Boolean),
+		title: `Record ${id}`, text, fields,
 		line: (v) => (v.recordURL
 			? `framedb camera update ${shell(id)} --record ${v.to ?? 'INSTANCE'} --record-keep ${+v.hours}h --record-url ${shell(masked(v.recordURL))}`
 			: `framedb recording start ${shell(id)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`),
@@ -141,8 +148,36 @@ const stopRecording = (id) => runAction({
 	success: () => `${id} is not recorded any more.`,
 });
 
-// cameraButtons are the actions for a source with these ingestion settings.
-export const cameraButtons = (id, settings = {}) => h('div.camera-actions',
+async function startResults(stage) {
+	runAction({
+		title: `Record the results of ${stage}`,
+		...await recordingForm('This covers all sources of the stage. It stores no pictures: record the camera for those.', 30 * 24),
+		line: (v) => `framedb recording start --stage ${shell(stage)} --to ${v.to ?? 'INSTANCE'} --keep ${+v.hours}h`,
+		confirm: 'Start the recording',
+		done: (v) => change('POST', 'v1/recorded-stages', { stage, instance: v.to, keep_ms: v.hours * hour }),
+		success: (v) => `The results of ${stage} are recorded in ${v.to}.`,
+	});
+}
+
+const stopResults = (stage) => runAction({
+	title: `Stop recording the results of ${stage}?`,
+	text: 'This covers all sources of the stage. What is stored stays until it expires.',
+	line: () => `framedb recording stop --stage ${shell(stage)}`,
+	confirm: 'Stop the recording', danger: true,
+	done: () => change('DELETE', `v1/recorded-stages/${path(stage)}`),
+	success: () => `The results of ${stage} are not recorded any more.`,
+});
+
+// A stage's pictures are those of its camera, so its button records the results.
+function recordButton(id, settings, stage) {
+	if (settings.record) return button('Stop recording', () => stopRecording(id), { needs: 'admin' });
+	if (!stage) return button('Record', () => startRecording(id, !!settings.camera), { needs: 'admin' });
+	if (stage.isRecorded) return button('Stop recording results', () => stopResults(stage.name), { needs: 'admin' });
+	return button('Record results', () => startResults(stage.name), { needs: 'admin' });
+}
+
+// cameraButtons are the actions for a source with these ingestion settings. stage is the one that forwards to it, if any.
+export const cameraButtons = (id, settings = {}, stage = null) => h('div.camera-actions',
 	settings.camera && button('Correct', () => correctCamera(id, settings), { needs: 'admin' }),
-	settings.record ? button('Stop recording', () => stopRecording(id), { needs: 'admin' }) : button('Record', () => startRecording(id, !!settings.camera), { needs: 'admin' }),
+	recordButton(id, settings, stage),
 	settings.camera && button('Remove', () => removeCamera(id), { kind: 'quiet danger', needs: 'admin' }));

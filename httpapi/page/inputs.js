@@ -2,11 +2,13 @@
 import { facts, h, icon, state } from './dom.js';
 import { get } from './api.js';
 import { cameraButtons } from './cameras.js';
+import { mappingsOf } from './live.js';
 import { count, number, rate, sentence } from './format.js';
 
 let cameras = new Map(); // by source
 let settings = new Map(); // by source
 let refused = [];
+let recordedStages = new Set();
 
 // refreshInputs asks all agents about one source, or about all. A camera that none of them reports is down.
 export async function refreshInputs(signal, id = '') {
@@ -15,8 +17,15 @@ export async function refreshInputs(signal, id = '') {
 	for (const i of now.inputs) if (i.camera) cameras.set(i.source_id, { ...i.camera, trouble: i.trouble });
 	settings = new Map(ingestions.map((i) => [i.source_id, i]));
 	refused = now.refused_senders;
+	if (stageOf(id)) recordedStages = new Set((await get('v1/recorded-stages', { signal })).map((r) => r.stage));
 }
-export const inputsOf = (id) => ({ camera: cameras.get(id), settings: settings.get(id), refused: refused.filter((r) => r.source_id === id) });
+
+function stageOf(id) {
+	const name = mappingsOf(id)[0]?.stage?.group;
+	return name && { name, isRecorded: recordedStages.has(name) };
+}
+
+export const inputsOf = (id) => ({ camera: cameras.get(id), settings: settings.get(id), stage: stageOf(id), refused: refused.filter((r) => r.source_id === id) });
 
 // inputProblem says in a few words why a source's frames do not arrive, or is ''.
 export function inputProblem(id) {
@@ -38,12 +47,12 @@ export function inputLines(id) {
 
 // inputPanels describe the camera and the refused senders of one source.
 export function inputPanels(id) {
-	const { camera: c, settings, refused } = inputsOf(id);
+	const { camera: c, settings, stage, refused } = inputsOf(id);
 	return [
 		c && h('div.panel.pad.input', h('div.line', h('h2', 'Camera'), cameraState(c)), c.trouble && h('p', sentence(c.trouble)),
 			facts([['Address', c.url], c.size && ['Resolution', c.size.replace('x', ' × ')], settings?.record && ['Recorded in', settings.record.instance],
 				...(c.node ? [['Runs on', c.node], ['Decodes', `${rate(c.fps)} fps`], ['Dropped', count(c.dropped, 'frame')], ['Restarts', number(c.restarts)]] : [])])),
-		cameraButtons(id, settings),
+		cameraButtons(id, settings, stage),
 		refused.map((r) => h('div.panel.pad.input', h('div.line', h('h2', 'Sender'), state('wrong', 'frames are refused')), h('p', sentence(r.reason)),
 			facts([['From', r.sender], ['At', r.node], ['Refused', count(r.frames, 'frame')]]))),
 	];

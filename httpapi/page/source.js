@@ -106,6 +106,7 @@ export function source(id, tag, keys) {
 	const followLive = () => unknown.hidden && selected === null && (motion.playing || !picture.frame) && drawFrame();
 	poll(5000, () => refreshGroups([id], signal));
 	if (!isNarrow()) poll(5000, async () => {
+		if (!s) await refresh([id], signal); // the buttons depend on its mapping
 		await refreshInputs(signal, id);
 		replaceIfChanged(inputs, JSON.stringify(inputsOf(id)), () => inputPanels(id));
 	});

@@ -3,6 +3,7 @@ package pagetest
 import (
 	"fmt"
 	"image"
+	"net/http"
 	"testing"
 	"time"
 
@@ -58,4 +59,25 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 
 	b.checkLayout("timeline-narrow", narrowWidth, narrowHeight)
 	b.checkLayout("timeline-wide", wideWidth, wideHeight)
+}
+
+func TestRecordOnAStageRecordsItsResults(t *testing.T) {
+	t.Parallel()
+	n := start(t)
+	n.cameras("gate")
+	n.mustRequest("POST", "v1/storage", "application/json", `{"framedb_id":"archive","node_tag":"node-1"}`)
+	n.consume(client.Consume{Sources: []string{"gate"}, Group: "detector", Forward: true})
+	n.waitFor("v1/sources/detector.gate")
+
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/sources/detector.gate")
+	b.click("Record results")
+	b.click("Start the recording")
+	b.click("Stop recording results")
+	if status, _ := n.request("GET", "v1/ingestions/detector.gate", http.Header{}, ""); status != http.StatusNotFound {
+		t.Errorf("got the status %d for the stage's ingestion settings, want none that record its pictures", status)
+	}
+
+	b.click("Stop the recording")
+	b.waitForText(".camera-actions button", "Record results")
 }
