@@ -18,9 +18,12 @@ const formatTime = (text) => local(Date.parse(text)).replace('T', ' ');
 const seconds = (period) => (Date.parse(period.to) - Date.parse(period.from)) / 1000;
 const unreachableHint = (found) => found.unreachable && h('p.hint', `${found.unreachable.join(', ')} did not answer, and may hold more.`);
 
-export function recording(id, signal) {
+// recording returns the parts of the view. The player takes the place of the live picture, and bar belongs below it.
+// onChange is called when the player appears or goes.
+export function recording(id, signal, onChange) {
 	const route = `v1/recordings/${path(id)}`;
-	const [ranges, about, errorText] = [h('div'), h('div'), h('p.trouble', { role: 'alert' })];
+	const [ranges, about] = [h('div'), h('div')];
+	const [errorText, listError] = [h('p.trouble', { role: 'alert' }), h('p.trouble', { role: 'alert' })];
 	const field = (name) => h('input', { name, type: 'datetime-local', step: 1, required: true });
 	const [from, to] = [field('from'), field('to')];
 	const video = h('video', { controls: true, hidden: true, 'aria-label': `Recording of ${id}`, onerror() {
@@ -38,18 +41,30 @@ export function recording(id, signal) {
 	signal.addEventListener('abort', () => URL.revokeObjectURL(video.src));
 
 	// attempt runs f in place of the one before, and shows its error.
-	async function attempt(f) {
+	async function attempt(f, trouble = errorText) {
 		request?.abort();
 		request = new AbortController();
 		const requestSignal = AbortSignal.any([signal, request.signal]);
 		errorText.replaceChildren();
+		listError.replaceChildren();
 		try {
 			await f(requestSignal);
 		} catch (failure) {
 			if (requestSignal.aborted) return;
-			about.replaceChildren();
-			errorText.replaceChildren(icon('wrong'), failure.message);
+			stop();
+			trouble.replaceChildren(icon('wrong'), failure.message);
+			trouble.scrollIntoView({ block: 'nearest' });
 		}
+	}
+	// stop gives the place back to the live picture.
+	function stop() {
+		request?.abort();
+		video.pause();
+		video.hidden = true;
+		about.replaceChildren();
+		errorText.replaceChildren();
+		line.point(null);
+		onChange();
 	}
 	// choose selects the last minute of a range.
 	function choose(range) {
@@ -78,10 +93,10 @@ export function recording(id, signal) {
 		const query = new URLSearchParams(period);
 		const equivalent = command(`framedb recording get ${shell(id)} --from ${period.from} --to ${period.to} clip.mp4`);
 		video.pause();
-		video.hidden = true;
 		about.replaceChildren(h('p.hint', 'Loading the video…'));
 		const found = await get(`${route}/ranges?${query}`, { signal: requestSignal });
 		if (found.bytes > maxBytes) {
+			stop();
 			about.replaceChildren(h('p', `This period has ${bytes(found.bytes)}, and the page plays up to ${bytes(maxBytes)}. Choose a shorter one, or get it in a shell.`), equivalent);
 			return;
 		}
@@ -92,9 +107,16 @@ export function recording(id, signal) {
 		Object.assign(video, { src: URL.createObjectURL(clip), muted: true, hidden: false });
 		playback.rotation = found.ranges[0].kind === 'video' ? mappingsOf(id)[0]?.rotate : 0;
 		playback.follow();
+		onChange();
 		video.play().catch(() => {}); // its controls and its error event remain
 		about.replaceChildren(...flat([unreachableHint(covers), found.gaps.length > 0 && h('p.hint', `The video skips ${count(found.gaps.length, 'gap')}, the first at ${formatTime(found.gaps[0].from)}.`),
 			h('p', h('a', { href: video.src, download: `${id}.mp4` }, 'Save the video')), equivalent]));
 	}
-	return h('section.recording', h('h2', 'Recording'), line.el, errorText, h('div.player', video), about, button('List the recorded ranges', () => attempt(list)), ranges, form);
+	return {
+		player: h('div.player', video),
+		bar: h('div.recording', line.el, errorText, about),
+		list: h('section.recording', h('h2', 'Recording'), button('List the recorded ranges', () => attempt(list, listError)), listError, ranges, form),
+		isShown: () => !video.hidden,
+		stop,
+	};
 }

@@ -32,11 +32,13 @@ export function source(id, tag, keys) {
 		total = more.total;
 		return more.frames;
 	};
-	const live = button('Live', () => { stepCount++; selected = null; draw(); pollNow(); if (s) retry(drawFrame, signal); });
+	const recorded = recording(id, signal, draw);
+	const live = button('Live', () => { stepCount++; selected = null; recorded.stop(); pollNow(); if (s) retry(drawFrame, signal); });
 	async function select(i) {
 		if (!frames.length) return;
 		const move = ++stepCount;
 		selected ??= 0;
+		if (recorded.isShown()) recorded.stop();
 		for (let more = true; more && i >= frames.length && frames.length < total;) {
 			const names = new Set(frames.map((f) => f.frame));
 			const older = (await retry(() => list(frames.length))).filter((f) => !names.has(f.frame));
@@ -68,9 +70,12 @@ export function source(id, tag, keys) {
 		const age = selected === null ? s.age : frame.at && agentTime() - Date.parse(frame.at) / 1000;
 		caption.replaceChildren(...flat([n && h('b', `Frame ${number(+n)}`), age != null && h('span', `${time(Math.max(0.1, age))} old`),
 			frame && h('span', bytes(Math.max(0, ...Object.values(frame.sizes)))), frame?.count > 0 && h('span', `reference count ${number(frame.count)}`)]));
-		drawMeta(meta, selected === null ? s : frame);
-		live.className = `button live ${selected === null && !s.silent && !s.ended ? 'on' : ''}`;
-		live.setAttribute('aria-pressed', String(selected === null));
+		if (recorded.isShown()) caption.replaceChildren(h('b', 'Recording'));
+		drawMeta(meta, recorded.isShown() ? {} : selected === null ? s : frame);
+
+		const isLive = selected === null && !recorded.isShown();
+		live.className = `button live ${isLive && !s.silent && !s.ended ? 'on' : ''}`;
+		live.setAttribute('aria-pressed', String(isLive));
 		for (const b of strip.children) setCurrent(b, selected !== null && b.index <= selected && selected < b.index + b.stride);
 	}
 	// The strip shows every frame while there are few, else one of each second.
@@ -103,7 +108,7 @@ export function source(id, tag, keys) {
 		frames = newest;
 		drawStrip();
 	};
-	const followLive = () => unknown.hidden && selected === null && (motion.playing || !picture.frame) && drawFrame();
+	const followLive = () => unknown.hidden && selected === null && !recorded.isShown() && (motion.playing || !picture.frame) && drawFrame();
 	poll(5000, () => refreshGroups([id], signal));
 	if (!isNarrow()) poll(5000, async () => {
 		if (!s) await refresh([id], signal); // the buttons depend on its mapping
@@ -114,7 +119,9 @@ export function source(id, tag, keys) {
 		await refresh([id], signal);
 		const found = mappingsOf(id).find((m) => !tag || m.node_tag === tag);
 		unknown.hidden = Boolean(found);
-		unmap.hidden = where.hidden = body.hidden = !found;
+		unmap.hidden = where.hidden = !found;
+		body.hidden = false;
+		body.classList.toggle('unmapped', !found); // its recording remains
 		if (!found) return;
 		unmap.hidden = Boolean(found.stage); // it follows its parent
 		const first = !s;
@@ -127,11 +134,11 @@ export function source(id, tag, keys) {
 		rateChart.draw();
 	});
 	const body = h('div.one', { hidden: true },
-		h('figure.viewer', h('div.screen', mainImage, reason),
+		h('figure.viewer', h('div.screen', mainImage, reason), recorded.player,
 			h('figcaption', button('', () => step(-1), { sign: 'left', label: 'One frame back', kind: 'step' }), button('', () => step(1), { sign: 'right', label: 'One frame forward', kind: 'step' }), caption, live),
-			strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1)))), meta),
+			recorded.bar, strip, h('p.hint', [['←', '→', 'a frame'], ['Page Up', 'Page Down', 'a second'], ['End', 'live']].map((line) => h('span', line.slice(0, -1).map((key) => h('kbd', key)), line.at(-1)))), meta),
 		h('aside', inputs, side, h('h2', 'Take frames out'), command(`framedb consume ${shell(id)} --jpeg | ffplay -f mjpeg -`), command(`framedb consume ${shell(id)} --jpeg --last 1 --count 1 > now.jpg`)));
-	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body, recording(id, signal)];
+	return [h('nav.crumbs', { 'aria-label': 'Where you are' }, h('a', { href: '#/sources' }, 'Sources')), head(id, where, unmap), unknown, body, recorded.list];
 }
 
 // drawMeta names the frame, because the live picture may be newer.

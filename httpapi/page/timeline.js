@@ -11,6 +11,7 @@ const units = 1000; // of the chart's width
 const snap = 6; // pixels around a mark in which a click means that mark
 const lead = 1000; // milliseconds that are played before a mark
 const clipLength = 60e3;
+const visitPause = 10e3; // milliseconds without a result that end a visit
 
 export const periodQuery = (from, to) => new URLSearchParams({ from: new Date(from).toISOString(), to: new Date(to).toISOString() });
 
@@ -62,6 +63,12 @@ export function timeline(id, play) {
 	const labels = () => new Map(Object.entries(shown.marks?.labels ?? {}));
 	const times = () => (label.value ? labels().get(label.value) : shown.marks?.all) ?? [];
 
+	// visits returns the first result of each visit. Marks are thinned out, so those of one visit can be two units apart.
+	function visits() {
+		const pause = Math.max(visitPause, (2 * (shown.to - shown.from)) / units);
+		return times().filter((t, i, all) => i === 0 || t - all[i - 1] > pause);
+	}
+
 	function draw() {
 		// The chosen label stays, also in a period without it.
 		const names = [...new Set([...labels().keys(), label.value])].filter(Boolean).sort(byName);
@@ -97,7 +104,7 @@ export function timeline(id, play) {
 	});
 
 	function playResult(t) {
-		if (t) playAt(t, lead); else answer.textContent = 'This period has no further result.';
+		if (t) playAt(t, lead); else answer.textContent = 'This period has no further visit.';
 	}
 
 	// showUntil moves the period's end. A time near the present follows it again.
@@ -108,13 +115,13 @@ export function timeline(id, play) {
 
 	const field = (name, select) => h('label.field', h('span', name), select);
 	const filters = h('div.controls', field('Results of', stage), field('Label', label),
-		button('Previous result', () => playResult(times().findLast((t) => t < (chosen ?? Infinity)))),
-		button('Next result', () => playResult(times().find((t) => t > chosen))));
-	const el = h('div.timeline', { hidden: true },
+		button('Previous result', () => playResult(visits().findLast((t) => t < (chosen ?? Infinity)))),
+		button('Next result', () => playResult(visits().find((t) => t > chosen))));
+	const el = h('div.timeline', { hidden: true }, track, axis,
 		h('div.controls', field('Period', span),
 			button('', () => showUntil(shown.from), { sign: 'left', label: 'An earlier period', kind: 'step' }),
 			button('', () => showUntil(shown.to + Number(span.value)), { sign: 'right', label: 'A later period', kind: 'step' }), filters),
-		track, axis, summary, answer);
+		summary, answer);
 
 	// The agent reads all results of the period, so the present is loaded again only when it has moved visibly.
 	let loaded = '';
@@ -138,5 +145,5 @@ export function timeline(id, play) {
 		draw();
 	});
 
-	return { el, showUntil, stage: () => stage.value, point: (t) => cursor.setAttribute('d', `M${x(t)} 0v40`) };
+	return { el, showUntil, stage: () => stage.value, point: (t) => cursor.setAttribute('d', t === null ? '' : `M${x(t)} 0v40`) };
 }

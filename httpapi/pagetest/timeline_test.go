@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"image"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 )
 
 // The camera has two scenes of two seconds. The detector labels each frame with its number in the scene.
@@ -21,6 +24,11 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 	detector := n.consume(client.Consume{Sources: []string{"gate"}, Group: "detector", Forward: true})
 
 	now := time.Now()
+	// The first visit lasts long enough for several marks.
+	for i := range 4 {
+		n.sendAt("gate", image.Pt(320, 180), now.Add(-30*time.Minute+time.Duration(i-4)*4*time.Second))
+		n.hold(detector)(`{"label":"car"}`)
+	}
 	for scene, label := range []string{"car", "<b>person</b>"} {
 		for i := range 10 {
 			n.sendAt("gate", image.Pt(320, 180), now.Add(time.Duration(scene-2)*15*time.Minute+time.Duration(i)*time.Second/5))
@@ -41,6 +49,16 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 	b.waitUntil("both scenes are marked", "visible('.track').length && "+marks+".width > 100")
 	b.waitUntil("the labels are text", "[...document.querySelector('[name=label]').options].map(said).join() === 'Any,<b>person</b>,car'")
 
+	const clipStart = "Date.parse(document.querySelector('.recording [name=from]').value)"
+	b.click("Next result")
+	b.click("Next result")
+	b.waitUntil("the second visit is chosen", fmt.Sprintf("%s > %d", clipStart, now.Add(-20*time.Minute).UnixMilli()))
+	b.waitUntil("it plays in the picture's place", "visible('.viewer video').length && !visible('.screen').length")
+
+	const distance = "(visible('.track')[0].getBoundingClientRect().top - visible('.screen')[0]?.getBoundingClientRect().bottom)"
+	b.click("Live")
+	b.waitUntil("the timeline is below the live picture", "!visible('video').length && "+distance+" > 0 && "+distance+" < 64")
+
 	b.eval("Object.assign(document.querySelector('[name=label]'), { selectedIndex: 1 }).dispatchEvent(new Event('change'))")
 	b.waitUntil("one scene is marked", marks+".width < 10")
 
@@ -59,6 +77,13 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 
 	b.checkLayout("timeline-narrow", narrowWidth, narrowHeight)
 	b.checkLayout("timeline-wide", wideWidth, wideHeight)
+
+	n.damageLastSegment("gate", now)
+	b.click("List the recorded ranges")
+	b.waitUntil("the form is shown", "visible('.recording form').length")
+	b.eval("document.querySelector('.recording [name=from]').value = '2020-01-01T10:00'")
+	b.click("Play this period")
+	b.waitUntil("the cause is shown", "visible('.recording .trouble')[0]?.textContent.includes('cannot become a video: segment')")
 }
 
 func TestRecordOnAStageRecordsItsResults(t *testing.T) {
@@ -80,4 +105,22 @@ func TestRecordOnAStageRecordsItsResults(t *testing.T) {
 
 	b.click("Stop the recording")
 	b.waitForText(".camera-actions button", "Record results")
+}
+
+// damageLastSegment overwrites the last segment of a recording before a time.
+func (n *node) damageLastSegment(source wire.SourceID, before time.Time) {
+	ctx := n.t.Context()
+	api, err := client.New(client.Config{Addrs: []string{n.url()}, AddrsOnly: true})
+	n.check(err)
+	defer api.Close()
+
+	found, err := api.Recording(ctx, source, wire.Period{To: before}, true)
+	n.check(err)
+	last := found.Segments[len(found.Segments)-1]
+	store, err := api.Objects(ctx, last.Instance)
+	n.check(err)
+	info, err := store.Stat(ctx, objects.Key(last.Key))
+	n.check(err)
+	_, err = store.Put(ctx, info.Key, strings.NewReader("damaged"), objects.PutOptions{User: info.User})
+	n.check(err)
 }
