@@ -130,7 +130,7 @@ def test_example_recorder_and_opencv_get_jpegs_of_raw_pixels(
         eventually(is_saved, "no frame is saved")
     assert np.array_equal(cv2.imread(str(min(tmp_path.iterdir()))), picture)
 
-    found, shown = cv2.VideoCapture(f"http://{agent.addr}/v1/consume?source={source}&last=1&count=1").read()
+    found, shown = cv2.VideoCapture(f"http://{agent.tcp}/v1/consume?source={source}&last=1&count=1").read()
     assert found
     assert shown.shape == picture.shape
 

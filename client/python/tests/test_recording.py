@@ -48,7 +48,7 @@ def test_example_keeps_picture_and_clip_of_an_event(
 
     def write(start: int, numbers: Iterable[int]) -> None:
         for n in numbers:
-            db.put("door", np.full((32, 32, 3), n * 4, np.uint8), time=start + n / 2, format="bgr24")
+            db.put("door", np.full((32, 32, 3), n % 36 * 7, np.uint8), time=start + n / 2, format="bgr24")
 
     with db.consume("door", group="alarm", forward=True) as alarm, running("keep_events.py", "alarm.*", "archive"):
         eventually(lambda: has_joined(db, "clips"), "the program does not consume")
@@ -66,7 +66,7 @@ def test_example_keeps_picture_and_clip_of_an_event(
     assert archive.stat(clip).content_type == "video/mp4"
     with archive.open(clip) as file:
         video = cv2.VideoCapture(file, cv2.CAP_FFMPEG, [])
-        shown = [round(video.retrieve()[1].mean() / 4) for _ in iter(video.grab, False)]
+        shown = [round(video.retrieve()[1].mean() / 7) for _ in iter(video.grab, False)]
         video.release()
     assert shown == list(range(10, 30))
 
@@ -148,7 +148,7 @@ def test_period_reads_local_times() -> None:
 
 
 def test_recording_says_why_a_clip_is_cut_off(recorder: Agent, recorded: framedb.FrameDB) -> None:
-    db, archive, start = recorded, recorded.objects("archive"), int(time.time()) - 100
+    db, archive, start = recorded, recorded.objects("archive"), int(time.time()) - 31
     db.map("yard")
     recorder.run("ingestion", "set", "yard", "--record", "archive")
     eventually(lambda: has_joined(db, "recording-yard"), "nothing records")
