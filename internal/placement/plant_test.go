@@ -46,6 +46,7 @@ type plant struct {
 	moves    map[wire.SourceID]int
 	litAt    map[wire.SourceID]int64 // when each last delivered
 	findings []wire.Finding
+	noLeader error
 
 	mu sync.Mutex // for the calls of a round
 }
@@ -112,6 +113,8 @@ func (p *plant) probeRedis(clusters []*wire.Cluster) runs {
 }
 
 func (p *plant) RaftStatus() wire.RaftStatus { return wire.RaftStatus{Leader: "n1"} }
+
+func (p *plant) CatchUp(context.Context) error { return p.noLeader }
 
 // Call plays the Host of a node.
 func (p *plant) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, error) {

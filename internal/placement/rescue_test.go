@@ -172,6 +172,29 @@ func TestMoveWithoutAPictureIsUndoneAndHoldsTheDrain(t *testing.T) {
 	}
 }
 
+func TestCameraThatAUserMovesStopsFirstIfTheMoveCanSucceed(t *testing.T) {
+	p := newPlant(t, 3)
+	p.addCluster("beside", "n2", wire.ClusterSpec{Replicas: 1, Quorum: 1})
+
+	for _, c := range []struct {
+		to       wire.ClusterName
+		noLeader error
+		stops    bool
+	}{
+		{to: "c2"},
+		{to: "beside"},
+		{to: "unknown"},
+		{to: "c3", noLeader: wire.ErrNoLeader},
+		{to: "c3", stops: true},
+	} {
+		p.noLeader = c.noLeader
+		p.planner().StopCamera(t.Context(), "c2-0", "site", c.to)
+		if got := p.nodes["n2"].cameras["c2-0"] == nil; got != c.stops {
+			t.Errorf("%+v: got stopped %t", c, got)
+		}
+	}
+}
+
 func TestCameraThatAUserMovesStopsOnANodeWithAFullDisk(t *testing.T) {
 	p := newPlant(t, 3)
 	p.breakPart(fullDisk, "n2")

@@ -23,10 +23,12 @@ type verdict struct {
 	Returned map[wire.SourceID]bool `json:"returned,omitempty"`
 }
 
-// Raft is the part of raftstore.Store through which a Planner asks the leader.
+// Raft is the part of raftstore.Store through which a Planner asks the leader and other agents.
 type Raft interface {
 	Network
 	RaftStatus() wire.RaftStatus
+	View() *state.View
+	CatchUp(context.Context) error
 }
 
 // verdicts fetches the leader's verdict. The zero value has none.
