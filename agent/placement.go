@@ -55,6 +55,7 @@ func (a *agent) lacksSpace() bool {
 }
 
 // seesPicture connects once to the camera of a source, and reports whether a whole picture arrives.
+// It selects frames as the camera does, because that may be why none arrives.
 func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees bool) {
 	v := a.store.View()
 	row, found := v.Ingestion(source)
@@ -67,7 +68,7 @@ func (a *agent) seesPicture(ctx context.Context, source wire.SourceID) (sees boo
 	defer cancel()
 	camera := video.Camera{
 		Address: address, CA: row.Camera.CA, RecordOnly: row.Record != nil && row.Record.Only,
-		Options: video.Options{FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, Keyframes: row.Keyframes, Sizes: []string{"64x64"}},
+		Options: video.Options{FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, FPS: row.FPS, Keyframes: row.Keyframes, Sizes: []string{"64x64"}},
 		Failed:  func(*video.Failure) { cancel() },
 		Deliver: func(f video.Frame, _ string) {
 			f.Release()
