@@ -75,6 +75,14 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 
 // addUnconfirmed waits for the cameras that have left a cluster, and may have to return to it.
 func (r *drainReport) addUnconfirmed(c *wire.Cluster) {
+	isPlacedCamera := func(row *wire.Ingestion) bool {
+		m, placed := placedMapping(r.view, row)
+		return placed && m.NodeTag == c.NodeTag
+	}
+	if !r.verdict.Informed && slices.ContainsFunc(r.view.Ingestions(), isPlacedCamera) {
+		r.Pending = append(r.Pending, wire.DrainItem{Cluster: c.Name, Reason: "the leader has yet to confirm that the moved cameras deliver"})
+	}
+
 	for source, home := range r.verdict.Homes {
 		if m, mapped := r.view.Mapping(source, c.NodeTag); mapped && home == c.Name && m.Cluster != home {
 			r.Pending = append(r.Pending, wire.DrainItem{Source: source, Cluster: c.Name, Reason: "its camera has yet to deliver to " + string(m.Cluster)})

@@ -51,6 +51,16 @@ type probes struct {
 	doubtful bool
 }
 
+// isComplete reports whether each live node has given a report.
+func (p *probes) isComplete() bool {
+	for node, alive := range p.alive {
+		if alive && p.reports[node] == nil {
+			return false
+		}
+	}
+	return true
+}
+
 // lacksRedis reports whether a cluster of a live node is known to take no frames, or to give none out.
 func (p *probes) lacksRedis(f *fleet, c *wire.Cluster) bool {
 	_, asked := p.running[c.Name]

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -23,6 +24,9 @@ type Host struct {
 	Trials   *Trials
 	// Mover is that of this agent. Others ask for its verdict while the agent leads.
 	Mover *Mover
+
+	mu       sync.Mutex
+	streamed map[wire.SourceID]time.Time // guarded by mu: when each camera was last reported as streaming
 }
 
 // Handler returns a raftstore.Handler that passes the requests of other packages to next.
@@ -84,7 +88,38 @@ func (h *Host) report(try []wire.SourceID) report {
 		}
 		r.Cameras[in.Source] = camera
 	}
+
+	r.Gave = h.gave(v, r.Cameras, time.Now())
 	return r
+}
+
+// gave returns report.Gave. The node remembers this for the leader, because the drain of a leader
+// moves its cameras and its office at once.
+func (h *Host) gave(v *state.View, cameras map[wire.SourceID]reading, now time.Time) (gone []wire.SourceID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if h.streamed == nil {
+		h.streamed = map[wire.SourceID]time.Time{}
+	}
+	for source, camera := range cameras {
+		if camera.Streaming {
+			h.streamed[source] = now
+		}
+	}
+
+	for source, at := range h.streamed {
+		row, found := v.Ingestion(source)
+		switch camera := cameras[source]; {
+		case !found || now.Sub(at) > settledAfter:
+			delete(h.streamed, source)
+		case v.CameraNode(row) != h.Holds.Node:
+			gone = append(gone, source)
+		case !camera.Streaming && !camera.Held:
+			delete(h.streamed, source)
+		}
+	}
+	return gone
 }
 
 // placedMapping returns the mapping that decides where a camera runs, if FrameDB may move it.

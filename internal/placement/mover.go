@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -61,13 +62,14 @@ type Mover struct {
 
 // memory is what the rounds of one term have seen.
 type memory struct {
-	lastRound time.Time
-	silent    map[tenure]silence
-	faults    map[tenure]fault
-	watches   map[wire.SourceID]*watch
-	trials    map[wire.NodeName][]wire.SourceID // what the next round asks each node to try
-	refused   map[*wire.Mapping]bool            // the moves that have failed in the last round
-	left      map[wire.ClusterName]exodus
+	began, lastRound time.Time
+	informed         bool // see verdict.Informed
+	silent           map[tenure]silence
+	faults           map[tenure]fault
+	watches          map[wire.SourceID]*watch
+	trials           map[wire.NodeName][]wire.SourceID // what the next round asks each node to try
+	refused          map[*wire.Mapping]bool            // the moves that have failed in the last round
+	left             map[wire.ClusterName]exodus
 }
 
 // tenure names a cluster under one owner. A new owner does not inherit the former one's silence.
@@ -128,10 +130,12 @@ func (m *Mover) round(ctx context.Context, now time.Time) (problems []wire.Findi
 	f.alive = p.alive // gossip needs longer to notice a second death
 
 	cameras := m.watchCameras(f, p, now)
-	m.lastRound = now
+	m.began, m.lastRound = cmp.Or(m.began, now), now
+	m.informed = m.informed || p.isComplete() || now.Sub(m.began) >= missedRounds
 
 	// A drain must know a camera's home before it sees the camera move.
 	published := f.verdict
+	published.Informed = m.informed
 	published.Homes, published.Returned = m.homes(v, now)
 	m.verdict.Store(&published)
 

@@ -55,6 +55,7 @@ type plantNode struct {
 	broken   breakage
 	brokenAt int64
 	view     *state.View
+	host     *Host // only for what it remembers
 	cameras  map[wire.SourceID]*plantCamera
 	held     map[wire.SourceID]uint64
 	trying   map[wire.SourceID]int64 // since when
@@ -85,7 +86,7 @@ func newPlant(t *testing.T, size int) *plant {
 		p.do(state.PutIngestion{Source: wire.SourceID(c + "-0"), Spec: wire.IngestionSpec{
 			Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}, Record: &wire.IngestRecord{Instance: "archive"},
 		}})
-		p.nodes[node] = &plantNode{cameras: map[wire.SourceID]*plantCamera{}, held: map[wire.SourceID]uint64{}}
+		p.nodes[node] = &plantNode{host: &Host{Holds: &Holds{Node: node}}, cameras: map[wire.SourceID]*plantCamera{}, held: map[wire.SourceID]uint64{}}
 	}
 
 	p.mover.Network, p.mover.fakeRedis = p, p.probeRedis
@@ -142,6 +143,7 @@ func (p *plant) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, 
 	for source, c := range n.cameras {
 		r.Cameras[source] = c.reading
 	}
+	r.Gave = n.host.gave(n.view, r.Cameras, time.Unix(p.second, 0))
 
 	trying := map[wire.SourceID]int64{}
 	for _, source := range req.Try {

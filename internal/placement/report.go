@@ -38,6 +38,8 @@ type report struct {
 	Index    uint64                    `json:"index"` // of its view
 	DiskFull bool                      `json:"disk_full,omitempty"`
 	Cameras  map[wire.SourceID]reading `json:"cameras,omitempty"`
+	// Gave lists the cameras that have recently left this node while they were streaming.
+	Gave []wire.SourceID `json:"gave,omitempty"`
 	// Sees lists the cameras of request.Try whose latest trial has brought a picture.
 	Sees []wire.SourceID `json:"sees,omitempty"`
 }

@@ -49,6 +49,9 @@ func (m *Mover) watchCameras(f *fleet, p *probes, now time.Time) (cameras []plac
 		}
 
 		w.observe(r.Cameras[row.Source], r.DiskFull && row.Record != nil, now)
+		if w.home == "" {
+			w.home = closedHome(f, p, mapping)
+		}
 		w.returned = w.returned && !f.isOpen(c)
 
 		// A probe will tell when such a cluster is well again, so it deserves another chance.
@@ -62,6 +65,16 @@ func (m *Mover) watchCameras(f *fleet, p *probes, now time.Time) (cameras []plac
 	}
 	m.watches = watches
 	return cameras
+}
+
+// closedHome returns the cluster that a camera has left under another leader, if that takes no work.
+func closedHome(f *fleet, p *probes, m *wire.Mapping) wire.ClusterName {
+	for _, c := range f.view.ClustersOnTag(m.NodeTag) {
+		if r := p.reports[nodeOf(c)]; r != nil && !f.isOpen(c) && slices.Contains(r.Gave, m.Source) {
+			return c.Name
+		}
+	}
+	return ""
 }
 
 // planRescues returns the moves of the cameras that should leave their node by themselves, and

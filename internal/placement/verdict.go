@@ -16,6 +16,8 @@ const verdictAge = 250 * time.Millisecond
 type verdict struct {
 	// Unwell lists the clusters that get no sources.
 	Unwell map[wire.ClusterName]part `json:"unwell,omitempty"`
+	// Informed says that the leader has had time to hear from the nodes, so that Homes is complete.
+	Informed bool `json:"informed,omitempty"`
 	// Homes has the cameras that have delivered last on a cluster of a draining node. One that has
 	// left may have to return.
 	Homes map[wire.SourceID]wire.ClusterName `json:"homes,omitempty"`
@@ -47,7 +49,7 @@ func (p *Planner) AskLeader(raft Raft) { p.verdicts.raft = raft }
 // get returns a verdict that is at most maxAge old. It is empty if the leader does not answer.
 func (s *verdicts) get(v *state.View, maxAge time.Duration) verdict {
 	if s.raft == nil || !hasHosts(v) || len(v.Nodes()) < 2 {
-		return verdict{}
+		return verdict{Informed: true} // there is nothing to learn
 	}
 
 	oldest := time.Now().Add(-maxAge)

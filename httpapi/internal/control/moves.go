@@ -12,12 +12,22 @@ import (
 )
 
 // PrepareMove must be called before each proposal that moves a source. See
-// Consumers.PrepareMove.
+// Consumers.PrepareMove and placement.Planner.StopCamera.
 func (s *Service) PrepareMove(c *gin.Context, source wire.SourceID, tag wire.NodeTag, to wire.ClusterName) error {
 	if s.cfg.Consumers == nil {
 		return nil
 	}
-	return s.cfg.Consumers.PrepareMove(c.Request.Context(), source, tag, to)
+	if _, err := web.RequestID(c); err != nil {
+		return err
+	}
+
+	ctx := c.Request.Context()
+	if err := s.cfg.Consumers.PrepareMove(ctx, source, tag, to); err != nil {
+		return err
+	}
+
+	s.cfg.Planner.StopCamera(ctx, source, tag, to)
+	return nil
 }
 
 // ClearClusters must be called before each proposal that takes all sources off a cluster. See
@@ -33,6 +43,8 @@ func (s *Service) ClearClusters(c *gin.Context, names ...wire.ClusterName) ([]wi
 }
 
 func (s *Service) reassign(ctx context.Context, cmd state.ReassignSource) (m wire.Mapping, err error) {
+	s.cfg.Planner.StopCamera(ctx, cmd.Source, cmd.NodeTag, cmd.Cluster)
+
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
 

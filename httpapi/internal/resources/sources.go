@@ -129,7 +129,6 @@ func (s *Service) UpdateMapping(c *gin.Context, in *wire.UpdateMapping) (web.Rep
 		if err := s.cfg.Control.PrepareMove(c, source, tag, in.Cluster); err != nil {
 			return web.Reply{}, err
 		}
-		s.cfg.Planner.StopCamera(c.Request.Context(), source, tag, in.Cluster)
 		cmd = state.ReassignSource{Source: source, NodeTag: tag, Cluster: in.Cluster}
 	case checkMetadata(in.Metadata) != nil:
 		return web.Reply{}, checkMetadata(in.Metadata)
