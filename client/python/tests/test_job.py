@@ -72,7 +72,7 @@ def test_job_on_another_folder_neither_reads_nor_removes(folder: Folder) -> None
     other = framedb.job(f"{BUCKET}/other/", folder.job.name)
 
     for call in (lambda: list(other.results()), other.status, other.retry, other.prune, other.remove):
-        with pytest.raises(framedb.ConflictError, match="not .other/"):
+        with pytest.raises(framedb.ConflictError, match=r"not .other/"):
             call()
     assert len(list(framedb.job(BUCKET, folder.job.name).results())) == 1
 
