@@ -167,11 +167,12 @@ def lint():
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
     mypy += ["--python-executable", environment(*newest)]  # for the types of numpy, OpenCV and Pillow
     script = str(ROOT / "deploy" / "dev" / "tiers.py")
+    deployed = str(ROOT / "deploy" / "deploytest" / "testdata" / "program.py")
     ruff = ["-q", "--config", "pyproject.toml"]
     commands = (
-        ["ruff", "check", *ruff],
+        ["ruff", "check", *ruff, ".", deployed],
         ["ruff", "check", *ruff, "--ignore", "T20", script],  # it prints
-        ["ruff", "format", *ruff, "--check", ".", script],
+        ["ruff", "format", *ruff, "--check", ".", script, deployed],
         mypy,
         [*mypy, script],
     )
