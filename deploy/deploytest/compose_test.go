@@ -135,7 +135,7 @@ func TestComposeUpgradesTheRelease(t *testing.T) {
 	now.run("sed -i s/^admin/boss/ .secrets/tokens")
 	now.await(now.framedb+" status", "former tokens are still valid")
 
-	now.follow("install.md", "If your tokens are a single file")
+	now.follow("upgrading.md", "If your tokens are a single file")
 	now.wantRevocation()
 	now.wantWorking()
 }
