@@ -89,7 +89,7 @@ func (r *cameraChange) createFirstCluster(v *state.View, tag wire.NodeTag, pinne
 		return nil // a concurrent request has made it
 	}
 	if err == nil {
-		r.note("created the cluster %s with one member on %s, because there was none", firstCluster, tag)
+		r.note("created the cluster %s with one Redis server on a node with the tag %s, because there was none", firstCluster, tag)
 	}
 	return err
 }
