@@ -177,7 +177,7 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 func (d *drainOutput) instancesHeading() string {
 	unchecked := slices.ContainsFunc(d.Stays, func(i wire.Resolved) bool { return !d.checked[i.Cluster] })
 	if unchecked || len(d.Staying) > 0 {
-		return "these instances keep their frames on the node:"
+		return "these instances keep their data on the node:"
 	}
 	return "no source or group needs these instances; they keep only history and what programs read by key:"
 }

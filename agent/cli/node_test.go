@@ -33,7 +33,7 @@ func TestDrainWaitsUntilNodeHasNoVoteOrWork(t *testing.T) {
 		json.NewEncoder(w).Encode(st)
 	})
 	o := cliFixture{api: f}.run(t, "node", "drain", "node1")
-	if o.code != 0 || polls.Load() != 3 || !strings.HasPrefix(o.stdout, "node1 is drained\n\nthese instances keep their frames on the node:\n") ||
+	if o.code != 0 || polls.Load() != 3 || !strings.HasPrefix(o.stdout, "node1 is drained\n\nthese instances keep their data on the node:\n") ||
 		strings.Count(o.stdout, "cameras-redis-node-") != 3 {
 		t.Errorf("exit %d after %d looks: %s%s", o.code, polls.Load(), o.stdout, o.stderr)
 	}
