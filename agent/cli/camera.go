@@ -138,7 +138,8 @@ func (s *session) cameraTable(inputs []wire.IngestInput) (others []wire.IngestIn
 	t := newTable(s.out, "SOURCE", "CAMERA", "NODE", "STATE", "SIZE", "FRAMES/S", "DROPPED", "RESTARTS", "DECODE ERRORS", "TROUBLE")
 	for _, in := range inputs {
 		if c := in.Camera; c != nil {
-			t.row(in.Source, c.URL, c.Node, c.State, c.Size, fmt.Sprintf("%.1f", c.FPS), c.Dropped, c.Restarts, c.DecodeErrors, in.Trouble)
+			trouble := cmp.Or(in.Trouble, ifSet(c.RecordTrouble, "its record URL gives no video: "+c.RecordTrouble))
+			t.row(in.Source, c.URL, c.Node, c.State, c.Size, fmt.Sprintf("%.1f", c.FPS), c.Dropped, c.Restarts, c.DecodeErrors, trouble)
 		} else {
 			others = append(others, in)
 		}

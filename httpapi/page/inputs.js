@@ -50,6 +50,7 @@ export function inputPanels(id) {
 	const { camera: c, settings, stage, refused } = inputsOf(id);
 	return [
 		c && h('div.panel.pad.input', h('div.line', h('h2', 'Camera'), cameraState(c)), c.trouble && h('p', sentence(c.trouble)),
+			c.record_trouble && h('p', sentence(`its record URL gives no video: ${c.record_trouble}`)),
 			facts([['Address', c.url], c.size && ['Resolution', c.size.replace('x', ' × ')], settings?.record && ['Recorded in', settings.record.instance],
 				...(c.node ? [['Runs on', c.node], ['Decodes', `${rate(c.fps)} fps`], ['Dropped', count(c.dropped, 'frame')], ['Restarts', number(c.restarts)]] : [])])),
 		cameraButtons(id, settings, stage),

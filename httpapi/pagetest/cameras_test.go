@@ -54,8 +54,10 @@ func TestCameraIsAddedCorrectedRecordedAndRemoved(t *testing.T) {
 	b.confirm("Start the recording", "framedb camera update gate --record archive --record-keep 24h --record-url "+masked)
 	b.waitForText(".camera-actions button", "Stop recording")
 	b.click("Correct")
+	b.fill("recordURL", strings.Replace(camera.URL(), "://", "://admin:secret-typo@", 1))
 	b.fill("offset", "200")
-	b.confirm("Change the camera", "framedb camera update gate --record-offset 200ms")
+	b.confirm("Change the camera", "framedb camera update gate --record-url "+masked+" --record-offset 200ms")
+	b.waitUntil("the camera's panel has the cause", `visible('.input p').some((p) => p.textContent.includes('record URL gives no video: login refused'))`)
 
 	b.click("Remove")
 	b.confirm("Remove the camera", "framedb camera remove gate")
