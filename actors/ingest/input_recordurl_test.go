@@ -2,8 +2,10 @@ package ingest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
 )
 
 func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
@@ -23,5 +25,29 @@ func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 		if got := in.recordAddress().Login; got != want {
 			t.Errorf("%s: got the login %q, want %q", url, got, want)
 		}
+	}
+}
+
+// clockRecorder is a Recorder whose only recording notes its latest time.
+type clockRecorder struct {
+	video.Recording
+	at time.Time
+}
+
+func (r *clockRecorder) Begin(wire.SourceID, wire.IngestRecord) (video.Recording, error) {
+	return r, nil
+}
+
+func (r *clockRecorder) Clock(_ int64, at time.Time) { r.at = at }
+
+func TestRecordOffsetMakesRecordingEarlier(t *testing.T) {
+	recorder := new(clockRecorder)
+	c := &cameraFetcher{Fetcher: &Fetcher{Recorder: recorder}}
+	c.Input.Camera.Record = wire.IngestRecord{Instance: "archive", Offset: 200}
+
+	now := time.Now()
+	c.recordWithOffset().Clock(0, now)
+	if got := recorder.at.Sub(now); got != -200*time.Millisecond {
+		t.Errorf("got a time that is moved by %v, want -200ms", got)
 	}
 }

@@ -3,8 +3,11 @@ package recorder
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -64,27 +67,64 @@ func TestRecordingOfSlowDecoderContinuesInSecondConnection(t *testing.T) {
 	stop()
 	running.Wait()
 
-	var previous recording.Segment
-	last, folders := -1, map[*folder]bool{}
+	pieces, folders := piecesOf(t, r)
+	for i := 1; i < len(pieces); i++ {
+		previous, next := pieces[i-1], pieces[i]
+		if last := previous.numbers[len(previous.numbers)-1]; next.numbers[0] != last+1 {
+			t.Errorf("got picture %d after %d, want each once", next.numbers[0], last)
+		}
+		if !next.from.After(previous.from) {
+			t.Errorf("got a segment from %v after one from %v", next.from, previous.from)
+		}
+	}
+	if folders != 2 {
+		t.Errorf("got the video of %d connections, want 2", folders)
+	}
+}
+
+// piece is the content of a segment.
+type piece struct {
+	from    time.Time
+	numbers []int
+}
+
+// piecesOf returns the waiting segments that have pictures, and the number of their folders. It sorts
+// them by their pictures, because a second connection can close a segment while the first still catches up.
+func piecesOf(t *testing.T, r *Recorder) (pieces []piece, folders int) {
+	seen := map[*folder]bool{}
 	for _, s := range r.waiting {
 		data, err := os.ReadFile(s.path)
 		check(t, err)
-		if len(data) == 0 {
-			continue
-		}
 
 		content, err := recording.ScanVideo(bytes.NewReader(data), s.zero, s.written)
+		if errors.Is(err, recording.ErrEmpty) {
+			continue
+		}
 		check(t, err)
-		numbers := numbersIn(t, data)
-		if last >= 0 && numbers[0] != last+1 {
-			t.Errorf("got picture %d after %d, want each once", numbers[0], last)
-		}
-		if last >= 0 && !content.From.After(previous.From) {
-			t.Errorf("got a segment from %v after one from %v", content.From, previous.From)
-		}
-		previous, last, folders[s.folder] = content, numbers[len(numbers)-1], true
+
+		pieces, seen[s.folder] = append(pieces, piece{content.From, numbersIn(t, data)}), true
 	}
-	if len(folders) != 2 {
-		t.Errorf("got the video of %d connections, want 2", len(folders))
+
+	slices.SortFunc(pieces, func(a, b piece) int { return a.numbers[0] - b.numbers[0] })
+	return pieces, len(seen)
+}
+
+func TestHeldSegmentsStayOpen(t *testing.T) {
+	t.Parallel()
+	r := New(Config{Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)})
+	begun, err := r.Begin("gate", wire.IngestRecord{Instance: "archive"})
+	check(t, err)
+
+	begun.Clock(0, time.Now())
+	for _, name := range []string{"000000.ts", "000001.ts"} {
+		check(t, os.WriteFile(filepath.Join(begun.Dir(), name), nil, 0o600))
+	}
+
+	for want, isHeld := range []bool{true, false} {
+		begun.(video.SharedRecording).Hold(isHeld)
+		r.measure()
+		if got := len(r.waiting); got != want {
+			t.Errorf("held: %t: got %d closed segments, want %d", isHeld, got, want)
+		}
 	}
 }
