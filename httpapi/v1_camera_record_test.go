@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -74,4 +75,39 @@ func TestRecordURLRequiresAgentSupport(t *testing.T) {
 
 	changeGate(a, "POST", gateCamera).want(t, 201)
 	changeGate(a, "PATCH", `{"record_url":"rtsp://127.0.0.1:9/main"}`).refused(t, wire.CodeConflict, "record_url")
+}
+
+func TestRecordURLEndsWithCameraOfSourceThatStays(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateWithMainStream).want(t, 201)
+
+	settings := settingsOfGate(a)
+	settings.Directory = &wire.IngestDirectory{Node: "n1", Path: "/in"}
+	body, _ := json.Marshal(settings)
+	requestFrom(a, "127.0.0.1:4000", "PUT", "/v1/ingestions/gate", string(body)).want(t, 200)
+
+	a.do("DELETE", "/v1/cameras/gate", "").want(t, 200)
+	_, isStored := a.store.View().RecordAddress("gate")
+	if got := settingsOfGate(a).Record; isStored || got == nil || *got != (wire.IngestRecord{Instance: "disk-1"}) {
+		t.Errorf("got %+v, and a stored URL: %t; want a recording without a URL and an offset", got, isStored)
+	}
+}
+
+func TestRecordURLIsComparedApartFromCamerasURL(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateWithMainStream).want(t, 201)
+
+	for body, want := range map[string]bool{
+		`{"url":"rtsp://u:secret@127.0.0.1:9/secret","record":true}`: true,
+		`{"url":"rtsp://u:secret@127.0.0.1:9/secret"}`:               false,
+		`{"url":"rtsp://127.0.0.1:9/sub","record":true}`:             false,
+	} {
+		r := requestFrom(a, "127.0.0.1:4000", "POST", "/v1/ingestions/gate/compare", body)
+		r.want(t, 200)
+		if got := strings.Contains(r.body, "true"); got != want {
+			t.Errorf("%s: got %s, want same: %t", body, r.body, want)
+		}
+	}
 }
