@@ -50,7 +50,7 @@ type watch struct {
 	gloom   gloom
 	since   time.Time // when it began to deliver, or to fail
 	last    reading
-	atStore reading // the last one that showed a stored frame
+	atStore reading // the last one that showed a stored frame, or a decoder that drops frames
 
 	// These are the first and the latest round in which another node had a picture, or zero.
 	seenAt, seenLast time.Time
@@ -74,7 +74,12 @@ func (w *watch) arrive(c wire.ClusterName, now time.Time) {
 
 // observe takes a reading. unrecorded says that the camera should be recorded, and its node cannot.
 func (w *watch) observe(r reading, unrecorded bool, now time.Time) {
-	if r.Stored > w.last.Stored {
+	if r.Decoded < w.last.Decoded {
+		w.atStore = reading{} // the counts have started again
+	}
+
+	// A busy processor moves no camera. It would lose video on the way, and overload the next node.
+	if r.Stored > w.last.Stored || r.TooSlow {
 		w.atStore = r
 	}
 	w.last = r
@@ -83,7 +88,7 @@ func (w *watch) observe(r reading, unrecorded bool, now time.Time) {
 	isStored := r.Decoded-w.atStore.Decoded <= 1
 	next := delivering
 	switch {
-	case !r.Streaming || (!isStored && r.Damaged > w.atStore.Damaged):
+	case (!r.Streaming && !r.TooSlow) || (!isStored && r.Damaged > w.atStore.Damaged):
 		next = noPicture
 	case !isStored:
 		next = notStored

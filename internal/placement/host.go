@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"strings"
 	"sync"
 	"time"
 
@@ -83,6 +84,7 @@ func (h *Host) report(try []wire.SourceID) report {
 			Held: held[in.Source], Trouble: cmp.Or(in.Camera.Cause, lane.Trouble, in.Trouble),
 			Decoded: in.Camera.Frames, Damaged: in.Camera.DecodeErrors, Stored: lane.Frames + in.Camera.Skipped,
 		}
+		camera.TooSlow = strings.HasPrefix(camera.Trouble, video.CauseTooSlow)
 		if row.Record != nil && row.Record.Only {
 			camera.Stored = camera.Decoded // it has no frames for a cluster
 		}

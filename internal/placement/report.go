@@ -48,7 +48,8 @@ type report struct {
 type reading struct {
 	Streaming    bool   `json:"streaming,omitempty"`
 	LoginRefused bool   `json:"login_refused,omitempty"`
-	Held         bool   `json:"held,omitempty"` // by a stopOrder
+	Held         bool   `json:"held,omitempty"`     // by a stopOrder
+	TooSlow      bool   `json:"too_slow,omitempty"` // its only trouble is that decoding falls behind
 	Trouble      string `json:"trouble,omitempty"`
 	Decoded      int64  `json:"decoded,omitempty"`
 	Damaged      int64  `json:"damaged,omitempty"`

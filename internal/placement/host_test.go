@@ -1,0 +1,74 @@
+package placement
+
+import (
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// The plant makes up its readings. This test takes them from the status that an agent really has.
+func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
+	const tooSlow = video.CauseTooSlow + ", so old frames are dropped"
+	streaming := func(frames, skipped int64) wire.CameraStatus {
+		return wire.CameraStatus{State: wire.CameraStreaming, Frames: frames, Skipped: skipped}
+	}
+
+	for name, c := range map[string]struct {
+		// The counts grow by these values in each second.
+		camera wire.CameraStatus
+		lane   wire.IngestLane
+
+		trouble    string
+		recordOnly bool
+		restarts   bool // its counts begin at 0 again
+		leaves     bool
+	}{
+		"stored":                      {camera: streaming(5, 0), lane: wire.IngestLane{Frames: 5}},
+		"skipped":                     {camera: streaming(5, 5)},
+		"only recorded":               {camera: streaming(5, 0), recordOnly: true},
+		"not stored":                  {camera: streaming(5, 0), leaves: true},
+		"not stored after a restart":  {camera: streaming(5, 0), restarts: true, leaves: true},
+		"stored after a restart":      {camera: streaming(5, 0), lane: wire.IngestLane{Frames: 5}, restarts: true},
+		"unreachable":                 {camera: wire.CameraStatus{State: wire.CameraDown, Cause: "unreachable"}, leaves: true},
+		"decoded too late":            {camera: streaming(5, 0), trouble: tooSlow},
+		"decoded late, and refused":   {camera: streaming(5, 0), trouble: tooSlow, lane: wire.IngestLane{Trouble: "full"}, leaves: true},
+		"reconnecting to decode less": {camera: wire.CameraStatus{State: wire.CameraDown, Cause: video.CauseTooSlow}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlant(t, 3)
+			p.do(state.PutIngestion{Source: "c1-0", Spec: wire.IngestionSpec{
+				Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}, Record: &wire.IngestRecord{Instance: "archive", Only: c.recordOnly},
+			}})
+
+			camera, lane := streaming(1000, 0), wire.IngestLane{Source: "c1-0", Target: "tag:site", Frames: 1000}
+			input := wire.IngestInput{Source: "c1-0", Camera: &camera}
+			host := &Host{View: p.View, DiskFull: func() bool { return false }, Holds: &Holds{Node: "n1"}, Trials: NewTrials(nil)}
+			host.Ingest = func() wire.IngestStatus {
+				return wire.IngestStatus{Inputs: []wire.IngestInput{input}, Lanes: []wire.IngestLane{lane}}
+			}
+
+			now := time.Unix(0, 0)
+			w := newWatch("c1", host.report(nil).Cameras["c1-0"], now)
+			camera.State, camera.Cause, input.Trouble, lane.Trouble = c.camera.State, c.camera.Cause, c.trouble, c.lane.Trouble
+			if c.restarts {
+				camera.Frames, lane.Frames = 0, 0
+			}
+
+			for range 30 {
+				camera.Frames += c.camera.Frames
+				camera.Skipped += c.camera.Skipped
+				lane.Frames += c.lane.Frames
+
+				now = now.Add(time.Second)
+				w.observe(host.report(nil).Cameras["c1-0"], false, now)
+			}
+
+			if got := w.wantsOut(now); got != c.leaves {
+				t.Errorf("got leaves %t with the cause %q, want %t", got, w.cause(), c.leaves)
+			}
+		})
+	}
+}
