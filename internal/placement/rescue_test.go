@@ -314,3 +314,38 @@ func TestWatchBlamesNoNodeForDamagedVideo(t *testing.T) {
 		t.Errorf("got gloom %d, want a move only after a trial", w.gloom)
 	}
 }
+
+func TestCameraUnderBackPressureStays(t *testing.T) {
+	p := newPlant(t, 3)
+	p.do(state.UpdateMetadata{Source: "c2-0", NodeTag: "site", Metadata: []byte(`{"back_pressure":true}`)})
+	p.breakPart(refusing, "n2")
+	p.run(60)
+
+	p.wantAt("c2-0", "n2", 0)
+}
+
+func TestDarknessThatNobodySawDoesNotCount(t *testing.T) {
+	p := newPlant(t, 3)
+	p.breakPart(refusing, "n2")
+	p.run(3)
+	p.breakPart(hungReport, "n2")
+	p.run(30)
+
+	p.breakPart(fullDisk, "n2")
+	p.run(5)
+	p.wantAt("c2-0", "n2", 0)
+}
+
+// The leader's verdict leaves out a cluster whose owner has reported the failure.
+func TestMoveOfAPlacedSourceIsRefusedIfTheClusterHasLostItsMaster(t *testing.T) {
+	for phase, want := range map[wire.Phase]error{wire.PhaseDegraded: wire.ErrConflict, wire.PhaseCreating: nil} {
+		p := newPlant(t, 3)
+		p.breakPart(hungRedis, "n1")
+		p.do(state.ReportCluster{Name: "c1", Status: wire.ClusterStatus{Phase: phase, Owner: "n1", OwnerEpoch: 1}})
+		p.run(10)
+
+		if err := p.planner().CheckMove(p.View(), "c2-0", "site", "c1"); !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", phase, err, want)
+		}
+	}
+}

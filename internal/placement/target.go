@@ -45,6 +45,9 @@ func (p *Planner) CheckMove(v *state.View, source wire.SourceID, tag wire.NodeTa
 	case n.Draining:
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
 			"%s is on node %s, which is drained: choose another cluster, or run framedb node drain %[2]s --undo", to, n.Name))
+	case c.Status.Phase == wire.PhaseDegraded && !f.hasMaster(c):
+		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
+			"%s has no master that answers: choose another cluster, or see framedb cluster info %[1]s", to))
 	case f.verdict.Unwell[to] != "":
 		return wire.InField("cluster", wire.Errorf(wire.CodeConflict,
 			"%s gets no sources, because %s: choose another cluster, or repair node %s first", to, f.verdict.Unwell[to], n.Name))
