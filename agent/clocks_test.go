@@ -69,6 +69,7 @@ func TestClockIsComparedWithTheLastRunAndWithOtherAgents(t *testing.T) {
 
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Date", past.UTC().Format(http.TimeFormat))
+		w.WriteHeader(http.StatusServiceUnavailable) // an agent that is not ready has a clock too
 	}))
 	defer other.Close()
 	_, err = a.store.Propose(t.Context(), "", state.RegisterNode{Node: wire.Node{Name: "n2", Address: other.Listener.Addr().String()}})

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"testing"
@@ -62,6 +63,47 @@ func TestDrainOfADeadNodeMarksItsClustersOnceAllAgentsKnowThat(t *testing.T) {
 		a.do("PUT", "/v1/nodes/"+string(c.node)+"/drain", `{"draining":true}`).want(t, 200)
 		if row, _ := a.store.View().Cluster("c"); row.Status.DownAtDrain != c.want {
 			t.Errorf("%+v: got the mark %v", c, row.Status.DownAtDrain)
+		}
+	}
+}
+
+// callingRaft notes on which node the camera gate is when it is told to stop.
+type callingRaft struct {
+	*raft
+	*store
+	stoppedOn []wire.NodeName
+}
+
+func (r *callingRaft) Call(_ context.Context, to wire.NodeName, request []byte) ([]byte, error) {
+	if row, _ := r.View().Ingestion("gate"); bytes.Contains(request, []byte(`"stop"`)) && r.View().CameraNode(row) == to {
+		r.stoppedOn = append(r.stoppedOn, to)
+	}
+	return []byte("{}"), nil
+}
+
+func TestEveryRouteThatMovesACameraStopsItFirst(t *testing.T) {
+	for _, c := range []struct{ method, path, body string }{
+		{"POST", "/routing/reassignInstance", `{"nodeTag":"site","framedb":"on-n1"}`},
+		{"POST", "/routing/reassignSource", `{"nodeTag":"site","framedb":"on-n2","sourceId":"gate"}`},
+	} {
+		var calls *callingRaft
+		a := newAPI(t, func(cfg *httpapi.Config) {
+			calls = &callingRaft{raft: cfg.Raft.(*raft), store: cfg.Store.(*store)}
+			cfg.Raft, cfg.Consumers = calls, cfg.Groups.(httpapi.Consumers)
+		})
+		a.store.applied = nil
+		a.store.must(t, state.RecordFeatureLevel{Level: int(feature.Buckets)})
+		for node, name := range map[wire.NodeName]wire.ClusterName{"n1": "on-n1", "n2": "on-n2"} {
+			a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"site"}}})
+			a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: wire.ClusterSpec{NodeTag: "site", Replicas: 1, Quorum: 1}})
+			a.store.must(t, state.AssignOwner{Item: state.Item{Cluster: name}, Owner: node})
+		}
+		a.store.must(t, state.CreateMapping{Source: "gate", NodeTag: "site", Cluster: "on-n1"})
+		a.store.must(t, state.PutIngestion{Source: "gate", Spec: wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}}})
+
+		a.do(c.method, c.path, c.body).want(t, 200)
+		if len(calls.stoppedOn) != 1 {
+			t.Errorf("%s: got stops on %v, want one on n1 before the move", c.path, calls.stoppedOn)
 		}
 	}
 }
