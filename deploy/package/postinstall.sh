@@ -16,9 +16,14 @@ fi
 # Debian's service has no password, and takes the first port of the agent's own servers.
 if [ -e /run/framedb-brings-redis ]; then
   rm /run/framedb-brings-redis
-  if systemctl --quiet disable --now redis-server.service; then
-    echo "The new service redis-server is turned off, because FrameDB starts its own servers."
-  fi
+  # A unit in another place is the administrator's own.
+  case $(systemctl show --value --property FragmentPath redis-server.service) in
+    /lib/* | /usr/lib/*)
+      if systemctl --quiet disable --now redis-server.service; then
+        echo "The new service redis-server is turned off, because FrameDB starts its own servers."
+      fi
+      ;;
+  esac
 fi
 # Earlier packages have brought this one. It stays, because you may have come to use it.
 if systemctl --quiet is-active redis-sentinel.service; then

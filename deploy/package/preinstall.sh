@@ -8,4 +8,9 @@ if [ "$1" = install ] && [ -d /run/systemd/system ]; then
     '' | not-installed: | unpacked:) touch /run/framedb-brings-redis ;;
     *) rm -f /run/framedb-brings-redis ;;
   esac
+
+  # dpkg does not know a Redis that was built from source, whose service may have the same name.
+  if systemctl --quiet is-active redis-server.service; then
+    rm -f /run/framedb-brings-redis
+  fi
 fi
