@@ -29,7 +29,13 @@ func followingMaxMemory(v *state.View, self *wire.Node) map[wire.ClusterName]int
 
 	limits := map[wire.ClusterName]int64{}
 	for _, c := range v.Clusters() {
-		if !c.MaxMemoryDefault || membersOn(c, self.Name) == 0 {
+		members := membersOn(c, self.Name)
+		if !c.MaxMemoryDefault || members == 0 {
+			continue
+		}
+
+		// Redis evicts down to a lower limit at once, and nobody counts those frames. Only a kill is worse.
+		if growth < 0 && c.MaxMemoryPolicy != "noeviction" && c.MaxMemory <= self.Memory/2/members {
 			continue
 		}
 

@@ -74,6 +74,9 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 		_, err := a.store.Propose(ctx, "", self)
 		switch {
 		case err == nil:
+			for cluster, limit := range self.DefaultMaxMemory {
+				a.log.Warn("the default max_memory follows the node's memory", "cluster", cluster, "max_memory", limit, "memory", memory)
+			}
 			return nil
 		case ctx.Err() != nil:
 			return ctx.Err()
