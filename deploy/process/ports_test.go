@@ -6,8 +6,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
+// It is not parallel: a process that another test forks holds a released claim until it executes its program.
 func TestPortsOfTwoAgentsDifferBeforeAServerListens(t *testing.T) {
-	t.Parallel()
 	host := proctest.Loopback()
 	take := func(p *ports) int {
 		t.Helper()
