@@ -28,6 +28,13 @@ import (
 // Reads and decrements also check the previous cluster for ten minutes, if it is
 // reachable.
 //
+// # Without a route to Redis
+//
+// If only the agent reaches a cluster, as in a container beside the agent's, calls go through
+// the agent. Writes then follow the settings of the source's ingestion, ViewFrames copies, and
+// no call looks at a previous cluster. PushSync, reads of keys that are not a frame's, and the
+// client that Cluster returns need Redis itself. They fail with an ErrUnavailable that says so.
+//
 // # Guarantees
 //
 // A successful write is in the master's memory and in PutOptions.Replicas replicas. A

@@ -116,6 +116,10 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 		return nil, err
 	}
 	results, err := t.cluster.DecrementIn(ctx, token, batch, sizes)
+	if lacksRoute(err) {
+		results, err = db.client.DecrementFrames(WithRequestID(ctx, token), source, wire.DecrementFrames{NodeTag: t.NodeTag, Decrements: batch})
+		return results, wrapTargetError(t, err)
+	}
 	if err != nil {
 		return nil, wrapTargetError(t, err)
 	}

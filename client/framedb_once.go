@@ -49,7 +49,7 @@ func (db *FrameDB) StoreOnce(ctx context.Context, source wire.SourceID, fs []ing
 		}
 		if results[i] = (ingest.Result{Frame: f.Key.String(), Error: wire.AsError(f.Check(source))}); results[i].Error == nil {
 			frame := framewrite.Frame{Key: f.Key, Sizes: f.Sizes, Count: f.Count, TTL: f.TTL, Time: f.Time, Format: f.Format, Meta: f.Meta}
-			w.frames, pending = append(w.frames, plannedFrame{Frame: frame, token: f.Token(source)}), append(pending, &results[i])
+			w.frames, pending = append(w.frames, plannedFrame{Frame: frame, token: f.Token(source), id: f.ID}), append(pending, &results[i])
 		}
 	}
 	err := w.write(ctx)

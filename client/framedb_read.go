@@ -43,14 +43,7 @@ func (db *FrameDB) GetFramesFrom(ctx context.Context, source wire.SourceID, keys
 	keys = withSizes(keys, db.requiredSizes())
 	var batch *frames.Batch
 	err := db.withRoute(ctx, source, func(ts targets) (err error) {
-		t := ts.best(db.tags)
-		batch, err = t.cluster.Get(ctx, keys...)
-		if err != nil {
-			return wrapTargetError(t, err)
-		}
-		if err = db.fillMissing(ctx, source, t, batch); err != nil {
-			batch = nil
-		}
+		batch, err = db.readKeys(ctx, source, ts.best(db.tags), keys)
 		return err
 	})
 	return batch, err

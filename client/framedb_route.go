@@ -157,7 +157,7 @@ func (db *FrameDB) clusterOf(route wire.Route) (*frames.Cluster, error) {
 	c := db.clusters[route.Cluster]
 	if c == nil {
 		c = frames.New(frames.Config{
-			Password: db.password, Sentinels: db.sentinels, Directory: directory{db.client}, RetryFor: db.cfg.RetryFor, Logger: db.log,
+			Password: db.password, Sentinels: db.sentinels, Directory: probingDirectory{directory{db.client}}, RetryFor: db.cfg.RetryFor, Logger: db.log,
 		}, route.Cluster, route.Members)
 		db.clusters[route.Cluster] = c
 	} else {

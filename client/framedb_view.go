@@ -63,7 +63,7 @@ func (db *FrameDB) ViewFrames(ctx context.Context, source wire.SourceID, keys []
 		db.viewShared(ctx, t, keys, opts, v)
 		if err := db.viewCopied(ctx, source, t, keys, v); err != nil {
 			v.Release()
-			return wrapTargetError(t, err)
+			return err
 		}
 		view = v
 		return nil
@@ -107,11 +107,8 @@ func (db *FrameDB) viewCopied(ctx context.Context, source wire.SourceID, t targe
 	if len(rest) == 0 {
 		return nil
 	}
-	batch, err := t.cluster.Get(ctx, rest...)
+	batch, err := db.readKeys(ctx, source, t, rest)
 	if err != nil {
-		return err
-	}
-	if err := db.fillMissing(ctx, source, t, batch); err != nil {
 		return err
 	}
 	v.copied = batch

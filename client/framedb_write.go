@@ -103,6 +103,7 @@ type tagWriter struct {
 type plannedFrame struct {
 	framewrite.Frame
 	token    framewrite.FrameToken
+	id       wire.RequestID     // for the agent's ingestion
 	writes   []framewrite.Write // by target; nil if the frame is refused
 	refused  error
 	original string // for a duplicate, the frame that was stored
@@ -128,6 +129,8 @@ func (w *tagWriter) run(ctx context.Context, ts targets) error {
 		}
 		switch err := wrapTargetError(t, w.store(ctx, ts, i, &planned[i].Metadata)); {
 		case err == nil:
+		case lacksRoute(err) && len(w.done) == 0 && len(w.failed) == 0: // no tag may get a frame twice
+			return w.ingest(ctx, ts)
 		case unreachable(err):
 			retryErr = err
 		case w.failed == nil:
@@ -159,16 +162,20 @@ func (w *tagWriter) plan(ts targets) ([]framewrite.Target, error) {
 	return planned, nil
 }
 
-// store writes the frames of target i, if it has any.
-func (w *tagWriter) store(ctx context.Context, ts targets, i int, m *metadata.Fields) error {
-	var writes []framewrite.Write
-	var owners []*plannedFrame
+// writesOf returns the writes of target i, each with its frame.
+func (w *tagWriter) writesOf(i int) (writes []framewrite.Write, owners []*plannedFrame) {
 	for j := range w.frames {
 		if f := &w.frames[j]; f.refused == nil && !f.writes[i].Skipped() {
 			f.writes[i].Token = f.token
 			writes, owners = append(writes, f.writes[i]), append(owners, f)
 		}
 	}
+	return writes, owners
+}
+
+// store writes the frames of target i, if it has any.
+func (w *tagWriter) store(ctx context.Context, ts targets, i int, m *metadata.Fields) error {
+	writes, owners := w.writesOf(i)
 	if len(writes) == 0 {
 		return nil
 	}

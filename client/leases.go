@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// The lease methods of Client go through an agent. Those of FrameDB use Redis directly.
+// The lease methods of Client go through an agent. Those of FrameDB use Redis directly, if they reach it.
 
 const leasesPath = "/v1/leases"
 
@@ -78,8 +78,11 @@ func (db *FrameDB) Retain(ctx context.Context, source wire.SourceID, uses []wire
 		return nil, err
 	}
 	token := requestID(ctx)
-	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
-		used, err = c.Retain(ctx, token, uses)
+	err = db.onSource(ctx, source, func(t target) error {
+		used, err = t.cluster.Retain(ctx, token, uses)
+		if lacksRoute(err) {
+			used, err = db.client.RetainFrames(WithRequestID(ctx, token), source, wire.RetainFrames{NodeTag: t.NodeTag, Uses: uses})
+		}
 		return err
 	})
 	return used, err
@@ -95,8 +98,12 @@ func (db *FrameDB) TakeLease(ctx context.Context, source wire.SourceID, take fra
 		return nil, err
 	}
 	token := requestID(ctx)
-	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
-		used, err = c.TakeLease(ctx, token, take)
+	err = db.onSource(ctx, source, func(t target) error {
+		used, err = t.cluster.TakeLease(ctx, token, take)
+		if lacksRoute(err) {
+			in := wire.TakeLease{LeasePlace: wire.LeasePlace{Source: source, NodeTag: t.NodeTag}, TTL: take.For.Milliseconds(), Uses: take.Uses, Add: take.Add}
+			used, err = db.client.TakeLease(WithRequestID(ctx, token), take.Lease, in)
+		}
 		return err
 	})
 	return used, err
@@ -111,21 +118,25 @@ func (db *FrameDB) PutBack(ctx context.Context, source wire.SourceID, id frames.
 		return nil, err
 	}
 	token := requestID(ctx)
-	err = db.onSource(ctx, source, func(c *frames.Cluster) error {
-		done, err = c.PutBack(ctx, token, id, batch)
+	err = db.onSource(ctx, source, func(t target) error {
+		done, err = t.cluster.PutBack(ctx, token, id, batch)
+		if lacksRoute(err) {
+			in := wire.PutBack{LeasePlace: wire.LeasePlace{Source: source, NodeTag: t.NodeTag}, Decrements: batch}
+			done, err = db.client.PutBack(WithRequestID(ctx, token), id, in)
+		}
 		return err
 	})
 	return done, err
 }
 
-// onSource calls f with the source's cluster, and again if the source has moved.
-func (db *FrameDB) onSource(ctx context.Context, source wire.SourceID, f func(*frames.Cluster) error) error {
+// onSource calls f with the source's target, and again if the source has moved.
+func (db *FrameDB) onSource(ctx context.Context, source wire.SourceID, f func(target) error) error {
 	if err := db.checkOpen(); err != nil {
 		return err
 	}
 	return db.withRoute(ctx, source, func(ts targets) error {
 		t := ts.best(db.tags)
-		if err := f(t.cluster); err != nil {
+		if err := f(t); err != nil {
 			return wrapTargetError(t, err)
 		}
 		return nil

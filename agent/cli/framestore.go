@@ -38,14 +38,15 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 	if os.Getenv(client.EnvPasswordFile) == "" {
 		password, err := s.client.Credentials(ctx)
 		if errors.Is(err, wire.ErrForbidden) {
-			return &routedFrames{s.client, m}, nil
+			return &routedFrames{client: s.client, mapping: m}, nil
 		}
 		if err != nil {
 			return nil, err
 		}
 		cfg.Password = password
 	}
-	if routed := (&routedFrames{s.client, m}); routed.isOnlyRoute(ctx) {
+	if routed := (&routedFrames{client: s.client, mapping: m}); routed.isOnlyRoute(ctx) {
+		routed.noRoute = reach.NoRoute(m.Cluster)
 		return routed, nil
 	}
 	db, err := client.Open(ctx, cfg)
@@ -54,7 +55,7 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 	}
 	s.closers = append(s.closers, db.Close)
 	cluster, _, err := db.Cluster(ctx, m.Source)
-	return &directFrames{cluster, m, &routedFrames{s.client, m}, s.sharedMemory(ctx)}, err
+	return &directFrames{cluster, m, &routedFrames{client: s.client, mapping: m}, s.sharedMemory(ctx)}, err
 }
 
 // sharedMemory returns a client for the shared memory of the session's agent, or nil if that is
@@ -142,6 +143,7 @@ func (d *directFrames) remove(ctx context.Context, key string) (bool, error) {
 type routedFrames struct {
 	client  *client.Client
 	mapping wire.Mapping
+	noRoute error // set if the command has the password, but does not reach Redis
 }
 
 var _ frameStore = (*routedFrames)(nil)
@@ -156,13 +158,16 @@ func (r *routedFrames) isOnlyRoute(ctx context.Context) bool {
 
 	return reach.ThroughAgent == reach.Find(ctx, reach.Sentinels(source.Routes[i].Members), func(ctx context.Context) error {
 		_, err := r.get(ctx, string(r.mapping.Source)+"?0?0__0__1x1") // the frame need not exist
+		if errors.Is(err, wire.ErrNotFound) {
+			return nil
+		}
 		return err
 	})
 }
 
 func (r *routedFrames) put(ctx context.Context, w framewrite.Write) error {
 	if len(w.Sizes) != 1 {
-		return wire.Errorf(wire.CodeInvalidArgument, "storing several sizes atomically needs direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
+		return r.needsRedis(wire.CodeInvalidArgument, "storing several sizes atomically")
 	}
 	options := frames.PutOptions{Time: w.Time, Format: w.Format, Meta: w.Meta}
 	_, err := r.client.WriteFrameTelling(ctx, w.Key, w.Sizes[0].Name, r.mapping.NodeTag, w.Count, w.Sizes[0].Data, options)
@@ -183,5 +188,13 @@ func (r *routedFrames) list(ctx context.Context, cursor string, limit int) ([]wi
 }
 
 func (r *routedFrames) remove(context.Context, string) (bool, error) {
-	return false, wire.Errorf(wire.CodeForbidden, "deleting keys needs direct access to Redis: run this on a node, or set %s", client.EnvPasswordFile)
+	return false, r.needsRedis(wire.CodeForbidden, "deleting keys")
+}
+
+// needsRedis returns the error for an action that no agent can do for the command.
+func (r *routedFrames) needsRedis(code wire.Code, action string) error {
+	if r.noRoute != nil {
+		return wire.Errorf(code, "%s needs direct access to Redis, but %v", action, r.noRoute)
+	}
+	return wire.Errorf(code, "%s needs direct access to Redis: run this on a node, or set %s", action, client.EnvPasswordFile)
 }

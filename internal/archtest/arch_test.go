@@ -75,7 +75,7 @@ var layers = []struct {
 	{"internal/framekeys", []string{"client/wire"}, "it knows the names of keys, and sends no command"},
 	{"internal/framewrite", []string{"client/ingest/images", "client/sharedmem", "client/wire", "internal/framekeys", "internal/groupstore", "internal/metadata", "internal/redismaster", "internal/resp"}, "programs and agents write a frame by the same rules"},
 	{"internal/groupstore", []string{"client/wire", "internal/framekeys", "internal/redismaster", "internal/resp"}, "it keeps groups in Redis, whoever asks for them"},
-	{"internal/redismaster", []string{"client/redisdial", "client/sentinel", "client/wire", "internal/resp"}, "it reaches a master, whatever is stored there"},
+	{"internal/redismaster", []string{"client/redisdial", "client/sentinel", "client/wire", "internal/reach", "internal/resp"}, "it reaches a master, whatever is stored there"},
 	{"internal/reach", []string{"client/wire"}, "it tries addresses, whatever listens there"},
 	{"internal/resp", []string{"client/wire"}, "it speaks the protocol of Redis"},
 	{"internal/leanread", nil, "the API asks for what the object stores do"},

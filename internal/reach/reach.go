@@ -20,6 +20,20 @@ const (
 // ProbeKey is the object that an agent is asked for. It need not exist.
 const ProbeKey = "framedb.probe"
 
+// ErrNoRoute is matched by the error of a call that needs a server which only the agent reaches.
+// Such a call has sent nothing.
+var ErrNoRoute = errors.New("run this program in the agent's network; in Compose, set network_mode: service:framedb")
+
+// NoRoute returns the error for a cluster that only the agent reaches. Its code is wire.CodeUnavailable.
+func NoRoute(cluster wire.ClusterName) error {
+	return noRouteError{wire.Errorf(wire.CodeUnavailable, "Redis is not reachable from here, though the agent reaches cluster %s: %v", cluster, ErrNoRoute)}
+}
+
+// noRouteError has the remedy in its wire.Error, which is all that some callers print.
+type noRouteError struct{ error }
+
+func (e noRouteError) Unwrap() []error { return []error{e.error, ErrNoRoute} }
+
 // Route is a way to a server.
 type Route int
 
@@ -32,7 +46,7 @@ const (
 )
 
 // Find tries the TCP addresses of a server. If none accepts, it calls probe, which must read
-// something from that server through an agent. ErrNotFound counts as an answer.
+// something from that server through an agent, and return nil if the server has answered.
 func Find(ctx context.Context, addresses []string, probe func(context.Context) error) Route {
 	if anyAccepts(ctx, addresses) {
 		return Direct
@@ -40,13 +54,16 @@ func Find(ctx context.Context, addresses []string, probe func(context.Context) e
 
 	limited, cancel := context.WithTimeout(ctx, agentTimeout)
 	defer cancel()
-	if err := probe(limited); err != nil && !errors.Is(err, wire.ErrNotFound) {
+	if probe(limited) != nil {
 		return Unknown
 	}
 
 	// The server may have started while the agent was waiting for it.
 	if anyAccepts(ctx, addresses) {
 		return Direct
+	}
+	if ctx.Err() != nil {
+		return Unknown // the addresses were not tried to the end
 	}
 	return ThroughAgent
 }

@@ -56,6 +56,7 @@ type Client struct {
 	log          *slog.Logger
 	ownSentinels bool
 	resolving    chan struct{} // semaphore; its holder may set link
+	route        route
 	watchers     sync.WaitGroup
 	open         context.Context // ends with Close
 	cancel       context.CancelFunc

@@ -33,7 +33,7 @@ func (c *Client) master(ctx context.Context) (*link, error) {
 	if l, err := c.currentLink(); l != nil || err != nil {
 		return l, err
 	}
-	l, err := c.findMaster(ctx)
+	l, err := c.findReachableMaster(ctx)
 	if err != nil {
 		c.recheckTLS()
 		return nil, err

@@ -127,8 +127,8 @@ class Cluster:
             self._no_route_until = now + _ROUTE_RETRY
 
         raise NoRouteError(
-            f"this program has no route to cluster {self.name}, which its agent reaches",
-            remedy="run it in the agent's network; in Compose, set network_mode: service:framedb",
+            f"Redis is not reachable from here, though the agent reaches cluster {self.name}",
+            remedy="run this program in the agent's network; in Compose, set network_mode: service:framedb",
         )
 
     def _lacks_route(self) -> bool:

@@ -429,9 +429,16 @@ class Data:
 
     def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         """Return the values of keys in the source's cluster for this node, with None for missing keys."""
-        if self.is_direct:
-            with contextlib.suppress(NoRouteError):
-                return self._get_directly(source, keys)
+        if not self.is_direct:
+            return self._get_by_agent(source, keys)
+        try:
+            return self._get_directly(source, keys)
+        except NoRouteError:
+            with contextlib.suppress(InvalidArgumentError):  # an agent reads only the keys of frames
+                return self._get_by_agent(source, keys)
+            raise
+
+    def _get_by_agent(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         return [found[0] if (found := _relay.get(self._client, source, key)) else None for key in keys]
 
     def _get_directly(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
