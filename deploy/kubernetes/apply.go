@@ -157,12 +157,12 @@ func (d *Driver) apply(ctx context.Context, o *Objects) (map[objectKey]objectVer
 
 // applyBudget deletes the budget of a cluster that must have none. An earlier version has created it.
 func (d *Driver) applyBudget(ctx context.Context, o *Objects, versions map[objectKey]objectVersion) error {
-	budgets := d.cfg.Client.Budgets(d.cfg.Namespace)
+	c, ns := d.cfg.Client, d.cfg.Namespace
 	if o.Budget != nil {
-		return applyOne(ctx, budgets, o.Budget, versions)
+		return applyOne(ctx, c.Budgets(ns), o.Budget, versions)
 	}
 
-	if err := budgets.Delete(ctx, o.Set.Name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
+	if err := c.Budgets(ns).Delete(ctx, o.Set.Name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
 		return err
 	}
 	return nil
