@@ -28,6 +28,8 @@ type stage struct {
 	forwarded atomic.Int64
 	upstream  atomic.Int64 // the number that the latest frame came with
 	captured  atomic.Int64 // its time, in nanoseconds
+	// skipped counts the frames that the camera has skipped on demand before it learned of this stage.
+	skipped int64
 }
 
 func (s *stage) start(keepLast int) {
@@ -101,21 +103,29 @@ func (s *stage) checkBooks(before *stage) error {
 		return fmt.Errorf("got frames up to %d, want %d", s.upstream.Load(), before.forwarded.Load())
 	}
 
+	got, err := s.counts()
+	if err != nil {
+		return err
+	}
+
+	want := s.forwarded.Load()
+	if got.Acknowledged != want || got.Forwarded != want || got.Dropped != s.skipped || got.Waiting+got.Pending+got.Failed+got.Lost > 0 {
+		return fmt.Errorf("got %+v, want only %d forwarded and %d skipped frames", got, want, s.skipped)
+	}
+	return nil
+}
+
+// counts returns what the agent has counted for the stage's input.
+func (s *stage) counts() (wire.GroupSource, error) {
 	list, err := s.client.Groups(s.Context(), "")
 	for _, g := range list.Groups {
 		for _, got := range g.Sources {
-			if string(g.Name) != s.name || string(got.Source) != s.input {
-				continue
+			if string(g.Name) == s.name && string(got.Source) == s.input {
+				return got, nil
 			}
-
-			want := s.forwarded.Load()
-			if got.Acknowledged != want || got.Forwarded != want || got.Waiting+got.Pending+got.Dropped+got.Failed+got.Lost > 0 {
-				return fmt.Errorf("got %+v, want only %d forwarded frames", got, want)
-			}
-			return nil
 		}
 	}
-	return fmt.Errorf("the stage is not listed: %v", err)
+	return wire.GroupSource{}, fmt.Errorf("the stage is not listed: %v", err)
 }
 
 // A user changes a camera, a recording and two stages while they run (issue 51).
@@ -153,6 +163,12 @@ func TestSecondDayChangesWhatRuns(t *testing.T) {
 		classifier.start(1000)
 		detector.start(1000)
 	})
+
+	// The camera has learned of the detector by now, so none of the changes may drop a frame.
+	atStart, err := detector.counts()
+	check(t, err)
+	detector.skipped = atStart.Dropped
+
 	step("change the rate", func() { fx.must("camera update gate --fps 10 --wait 2m") })
 	step("mistype and correct the password", func() {
 		fx.expectOutput(5, "camera update gate --wait 2m --login-file "+wrong, "login refused")
