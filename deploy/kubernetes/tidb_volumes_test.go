@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/client-go/util/retry"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
@@ -121,23 +120,20 @@ func TestTiKVVolumesAreReportedUntilTheyHaveGrown(t *testing.T) {
 }
 
 func TestTiKVVolumeHasGrownOnlyWithItsCapacity(t *testing.T) {
+	// Kubernetes' volume controller erases the capacity of an unbound claim, so only the fake keeps it.
+	t.Setenv(kubeconfigVariable, "")
 	fx := newTiDBFixture(t)
 	fx.claim("tikv", kindTiKV, "20Gi")
 	claims := fx.dyn.Resource(claimResource).Namespace(fx.cfg.Namespace)
 
 	for capacity, hasGrown := range map[string]bool{"5Gi": false, "20Gi": true, "32Gi": true} {
-		// Kubernetes' controllers change a new claim too.
-		err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-			claim, err := claims.Get(fx.ctx, "tikv", metav1.GetOptions{})
-			if err != nil {
-				return err
-			}
-
-			claim.Object["status"] = content{"capacity": content{"storage": capacity}}
-			_, err = claims.UpdateStatus(fx.ctx, claim, metav1.UpdateOptions{})
-			return err
-		})
+		claim, err := claims.Get(fx.ctx, "tikv", metav1.GetOptions{})
 		if err != nil {
+			t.Fatal(err)
+		}
+
+		claim.Object["status"] = content{"capacity": content{"storage": capacity}}
+		if _, err := claims.UpdateStatus(fx.ctx, claim, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
 
