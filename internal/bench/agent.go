@@ -53,6 +53,14 @@ func (b *bench) newAgent() *agent {
 	return a
 }
 
+// newReleasedAgent returns an agent of -release that can run beside one of newAgent.
+func (b *bench) newReleasedAgent() *agent {
+	a := b.newAgent()
+	a.binary = b.release
+	a.env = append(a.env, "FRAMEDB_REDIS_PORT=17479", "FRAMEDB_SENTINEL_PORT=27479")
+	return a
+}
+
 func configFor(agents ...*agent) (cfg client.Config) {
 	for _, a := range agents {
 		cfg.Addrs = append(cfg.Addrs, "unix://"+a.socket)

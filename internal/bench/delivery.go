@@ -88,7 +88,7 @@ func (b *bench) keepFreedMemory() {
 }
 
 // measureDelivery compares the way from the start of a write to the consumers with Redis
-// Streams in the same language, and with iceoryx2. Each cell has its own servers.
+// Streams in the same language, with iceoryx2, and with -release. Each cell has its own servers.
 //
 // The writer and the consumer of each group are processes. Latency and processor time are
 // measured at a steady pace with one frame in flight, and the rate with several. No frame is
@@ -109,7 +109,12 @@ type sample struct {
 }
 
 func (b *bench) compareDelivery(c cell) {
-	sides := []*pipeline{b.startFrameDB(c), b.startStreams(c)}
+	sides := []*pipeline{b.startFrameDB(b.newAgent(), c), b.startStreams(c)}
+	if b.release != "" {
+		former := b.startFrameDB(b.newReleasedAgent(), c)
+		former.name = "the release"
+		sides = append(sides, former)
+	}
 	if c.language == "python" && c.groups == 2 && c.path != "ingestion" {
 		sides = append(sides, b.startPipeline(c, role{System: "iceoryx2", Address: b.tempDir()}))
 	}
@@ -161,7 +166,7 @@ func (b *bench) reportDelivery(c cell, peer string, goals [3]float64, ours, thei
 // measureWaiting measures what eight groups cost while no frame is written.
 func measureWaiting(b *bench) {
 	c := cell{"python", 1 << 10, 8, "direct"}
-	socket, servers := b.startServers(c)
+	socket, servers := b.startServers(b.newAgent(), c)
 	without := b.idleLoad(servers)[0]
 	ours, theirs := b.startPipeline(c, role{System: "FrameDB", Address: socket}, servers...), b.startStreams(c)
 	ours.run(order{Window: 1})

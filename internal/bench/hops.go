@@ -23,9 +23,7 @@ func measureHops(b *bench) {
 }
 
 func (v videoBench) compareWithRelease(c chain) {
-	former := videoBench{v.bench, v.newAgent(), v.python}
-	former.agent.binary = v.release
-	former.agent.env = append(former.agent.env, "FRAMEDB_REDIS_PORT=17479", "FRAMEDB_SENTINEL_PORT=27479")
+	former := videoBench{v.bench, v.newReleasedAgent(), v.python}
 	v.start(former.agent)
 	v.createCluster(former.agent, 1)
 

@@ -52,15 +52,14 @@ type pipeline struct {
 }
 
 // startFrameDB starts a pipeline whose first process is the agent.
-func (b *bench) startFrameDB(c cell) *pipeline {
-	socket, pids := b.startServers(c)
+func (b *bench) startFrameDB(a *agent, c cell) *pipeline {
+	socket, pids := b.startServers(a, c)
 	return b.startPipeline(c, role{System: "FrameDB", Address: socket}, pids...)
 }
 
-// startServers returns the socket of an agent that has mapped the source, and the process IDs
+// startServers starts an agent and maps the source. It returns the socket, and the process IDs
 // of that agent and its servers.
-func (b *bench) startServers(c cell) (socket string, pids []int) {
-	a := b.newAgent()
+func (b *bench) startServers(a *agent, c cell) (socket string, pids []int) {
 	b.start(a)
 	b.createCluster(a, 1)
 	metadata := `{"groups":true,"ref_count":1}`
