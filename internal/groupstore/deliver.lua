@@ -54,7 +54,7 @@ end
 local function forget(g, source)
   redis.call('SREM', 'framedb:awaited', g .. ' ' .. source .. ' failed')
   local fields = {reported(source), field.ends .. source, field.has_gaps .. source, field.results .. source}
-  for letter in ('honwadflrzmquxPHLWJK'):gmatch('.') do fields[#fields + 1] = letter .. source end
+  for letter in ('honwadflrzmquxPHLWJ'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
   redis.call('DEL', gaps.key(g, source))
 end

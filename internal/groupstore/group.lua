@@ -53,7 +53,7 @@ local field = {
   first_pending = 'P', -- the mark of that oldest one
   acknowledged = 'a', dropped = 'd', failed = 'f', lost = 'l', redelivered = 'r', without_size = 'z',
   forwarded = 'h', -- the acknowledged frames that were handed on
-  newest_forwarded = 'H', out_of_order = 'L', blocker = 'K', -- see order.lua
+  newest_forwarded = 'H', out_of_order = 'L', -- see order.lua
   -- dropped + lost - reported frames are missed and not reported, so failed and without_size
   -- lower reported.
   reported = 's',

@@ -1,7 +1,7 @@
 
 -- Order: a stage with spread hands a frame on when it has finished the source's older frames. This file
 -- continues forward.lua.
--- luacheck: read globals count_until digits field give is_awaited mark_at millis note parse source_of stage
+-- luacheck: read globals count_until digits field give is_awaited linger_ms mark_at millis note parse source_of stage
 -- luacheck: globals callbacks order
 -- luacheck: ignore 212/keys (called by Redis)
 --
@@ -13,8 +13,11 @@
 --    framedb:held:<G>:<S>             hash: their entries, as for a consumer
 --    framedb:steps:<G>:<S>            hash: their steps, in MessagePack
 --    framedb:values:<G>:<mark>:<N>    the data that a step adds
+--    framedb:turns:<G>:<S>            list: the oldest unfinished marks in order, and finished ones between them.
+--                                     Only next_turn uses it, so other libraries need not know it
 
 order.max_parked = 16 -- of one source, unless a run awaits the stage
+order.few_pending = 16 -- so many marks are sorted anew for each turn
 
 -- holder returns what stands for a consumer's ID in the keys of parked frames.
 function order.holder(g, source) return g .. ':' .. source end
@@ -32,27 +35,67 @@ function order.has_only_parked(g, source)
   return tonumber(pending or 0) == redis.call('ZCARD', 'framedb:parked:' .. order.holder(g, source))
 end
 
--- oldest_unfinished returns the least mark that waits or is pending, other than the parked ones, or infinity.
--- It leaves out frames that were overtaken, so a consumer that hangs delays the others only once.
-function order.oldest_unfinished(g, source, parked)
-  local count, first, newest = unpack(redis.call('HMGET', 'framedb:group:' .. g,
-    field.pending .. source, field.first_pending .. source, field.newest_forwarded .. source))
-  newest = tonumber(newest or 0)
+function order.is_parked(g, source, mark)
+  return redis.call('ZSCORE', 'framedb:parked:' .. order.holder(g, source), mark) ~= false
+end
 
-  local queue = 'framedb:waiting:' .. g .. ':' .. source
-  local oldest = mark_at(queue, 0)
-  if oldest < newest then oldest = mark_at(queue, count_until(queue, newest)) end
+-- has_turn reports whether later frames wait for a mark that is not in the queue. They do not wait for a frame
+-- that was overtaken, so a consumer that hangs delays the others only once. t is as in next_turn.
+function order.has_turn(t, mark)
+  if order.is_parked(t.g, t.source, mark) then return true end
+  if tonumber(mark) <= t.newest then return false end
 
   -- The count decides, because library 9 may have left a first_pending that is finished.
-  if tonumber(count or 0) <= #parked then return oldest end
+  if mark == t.first then return not order.has_only_parked(t.g, t.source) end
+  return redis.call('ZSCORE', 'framedb:pending:' .. t.g .. ':' .. t.source, mark) ~= false
+end
 
-  local pending, is_parked = redis.call('ZRANGE', 'framedb:pending:' .. g .. ':' .. source, 0, -1), {}
-  pending[#pending + 1] = first or nil
-  for _, mark in ipairs(parked) do is_parked[mark] = true end
-  for _, mark in ipairs(pending) do
-    if not is_parked[mark] and tonumber(mark) > newest then oldest = math.min(oldest, tonumber(mark)) end
+-- list_turns returns the unfinished marks in order, up to the first that waits, so that no later delivery belongs
+-- between them. It also stores them, unless few are pending.
+function order.list_turns(t)
+  local pending = redis.call('ZRANGE', 'framedb:pending:' .. t.g .. ':' .. t.source, 0, -1)
+  local is_long = #pending > order.few_pending
+  pending[#pending + 1] = t.first or nil
+
+  local marks, is_listed = {}, {}
+  for _, list in ipairs({pending, order.parked(t.g, t.source)}) do
+    for _, mark in ipairs(list) do
+      if not is_listed[mark] and tonumber(mark) < t.queued then table.insert(marks, tonumber(mark)) end
+      is_listed[mark] = true
+    end
   end
-  return oldest
+  table.sort(marks)
+  if t.queued < math.huge then table.insert(marks, t.queued) end
+
+  if is_long then
+    for _, mark in ipairs(marks) do redis.call('RPUSH', t.turns, digits(mark)) end
+    redis.call('PEXPIRE', t.turns, linger_ms)
+  end
+  return marks
+end
+
+-- next_turn returns the least mark that waits, is parked or is pending, or infinity. On average, its work
+-- does not depend on the number of those.
+function order.next_turn(g, source)
+  local first, newest = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.first_pending .. source, field.newest_forwarded .. source))
+  local queue = 'framedb:waiting:' .. g .. ':' .. source
+  local t = {g = g, source = source, first = first, newest = tonumber(newest or 0), queued = mark_at(queue, 0)}
+  t.turns = 'framedb:turns:' .. order.holder(g, source)
+  if t.queued < t.newest then t.queued = mark_at(queue, count_until(queue, t.newest)) end
+
+  local stored = redis.call('LINDEX', t.turns, 0)
+  while stored do
+    if tonumber(stored) >= t.queued then return t.queued end
+    if order.has_turn(t, stored) then return tonumber(stored) end
+
+    redis.call('LPOP', t.turns)
+    stored = redis.call('LINDEX', t.turns, 0)
+  end
+
+  for _, mark in ipairs(order.list_turns(t)) do
+    if mark == t.queued or order.has_turn(t, digits(mark)) then return mark end
+  end
+  return math.huge
 end
 
 -- hand_on is stage.hand_on that also counts a frame which comes after a newer one.
@@ -80,18 +123,15 @@ function order.park(g, source, c, entry, step, wait)
   redis.call('SADD', 'framedb:parked', g .. ' ' .. source)
 end
 
--- unpark hands on the parked frames up to the mark last, and removes them from the list.
-function order.unpark(g, source, parked, last)
+-- unpark hands on a parked frame.
+function order.unpark(g, source, mark)
   local holder = order.holder(g, source)
-  while #parked > 0 and tonumber(parked[1]) <= last do
-    local mark = table.remove(parked, 1)
-    local step = cmsgpack.unpack(redis.call('HGET', 'framedb:steps:' .. holder, mark))
-    redis.call('HDEL', 'framedb:steps:' .. holder, mark)
-    redis.call('ZREM', 'framedb:parked:' .. holder, mark)
-    order.hand_on(g, source, holder, redis.call('HGET', 'framedb:held:' .. holder, mark), step)
-  end
+  local step = cmsgpack.unpack(redis.call('HGET', 'framedb:steps:' .. holder, mark))
+  redis.call('HDEL', 'framedb:steps:' .. holder, mark)
+  redis.call('ZREM', 'framedb:parked:' .. holder, mark)
+  order.hand_on(g, source, holder, redis.call('HGET', 'framedb:held:' .. holder, mark), step)
 
-  if #parked == 0 then redis.call('SREM', 'framedb:parked', g .. ' ' .. source) end
+  if redis.call('EXISTS', 'framedb:parked:' .. holder) == 0 then redis.call('SREM', 'framedb:parked', g .. ' ' .. source) end
 end
 
 -- last_overdue returns the newest parked mark that exceeds a limit at the given time, or 0.
@@ -103,28 +143,23 @@ function order.last_overdue(g, source, parked, at)
   return last
 end
 
--- is_blocked reports whether the frame that the last advance has stopped at is still unfinished, in a run. All
--- later frames must then wait, and nobody needs to list them.
-function order.is_blocked(g, source, mark)
-  local blocker, first, newest, next_owner = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.blocker .. source,
-    field.first_pending .. source, field.newest_forwarded .. source, field.next_owner .. source))
-  if not blocker or next_owner or tonumber(blocker) >= mark or tonumber(blocker) <= tonumber(newest or 0) then return false end
-  if not is_awaited(g, source) or redis.call('ZSCORE', 'framedb:parked:' .. order.holder(g, source), blocker) then return false end
-
-  if first == blocker then return not order.has_only_parked(g, source) end -- see oldest_unfinished on library 9
-  return redis.call('ZSCORE', 'framedb:pending:' .. g .. ':' .. source, blocker) ~= false or
-    mark_at('framedb:waiting:' .. g .. ':' .. source, 0) == tonumber(blocker)
-end
-
 -- advance hands on the parked frames whose turn has come, or whose wait ends within ahead milliseconds.
 function order.advance(g, source, ahead)
-  if redis.call('EXISTS', 'framedb:parked:' .. order.holder(g, source)) == 0 or order.is_blocked(g, source, math.huge) then return end
+  if redis.call('EXISTS', 'framedb:parked:' .. order.holder(g, source)) == 0 then return end
 
-  local parked = order.parked(g, source)
-  if not is_awaited(g, source) then order.unpark(g, source, parked, order.last_overdue(g, source, parked, millis() + ahead)) end
-  local oldest = order.oldest_unfinished(g, source, parked)
-  order.unpark(g, source, parked, oldest)
-  if #parked > 0 then redis.call('HSET', 'framedb:group:' .. g, field.blocker .. source, digits(oldest)) end
+  if not is_awaited(g, source) then
+    local parked = order.parked(g, source)
+    local last = order.last_overdue(g, source, parked, millis() + ahead)
+    for _, mark in ipairs(parked) do
+      if tonumber(mark) <= last then order.unpark(g, source, mark) end
+    end
+  end
+
+  local turn = order.next_turn(g, source)
+  while turn < math.huge and order.is_parked(g, source, digits(turn)) do
+    order.unpark(g, source, digits(turn))
+    turn = order.next_turn(g, source)
+  end
 
   -- If the stage has given up spread, only the source's next owner can finish the older frames.
   local next_owner = redis.call('HGET', 'framedb:group:' .. g, field.next_owner .. source)
@@ -137,13 +172,16 @@ function order.advance_all(g, sources)
 end
 
 -- flush hands on all parked frames of a source.
-function order.flush(g, source) order.unpark(g, source, order.parked(g, source), math.huge) end
+function order.flush(g, source)
+  for _, mark in ipairs(order.parked(g, source)) do order.unpark(g, source, mark) end
+  redis.call('SREM', 'framedb:parked', g .. ' ' .. source)
+  redis.call('UNLINK', 'framedb:turns:' .. order.holder(g, source))
+end
 
 -- forward hands a frame on if it is the oldest, and parks it otherwise.
 function order.forward(g, c, entry, step, wait)
   local source = source_of((select(5, parse(entry))))
-  local mark = tonumber(step.mark)
-  if not order.is_blocked(g, source, mark) and mark <= order.oldest_unfinished(g, source, {}) then
+  if tonumber(step.mark) <= order.next_turn(g, source) then
     order.hand_on(g, source, c, entry, step)
   else
     order.park(g, source, c, entry, step, wait)

@@ -266,3 +266,95 @@ func TestPoolDoesNotWaitForAnOvertakenFrameThatReturns(t *testing.T) {
 	p.forward(p.fast, 3)
 	p.want(2, 3)
 }
+
+// The workers finish frames at random and take new ones, so the window is always full.
+func TestPoolKeepsTheOrderOfAWideWindow(t *testing.T) {
+	p, random := newPool(t), rand.New(rand.NewPCG(3, 4))
+	beginRun(t, p.cluster, awaiting("R", "stage"))
+	const window, frames = 60, 240
+
+	var held, forwarded []int
+	holders := map[int]groupstore.Consumer{}
+	for written := 0; written < frames || len(held) > 0; {
+		for written < frames && len(held) < window {
+			written++
+			p.hold(p.fast, written)
+			held, holders[written] = append(held, written), p.fast
+		}
+
+		i := random.IntN(len(held))
+		n := held[i]
+		switch fate := random.IntN(6); {
+		case fate == 0 && holders[n] == p.fast:
+			returnFrames(t, p.cluster, p.fast, groupstore.Return{}, p.marks[n])
+			must(t, p.TendOrder(t.Context(), orderWait))
+			wantTaken(t, p.cluster, p.slow, uint64(n))
+			holders[n] = p.slow
+			continue
+		case fate == 1:
+			acknowledge(t, p.cluster, holders[n], []groupstore.Mark{p.marks[n]})
+		default:
+			p.forward(holders[n], n)
+			forwarded = append(forwarded, n)
+		}
+		held = slices.Delete(held, i, i+1)
+
+		slices.Sort(forwarded)
+		due := len(forwarded)
+		if len(held) > 0 {
+			due, _ = slices.BinarySearch(forwarded, held[0])
+		}
+		p.want(forwarded[:due]...)
+		forwarded = forwarded[due:]
+	}
+
+	p.wantOutOfOrder(0)
+	p.wantNothingParked()
+}
+
+func TestPoolListsItsWindowOnceForAllItsFrames(t *testing.T) {
+	p := newPool(t)
+	beginRun(t, p.cluster, awaiting("R", "stage"))
+	var numbers []int
+	for n := 1; n <= 60; n++ {
+		p.hold(p.fast, n)
+		numbers = append(numbers, n)
+	}
+
+	commands, _ := workOf(t, p.rdb, func() {
+		for n := 1; n < len(numbers); n += 2 {
+			p.forward(p.fast, n+1)
+			p.forward(p.fast, n)
+		}
+	})
+	if commands["zrange"] > 4 {
+		t.Errorf("got the commands %v, want one list of the pending frames", commands)
+	}
+	p.want(numbers...)
+}
+
+func TestPoolWaitsForAReturnedFrameWithoutListingItsWindow(t *testing.T) {
+	p := newPool(t)
+	beginRun(t, p.cluster, awaiting("R", "stage"))
+	const last = 40
+	for n := 1; n <= last; n++ {
+		p.hold(p.fast, n)
+	}
+	returnFrames(t, p.cluster, p.fast, groupstore.Return{}, p.marks[1])
+
+	numbers := []int{1}
+	commands, _ := workOf(t, p.rdb, func() {
+		for n := 2; n <= last; n++ {
+			p.forward(p.fast, n)
+			numbers = append(numbers, n)
+		}
+	})
+	if commands["zrange"] > 4 {
+		t.Errorf("got the commands %v, want one list of the pending frames", commands)
+	}
+
+	p.want()
+	wantTaken(t, p.cluster, p.slow, 1)
+	p.forward(p.slow, 1)
+	p.want(numbers...)
+}
