@@ -358,3 +358,56 @@ func TestPoolWaitsForAReturnedFrameWithoutListingItsWindow(t *testing.T) {
 	p.forward(p.slow, 1)
 	p.want(numbers...)
 }
+
+func TestPoolWaitsForAReturnedFrameBehindAnOvertakenOne(t *testing.T) {
+	p := newPool(t)
+	p.overtake(2)
+	must(t, p.TendOrder(t.Context(), orderWait))
+	p.want(2)
+
+	p.hold(p.slow, 3)
+	p.hold(p.fast, 4)
+	leave(t, p.cluster, p.slow)
+	p.forward(p.fast, 4)
+	p.want()
+
+	wantNext(t, p.cluster, p.fast, 1, 0)
+	wantNext(t, p.cluster, p.fast, 3, 0)
+	p.forward(p.fast, 3)
+	p.want(3, 4)
+}
+
+func TestPoolDoesNotWaitForAFrameThatLibrary9HasFinished(t *testing.T) {
+	p := newPool(t)
+	p.overtake(2)
+
+	// That library leaves the mark of the first pending frame as it is.
+	must(t, p.rdb.HDel(t.Context(), "framedb:held:"+p.slow.ID, string(p.marks[1])).Err())
+	must(t, p.rdb.HIncrBy(t.Context(), "framedb:group:stage", "p"+string(source), -1).Err())
+	must(t, p.rdb.ZPopMin(t.Context(), "framedb:pending:stage:"+string(source)).Err())
+
+	must(t, p.TendOrder(t.Context(), 0))
+	p.want(2)
+	p.wantNothingParked()
+}
+
+func TestPoolStoresItsTurnsOnlyWhileItMayNeedThem(t *testing.T) {
+	p := newPool(t)
+	p.overtake(3)
+	wantNoKeys(t, p.rdb, "framedb:turns:*")
+
+	for n := 4; n <= 40; n++ {
+		p.hold(p.fast, n)
+	}
+	p.forward(p.fast, 4)
+	if left, err := p.rdb.PTTL(t.Context(), "framedb:turns:stage:"+string(source)).Result(); err != nil || left <= 0 {
+		t.Errorf("got %v and %v, want a list that expires", left, err)
+	}
+
+	leave(t, p.cluster, p.fast)
+	leave(t, p.cluster, p.slow)
+	must(t, p.rdb.ZAdd(t.Context(), "framedb:ends", redis.Z{Member: "stage"}).Err())
+	_, _, err := p.EndGroup(t.Context())
+	must(t, err)
+	wantNoKeys(t, p.rdb, "framedb:turns:*")
+}
