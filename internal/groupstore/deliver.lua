@@ -56,7 +56,7 @@ local function forget(g, source)
   local fields = {reported(source), field.ends .. source, field.has_gaps .. source, field.results .. source}
   for letter in ('honwadflrzmquxPHLWJ'):gmatch('.') do fields[#fields + 1] = letter .. source end
   redis.call('HDEL', 'framedb:group:' .. g, unpack(fields))
-  redis.call('DEL', gaps.key(g, source))
+  redis.call('DEL', gaps.key(g, source), order.turns(g, source))
 end
 
 -- skip counts a frame that the group gives up, as failed, lost or without its size.

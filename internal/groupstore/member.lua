@@ -26,6 +26,7 @@ local function begin(g, source, keep, last)
   local missed = position and position_of(source) - position or last < 0 and announced(source)
   if last < 0 then last = position and 0 or tonumber(keep) end
   redis.call('HSET', 'framedb:groups:' .. source, g, keep)
+  redis.call('UNLINK', order.turns(g, source)) -- library 11 leaves them, and the history may be older
   local n = 0
   for _, entry in ipairs(last > 0 and redis.call('LRANGE', 'framedb:waiting::' .. source, -last, -1) or {}) do
     local mark, _, _, _, frame = parse(entry)

@@ -22,6 +22,8 @@ order.few_pending = 16 -- so many marks are sorted anew for each turn
 -- holder returns what stands for a consumer's ID in the keys of parked frames.
 function order.holder(g, source) return g .. ':' .. source end
 
+function order.turns(g, source) return 'framedb:turns:' .. order.holder(g, source) end
+
 -- parked returns the marks of a source's parked frames, the oldest first.
 function order.parked(g, source)
   local marks = redis.call('ZRANGE', 'framedb:parked:' .. order.holder(g, source), 0, -1)
@@ -57,12 +59,11 @@ function order.list_turns(t)
   local is_long = #pending > order.few_pending
   pending[#pending + 1] = t.first or nil
 
-  local marks, is_listed = {}, {}
-  for _, list in ipairs({pending, order.parked(t.g, t.source)}) do
-    for _, mark in ipairs(list) do
-      if not is_listed[mark] and tonumber(mark) < t.queued then table.insert(marks, tonumber(mark)) end
-      is_listed[mark] = true
-    end
+  local unfinished, marks = {}, {}
+  for _, mark in ipairs(pending) do unfinished[mark] = tonumber(mark) > t.newest or nil end
+  for _, mark in ipairs(order.parked(t.g, t.source)) do unfinished[mark] = true end
+  for mark in pairs(unfinished) do
+    if tonumber(mark) < t.queued then table.insert(marks, tonumber(mark)) end
   end
   table.sort(marks)
   if t.queued < math.huge then table.insert(marks, t.queued) end
@@ -75,12 +76,12 @@ function order.list_turns(t)
 end
 
 -- next_turn returns the least mark that waits, is parked or is pending, or infinity. On average, its work
--- does not depend on the number of those.
+-- does not depend on the number of those, unless nearly all were overtaken.
 function order.next_turn(g, source)
   local first, newest = unpack(redis.call('HMGET', 'framedb:group:' .. g, field.first_pending .. source, field.newest_forwarded .. source))
   local queue = 'framedb:waiting:' .. g .. ':' .. source
   local t = {g = g, source = source, first = first, newest = tonumber(newest or 0), queued = mark_at(queue, 0)}
-  t.turns = 'framedb:turns:' .. order.holder(g, source)
+  t.turns = order.turns(g, source)
   if t.queued < t.newest then t.queued = mark_at(queue, count_until(queue, t.newest)) end
 
   local stored = redis.call('LINDEX', t.turns, 0)
@@ -175,7 +176,7 @@ end
 function order.flush(g, source)
   for _, mark in ipairs(order.parked(g, source)) do order.unpark(g, source, mark) end
   redis.call('SREM', 'framedb:parked', g .. ' ' .. source)
-  redis.call('UNLINK', 'framedb:turns:' .. order.holder(g, source))
+  redis.call('UNLINK', order.turns(g, source))
 end
 
 -- forward hands a frame on if it is the oldest, and parks it otherwise.

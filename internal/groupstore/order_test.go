@@ -411,3 +411,52 @@ func TestPoolStoresItsTurnsOnlyWhileItMayNeedThem(t *testing.T) {
 	must(t, err)
 	wantNoKeys(t, p.rdb, "framedb:turns:*")
 }
+
+func TestPoolKeepsTheOrderOfAHistoryThatItReadsAgain(t *testing.T) {
+	p := newPool(t)
+	const last = 20
+	plan := groupstore.Plan{Index: stageIndex, Sources: []groupstore.SourcePlan{{Source: source, Stay: stageIndex, History: last}}}
+	must(t, p.Subscribe(t.Context(), plan))
+	for n := 1; n <= last; n++ {
+		p.hold(p.fast, n)
+	}
+	for n := 1; n <= last; n++ {
+		p.forward(p.fast, n)
+		p.want(n)
+	}
+
+	turns := "framedb:turns:stage:" + string(source)
+	left, err := p.rdb.Dump(t.Context(), turns).Result()
+	must(t, err)
+	must(t, p.RetireSource(t.Context(), "stage", source))
+	wantNoKeys(t, p.rdb, turns)
+	must(t, p.rdb.Restore(t.Context(), turns, 0, left).Err()) // as library 11 leaves it
+
+	j := groupstore.Join{Consumer: p.fast, KeepLast: 100, Spread: true, For: time.Hour, Last: 3, Info: []byte(`{"sources":["*"]}`), Sources: []wire.SourceID{source}}
+	_, err = p.JoinGroup(t.Context(), j)
+	must(t, err)
+	wantTaken(t, p.cluster, p.fast, 18, 19, 20)
+
+	p.forward(p.fast, 19)
+	p.want()
+	p.forward(p.fast, 18)
+	p.want(18, 19)
+}
+
+func TestPoolStoresNoTurnsOfOvertakenFrames(t *testing.T) {
+	p := newPool(t)
+	const hung = 60
+	for n := 1; n <= hung; n++ {
+		p.hold(p.slow, n)
+	}
+	p.hold(p.fast, hung+1)
+	p.forward(p.fast, hung+1)
+	must(t, p.TendOrder(t.Context(), orderWait))
+
+	p.hold(p.fast, hung+2)
+	commands, _ := workOf(t, p.rdb, func() { p.forward(p.fast, hung+2) })
+	if commands["rpush"] >= hung {
+		t.Errorf("got the commands %v, want none for each overtaken frame", commands)
+	}
+	p.want(hung+1, hung+2)
+}
