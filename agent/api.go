@@ -1,0 +1,60 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/buckets"
+)
+
+func (a *agent) serve(context.Context) error {
+	network := a.network()
+	server, err := httpapi.New(httpapi.Config{
+		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
+		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
+		Store: a.store, Raft: a.store, Sync: a.actors, Sentinels: a.sentinels, Objects: buckets.Pool{Pool: a.objects, Service: a.buckets}, Backups: a.backups, Ingest: a.ingest, Consumers: a.consumers, Groups: a.consumers, Counters: a.counters, Nodes: a.nodes(), Password: a.password, Tokens: a.tokens,
+		Unstored: a.recorder.Unstored, DiscardUnstored: a.recorder.Discard,
+		Members: a.members, Findings: a.findings, GiveUpNode: a.actors.GiveUpNode, AuditFile: a.cfg.AuditFile, Ready: a.ready, Dial: network.Dial, PageHosts: a.cfg.PageHosts, FFmpeg: a.cfg.FFmpeg,
+		S3URL: a.s3URL(), S3Domains: a.cfg.S3Domains, S3Origins: a.cfg.S3CORSOrigins,
+		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
+		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
+		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
+	})
+	if err != nil {
+		return err
+	}
+	a.lifecycle.started("REST API", server.Shutdown)
+	for _, l := range a.listeners {
+		a.background("REST API", func() error { return server.Serve(l) })
+	}
+	if a.s3 != nil {
+		a.background("S3 endpoint", func() error { return server.ServeS3(a.s3) })
+	}
+	return nil
+}
+
+// laterProblem is a problem of an agent that has been ready. The API keeps serving then, even if no
+// request has seen the agent ready.
+type laterProblem struct{ error }
+
+func (p laterProblem) Unwrap() error { return p.error }
+func (laterProblem) WasReady()       {}
+
+func (a *agent) ready() error {
+	if err := a.store.Problem(); err != nil && a.registered.Load() {
+		return laterProblem{err}
+	} else if err != nil {
+		return err
+	}
+	if !a.registered.Load() {
+		e := wire.Errorf(wire.CodeUnavailable, "the agent is starting")
+		if reason := a.waiting.Load(); reason != nil {
+			e.Message += ": " + *reason
+		}
+		e.RetryAfter = time.Second
+		return e
+	}
+	return nil
+}

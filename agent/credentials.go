@@ -1,0 +1,41 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/httpapi"
+)
+
+func (a *agent) openCerts(context.Context) error {
+	if a.cfg.TLSCertFile == "" {
+		return nil
+	}
+	var err error
+	if a.certs, err = certs.Open(config.TLSFiles(&a.cfg), a.log); err != nil {
+		return err
+	}
+	return a.metrics.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "framedb_tls_certificate_expires_seconds", Help: "Expiry of the agent's certificate, as Unix time in seconds.",
+	}, func() float64 { return float64(a.certs.Expires().Unix()) }))
+}
+
+func (a *agent) openTokens(context.Context) error {
+	var err error
+	if a.tokens, err = httpapi.OpenNarrowTokens(a.cfg.APITokensFile, a.cfg.NarrowTokensFile, a.log); a.tokens == nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("API tokens", func() error {
+		a.tokens.Follow(ctx)
+		return nil
+	})
+	a.lifecycle.started("API tokens", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+	return nil
+}

@@ -1,0 +1,60 @@
+package agent
+
+import (
+	"context"
+	"errors"
+
+	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/cluster"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/raftstore"
+)
+
+func (a *agent) openStore(context.Context) error {
+	network := a.network()
+	network.OnlyAgents = true
+	store, err := raftstore.Open(raftstore.Config{
+		Node: a.node, Dir: a.dir.Join(datadir.RaftDir), Bind: a.cfg.RaftBind, Label: a.cfg.GossipLabel,
+		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: &network,
+		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
+	})
+	if err != nil {
+		return err
+	}
+	a.store = store
+	a.lifecycle.started("Raft store", func(context.Context) error { return store.Close() })
+	return nil
+}
+
+func (a *agent) openGossip(context.Context) error {
+	gossip, err := cluster.Open(cluster.Config{
+		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
+		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind),
+		Meta:   cluster.Meta{API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest), Spec: wire.SpecVersion},
+		Logger: a.log, Registerer: a.metrics,
+	})
+	if err != nil {
+		return err
+	}
+	a.gossip = gossip
+	a.peers.follow(gossip)
+	a.lifecycle.started("gossip", func(ctx context.Context) error { return errors.Join(gossip.Leave(ctx), gossip.Close()) })
+	return nil
+}
+
+func (a *agent) isLeader() (bool, uint64) {
+	raft := a.store.Status()
+	return raft.IsLeader, raft.Term
+}
+
+// alive returns this node and the nodes that gossip or Raft sees as alive.
+func (a *agent) alive() map[wire.NodeName]bool {
+	alive := map[wire.NodeName]bool{a.node: true}
+	for _, s := range a.store.RaftStatus().Servers {
+		if s.Alive {
+			alive[s.Name] = true
+		}
+	}
+	return alive
+}

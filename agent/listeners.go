@@ -1,0 +1,82 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/framedb/framedb/client/certs"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+)
+
+// plainHTTP is the response to a plaintext request on a TLS listener.
+const plainHTTP = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n" +
+	`{"success":false,"code":"invalid_argument","field":"addr","message":"this agent speaks TLS: use https://, and set FRAMEDB_CACERT to its CA file"}` + "\n"
+
+// network returns the transport for connections between agents.
+func (a *agent) network() certs.Network {
+	return certs.Network{Certs: a.certs, Optional: a.cfg.TLSOptional}
+}
+
+// listen binds the addresses early, so that a second agent with the same addresses fails
+// before it changes anything. Requests wait in the backlog until serve is called.
+func (a *agent) listen(context.Context) error {
+	network := a.network()
+	network.Refusal = plainHTTP
+	tcp, err := network.Listen(a.cfg.Listen)
+	if err != nil {
+		return wire.InField("listen", wire.Errorf(wire.CodeConflict,
+			"%v: stop the program that listens there, or give another address (--listen)", err))
+	}
+	a.listeners = append(a.listeners, tcp)
+	a.cfg.Listen = tcp.Addr().String()
+	a.lifecycle.started("TCP listener", closer(tcp))
+	unix, err := listenUnix(a.cfg.Socket)
+	if err != nil {
+		return wire.InField("socket", err)
+	}
+	a.listeners = append(a.listeners, unix)
+	a.lifecycle.started("unix listener", closer(unix))
+	return nil
+}
+
+// listenUnix listens on a unix socket. It creates the socket's directory, which Redis may
+// share.
+func listenUnix(path string) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
+	}
+	return httpapi.ListenUnix(path)
+}
+
+func closer(l net.Listener) func(context.Context) error {
+	return func(context.Context) error {
+		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
+			return err
+		}
+		return nil
+	}
+}
+
+// announced returns the address to advertise for a listener on bind, with port 0 in place
+// of the listener's port. A standalone agent binds to loopback and advertises that.
+func announced(c *Config, bind string) string {
+	host, _, err := net.SplitHostPort(bind)
+	if ip := net.ParseIP(host); err != nil || ip == nil || !ip.IsLoopback() {
+		host = c.Advertise
+	}
+	return net.JoinHostPort(host, "0")
+}
+
+// reachable returns the address of a listener for other machines. It replaces a wildcard host by the
+// advertised one.
+func (a *agent) reachable(listen string) string {
+	host, port, err := net.SplitHostPort(listen)
+	if ip := net.ParseIP(host); err != nil || host != "" && (ip == nil || !ip.IsUnspecified()) {
+		return listen
+	}
+	return net.JoinHostPort(a.cfg.Advertise, port)
+}
