@@ -1,20 +1,32 @@
 package raftstore
 
 import (
+	"bytes"
 	"io"
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/raftstore/state"
 )
+
+// pastEntries is what an inbox needs of the node's snapshots and log.
+type pastEntries interface {
+	// compacted returns an index up to which this node's snapshot agrees with the leader of a term.
+	// It returns 0 unless that index is at least from.
+	compacted(term, from uint64) uint64
+	// isAsRecovered reports whether the node has nothing but the snapshot that Recover wrote.
+	isAsRecovered() bool
+	// expectSnapshot announces that Raft is about to install the leader's snapshot.
+	expectSnapshot(last entryID)
+}
 
 // inbox stands between the transport and Raft's main goroutine, and keeps a late snapshot from taking
 // this node back. Raft would install any snapshot of the current term and then delete its log,
 // with entries that it has acknowledged (see raftIssue).
 type inbox struct {
 	fullTransport
-	// compacted returns an index up to which this node's snapshot agrees with the leader of a term.
-	// It returns 0 unless that index is at least from.
-	compacted func(term, from uint64) uint64
+	past pastEntries
 
 	toRaft  chan raft.RPC
 	closed  chan struct{}
@@ -27,8 +39,8 @@ func newInbox(transport fullTransport) *inbox {
 }
 
 // start begins to pass on RPCs. Close ends that.
-func (in *inbox) start(compacted func(term, from uint64) uint64) {
-	in.compacted = compacted
+func (in *inbox) start(past pastEntries) {
+	in.past = past
 	in.working.Go(in.run)
 }
 
@@ -61,15 +73,57 @@ func (in *inbox) run() {
 func (in *inbox) handle(rpc raft.RPC) {
 	switch request := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		if err := in.rewind(request); err != nil {
+			rpc.Respond(&raft.AppendEntriesResponse{}, err)
+			return
+		}
 		rpc.Command = in.withoutCompacted(*request)
 	case *raft.InstallSnapshotRequest:
 		if in.has(request) {
 			in.working.Go(func() { discardSnapshot(rpc, request.Term) })
 			return
 		}
+		in.past.expectSnapshot(entryID{request.LastLogIndex, request.LastLogTerm})
 	}
 
 	in.pass(rpc)
+}
+
+// rewind takes a recovered node back to the first entry, if the leader begins there. That leader has
+// found no entry in common and sends no snapshot, so Raft would keep the recovered state and skip
+// the leader's entries up to its index.
+func (in *inbox) rewind(request *raft.AppendEntriesRequest) error {
+	if len(request.Entries) == 0 || request.Entries[0].Index != 1 || !in.past.isAsRecovered() {
+		return nil
+	}
+
+	// The first entry is the founders' configuration, which leaves the state empty.
+	first := request.Entries[0]
+	var empty bytes.Buffer
+	if _, err := state.New().Snapshot().WriteTo(&empty); err != nil {
+		return err
+	}
+	snapshot := &raft.InstallSnapshotRequest{
+		RPCHeader: request.RPCHeader, Term: request.Term, SnapshotVersion: raft.SnapshotVersionMax, Size: int64(empty.Len()),
+		LastLogIndex: first.Index, LastLogTerm: first.Term, Configuration: first.Data, ConfigurationIndex: first.Index,
+	}
+
+	in.past.expectSnapshot(entryID{first.Index, first.Term})
+	return in.ask(raft.RPC{Command: snapshot, Reader: &empty}).Error
+}
+
+// ask gives Raft an RPC of the inbox's own, and waits for the answer.
+func (in *inbox) ask(rpc raft.RPC) raft.RPCResponse {
+	answers := make(chan raft.RPCResponse, 1)
+	rpc.RespChan = answers
+	in.pass(rpc)
+
+	select {
+	case answer := <-answers:
+		return answer
+	case <-in.closed:
+		return raft.RPCResponse{Error: raft.ErrTransportShutdown}
+	}
 }
 
 // pass gives an RPC to Raft. After Close, the transport ends the RPC itself.
@@ -89,19 +143,12 @@ func (in *inbox) has(snapshot *raft.InstallSnapshotRequest) bool {
 		RPCHeader: snapshot.RPCHeader, Term: snapshot.Term,
 		PrevLogEntry: snapshot.LastLogIndex, PrevLogTerm: snapshot.LastLogTerm,
 	}
-	answers := make(chan raft.RPCResponse, 1)
-	in.pass(raft.RPC{Command: question, RespChan: answers})
-
-	select {
-	case answer := <-answers:
-		reply, ok := answer.Response.(*raft.AppendEntriesResponse)
-		if !ok || reply.Term > snapshot.Term {
-			return false
-		}
-		return reply.Success || in.compacted(snapshot.Term, snapshot.LastLogIndex) > 0
-	case <-in.closed:
+	reply, ok := in.ask(raft.RPC{Command: question}).Response.(*raft.AppendEntriesResponse)
+	if !ok || reply.Term > snapshot.Term {
 		return false
 	}
+
+	return reply.Success || in.past.compacted(snapshot.Term, snapshot.LastLogIndex) > 0
 }
 
 // discardSnapshot acknowledges a snapshot without installing it. The leader reads the answer only
@@ -115,7 +162,7 @@ func discardSnapshot(rpc raft.RPC, term uint64) {
 // leader continues behind a snapshot that was discarded. Raft would reject the entries there if it has
 // compacted them, and the leader would send that snapshot again and again.
 func (in *inbox) withoutCompacted(request raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	compacted := in.compacted(request.Term, request.PrevLogEntry+1)
+	compacted := in.past.compacted(request.Term, request.PrevLogEntry+1)
 	rest := skipEntries(request, compacted)
 	if rest.PrevLogEntry < compacted { // no entry is left, and none needs a check
 		rest.PrevLogEntry, rest.PrevLogTerm = 0, 0
@@ -135,7 +182,13 @@ type localHistory struct {
 	snaps *snapshots
 }
 
-// compacted is inbox.compacted. A snapshot holds committed entries, which every later leader has too.
+func (h localHistory) isAsRecovered() bool {
+	return h.logs.isEmpty() && h.raft.AppliedIndex() > 0 && h.raft.AppliedIndex() == h.logs.record().RecoveredAt
+}
+
+func (h localHistory) expectSnapshot(last entryID) { h.snaps.expected.Store(&last) }
+
+// compacted implements pastEntries. A snapshot holds committed entries, which every later leader has too.
 func (h localHistory) compacted(term, from uint64) uint64 {
 	applied := h.raft.AppliedIndex()
 	if applied < from { // the usual case, which must not read the disk

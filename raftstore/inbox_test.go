@@ -258,6 +258,13 @@ type arrivals struct {
 func (a arrivals) Consumer() <-chan raft.RPC { return a.rpcs }
 func (a arrivals) Close() error              { return nil }
 
+// compactedUpTo is the past of a node that was never recovered.
+type compactedUpTo uint64
+
+func (c compactedUpTo) compacted(_, _ uint64) uint64 { return uint64(c) }
+func (compactedUpTo) isAsRecovered() bool            { return false }
+func (compactedUpTo) expectSnapshot(entryID)         {}
+
 func TestInboxChecksASnapshotAfterEarlierRPCs(t *testing.T) {
 	t.Parallel()
 	body, answers := strings.NewReader("the state"), make(chan raft.RPCResponse, 1)
@@ -266,7 +273,7 @@ func TestInboxChecksASnapshotAfterEarlierRPCs(t *testing.T) {
 	rpcs <- raft.RPC{Command: &raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 7, LastLogTerm: 2}, Reader: body, RespChan: answers}
 
 	in := newInbox(arrivals{rpcs: rpcs})
-	in.start(func(_, _ uint64) uint64 { return 0 })
+	in.start(compactedUpTo(0))
 	defer in.Close()
 
 	<-in.Consumer() // Raft stores the entry
@@ -296,7 +303,7 @@ func TestInboxSkipsCompactedEntriesAndCommitsOnlyCheckedOnes(t *testing.T) {
 		{9, position{9, 3}, nil, 9},
 		{10, position{}, nil, 0},
 	} {
-		in := inbox{compacted: func(_, _ uint64) uint64 { return c.compacted }}
+		in := inbox{past: compactedUpTo(c.compacted)}
 		got := in.withoutCompacted(raft.AppendEntriesRequest{
 			PrevLogEntry: 7, PrevLogTerm: 1, Entries: []*raft.Log{{Index: 8, Term: 2}, {Index: 9, Term: 3}}, LeaderCommitIndex: 50,
 		})

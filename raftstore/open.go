@@ -237,7 +237,7 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	}
 
 	entries.attach(r, conf.Logger)
-	rpcs.start(localHistory{r, logs, snaps}.compacted)
+	rpcs.start(localHistory{r, logs, snaps})
 	return r, nil
 }
 

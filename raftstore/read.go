@@ -15,6 +15,9 @@ import (
 // Errors: ErrNoLeader (ask again later), ErrTimeout (ctx ended first).
 func (s *Store) CatchUp(ctx context.Context) error {
 	index, err := s.readIndex(ctx)
+	if err == nil && s.mayHaveOwnHistory() {
+		err = noLeader("this agent has not compared its recovered data with the leader's yet")
+	}
 	if err == nil {
 		err = s.WaitForIndex(ctx, index)
 	}
@@ -27,6 +30,12 @@ func (s *Store) CatchUp(ctx context.Context) error {
 		return noLeader("the leader gave no answer") // a read changes nothing
 	}
 	return err
+}
+
+// mayHaveOwnHistory reports whether View may show entries from Recover that the leader lacks. Its index
+// then says nothing.
+func (s *Store) mayHaveOwnHistory() bool {
+	return s.logs.record().RecoveredAt > 0 && s.raft.CommitIndex() == 0
 }
 
 func (s *Store) readIndex(ctx context.Context) (uint64, error) {

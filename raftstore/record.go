@@ -49,6 +49,8 @@ type record struct {
 	Abandoned []string `json:"abandoned,omitempty"`
 	// Recovered is the server list of the last Recover. It makes Recover idempotent.
 	Recovered string `json:"recovered,omitempty"`
+	// RecoveredAt is the index of the snapshot that the last Recover wrote, or 0.
+	RecoveredAt uint64 `json:"recovered_at,omitempty"`
 	// Former lists the clusters that this node left through Recover with Lost. Any agent still
 	// in one of them was declared lost.
 	Former []string `json:"former,omitempty"`

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"crypto/sha256"
 	"encoding/base32"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,12 @@ import (
 	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
 )
+
+// termStep is the distance between the first terms of a cluster and of the one that Recover makes of it.
+const termStep = 1_000_000
+
+// currentTermKey is Raft's key for its term in the stable store.
+const currentTermKey = "CurrentTerm"
 
 // RecoverConfig holds the arguments of Recover.
 type RecoverConfig struct {
@@ -50,11 +57,11 @@ type Recovery struct {
 // ones. Stop all agents, call Recover with the same list for each listed agent, then start
 // them. Recover is idempotent.
 //
-// Recover is unsafe in general. It commits all entries in Dir, even those that never
-// reached a majority. Acknowledged writes that only the lost agents had are gone.
+// Recover is unsafe in general. All agents take over the entries of the next leader, even
+// those that never reached a majority. Acknowledged writes that this leader lacks are gone.
 //
 // Errors: ErrInvalidArgument (Field says which part), ErrConflict (an agent
-// runs on Dir, or voters would be left out without Lost), ErrNotFound (there is
+// runs on Dir, or voters would be left out or outvoted without Lost), ErrNotFound (there is
 // nothing in Dir to recover), ErrDiskFull; anything else is a damaged Dir.
 func Recover(cfg RecoverConfig) (_ Recovery, err error) {
 	if err := cfg.validate(); err != nil {
@@ -80,7 +87,7 @@ func Recover(cfg RecoverConfig) (_ Recovery, err error) {
 }
 
 func (c *RecoverConfig) validate() error {
-	seen, voters := map[wire.NodeName]bool{}, 0
+	seen := map[wire.NodeName]bool{}
 	for _, s := range c.Servers {
 		if err := s.Name.Validate(); err != nil {
 			return wire.InField("servers", err)
@@ -92,11 +99,8 @@ func (c *RecoverConfig) validate() error {
 			return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "%q is listed twice: name each agent once", s.Name))
 		}
 		seen[s.Name] = true
-		if s.Voter {
-			voters++
-		}
 	}
-	if voters == 0 {
+	if votersAmong(c.Servers) == 0 {
 		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "there is no voter: name at least one voter"))
 	}
 	return nil
@@ -121,15 +125,36 @@ func (r *recovery) run() (Recovery, error) {
 		return Recovery{}, err
 	}
 	after := r.recordAfterRecovery(deploymentID)
+	after.RecoveredAt = done.Index
 	if err := raft.RecoverCluster(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans, r.configuration()); err != nil {
 		return Recovery{}, fmt.Errorf("recover %s: %w", r.cfg.Dir, explainWriteError(r.logs.dir, err))
 	}
 	// Store the record last, so that a retry after a failure has the same result.
-	if err := r.logs.putRecord(after); err != nil {
+	if err := r.store(after); err != nil {
 		return Recovery{}, err
 	}
 	done.After, done.Cluster = r.cfg.Servers, after.Cluster
 	return done, nil
+}
+
+// store stores the record. A voter of a new cluster also skips the terms that the former one may have
+// used without it. Otherwise it could write an entry with the index and the term of another
+// survivor's entry, and Raft would take their logs for equal.
+func (r *recovery) store(after record) error {
+	term, err := r.logs.GetUint64([]byte(currentTermKey))
+	if err != nil {
+		return err
+	}
+
+	isNewCluster := len(after.Former) > len(r.logs.record().Former)
+	if isNewCluster && r.lists(r.logs.node(), true) {
+		term = (term/termStep + 1) * termStep
+	}
+
+	return r.logs.updateMetadata(func(m *nodeMetadata) {
+		m.Belongs = after
+		m.set(currentTermKey, binary.BigEndian.AppendUint64(nil, term))
+	})
 }
 
 func (r *recovery) raftConfig() *raft.Config { return raftConfig(r.logs.node(), r.log) }
@@ -178,20 +203,45 @@ func (r *recovery) configurationBefore() (_ raft.Configuration, err error) {
 	return raft.GetConfiguration(r.raftConfig(), fsm{state.New()}, r.logs, r.logs, r.snaps, r.trans)
 }
 
-// check rejects a list that omits this agent, or omits a voter without Lost.
+// lists reports whether the new configuration has an agent. With voter, that agent must also vote.
+func (r *recovery) lists(name wire.NodeName, voter bool) bool {
+	return slices.ContainsFunc(r.cfg.Servers, func(s wire.RaftServer) bool { return s.Name == name && (s.Voter || !voter) })
+}
+
+// check rejects a list that omits this agent. Without Lost, every majority of the new voters must
+// also share an agent with every majority of the former ones.
 func (r *recovery) check(result Recovery) error {
-	named := func(name wire.NodeName, voter bool) bool {
-		return slices.ContainsFunc(r.cfg.Servers, func(s wire.RaftServer) bool { return s.Name == name && (s.Voter || !voter) })
-	}
-	if !named(result.Node, false) {
+	if !r.lists(result.Node, false) {
 		return wire.InField("servers", wire.Errorf(wire.CodeInvalidArgument, "this directory belongs to agent %q, which is not listed: add it, or recover the directories of the listed agents", result.Node))
 	}
+	if r.cfg.Lost {
+		return nil
+	}
+
 	for _, s := range result.Before {
-		if s.Voter && !r.cfg.Lost && !named(s.Name, true) {
+		if s.Voter && !r.lists(s.Name, true) {
 			return wire.InField("servers", wire.Errorf(wire.CodeConflict, "agent %q is a voter: list it as a voter, or pass --lost if it is lost for good", s.Name))
 		}
 	}
+
+	former, now := votersAmong(result.Before), votersAmong(r.cfg.Servers)
+	if majority(former)+majority(now) <= now {
+		return wire.InField("servers", wire.Errorf(wire.CodeConflict,
+			"%d voters could elect a leader that lacks the changes of the former %d: list the new ones with --reader, "+
+				"and the leader promotes them; or pass --lost on all nodes", now, former))
+	}
+
 	return nil
+}
+
+func votersAmong(servers []wire.RaftServer) (count int) {
+	for _, s := range servers {
+		if s.Voter {
+			count++
+		}
+	}
+
+	return count
 }
 
 func (r *recovery) configuration() raft.Configuration {

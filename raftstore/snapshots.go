@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -27,7 +28,12 @@ type snapshots struct {
 	*raft.FileSnapshotStore
 	dir    string
 	growth *growth
+	// expected is the end of the leader's snapshot that Raft creates next, or nil.
+	expected atomic.Pointer[entryID]
 }
+
+// entryID identifies an entry.
+type entryID struct{ index, term uint64 }
 
 // openSnapshots opens or creates the snapshot directory next to the log.
 func openSnapshots(logs *logStore, log hclog.Logger) (*snapshots, error) {
@@ -59,20 +65,64 @@ func (s *snapshots) removeUnfinished(pattern string) error {
 
 // Create starts a snapshot, and cleans up if that fails.
 func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	overruled, err := s.overruledBy(entryID{index, term})
+	if err != nil {
+		return nil, err
+	}
+
 	sink, err := s.FileSnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if err != nil {
 		return nil, errors.Join(explainWriteError(filepath.Dir(s.dir), err), s.removeUnfinished(fmt.Sprintf("%d-%d-*", term, index)))
 	}
 	return &snapshotSink{
 		SnapshotSink: sink, unfinished: filepath.Join(s.dir, sink.ID()+tmpSuffix),
-		growth: s.growth, covers: s.growth.bytes.Load(),
+		growth: s.growth, covers: s.growth.bytes.Load(), overruled: overruled,
 	}, nil
+}
+
+// overruledBy returns the directories of the snapshots that reach beyond one from the leader, newest
+// first. They hold entries from Recover that the leader lacks, and Raft would prefer them at its next
+// start. A snapshot that this node takes itself overrules none, because it may just be late.
+func (s *snapshots) overruledBy(last entryID) (dirs []string, err error) {
+	expected := s.expected.Load()
+	if expected == nil || *expected != last || !s.expected.CompareAndSwap(expected, nil) {
+		return nil, nil
+	}
+
+	all, err := s.List()
+	if err != nil {
+		return nil, fmt.Errorf("look for snapshots: %w", err)
+	}
+	for _, own := range all {
+		if own.Index > last.index || own.Term > last.term {
+			dirs = append(dirs, filepath.Join(s.dir, own.ID))
+		}
+	}
+
+	return dirs, nil
+}
+
+// removeSnapshots removes the snapshots in dirs for good. It renames each first, so that a crash
+// leaves only what Open removes.
+func removeSnapshots(dirs []string) error {
+	for _, dir := range dirs {
+		err := os.Rename(dir, dir+tmpSuffix)
+		if errors.Is(err, fs.ErrNotExist) { // Raft has removed it as the oldest
+			err = nil
+		}
+		if err := errors.Join(err, syncDir(filepath.Dir(dir)), os.RemoveAll(dir+tmpSuffix)); err != nil {
+			return fmt.Errorf("remove a snapshot that the leader has replaced: %w", err)
+		}
+	}
+
+	return nil
 }
 
 // snapshotSink removes what a failed Close or Cancel leaves.
 type snapshotSink struct {
 	raft.SnapshotSink
 	unfinished   string
+	overruled    []string // see overruledBy
 	growth       *growth
 	covers, size int64 // log bytes that the snapshot replaces, and its own size
 }
@@ -85,11 +135,20 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 
 // Close commits the snapshot, or removes it on an error.
 func (s *snapshotSink) Close() error {
+	// Raft keeps only the two newest snapshots, so room is made for this one first. The newest stays
+	// until then, because a crash must not leave the node without any.
+	if len(s.overruled) > 1 {
+		if err := removeSnapshots(s.overruled[1:]); err != nil {
+			return errors.Join(err, s.Cancel())
+		}
+	}
+
 	if err := s.SnapshotSink.Close(); err != nil {
 		return errors.Join(err, os.RemoveAll(s.unfinished))
 	}
 	s.growth.snapshot(s.covers, s.size)
-	return nil
+
+	return removeSnapshots(s.overruled)
 }
 
 // Cancel drops the snapshot.

@@ -32,9 +32,12 @@ Stop all agents, run it with the same list on each node that is on the list, and
 start them. It may be repeated. Copy the data directories first. Run it as the
 agent's user.
 
-Changes that only the lost voters had are lost. If those agents return with their
-old data directories, they accept no changes and framedb doctor reports them.
-Restart them with empty directories.`,
+All agents take over the data of the first leader, and changes that it lacks are
+lost. The command prints each node's last entry. To keep the most, make the node
+with the highest term, and then the highest entry, the only voter (with --lost).
+
+If lost agents return with their old data directories, they accept no changes and
+framedb doctor reports them. Restart them with empty directories.`,
 		Example: `  framedb raft recover --voter node-1=10.0.0.1:5001 --voter node-2=10.0.0.2:5001 --voter node-3=10.0.0.3:5001
   framedb raft recover --voter node-2=10.0.0.2:5001 --lost   # node-1 and node-3 do not come back`,
 		Args: cobra.NoArgs,
