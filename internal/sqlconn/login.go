@@ -1,6 +1,6 @@
 // Package sqlconn makes connections to a database that may have several nodes. A [Route] keeps a
 // process's connections on the active address, and [SyncReads] and [CheckGalera] hold what is
-// special about Galera.
+// special about Galera. [LimitLogins] bounds the wait for a server that does not answer.
 package sqlconn
 
 import (

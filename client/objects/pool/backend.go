@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // backend looks up the current location of an instance on every call.
@@ -52,6 +53,7 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 		o, err := b.pool.acquire(ctx, place)
 		b.invalidate(err)
 		b.pool.noteRefusal(b.id, err)
+		err = b.explain(err)
 		if unavailable != nil && ctx.Err() != nil && err != nil {
 			return nil, fmt.Errorf("%w: %w", err, unavailable)
 		}
@@ -67,6 +69,14 @@ func (b *backend) leave(o *instance, err error) {
 	b.invalidate(err)
 	b.pool.noteRefusal(b.id, err)
 	b.pool.release(o)
+}
+
+// explain adds the instance's ID to the error of a database that does not answer.
+func (b *backend) explain(err error) error {
+	if !errors.Is(err, wire.ErrUnavailable) || !sqlconn.IsConnectionError(err) {
+		return err
+	}
+	return fmt.Errorf("instance %q does not answer: %w", b.id, err)
 }
 
 // invalidate drops the Locator's cached place after an error that a new address or
@@ -103,7 +113,7 @@ func (b *backend) enterSpace(ctx context.Context) (*instance, database, error) {
 	hidden, err := o.backend.Hidden(ctx)
 	if err != nil {
 		b.leave(o, err)
-		return nil, nil, err
+		return nil, nil, b.explain(err)
 	}
 	return o, hidden.(database), nil
 }
@@ -115,7 +125,9 @@ func call[T any](ctx context.Context, b *backend, f func(database) (T, error)) (
 		return result, err
 	}
 	defer func() { b.leave(o, err) }()
-	return f(db)
+
+	result, err = f(db)
+	return result, b.explain(err)
 }
 
 func (b *backend) Hidden(context.Context) (objects.Backend, error) {
@@ -153,7 +165,7 @@ func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (o
 	b.observe(key, err)
 	if err != nil {
 		b.leave(o, err)
-		return nil, err
+		return nil, b.explain(err)
 	}
 	return &object{Object: obj, backend: b, from: o}, nil
 }
@@ -196,7 +208,7 @@ type object struct {
 func (o *object) Next(ctx context.Context) ([]byte, error) {
 	b, err := o.Object.Next(ctx)
 	o.err = err
-	return b, err
+	return b, o.backend.explain(err)
 }
 
 func (o *object) Close() error {

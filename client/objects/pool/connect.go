@@ -17,7 +17,7 @@ import (
 // connect opens an instance and wakes its waiters. On failure it removes the entry from
 // the pool, so that the next call retries.
 func (p *Pool) connect(o *instance, place Place) {
-	ctx, cancel := context.WithTimeout(sqlconn.WithRoute(p.ctx, o.route), openTimeout)
+	ctx, cancel := context.WithTimeout(sqlconn.WithRoute(p.ctx, o.route), p.openTimeout)
 	defer cancel()
 	var err error
 	if place.Kind == wire.KindMemory {
@@ -26,9 +26,14 @@ func (p *Pool) connect(o *instance, place Place) {
 		o.attachment = place.attachment()
 		err = p.openStorage(bodies.Attach(ctx, o.attachment), o, place)
 	}
-	if err != nil && p.ctx.Err() != nil {
+
+	switch {
+	case err != nil && p.ctx.Err() != nil:
 		err = wire.Errorf(wire.CodeUnavailable, "the connection pool is closed")
+	case err != nil && ctx.Err() != nil: // this deadline is not the caller's, who may wait longer
+		err = wire.Errorf(wire.CodeUnavailable, "instance %q does not answer: it could not be opened within %v", place.ID, p.openTimeout)
 	}
+
 	o.err = err
 	p.mu.Lock()
 	defer p.mu.Unlock()

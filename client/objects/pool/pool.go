@@ -39,8 +39,8 @@ type Config struct {
 	Logger   *slog.Logger // nil is silent
 }
 
-// openTimeout limits the time to open an instance, including retries.
-const openTimeout = 30 * time.Second
+// defaultOpenTimeout limits the time to open an instance, including retries.
+const defaultOpenTimeout = 30 * time.Second
 
 // Pool keeps instances open. It is safe for concurrent use.
 //
@@ -50,6 +50,8 @@ type Pool struct {
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 	work sync.WaitGroup
+
+	openTimeout time.Duration // tests shorten it
 
 	mu      sync.Mutex
 	open    map[string]*instance         // guarded by mu
@@ -98,7 +100,7 @@ func New(cfg Config) *Pool {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	p := &Pool{cfg: cfg, open: map[string]*instance{}, refused: map[wire.FrameDBID]time.Time{}}
+	p := &Pool{cfg: cfg, openTimeout: defaultOpenTimeout, open: map[string]*instance{}, refused: map[wire.FrameDBID]time.Time{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	if buckets, ok := cfg.Locator.(bucketLocator); ok {
 		buckets.UseCatalogs(p.withCatalog)

@@ -34,7 +34,7 @@ type Config struct {
 	Exclusive bool
 	// Patience is how long a call without a deadline waits for an unavailable database, for
 	// example during a restart. Other calls wait until their deadline. Open does not wait.
-	// Default 15 s.
+	// A statement that is already sent may take 30 s, or the DSN's readTimeout. Default 15 s.
 	Patience time.Duration
 	// Logger receives retries and warnings. If it is nil, nothing is logged.
 	Logger *slog.Logger
@@ -95,7 +95,9 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 	if err != nil {
 		return nil, errNoDSN
 	}
-	return sqlconn.SyncReads(c), nil
+
+	// A login gets as long as the dial before it.
+	return sqlconn.LimitLogins(sqlconn.SyncReads(c), 2*cfg.Timeout), nil
 }
 
 func setDefault(d *time.Duration, v time.Duration) {

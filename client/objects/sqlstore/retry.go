@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/sqlconn"
 )
 
 // A transaction is tried up to maxTries times, with doubling pauses that total under a
@@ -51,6 +52,7 @@ func (b *Backend) withRetries(ctx context.Context, op string, f func(context.Con
 
 func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(context.Context) error) error {
 	var last error
+	start := time.Now()
 	pause := retry.NewBackoff(firstPause, maxPause)
 	pause.Multiplier = 2
 	for try := 1; ; try++ {
@@ -61,10 +63,15 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 		if ctx.Err() != nil {
 			return contextError(ctx, last)
 		}
+
+		// An attempt on a frozen database lasts a whole timeout, so maxTries of them would take minutes.
+		isSilent := sqlconn.IsConnectionError(err) && time.Since(start) >= min(b.waitLimit, dialTimeout)
+		hasTriedEnough := try >= maxTries || isSilent
 		kind, result := classify(err)
-		if kind == final || try >= maxTries && !(errors.Is(result, wire.ErrUnavailable) && waits()) {
+		if kind == final || (hasTriedEnough && !(errors.Is(result, wire.ErrUnavailable) && waits())) {
 			return result
 		}
+
 		last = result
 		b.log.Debug("trying again", "what", op, "try", try, "error", err)
 		if !pause.Sleep(ctx) {
