@@ -20,7 +20,7 @@ func (c *Client) BackupTargets(ctx context.Context) ([]wire.BackupTarget, error)
 
 // Backups returns the backups of an instance at a target, oldest first. The instance need
 // not exist any more. A cluster's name and the IDs of its members all select the same
-// backups.
+// backups. The name of a set of buckets selects those of its members, one member after another.
 //
 // Errors: ErrNotFound (Field is "target" or "target.bucket"), ErrForbidden (Field names
 // the target's file), ErrUnavailable.

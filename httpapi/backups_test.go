@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/backup"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // oneTarget is a configuration with the target s3.
@@ -320,4 +321,33 @@ func (fx backupFixture) blockUploads(pieces int) (held <-chan struct{}) {
 		return true
 	})
 	return reached
+}
+
+func TestBackupsOfASetAreThoseOfItsMembers(t *testing.T) {
+	t.Parallel()
+	a := newBackupFixture(t)
+	a.put("disk", "k", "data")
+	repo, err := a.cfg.Backups.Repository("s3")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for id, set := range map[wire.FrameDBID]wire.FrameDBID{"site-a": "site", "site-b": "site", "site-c": ""} {
+		bodies := &wire.Bodies{Node: wire.NodeName("node-of-" + id), Set: set, Identity: fmt.Sprintf("%016x", string(id))}
+		external := &wire.ExternalStorage{Address: "127.0.0.1:1", Database: strings.ReplaceAll(string(id), "-", "_")}
+		a.store.must(t, state.CreateStorage{ID: id, Spec: wire.StorageSpec{NodeTag: "node-1", External: external, Exclusive: true, Bodies: bodies}})
+		if _, err := repo.Backup(t.Context(), id, a.cfg.Objects.Store("disk"), backup.Options{Name: "night"}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for name, want := range map[string][]wire.FrameDBID{"site": {"site-a", "site-b"}, "site-b": {"site-b"}, "gone": nil} {
+		var got []wire.FrameDBID
+		for _, b := range decoded[[]wire.Backup](t, a.get("/v1/framedbs/"+name+"/backups?target=s3").want(t, 200)) {
+			got = append(got, b.FrameDB)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got the backups of %v, want those of %v", name, got, want)
+		}
+	}
 }

@@ -1963,7 +1963,7 @@ paths:
       operationId: listBackups
       tags: [backups]
       summary: List an instance's backups, oldest first
-      description: The instance need not exist any more. S3 errors name a field such as `target.bucket`.
+      description: The instance need not exist any more. For a set of buckets, the backups of its present members follow one another. S3 errors name a field such as `target.bucket`.
       parameters: [&backupTarget {name: target, in: query, required: true, description: name of a backup target, schema: {type: string}}]
       responses:
         '200': {description: backups, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Backup'}}}}}

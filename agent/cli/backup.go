@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,27 +67,43 @@ func (a *app) backupList() *cobra.Command {
 		Use:     "list ID",
 		Aliases: []string{"ls"},
 		Short:   "List the backups of an instance, even a removed one",
+		Long:    "List the backups of an instance, even a removed one. For a set of buckets, it lists those\nof the present members. The other commands take the member's name.",
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
-		all, err := s.client.Backups(ctx, wire.FrameDBID(args[0]), target)
-		return s.result(notNil(all), err, func() { s.backupTable(all) })
+		id := wire.FrameDBID(args[0])
+		all, err := s.client.Backups(ctx, id, target)
+
+		_, _, isClusterMember := id.SplitMember()
+		isSet := !isClusterMember && slices.ContainsFunc(all, func(b wire.Backup) bool { return b.FrameDB != id })
+		return s.result(notNil(all), err, func() { s.backupTable(all, isSet) })
 	})
 }
 
-func (s *session) backupTable(all []wire.Backup) {
-	t := newTable(s.out, "BACKUP", "CREATED", "TOOK", "OBJECTS", "SIZE", "OF", "NOTE")
+// backupTable has a column for the bucket if withBucket is set.
+func (s *session) backupTable(all []wire.Backup, withBucket bool) {
+	first := 1
+	if withBucket {
+		first = 0
+	}
+
+	t := newTable(s.out, []string{"BUCKET", "BACKUP", "CREATED", "TOOK", "OBJECTS", "SIZE", "OF", "NOTE"}[first:]...)
 	for i := range all {
-		b := &all[i]
-		if b.Damaged != "" {
-			t.row(b.Name, "", "", "", "", "", "cannot be read: "+b.Damaged)
-			continue
-		}
-		note := ""
-		if b.Skipped > 0 {
-			note = fmt.Sprintf("%d skipped, the first is %q: %s", b.Skipped, b.FirstSkipped[0].Key, b.FirstSkipped[0].Why)
-		}
-		t.row(b.Name, formatTime(b.Created), b.Finished.Sub(b.Created).Round(time.Second), b.Objects, formatBytes(b.Bytes), selected(b), note)
+		t.row(backupCells(&all[i])[first:]...)
 	}
 	t.flush()
+}
+
+func backupCells(b *wire.Backup) []any {
+	if b.Damaged != "" {
+		return []any{b.FrameDB, b.Name, "", "", "", "", "", "cannot be read: " + b.Damaged}
+	}
+
+	note := ""
+	if b.Skipped > 0 {
+		note = fmt.Sprintf("%d skipped, the first is %q: %s", b.Skipped, b.FirstSkipped[0].Key, b.FirstSkipped[0].Why)
+	}
+
+	took := b.Finished.Sub(b.Created).Round(time.Second)
+	return []any{b.FrameDB, b.Name, formatTime(b.Created), took, b.Objects, formatBytes(b.Bytes), selected(b), note}
 }
 
 // selected summarizes which objects a backup covers.

@@ -33,7 +33,7 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 		report, err := s.client.CreateBackup(ctx, wire.FrameDBID(args[0]), in, draw)
 		done()
 		return s.result(report, err, func() {
-			s.backupTable([]wire.Backup{report.Backup})
+			s.backupTable([]wire.Backup{report.Backup}, false)
 			s.note("%s uploaded; any other data was already stored", formatBytes(report.Sent))
 		})
 	})

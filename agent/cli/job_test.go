@@ -21,10 +21,11 @@ import (
 // jobFixture runs commands against the real API.
 type jobFixture struct {
 	*testing.T
-	api     *apitest.API
-	store   func(wire.FrameDBID) *objects.Store
-	addr    string
-	answers string // if not empty, the streams are terminals and this is typed
+	api      *apitest.API
+	database *mysqltest.Server
+	store    func(wire.FrameDBID) *objects.Store
+	addr     string
+	answers  string // if not empty, the streams are terminals and this is typed
 }
 
 func newJobFixture(t *testing.T, configure func(*httpapi.Config)) jobFixture {
@@ -35,7 +36,8 @@ func newJobFixture(t *testing.T, configure func(*httpapi.Config)) jobFixture {
 	})
 
 	fx.addr = "unix://" + fx.api.Socket
-	fx.api.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))
+	fx.database = mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
+	fx.api.Bucket("corpus", fx.database)
 	return fx
 }
 
@@ -238,4 +240,18 @@ func testJobChanges(fx jobFixture) {
 	fx.answers = "y\n"
 	fx.run("job remove corpus old", 0, "removed, with 1 result")
 	fx.run("job status corpus old", 3)
+}
+
+func TestJobResultsOfASetNameTheirBuckets(t *testing.T) {
+	t.Parallel()
+	fx := newJobFixture(t, func(*httpapi.Config) {})
+	for _, id := range []wire.FrameDBID{"site-a", "site-b"} {
+		fx.api.BucketWith(id, fx.database, wire.Bodies{Node: wire.NodeName("node-of-" + id), Set: "site"})
+		fx.put(string(id)+"/in/same", string(id))
+	}
+
+	fx.run("job run site/in copy --content-type text/plain -- cat", 0)
+	fx.run("job results site copy", 0,
+		`^\{"bucket":"site-a","key":"in/same","value":"site-a"\}\n\{"bucket":"site-b","key":"in/same","value":"site-b"\}\n$`)
+	fx.run("job results site-b copy", 0, `^\{"key":"in/same","value":"site-b"\}\n$`)
 }

@@ -20,15 +20,16 @@ import (
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
 16 MiB are its "value". Any other result has "object", "size" and "content_type"
 instead; fetch it with framedb object get. Results of deleted or changed inputs and
-of other versions are left out.`
+of other versions are left out. For a set of buckets, "bucket" names the member.`
 
 // maxPrintedResult bounds the memory for one line.
 const maxPrintedResult = 16 << 20
 
 // jobResultLine has either Value, or the fields after it.
 type jobResultLine struct {
-	Key   objects.Key `json:"key"`
-	Value any         `json:"value,omitempty"`
+	Bucket wire.FrameDBID `json:"bucket,omitempty"` // only for a set, whose members may have the same keys
+	Key    objects.Key    `json:"key"`
+	Value  any            `json:"value,omitempty"`
 
 	Object      string `json:"object,omitempty"`
 	Size        *int64 `json:"size,omitempty"`
@@ -42,6 +43,9 @@ func printJobResults(ctx context.Context, s *session, args []string) error {
 		}
 
 		line := jobResultLine{Key: result.Key}
+		if result.Bucket != wire.FrameDBID(args[0]) {
+			line.Bucket = result.Bucket
+		}
 		if line.Value, err = valueOfResult(ctx, result); err != nil {
 			return fmt.Errorf("the result for %q: %w", result.Key, err)
 		}

@@ -106,15 +106,34 @@ func (s *Service) ListBackups(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	all, err := at.repo.List(c.Request.Context(), at.id)
-	if err != nil {
-		return web.Reply{}, backupError(err)
+
+	list := []wire.Backup{}
+	for _, id := range s.withMembers(c, at.id) {
+		all, err := at.repo.List(c.Request.Context(), id)
+		if err != nil {
+			return web.Reply{}, backupError(err)
+		}
+		for i := range all {
+			list = append(list, backupRow(&all[i]))
+		}
 	}
-	list := make([]wire.Backup, len(all))
-	for i := range all {
-		list[i] = backupRow(&all[i])
-	}
+
 	return web.OK(list)
+}
+
+// withMembers returns id, and its members if it names a set of buckets. A set has no backups of its
+// own, but a removed instance of that name may have left some.
+func (s *Service) withMembers(c *gin.Context, id wire.FrameDBID) []wire.FrameDBID {
+	ids := []wire.FrameDBID{id}
+
+	buckets, _ := s.cfg.Control.BucketsNamed(c, id) // other instances, and those that are gone, have backups too
+	for _, p := range buckets {
+		if p.ID != id {
+			ids = append(ids, p.ID)
+		}
+	}
+
+	return ids
 }
 
 // DeleteBackup deletes a backup and marks unreferenced data, which a later sweep
