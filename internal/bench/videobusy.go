@@ -76,7 +76,7 @@ func (v videoBench) busyCamera(width, height int, bitRate string) {
 		fmt.Sprintf("%d frames in %v, %d dropped, %d new connections, %d failures; %s", frames, window, status.Status.Dropped, camera.Plays.Load()-plays, status.Status.Restarts, status.Trouble))
 
 	share, gaps := v.recordedShare("gate", period)
-	v.report(name+": recorded", 100*share, "%", goal{lower: 99}, fmt.Sprintf("of the camera's pictures; %d gaps", gaps))
+	v.report(name+": recorded", 100*share, "%", goal{lower: 99}, fmt.Sprintf("of the camera's pictures; %d gaps; the camera has discarded %d packets for slow connections", gaps, camera.Overflows.Load()))
 }
 
 // crowdAgent moves the agent and its ffmpeg processes to one core, and starts busy programs there.

@@ -31,6 +31,11 @@ type Camera struct {
 	Plays atomic.Int64
 	// Teardowns counts the sessions that clients have ended in order.
 	Teardowns atomic.Int64
+	// Overflows counts the packets that slow clients have lost.
+	Overflows atomic.Int64
+	// With Quirks.SmallBuffer, Sent counts the bytes that have left, and Timeouts the clients that
+	// were dropped because they took none for 10 s.
+	Sent, Timeouts atomic.Int64
 
 	// Lose is the number of keyframes whose third successor will lack its last packet.
 	Lose atomic.Int64
@@ -60,6 +65,8 @@ type Quirks struct {
 	SHA256     bool // the only digest that it accepts
 	StampedFPS int  // the rate of its timestamps
 	Sessions   SessionLimit
+	// SmallBuffer limits the send buffer of each connection, as a camera with little memory does.
+	SmallBuffer bool
 }
 
 // NewCamera starts a camera that lasts until the test ends. The default is a video of a minute.
@@ -107,6 +114,9 @@ func (c *Camera) Reboot(s Spec) {
 	listener, err := net.Listen("tcp", c.address)
 	c.check(err)
 	c.address = listener.Addr().String()
+	if c.quirks.SmallBuffer {
+		listener = smallListener{listener, c}
+	}
 	server := &gortsplib.Server{Handler: handler{c}, RTSPAddress: c.address, WriteQueueSize: 4096, Listen: func(string, string) (net.Listener, error) { return listener, nil }}
 	if c.quirks.SHA256 {
 		server.AuthMethods = []auth.VerifyMethod{auth.VerifyMethodDigestSHA256}
@@ -255,6 +265,10 @@ func (h handler) OnRequest(_ *gortsplib.ServerConn, req *base.Request) {
 	if req.Method == base.Teardown {
 		h.Teardowns.Add(1)
 	}
+}
+
+func (h handler) OnStreamWriteError(*gortsplib.ServerHandlerOnStreamWriteErrorCtx) {
+	h.Overflows.Add(1)
 }
 
 func (h handler) OnDescribe(c *gortsplib.ServerHandlerOnDescribeCtx) (*base.Response, *gortsplib.ServerStream, error) {
