@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,11 @@ type Camera struct {
 	// It may be nil, or return nil. If decoding falls behind, a second connection takes over the
 	// recording, and calls it concurrently.
 	Record func() Recording
+	// Await, if it is not nil, is called before each connection, and may delay it until ctx ends.
+	Await func(ctx context.Context)
+	// Admitted, if it is not nil, is called when an RTSP or HTTP camera has accepted the URL and
+	// the login of a connection.
+	Admitted func()
 
 	pictureTimeout time.Duration // 0 means the constant
 	started        time.Time
@@ -70,6 +76,7 @@ type Camera struct {
 	size          string // of the video
 	sendsStills   bool   // see feed.stills
 	wrongStamps   bool   // the camera's timestamps would misplace the recording
+	isInOrder     bool   // the video has no B-frames; only a second connection knows that
 	fallback      error  // see Frame.Fallback
 }
 
@@ -93,6 +100,13 @@ func (c *Camera) Run(ctx context.Context) {
 	defer c.endSecond()
 
 	for backoff := retry.NewBackoff(500*time.Millisecond, 5*time.Second); ; {
+		if c.Await != nil {
+			c.Await(ctx)
+		}
+		if ctx.Err() != nil {
+			return
+		}
+
 		before := c.delivered
 		c.noteConnection()
 		c.reviewEffort()
@@ -191,6 +205,9 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}
+	if in.isAdmitted && c.Admitted != nil {
+		c.Admitted()
+	}
 	c.sendsStills = in.stills
 	if c.wrongStamps {
 		in.args = append([]string{"-use_wallclock_as_timestamps", "1"}, in.args...)
@@ -259,6 +276,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		endSupervision()
 		d.close()
 		following.Wait()
+		c.settleHandover(packets)
 		_, isOtherTransfer := errors.AsType[otherTransfer](err)
 		packets.end(c.second == nil && (isOtherTransfer || err == errOtherWay))
 	}()
@@ -301,6 +319,10 @@ func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Reco
 	if recording != nil {
 		segments = segmentOutput(recording.Dir())
 	}
+	if recording != nil && !c.copiesOnly() {
+		p.args = append([]string{"-thread_queue_size", strconv.Itoa(readAhead)}, p.args...)
+	}
+
 	how := plan{Options: c.decoding(), live: true, threads: c.relief.threads, transfer: c.transfer, quick: !in.stills && !c.refusedQuick && c.Options.Pixels != wire.PixelsBGR24}
 	how.oneThread = how.threads == 0 || how.Keyframes // each further thread would hold a keyframe back
 	how.DirectRead = how.DirectRead && c.fallback == nil

@@ -16,8 +16,11 @@ type SharedRecording interface {
 }
 
 const (
+	// readAhead is how many packets a recording ffmpeg reads before its decoder needs them. They
+	// bridge the start of a second connection, which takes seconds on a busy machine.
+	readAhead = 512
 	// handoverTime is how much longer a slow ffmpeg may run, to reach the start of the second connection.
-	handoverTime = time.Minute
+	handoverTime = 5 * time.Minute
 	// A camera has only one session if a second connection does not last secondTrial beside the
 	// decoder's new one, or if that fails maxRefusals times in a row.
 	secondTrial = time.Minute
@@ -38,14 +41,15 @@ type secondConnection struct {
 }
 
 // startSecond starts a connection that lasts until it fails or endSecond is called.
-func (c *Camera) startSecond(ctx context.Context) {
+func (c *Camera) startSecond(ctx context.Context, first *packetClock) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &secondConnection{stop: stop, done: make(chan struct{})}
 	copier := &Camera{
 		Address: c.Address, CA: c.CA, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
 		checked: true, onlyUDP: c.onlyUDP, wrongStamps: c.wrongStamps, connected: s.packets.Store,
-		Deliver: func(Frame, string) {},
-		Failed:  func(*Failure) { stop() },
+		isInOrder: first.isInOrder() && !c.wrongStamps,
+		Deliver:   func(Frame, string) {},
+		Failed:    func(*Failure) { stop() },
 		Record: func() Recording {
 			recording := c.Record()
 			if recording == nil {
@@ -127,7 +131,10 @@ func (c *Camera) protectRecording(ctx context.Context, packets *packetClock, bac
 		c.reviewSecond()
 		packets.hold(false)
 	case c.second != nil:
-		if packets.reaches(c.second.packets.Load()) {
+		second := c.second.packets.Load()
+		hasReached := packets.reaches(second)
+		second.setSpare(!hasReached && backlog <= c.patience.oldAfter)
+		if hasReached {
 			return errOtherWay
 		}
 	case time.Now().Before(c.oneSessionUntil):
@@ -136,7 +143,20 @@ func (c *Camera) protectRecording(ctx context.Context, packets *packetClock, bac
 		}
 	case backlog > c.patience.splitAfter:
 		packets.hold(true)
-		c.startSecond(ctx)
+		c.startSecond(ctx, packets)
 	}
 	return nil
+}
+
+// settleHandover is called when a connection's ffmpeg has exited. One that has failed during a
+// handover may have got further than protectRecording has seen.
+func (c *Camera) settleHandover(packets *packetClock) {
+	if packets.recording == nil || c.second == nil {
+		return
+	}
+
+	second := c.second.packets.Load()
+	second.setSpare(false)
+	packets.noteExit()
+	packets.reaches(second)
 }

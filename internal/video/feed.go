@@ -26,6 +26,9 @@ type feed struct {
 	// must be called once.
 	pump func(stdin io.WriteCloser) error
 
+	// isAdmitted says that the camera has already accepted the URL and the login.
+	isAdmitted bool
+
 	// stills says that the camera sends JPEGs. pump selects them by FPS, and stamps their arrival.
 	stills bool
 	began  time.Time     // from which that stamp counts
@@ -38,10 +41,15 @@ type feed struct {
 
 // open connects to the camera as far as that is not ffmpeg's work.
 func (c *Camera) open(ctx context.Context) (*feed, error) {
-	if strings.HasPrefix(c.Address.Scheme, "http") {
-		return c.openHTTP(ctx)
+	if !strings.HasPrefix(c.Address.Scheme, "http") {
+		return c.openStream(ctx)
 	}
-	return c.openStream(ctx)
+
+	in, err := c.openHTTP(ctx)
+	if err == nil {
+		in.isAdmitted = true
+	}
+	return in, err
 }
 
 // secrets returns the texts that no Failure may have.
@@ -86,6 +94,13 @@ func (c *Camera) url() *url.URL {
 func hostPort(u *url.URL) string {
 	defaults := map[string]string{"http": "80", "https": "443", "rtsp": "554", "rtsps": "322", "rtmp": "1935", "rtmps": "443"}
 	return net.JoinHostPort(strings.ToLower(u.Hostname()), cmp.Or(u.Port(), defaults[u.Scheme]))
+}
+
+// SameServer reports whether two addresses have the same protocol, host and port, even if only one
+// of them names the default port.
+func SameServer(a, b wire.CameraAddress) bool {
+	server := func(a wire.CameraAddress) string { return hostPort(&url.URL{Scheme: a.Scheme, Host: a.Host}) }
+	return a.Scheme == b.Scheme && server(a) == server(b)
 }
 
 // checkRedirect allows a redirect within the host and the protocol, and from there to TLS.

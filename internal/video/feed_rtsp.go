@@ -42,6 +42,7 @@ func (c *Camera) describe(ctx context.Context, in *feed) error {
 			status, header = s.ask("DESCRIBE")
 		}
 		if conn.Close(); status/100 != 3 {
+			in.isAdmitted = status == http.StatusOK
 			return nil
 		}
 		to, err := at.Parse(header.Get("Location"))

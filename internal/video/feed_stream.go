@@ -44,6 +44,9 @@ func (c *Camera) openStream(ctx context.Context) (*feed, error) {
 	default:
 		options = append(options, "rtsp_transport tcp", "allowed_media_types video", "timeout "+timeout)
 	}
+	if plain == "rtsp" && c.isInOrder { // ffmpeg would decode several frames to find that out
+		options = append(options, "max_ts_probe 0")
+	}
 	if a.Scheme != plain {
 		protocols, options = protocols+",tls", append(options, "tls_verify 0")
 	}

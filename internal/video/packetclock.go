@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -29,9 +30,13 @@ type packetClock struct {
 	hasFrames bool      // guarded by mu: a frame has set the recording's clock
 	isCertain bool      // guarded by mu: see clock.isCertain
 
+	hasReordered atomic.Bool // a packet has had an earlier PTS than the one before
+
 	firstKeyframe keyframe   // guarded by mu
 	keyframes     []keyframe // guarded by mu: the latest ones, if there is a recording
 	cut           *cut       // guarded by mu: set when a second connection has taken over
+	hasExited     bool       // guarded by mu: no more packets come
+	isSpare       bool       // guarded by mu: see setSpare
 }
 
 // packetOutput returns the arguments that write the PTS of each packet to a descriptor. The muxer
@@ -65,7 +70,11 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 
 		arrival, pts := time.Now(), ticksToDuration(ticks)
 		isReordered := pts < c.pts && c.pts-pts < maxSkew
-		if ticks < 0 || isReordered { // it may also have no PTS
+		if ticks < 0 { // it may also have no PTS
+			continue
+		}
+		if isReordered {
+			p.hasReordered.Store(true)
 			continue
 		}
 		if first.IsZero() {
@@ -89,6 +98,9 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 		}
 	}
 }
+
+// isInOrder reports whether the video has had no B-frames so far.
+func (p *packetClock) isInOrder() bool { return !p.hasReordered.Load() }
 
 // needsOtherStamps reports whether to return errWrongStamps. HLS is played by its timestamps, so it keeps them.
 func (p *packetClock) needsOtherStamps(c *clock) bool {
@@ -140,10 +152,17 @@ func (p *packetClock) end(wasTrial bool) {
 	switch {
 	case p.cut != nil:
 		p.cutLocked()
-	case p.isWarm || p.hasFrames || p.recording == nil:
+	case p.recording == nil:
+	case p.isSpare:
+		p.deleteFirstSegment()
+	case p.isWarm || p.hasFrames:
 	case wasTrial:
-		os.Remove(filepath.Join(p.recording.Dir(), "000000.ts")) // it may not exist
+		p.deleteFirstSegment()
 	default:
 		p.recordLocked()
 	}
+}
+
+func (p *packetClock) deleteFirstSegment() {
+	os.Remove(filepath.Join(p.recording.Dir(), "000000.ts")) // it may not exist
 }

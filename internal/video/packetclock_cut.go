@@ -1,9 +1,6 @@
 package video
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // keptKeyframes is how many keyframes a packetClock remembers.
 const keptKeyframes = 256
@@ -62,25 +59,28 @@ func (p *packetClock) reaches(second *packetClock) bool {
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !ok || p.captured.IsZero() {
+	switch {
+	case p.cut != nil:
+		return true
+	case !ok || p.captured.IsZero():
 		return false
 	}
 
 	// A backlog can only make our times too late. So an earlier keyframe is another one with the same bytes.
-	i := slices.IndexFunc(p.keyframes, func(k keyframe) bool { return p.timeOfLocked(k.next).After(at.Add(-maxLag)) })
-	if i < 0 {
-		return false
-	}
-	for _, k := range p.keyframes[i:] {
-		if k.size == start.size && k.checksum == start.checksum {
+	for _, k := range p.keyframes {
+		isRecent := p.timeOfLocked(k.next).After(at.Add(-maxLag))
+		if isRecent && k.size == start.size && k.checksum == start.checksum {
 			p.cut = &cut{k.ticks, k.next, at}
 			return true
 		}
 	}
 
-	// Some cameras encode each session anew. Then the times must do, once they are clearly past.
+	// Some cameras encode each session anew. Then the times must do, once they are clearly past
+	// or no keyframe can follow.
 	margin := maxSkew
-	if p.isCertain {
+	if p.isCertain && p.hasExited {
+		margin = 0
+	} else if p.isCertain {
 		margin = maxLag
 	}
 	if p.captured.Sub(at) < margin {
@@ -89,6 +89,25 @@ func (p *packetClock) reaches(second *packetClock) bool {
 	ticks := p.ticks - int64(p.captured.Sub(at).Seconds()*ticksPerSecond)
 	p.cut = &cut{ticks, ticks, at}
 	return true
+}
+
+func (p *packetClock) noteExit() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	p.hasExited = true
+}
+
+// setSpare says whether the first connection would go on recording if this second one ended now.
+// Its video is then deleted, because the first has it too. p may be nil.
+func (p *packetClock) setSpare(isSpare bool) {
+	if p == nil {
+		return
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.isSpare = isSpare
 }
 
 func (p *packetClock) hold(on bool) {

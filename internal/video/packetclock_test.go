@@ -1,8 +1,10 @@
 package video
 
 import (
+	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,6 +51,21 @@ func TestKeyframeThatDecoderHoldsBackKeepsItsTime(t *testing.T) {
 	for range 3 {
 		if f := w.await(""); f.arrival.Sub(f.Time) <= 0 {
 			t.Fatalf("the keyframe at %v has the time of its arrival, want that of its packet", f.PTS)
+		}
+	}
+}
+
+func TestPacketClockNoticesBFrames(t *testing.T) {
+	for want, order := range map[bool][]int64{true: {noTimestamp, 0, 0, 3600, 7200}, false: {0, 7200, 3600}} {
+		var lines strings.Builder
+		for _, pts := range order {
+			fmt.Fprintf(&lines, "0, 0, %d, 3600, 100, 0x1, F=0x0\n", pts)
+		}
+
+		p := &packetClock{pace: new(pace)}
+		p.follow(strings.NewReader(lines.String()), clock{}, nil)
+		if got := p.isInOrder(); got != want {
+			t.Errorf("%v: got in order: %t, want %t", order, got, want)
 		}
 	}
 }
