@@ -23,6 +23,9 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 		Deliver: func(video.Frame, string) { c.setRecordState(wire.CameraStreaming) },
 	}
 	camera.Record = nil
+	if video.SameServer(in.Address, in.RecordAddress) {
+		pairStreams(camera, copier)
+	}
 
 	c.setRecordState(wire.CameraConnecting)
 	defer c.setRecordState("")
@@ -32,7 +35,7 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 // recordAddress returns RecordAddress with the camera's login, which never goes to another host.
 func (in *CameraInput) recordAddress() wire.CameraAddress {
 	address := in.RecordAddress
-	if address.Login == "" && address.String() == in.Address.String() {
+	if address.Login == "" && video.SameServer(address, in.Address) {
 		address.Login = in.Address.Login
 	}
 	return address

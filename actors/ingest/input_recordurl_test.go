@@ -11,6 +11,9 @@ import (
 func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 	for url, want := range map[string]string{
 		"rtsp://a:554/main":     "u:camera",
+		"rtsp://a/main":         "u:camera",
+		"rtsp://A:554/main":     "u:camera",
+		"rtsps://a/main":        "",
 		"rtsp://v:own@a:554/hd": "v:own",
 		"rtsp://b:554/main":     "",
 		"rtsp://a:555/main":     "",
