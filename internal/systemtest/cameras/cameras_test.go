@@ -31,6 +31,30 @@ func decoders(width int) (pids []string) {
 	return pids
 }
 
+// hasRestartedBy takes a group's frames up to the first one after a time, and reports whether one has restarted.
+func hasRestartedBy(t *testing.T, api *client.Client, group client.Consume, after time.Time) (hasRestarted bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+	defer cancel()
+
+	consumer, err := api.Consume(ctx, group)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer consumer.Close()
+
+	for f, err := range consumer.All() {
+		if err != nil {
+			t.Fatal(err)
+		}
+		hasRestarted = hasRestarted || f.Restarted
+		if f.Time.After(after) {
+			break
+		}
+	}
+	return hasRestarted
+}
+
 func TestCameraReachesConsumersAndSurvivesItsAgent(t *testing.T) {
 	t.Parallel()
 	const login = `admin:s3cret@:/#?%'`
@@ -107,12 +131,19 @@ func TestCameraReachesConsumersAndSurvivesItsAgent(t *testing.T) {
 	if pids := decoders(width); len(pids) != 1 {
 		t.Errorf("the decoders are %v", pids)
 	}
-	server.Frozen.Store(true) // a waiting ffmpeg does not notice that its pipes are closed
+
+	queueing := client.Consume{Group: "queue", Sources: []string{"gate"}, Size: sizes[1], KeepLast: 10000}
+	hasRestartedBy(t, p.Client(), queueing, time.Now()) // creates the group
+	server.Frozen.Store(true)                           // a waiting ffmpeg does not notice that its pipes are closed
 	p.Kill()
 	awaitNoDecoder()
+	killed := time.Now()
 	server.Frozen.Store(false)
 	p.StartReady()
 	receive(sizes[1], "jpeg")
+	if !hasRestartedBy(t, p.Client(), queueing, killed) {
+		t.Error("got the first frame after the agent's restart without restarted, want it")
+	}
 
 	declared := "ingestions:\n- {source_id: gate, camera: {url: " + masked + "}, camera_file: gate.camera, pixels: bgr24, sizes: [" + sizes[0] + "]}\n"
 	p.Framedb("apply -f "+write("a.yaml", declared), 0, "stay as they are")

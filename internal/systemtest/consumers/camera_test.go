@@ -41,7 +41,7 @@ func (c *networkCamera) set(node wire.NodeName) {
 }
 
 // awaitFrames waits until the camera streams on another node than former, and returns that node.
-// It checks that no picture comes twice.
+// It checks that no picture comes twice, and that the first one after a move has restarted.
 func (c *networkCamera) awaitFrames(former wire.NodeName) (node wire.NodeName) {
 	must(c.t, polltest.TryEvery(200*time.Millisecond, 3*time.Minute, func() error {
 		st, err := c.api.IngestStatus(c.t.Context(), "gate")
@@ -57,15 +57,25 @@ func (c *networkCamera) awaitFrames(former wire.NodeName) (node wire.NodeName) {
 	consumer, err := c.api.Consume(ctx, client.Consume{Sources: []string{"gate"}, Group: "viewer", KeepLast: 1000})
 	must(c.t, err)
 	defer consumer.Close()
+
+	hasRestarted := false
 	for f, err := range consumer.All() {
 		must(c.t, err)
 		n := videotest.Number(c.t, "64x36", f.Data)
+		hasRestarted = hasRestarted || (f.Restarted && n > c.last)
+		if c.last >= 0 && n > c.last+1 && f.Dropped == 0 && !f.Restarted {
+			c.t.Errorf("got picture %d after %d, want it with restarted or dropped", n, c.last)
+		}
 		if n <= c.last && f.Deliveries == 1 {
 			c.t.Fatalf("picture %d comes after %d", n, c.last)
 		}
 		if c.last = n; f.Time.After(since.Add(time.Second)) {
 			break
 		}
+	}
+
+	if former != "" && !hasRestarted {
+		c.t.Errorf("got no frame with restarted after the move from %s, want one", former)
 	}
 	return node
 }
