@@ -81,6 +81,7 @@ type agent struct {
 	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
 	local     localReader
+	missed    missedAgents
 	consumers *groups.Hub
 	recorder  *recorder.Recorder
 	actors    *actors.Actors

@@ -39,7 +39,17 @@ func (a *agent) openGossip(context.Context) error {
 	}
 	a.gossip = gossip
 	a.peers.follow(gossip)
-	a.lifecycle.started("gossip", func(ctx context.Context) error { return errors.Join(gossip.Leave(ctx), gossip.Close()) })
+
+	probing, stopProbing := context.WithCancel(context.Background())
+	done := a.background("probes of missed agents", func() error {
+		a.probeMissed(probing)
+		return nil
+	})
+
+	a.lifecycle.started("gossip", func(ctx context.Context) error {
+		stopProbing()
+		return errors.Join(wait(ctx, done), gossip.Leave(ctx), gossip.Close())
+	})
 	return nil
 }
 
@@ -51,7 +61,7 @@ func (a *agent) isLeader() (bool, uint64) {
 // alive returns this node and the nodes that gossip or Raft sees as alive.
 func (a *agent) alive() map[wire.NodeName]bool {
 	alive := map[wire.NodeName]bool{a.node: true}
-	for _, s := range a.store.RaftStatus().Servers {
+	for _, s := range a.servers() {
 		if s.Alive {
 			alive[s.Name] = true
 		}

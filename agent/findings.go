@@ -33,7 +33,7 @@ const (
 // findings returns the problems that only this agent can see. Disk findings come first,
 // because a full disk causes most of the other problems.
 func (a *agent) findings() []wire.Finding {
-	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.gossip.Members(), a.store.RaftStatus().Servers), a.securityFindings())
+	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.node, a.gossip.Members(), a.servers()), a.securityFindings())
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
@@ -141,15 +141,26 @@ func (a *agent) raftFindings() (list []wire.Finding) {
 	return list
 }
 
-// missedByGossip finds agents that Raft reaches although gossip considers them dead.
-func missedByGossip(members []cluster.Member, servers []wire.RaftServer) (list []wire.Finding) {
+// missedByGossip finds agents that Raft reaches although gossip considers them dead. An agent that
+// misses all others, and more than one, names itself, as they do.
+func missedByGossip(self wire.NodeName, members []cluster.Member, servers []wire.RaftServer) (list []wire.Finding) {
+	var missed []wire.NodeName
 	for _, m := range members {
 		reached := slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name && s.Alive })
 		if reached && !m.Alive {
-			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Gossip, Node: m.Name,
-				What:   fmt.Sprintf("gossip misses agent %s, which Raft reaches", m.Name),
-				Remedy: "Give all agents the same gossip_key_file and gossip_encryption, and open their gossip port for TCP and UDP."})
+			missed = append(missed, m.Name)
 		}
+	}
+
+	isAlone := !slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Alive && m.Name != self })
+	if isAlone && len(missed) > 1 {
+		missed = []wire.NodeName{self}
+	}
+
+	for _, name := range missed {
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: findings.Gossip, Node: name,
+			What:   fmt.Sprintf("gossip misses agent %s, which Raft reaches", name),
+			Remedy: "Give all agents the same gossip_key_file and gossip_encryption, and open their gossip port for TCP and UDP."})
 	}
 	return list
 }

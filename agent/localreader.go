@@ -64,7 +64,8 @@ func (r localReader) read(ctx context.Context, holder wire.NodeName, id, key str
 		return data, release, nil
 	}
 	node, registered := r.agent.store.View().Node(holder)
-	if !registered || slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder && !m.Alive }) {
+	hasLeft := slices.ContainsFunc(r.agent.gossip.Members(), func(m cluster.Member) bool { return m.Name == holder && !m.Alive })
+	if !registered || (hasLeft && !r.agent.missed.isAlive(holder)) {
 		return nil, nil, gone()
 	}
 	data, err = r.fetch(ctx, node, id, key)

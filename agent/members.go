@@ -76,7 +76,7 @@ func (p *peers) Changed() <-chan struct{} {
 func (a *agent) members() []wire.Member {
 	view := a.store.View()
 	all := map[wire.NodeName]*wire.Member{}
-	servers := a.store.RaftStatus().Servers
+	servers := a.servers()
 	for _, m := range a.gossip.Members() {
 		if _, registered := view.Node(m.Name); !m.Alive && !registered && !slices.ContainsFunc(servers, func(s wire.RaftServer) bool { return s.Name == m.Name }) {
 			continue // the agent was removed, but gossip still lists dead members
