@@ -41,6 +41,7 @@ type logStore struct {
 	recent   entryCache
 	growth   *growth
 	full     *atomic.Pointer[wire.Error] // set if the last write ran out of space
+	writes   writeTimer
 	stopping chan struct{}
 	stopOnce sync.Once
 }
@@ -58,6 +59,8 @@ func (s *logStore) do(write func() error) error {
 		return errStopping
 	default:
 	}
+	defer s.writes.begin()()
+
 	start := time.Now()
 	err := explainWriteError(s.dir, s.write(write))
 	s.written(time.Since(start))

@@ -174,7 +174,7 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 		return record{}, err
 	}
 	s.contacts = newContacts(s.cfg.hooks.split.gap)
-	transport := contactTransport{s.cfg.hooks.transport(s.transport), s.contacts}
+	transport := contactTransport{stallTransport{s.cfg.hooks.transport(s.transport), s.isStalled}, s.contacts}
 	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport)
 	return deploymentID, err
 }
