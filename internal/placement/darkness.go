@@ -39,6 +39,8 @@ const (
 	noPicture        // the camera may be at fault
 	notStored        // the node is at fault, here and below
 	notRecorded
+	notShared // other nodes cannot fetch its pixels
+	stalled   // the disk hangs, and it is recorded or gives no picture
 )
 
 // watch is what the leader knows about one placed camera. Its methods decide whether the camera
@@ -72,8 +74,8 @@ func (w *watch) arrive(c wire.ClusterName, now time.Time) {
 	*w = watch{cluster: c, arrived: now, gloom: noPicture, since: now, home: w.home, rescues: w.rescues}
 }
 
-// observe takes a reading. unrecorded says that the camera should be recorded, and its node cannot.
-func (w *watch) observe(r reading, unrecorded bool, now time.Time) {
+// observe takes a reading. handicap is how its node fails the camera in a way that no reading shows.
+func (w *watch) observe(r reading, handicap gloom, now time.Time) {
 	if r.Decoded < w.last.Decoded {
 		w.atStore = reading{} // the counts have started again
 	}
@@ -86,14 +88,13 @@ func (w *watch) observe(r reading, unrecorded bool, now time.Time) {
 
 	// One frame may be on its way, or a slow camera may have lost one.
 	isStored := r.Decoded-w.atStore.Decoded <= 1
-	next := delivering
+	next := handicap
 	switch {
+	case handicap == stalled: // its ffmpeg may wait for the disk, and still count as streaming
 	case (!r.Streaming && !r.TooSlow) || (!isStored && r.Damaged > w.atStore.Damaged):
 		next = noPicture
 	case !isStored:
 		next = notStored
-	case unrecorded:
-		next = notRecorded
 	}
 
 	if (next == delivering) != (w.gloom == delivering) {
@@ -117,12 +118,14 @@ func (w *watch) lose(gap time.Duration) {
 
 // needsTrial reports whether the camera may move only to a node that has got a picture from it.
 // Otherwise the picture on its own node shows that it works.
-func (w *watch) needsTrial() bool { return w.gloom == noPicture || w.returned }
+func (w *watch) needsTrial() bool {
+	return w.gloom == noPicture || (w.gloom == stalled && !w.last.Streaming) || w.returned
+}
 
 // wantsOut reports whether the camera should look for another node.
 func (w *watch) wantsOut(now time.Time) bool {
 	switch {
-	case w.returned:
+	case w.returned, w.gloom == stalled:
 		return true
 	case w.gloom == noPicture:
 		return now.Sub(w.since) >= tryAfter
@@ -190,7 +193,7 @@ func (w *watch) rescue(to *cluster, now time.Time) {
 	if to.name != w.home {
 		w.rescues = append(w.rescues, to.name)
 	}
-	if w.home == w.cluster && (w.gloom == noPicture || w.gloom == notStored) {
+	if w.home == w.cluster && (w.gloom == noPicture || w.gloom == notStored || w.gloom == stalled) {
 		w.home = ""
 	}
 
@@ -207,6 +210,10 @@ func (w *watch) cause() string {
 		return "its frames were not stored there: " + cmp.Or(w.last.Trouble, "Redis did not take them in time")
 	case notRecorded:
 		return "it was not recorded there: the disk is full"
+	case stalled:
+		return "the node's disk hung"
+	case notShared:
+		return "other nodes could not fetch its pixels: the node's API port was blocked"
 	}
 	return ""
 }

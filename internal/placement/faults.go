@@ -16,7 +16,13 @@ type part string
 const (
 	raftPort part = "the leader cannot reach its node's Raft port"
 	disk     part = "its node's disk is full"
+	hungDisk part = "its node's disk hangs"
 	redis    part = "its Redis does not answer the leader"
+
+	// The node's neighbors check these.
+	apiPort      part = "other nodes cannot reach its node's API port"
+	sentinelPort part = "other nodes cannot reach its Sentinel's port"
+	masterPort   part = "other nodes cannot reach its Redis's port"
 )
 
 // fault is a part that has failed all probes since a time. The zero value means that none fails.
@@ -45,6 +51,7 @@ type probes struct {
 	alive   map[wire.NodeName]bool    // on the Raft port
 	onlyAPI map[wire.NodeName]bool    // the others that answer on the port of the API
 	reports map[wire.NodeName]*report // of the live nodes that have given one
+	blocked map[port]bool             // never modified
 	running runs
 	// doubtful says that the leader reaches at most half of the live nodes' clusters, so that the
 	// fault may be its own.
@@ -67,6 +74,14 @@ func (p *probes) lacksRedis(f *fleet, c *wire.Cluster) bool {
 	return asked && p.alive[nodeOf(c)] && !p.running.answered(c.Name) && (!p.doubtful || !f.hasMaster(c))
 }
 
+// silenceCause says why sources leave a cluster that lacks its Redis.
+func (p *probes) silenceCause(node wire.NodeName, c wire.ClusterName) string {
+	if p.blocked[port{node, c, sentinelPort}] {
+		return "its Sentinel did not answer other nodes"
+	}
+	return "its Redis did not answer"
+}
+
 // failedPart returns the part that keeps a cluster from getting sources, if f does not show that.
 // f must have the members that gossip finds alive.
 func (p *probes) failedPart(f *fleet, c *wire.Cluster) part {
@@ -74,10 +89,18 @@ func (p *probes) failedPart(f *fleet, c *wire.Cluster) part {
 	switch r := p.reports[node]; {
 	case !p.alive[node] && (f.alive[node] || p.onlyAPI[node]):
 		return raftPort
+	case r != nil && r.DiskHangs:
+		return hungDisk
 	case r != nil && r.DiskFull:
 		return disk
+	case p.blocked[port{node, c.Name, sentinelPort}]:
+		return sentinelPort
+	case p.blocked[port{node, c.Name, masterPort}]:
+		return masterPort
 	case p.lacksRedis(f, c) && f.hasMaster(c):
 		return redis
+	case p.blocked[port{Node: node, Part: apiPort}]:
+		return apiPort
 	}
 	return ""
 }

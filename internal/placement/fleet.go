@@ -22,11 +22,12 @@ func StaysOnNode(c *wire.Cluster, nodeBound bool) bool {
 // fleet builds layouts from one view. They share their nodes, so that the plans of several tags
 // keep a node's limit together.
 type fleet struct {
-	view    *state.View
-	alive   map[wire.NodeName]bool
-	cameras map[wire.NodeName]int // never modified
-	nodes   map[wire.NodeName]*node
-	verdict verdict
+	view     *state.View
+	alive    map[wire.NodeName]bool
+	cameras  map[wire.NodeName]int // never modified
+	nodes    map[wire.NodeName]*node
+	verdict  verdict
+	suspects map[wire.ClusterName]bool // only the Mover knows any
 }
 
 func (f *fleet) node(name wire.NodeName) *node {
@@ -45,7 +46,7 @@ func (f *fleet) node(name wire.NodeName) *node {
 // clusters returns the layout of a tag without its sources.
 func (f *fleet) clusters(tag wire.NodeTag) (l layout) {
 	for _, row := range f.view.ClustersOnTag(tag) {
-		c := &cluster{name: row.Name, node: f.node(nodeOf(row)), open: f.isOpen(row)}
+		c := &cluster{name: row.Name, node: f.node(nodeOf(row)), open: f.isOpen(row), suspect: f.suspects[row.Name]}
 		if row.CheckGroups() != nil {
 			c.refuses |= withGroups
 		}

@@ -1,12 +1,14 @@
 package placement
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -15,6 +17,8 @@ const (
 	holdFor = moveTimeout + 2*time.Second
 	// holdPoll is how often it looks whether it may start again.
 	holdPoll = 100 * time.Millisecond
+	// killedAfter is the time after the end of a camera's context by which its ffmpeg has got SIGKILL.
+	killedAfter = video.KilledWithin + time.Second
 )
 
 // Holds keeps the cameras of one node stopped while the leader moves them. Raft alone cannot do
@@ -39,9 +43,10 @@ type hold struct {
 
 // cameraRun is one call of a camera's function.
 type cameraRun struct {
-	source wire.SourceID
-	cancel context.CancelFunc
-	done   chan struct{}
+	source  wire.SourceID
+	cancel  context.CancelFunc
+	done    chan struct{}
+	stopped time.Time // guarded by Holds.mu: when it was first told to stop
 }
 
 // Run calls camera until ctx ends. It ends that call when the leader stops the camera, and makes
@@ -62,7 +67,7 @@ func (h *Holds) Run(ctx context.Context, source wire.SourceID, camera func(conte
 func (h *Holds) runUnlessHeld(ctx context.Context, source wire.SourceID, camera func(context.Context)) (_ hold, isHeld bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	run := &cameraRun{source, cancel, make(chan struct{})}
+	run := &cameraRun{source: source, cancel: cancel, done: make(chan struct{})}
 
 	h.mu.Lock()
 	if current, isHeld := h.held[source]; isHeld {
@@ -119,8 +124,9 @@ func (h hold) isOutdated(v *state.View, source wire.SourceID) bool {
 	return v.Index() >= h.modifyIndex && (len(mappings) == 0 || mappings[0].ModifyIndex > h.modifyIndex)
 }
 
-// stop holds a camera, and returns nil when it no longer runs.
-func (h *Holds) stop(ctx context.Context, order stopOrder) error {
+// stop holds a camera, and returns nil when it no longer runs. While the disk hangs, a killed ffmpeg may
+// not vanish, and its last segment cannot be closed. But it never runs again, so that is not awaited.
+func (h *Holds) stop(ctx context.Context, order stopOrder, diskHangs bool) error {
 	h.mu.Lock()
 	if h.held == nil {
 		h.held = map[wire.SourceID]hold{}
@@ -128,17 +134,27 @@ func (h *Holds) stop(ctx context.Context, order stopOrder) error {
 	h.held[order.Source] = hold{max(order.ModifyIndex, h.held[order.Source].modifyIndex), time.Now()}
 
 	var ending []*cameraRun
+	var untilKilled time.Duration
 	for run := range h.running {
 		if run.source == order.Source {
 			run.cancel()
+			run.stopped = cmp.Or(run.stopped, time.Now())
+			untilKilled = max(untilKilled, killedAfter-time.Since(run.stopped))
 			ending = append(ending, run)
 		}
 	}
 	h.mu.Unlock()
 
+	var killed <-chan time.Time
+	if diskHangs {
+		killed = time.After(untilKilled)
+	}
+
 	for _, run := range ending {
 		select {
 		case <-run.done:
+		case <-killed:
+			return nil
 		case <-ctx.Done():
 			return wire.Errorf(wire.CodeTimeout, "its camera has not stopped on node %s yet", h.Node)
 		}

@@ -51,7 +51,7 @@ func TestHoldEndsOnlyWhenTheNodeKnowsThatTheCameraStays(t *testing.T) {
 				})
 				synctest.Wait()
 
-				err := h.stop(t.Context(), stopOrder{"c1-0", before.MappingsOf("c1-0")[0].ModifyIndex})
+				err := h.stop(t.Context(), stopOrder{"c1-0", before.MappingsOf("c1-0")[0].ModifyIndex}, false)
 				<-time.After(moveTimeout)
 				if err != nil || runs.Load() {
 					t.Fatalf("got %v and running %t, want a stopped camera", err, runs.Load())
@@ -79,7 +79,7 @@ func TestHoldIsNotConfirmedWhileTheCameraRuns(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), stopTimeout)
 		defer cancel()
-		if err := h.stop(ctx, stopOrder{"camera", 1}); err == nil {
+		if err := h.stop(ctx, stopOrder{"camera", 1}, false); err == nil {
 			t.Error("got a confirmation, want an error")
 		}
 

@@ -21,14 +21,28 @@ type Host struct {
 	Ingest func() wire.IngestStatus
 	// DiskFull reports whether the node lacks the space to store changes or to record.
 	DiskFull func() bool
+	Disk     *Disk
 	Holds    *Holds
 	Trials   *Trials
+	// RedisAnswers probes a member of a cluster, and SentinelAnswers the Sentinel beside it.
+	RedisAnswers, SentinelAnswers func(context.Context, *wire.Instance) bool
 	// Mover is that of this agent. Others ask for its verdict while the agent leads.
 	Mover *Mover
 
 	mu       sync.Mutex
 	streamed map[wire.SourceID]time.Time // guarded by mu: when each camera was last reported as streaming
+	latest   *survey                     // guarded by mu
 }
+
+// survey has the parts of a report that may wait for the disk. They are set when done is closed.
+type survey struct {
+	done     chan struct{}
+	ingest   wire.IngestStatus
+	diskFull bool
+}
+
+// surveyPatience is how long a report waits for its survey while the disk hangs.
+const surveyPatience = roundInterval / 4
 
 // Handler returns a raftstore.Handler that passes the requests of other packages to next.
 func (h *Host) Handler(next func(context.Context, []byte) ([]byte, error)) func(context.Context, []byte) ([]byte, error) {
@@ -45,19 +59,82 @@ func (h *Host) Handler(next func(context.Context, []byte) ([]byte, error)) func(
 
 		switch {
 		case req.Stop != nil:
-			return []byte("{}"), h.Holds.stop(ctx, *req.Stop)
+			return []byte("{}"), h.Holds.stop(ctx, *req.Stop, h.Disk.hangs())
 		case req.Verdict:
 			return json.Marshal(h.Mover.verdict.Load())
+		case req.Check != nil:
+			return json.Marshal(inParallel(req.Check, func(p port) bool { return h.reaches(ctx, p) }))
 		}
-		return json.Marshal(h.report(req.Try))
+
+		r, err := h.report(ctx, req.Try)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(r)
 	}
 }
 
-func (h *Host) report(try []wire.SourceID) report {
-	v := h.View()
-	held := h.Holds.prune(v)
-	status := h.Ingest()
+// survey starts a survey, unless one is still under way.
+func (h *Host) survey() *survey {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.latest != nil {
+		return h.latest
+	}
 
+	s := &survey{done: make(chan struct{})}
+	h.latest = s
+	go func() { // nobody can wait for it
+		defer close(s.done)
+		s.ingest, s.diskFull = h.Ingest(), h.DiskFull()
+
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.latest = nil
+	}()
+	return s
+}
+
+func (h *Host) report(ctx context.Context, try []wire.SourceID) (report, error) {
+	// A single node has nowhere to send a camera, and spares its disk the writes.
+	r := report{DiskHangs: len(h.View().Nodes()) > 1 && h.Disk.hangs()}
+
+	var overdue <-chan time.Time
+	if r.DiskHangs {
+		overdue = time.After(surveyPatience)
+	}
+
+	var status wire.IngestStatus
+	s := h.survey()
+	select {
+	case <-s.done:
+		status, r.DiskFull = s.ingest, s.diskFull
+	case <-overdue:
+		status = h.stalledStatus()
+	case <-ctx.Done():
+		return report{}, wire.Errorf(wire.CodeTimeout, "the report of node %s is not ready yet", h.Holds.Node)
+	}
+
+	v := h.View()
+	r.Index, r.Cameras, r.Sees = v.Index(), readings(v, status, h.Holds.prune(v)), h.Trials.follow(try, time.Now())
+	r.Gave = h.gave(v, r.Cameras, time.Now())
+	return r, nil
+}
+
+// stalledStatus stands in for a status that waits for the disk. No camera is known to deliver then.
+func (h *Host) stalledStatus() (status wire.IngestStatus) {
+	v := h.View()
+	for _, row := range v.Ingestions() {
+		if v.CameraNode(row) == h.Holds.Node {
+			camera := &wire.CameraStatus{State: wire.CameraDown, Cause: "the disk hangs"}
+			status.Inputs = append(status.Inputs, wire.IngestInput{Source: row.Source, Camera: camera})
+		}
+	}
+	return status
+}
+
+// readings returns report.Cameras.
+func readings(v *state.View, status wire.IngestStatus, held map[wire.SourceID]bool) map[wire.SourceID]reading {
 	type laneKey struct {
 		source wire.SourceID
 		target string
@@ -67,7 +144,7 @@ func (h *Host) report(try []wire.SourceID) report {
 		lanes[laneKey{lane.Source, lane.Target}] = lane
 	}
 
-	r := report{Index: v.Index(), DiskFull: h.DiskFull(), Cameras: map[wire.SourceID]reading{}, Sees: h.Trials.follow(try, time.Now())}
+	cameras := map[wire.SourceID]reading{}
 	for _, in := range status.Inputs {
 		row, found := v.Ingestion(in.Source)
 		if in.Camera == nil || !found {
@@ -88,11 +165,9 @@ func (h *Host) report(try []wire.SourceID) report {
 		if row.Record != nil && row.Record.Only {
 			camera.Stored = camera.Decoded // it has no frames for a cluster
 		}
-		r.Cameras[in.Source] = camera
+		cameras[in.Source] = camera
 	}
-
-	r.Gave = h.gave(v, r.Cameras, time.Now())
-	return r
+	return cameras
 }
 
 // gave returns report.Gave. The node remembers this for the leader, because the drain of a leader

@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -50,8 +52,16 @@ func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
 				return wire.IngestStatus{Inputs: []wire.IngestInput{input}, Lanes: []wire.IngestLane{lane}}
 			}
 
+			read := func() reading {
+				r, err := host.report(t.Context(), nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				return r.Cameras["c1-0"]
+			}
+
 			now := time.Unix(0, 0)
-			w := newWatch("c1", host.report(nil).Cameras["c1-0"], now)
+			w := newWatch("c1", read(), now)
 			camera.State, camera.Cause, input.Trouble, lane.Trouble = c.camera.State, c.camera.Cause, c.trouble, c.lane.Trouble
 			if c.restarts {
 				camera.Frames, lane.Frames = 0, 0
@@ -63,7 +73,7 @@ func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
 				lane.Frames += c.lane.Frames
 
 				now = now.Add(time.Second)
-				w.observe(host.report(nil).Cameras["c1-0"], false, now)
+				w.observe(read(), delivering, now)
 			}
 
 			if got := w.wantsOut(now); got != c.leaves {
@@ -71,4 +81,54 @@ func TestReportsMoveOnlyACameraThatItsNodeFails(t *testing.T) {
 			}
 		})
 	}
+}
+
+// hostNetwork reaches one Host under any name.
+type hostNetwork struct{ *Host }
+
+func (n hostNetwork) Call(ctx context.Context, _ wire.NodeName, text []byte) ([]byte, error) {
+	return n.Handler(nil)(ctx, text)
+}
+
+func TestHostReportsAndStopsWhileItsDiskHangs(t *testing.T) {
+	v := newPlant(t, 3).View()
+	view := func() *state.View { return v }
+
+	synctest.Test(t, func(t *testing.T) {
+		thawed := make(chan struct{})
+		host := &Host{
+			View: view, Holds: &Holds{Node: "n1", View: view}, Trials: NewTrials(nil), Disk: &Disk{Write: func() { <-thawed }},
+			Ingest: func() wire.IngestStatus { return wire.IngestStatus{} },
+			DiskFull: func() bool {
+				<-thawed
+				return false
+			},
+		}
+
+		running, end := context.WithCancel(t.Context())
+		go host.Holds.Run(running, "c1-0", func(context.Context) { <-thawed })
+		defer close(thawed)
+		defer end()
+
+		call := func(req request, timeout time.Duration) (report, error) {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			return ask[report](ctx, hostNetwork{host}, "n1", req)
+		}
+
+		if r, err := call(request{}, hangsAfter); err == nil {
+			t.Errorf("got %+v from a disk that may only be slow, want an error", r)
+		}
+		if r, err := call(request{}, roundInterval); err != nil || !r.DiskHangs || r.Cameras["c1-0"].Trouble != "the disk hangs" {
+			t.Errorf("got %+v and %v, want a report of the disk", r, err)
+		}
+
+		stop := request{Stop: &stopOrder{"c1-0", v.Index()}}
+		if _, err := call(stop, video.KilledWithin); err == nil {
+			t.Error("got a confirmation while ffmpeg may still run, want an error")
+		}
+		if _, err := call(stop, stopTimeout-video.KilledWithin); err != nil {
+			t.Errorf("got %v, want a confirmation", err)
+		}
+	})
 }

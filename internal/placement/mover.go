@@ -70,6 +70,8 @@ type memory struct {
 	trials           map[wire.NodeName][]wire.SourceID // what the next round asks each node to try
 	refused          map[*wire.Mapping]bool            // the moves that have failed in the last round
 	left             map[wire.ClusterName]exodus
+	blocked          map[port]bool
+	checkedAt        time.Time // when the ports were checked
 }
 
 // tenure names a cluster under one owner. A new owner does not inherit the former one's silence.
@@ -124,12 +126,14 @@ func (m *Mover) round(ctx context.Context, now time.Time) (problems []wire.Findi
 	}
 
 	p := m.probe(ctx, v, tags)
+	m.checkPorts(ctx, v, p, now)
 
 	f := m.Planner.fleet(v)
 	f.verdict = verdict{Unwell: m.findUnwell(f, withChoice(v, tags), p, now)}
 	f.alive = p.alive // gossip needs longer to notice a second death
 
 	cameras := m.watchCameras(f, p, now)
+	f.suspects = m.suspects(cameras, now)
 	m.began, m.lastRound = cmp.Or(m.began, now), now
 	m.informed = m.informed || p.isComplete() || now.Sub(m.began) >= missedRounds
 
@@ -178,8 +182,6 @@ const (
 	cutOff       condition = "unreachable" // only its API answers
 	withoutRedis condition = "failing"
 )
-
-const silentRedisCause = "its Redis did not answer"
 
 // findLeaving updates the silences. It returns the clusters whose placed sources must move.
 func (m *Mover) findLeaving(f *fleet, clusters []*wire.Cluster, p *probes, now time.Time) map[wire.ClusterName]condition {
@@ -240,7 +242,7 @@ func (m *Mover) planLeaving(f *fleet, tags []wire.NodeTag, leaving map[wire.Clus
 			case cutOff:
 				d.cause = "the leader could not reach the node's Raft port"
 			case withoutRedis:
-				d.cause = silentRedisCause
+				d.cause = p.silenceCause(c.node.name, c.name)
 			}
 
 			moves, stranded := l.vacate(c)

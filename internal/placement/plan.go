@@ -25,6 +25,7 @@ type cluster struct {
 	name    wire.ClusterName
 	node    *node
 	open    bool // it can take frames now, and its node takes work
+	suspect bool // it fails cameras, or has lately, although the probes may show nothing
 	refuses kind // withGroups, local, both or neither
 	sources int  // its mappings, except those of stages
 	cameras int  // those of them that decide where a camera runs
@@ -87,8 +88,20 @@ func byCameras(a, b *cluster) int {
 	return cmp.Or(cmp.Compare(a.node.cameras, b.node.cameras), cmp.Compare(a.sources, b.sources))
 }
 
-// emptiest returns the destination of a source that moves, or nil.
-func (l layout) emptiest(k kind) *cluster { return l.best(k, byLoad(k)) }
+// emptiest returns the destination of a source that moves, or nil. A suspect cluster is the last resort.
+// Otherwise it would be the first choice, once its cameras have left.
+func (l layout) emptiest(k kind) *cluster {
+	emptier := byLoad(k)
+	return l.best(k, func(a, b *cluster) int {
+		switch {
+		case a.suspect == b.suspect:
+			return emptier(a, b)
+		case a.suspect:
+			return 1
+		}
+		return -1
+	})
+}
 
 func byLoad(k kind) func(a, b *cluster) int {
 	return func(a, b *cluster) int { return cmp.Or(cmp.Compare(a.load(k), b.load(k)), byCameras(a, b)) }

@@ -21,16 +21,21 @@ import (
 type breakage string
 
 const (
-	hungRedis   breakage = "hung Redis"
-	redisPort   breakage = "Redis port"     // only other nodes cannot reach it
-	refusing    breakage = "refused writes" // Redis answers the probes
-	closedRaft  breakage = "Raft port"
-	fullDisk    breakage = "full disk"
-	noRoute     breakage = "route"
-	noFFmpeg    breakage = "ffmpeg"
-	wrongLogin  breakage = "login"
-	hungReport  breakage = "report"
-	deafToStops breakage = "stop" // ffmpeg hangs, and cannot be ended
+	hungRedis      breakage = "hung Redis"
+	redisPort      breakage = "Redis port"     // only other nodes cannot reach it
+	refusing       breakage = "refused writes" // Redis answers the probes
+	closedRaft     breakage = "Raft port"
+	fullDisk       breakage = "full disk"
+	frozenDisk     breakage = "hung disk"
+	closedAPI      breakage = "API port"
+	closedSentinel breakage = "Sentinel port"
+	leadersRedis   breakage = "Redis port of the leader" // its own probes pass
+	noCalls        breakage = "calls"                    // it reaches no port of its neighbors
+	noRoute        breakage = "route"
+	noFFmpeg       breakage = "ffmpeg"
+	wrongLogin     breakage = "login"
+	hungReport     breakage = "report"
+	deafToStops    breakage = "stop" // ffmpeg hangs, and cannot be ended
 )
 
 // connectTime is how long a simulated camera takes for its first picture, in seconds.
@@ -137,9 +142,17 @@ func (p *plant) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, 
 		n.held[req.Stop.Source] = req.Stop.ModifyIndex
 		delete(n.cameras, req.Stop.Source)
 		return []byte("{}"), nil
+	case req.Check != nil:
+		blocks := map[breakage]part{closedAPI: apiPort, closedSentinel: sentinelPort, leadersRedis: masterPort}
+		var reached []bool
+		for _, each := range req.Check {
+			reached = append(reached, n.broken != noCalls && blocks[p.nodes[each.Node].broken] != each.Part)
+		}
+		return json.Marshal(reached)
 	}
 
 	r := report{Index: n.view.Index(), DiskFull: n.broken == fullDisk, Cameras: map[wire.SourceID]reading{}}
+	r.DiskHangs = n.broken == frozenDisk && time.Duration(p.second-n.brokenAt)*time.Second >= diskInterval+hangsAfter
 	for source, c := range n.cameras {
 		r.Cameras[source] = c.reading
 	}
@@ -200,7 +213,7 @@ func (p *plant) run(seconds int) {
 }
 
 func (p *plant) stepNode(name wire.NodeName, n *plantNode) {
-	if n.broken != closedRaft && n.broken != fullDisk {
+	if n.broken != closedRaft && n.broken != fullDisk && n.broken != frozenDisk {
 		n.view = p.View()
 	}
 

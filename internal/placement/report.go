@@ -17,7 +17,7 @@ type Network interface {
 	Call(ctx context.Context, to wire.NodeName, request []byte) ([]byte, error)
 }
 
-// request asks an agent for its report, unless it has Stop or Verdict.
+// request asks an agent for its report, unless it has Stop, Verdict or Check.
 type request struct {
 	// Try lists the dark cameras of other nodes, from which this node should try to get a picture.
 	Try []wire.SourceID `json:"try,omitempty"`
@@ -25,6 +25,8 @@ type request struct {
 	Stop *stopOrder `json:"stop,omitempty"`
 	// Verdict asks the leader for its verdict.
 	Verdict bool `json:"verdict,omitempty"`
+	// Check asks for each of these ports whether the agent reaches it.
+	Check []port `json:"check,omitempty"`
 }
 
 // stopOrder stops a camera that is about to move away from its mapping with this ModifyIndex.
@@ -35,9 +37,10 @@ type stopOrder struct {
 
 // report is what an agent tells the leader in each round.
 type report struct {
-	Index    uint64                    `json:"index"` // of its view
-	DiskFull bool                      `json:"disk_full,omitempty"`
-	Cameras  map[wire.SourceID]reading `json:"cameras,omitempty"`
+	Index     uint64                    `json:"index"` // of its view
+	DiskFull  bool                      `json:"disk_full,omitempty"`
+	DiskHangs bool                      `json:"disk_hangs,omitempty"`
+	Cameras   map[wire.SourceID]reading `json:"cameras,omitempty"`
 	// Gave lists the cameras that have recently left this node while they were streaming.
 	Gave []wire.SourceID `json:"gave,omitempty"`
 	// Sees lists the cameras of request.Try whose latest trial has brought a picture.

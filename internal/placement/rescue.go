@@ -48,7 +48,7 @@ func (m *Mover) watchCameras(f *fleet, p *probes, now time.Time) (cameras []plac
 			continue
 		}
 
-		w.observe(r.Cameras[row.Source], r.DiskFull && row.Record != nil, now)
+		w.observe(r.Cameras[row.Source], handicap(f, p, row, mapping, c), now)
 		if w.home == "" {
 			w.home = closedHome(f, p, mapping)
 		}
@@ -65,6 +65,35 @@ func (m *Mover) watchCameras(f *fleet, p *probes, now time.Time) (cameras []plac
 	}
 	m.watches = watches
 	return cameras
+}
+
+// suspects returns the clusters that sources have lately fled from, and those that store no frames now.
+func (m *Mover) suspects(cameras []placedCamera, now time.Time) map[wire.ClusterName]bool {
+	suspects := map[wire.ClusterName]bool{}
+	for name := range m.left {
+		suspects[name] = true
+	}
+	for _, c := range cameras {
+		if c.gloom == notStored && now.Sub(c.since) >= faultAfter {
+			suspects[c.cluster] = true
+		}
+	}
+	return suspects
+}
+
+// handicap returns how a node that has given a report fails a camera, apart from what its reading shows.
+func handicap(f *fleet, p *probes, row *wire.Ingestion, m *wire.Mapping, c *wire.Cluster) gloom {
+	node := nodeOf(c)
+	r, isRecorded := p.reports[node], row.Record != nil
+	switch {
+	case f.verdict.Unwell[c.Name] == hungDisk && (isRecorded || !r.Cameras[row.Source].Streaming):
+		return stalled
+	case isRecorded && r.DiskFull:
+		return notRecorded
+	case p.blocked[port{Node: node, Part: apiPort}] && metadata.IsLocal(m.Metadata):
+		return notShared
+	}
+	return delivering
 }
 
 // closedHome returns the cluster that a camera has left under another leader, if that takes no work.
@@ -112,7 +141,7 @@ func (m *Mover) planRescues(f *fleet, p *probes, cameras []placedCamera, now tim
 
 		d := departure{move: move{cam.mapping, k, to}, node: cam.node, cause: cam.cause(), rescued: cam.watch}
 		if cam.gloom == notStored && !p.running.answered(cam.cluster) {
-			d.lost, d.cause = true, silentRedisCause
+			d.lost, d.cause = true, p.silenceCause(cam.node, cam.cluster)
 		}
 		departures = append(departures, d)
 	}

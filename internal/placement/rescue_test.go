@@ -21,9 +21,12 @@ func TestDarkCameraLeavesWhateverPartHasFailed(t *testing.T) {
 	}{
 		{hungRedis, "Redis", true},
 		{redisPort, "Redis", true},
+		{leadersRedis, "Redis's port", true},
+		{closedSentinel, "Sentinel", true},
 		{refusing, "not stored", false},
 		{closedRaft, "Raft port", true},
 		{fullDisk, "disk is full", false},
+		{frozenDisk, "disk hangs", false},
 		{noRoute, "unreachable", false},
 		{noFFmpeg, "ffmpeg", false},
 	} {
@@ -47,8 +50,23 @@ func TestDarkCameraLeavesWhateverPartHasFailed(t *testing.T) {
 	}
 }
 
+// No probe shows the first fault, and it leaves its node the emptiest.
+func TestDarkCameraAvoidsANodeThatHasFailedAnother(t *testing.T) {
+	for part, apart := range map[breakage]int{noFFmpeg: 60, refusing: 0} {
+		t.Run(string(part), func(t *testing.T) {
+			p := newPlant(t, 3)
+			p.breakPart(part, "n1")
+			p.run(apart)
+
+			p.breakPart(hungRedis, "n2")
+			t.Logf("it delivers again after %d s", p.awaitPicture("c2-0", 100))
+			p.wantAt("c2-0", "n3", 1)
+		})
+	}
+}
+
 func TestDarkCameraStaysIfNoNodeDoesBetter(t *testing.T) {
-	for _, part := range []breakage{hungRedis, redisPort, fullDisk, noRoute, noFFmpeg, wrongLogin} {
+	for _, part := range []breakage{hungRedis, redisPort, closedSentinel, fullDisk, frozenDisk, noRoute, noFFmpeg, wrongLogin} {
 		t.Run(string(part), func(t *testing.T) {
 			p := newPlant(t, 3)
 			p.breakPart(part, "n1", "n2", "n3")
@@ -58,6 +76,44 @@ func TestDarkCameraStaysIfNoNodeDoesBetter(t *testing.T) {
 
 			if len(p.moves) > 0 {
 				t.Errorf("got the moves %v, want none", p.moves)
+			}
+		})
+	}
+}
+
+func TestLocalCameraLeavesOnlyAnAPIPortThatIsItsNodesFault(t *testing.T) {
+	for name, c := range map[string]struct {
+		part  breakage
+		nodes []wire.NodeName
+		want  string
+	}{
+		"one port":        {closedAPI, []wire.NodeName{"n2"}, "map[c2-0:1]"},
+		"two ports":       {closedAPI, []wire.NodeName{"n1", "n2"}, "map[c1-0:1 c2-0:1]"},
+		"no local camera": {closedAPI, []wire.NodeName{"n3"}, "map[]"},
+		"all ports":       {closedAPI, []wire.NodeName{"n1", "n2", "n3"}, "map[]"},
+		"the caller's":    {noCalls, []wire.NodeName{"n2"}, "map[]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newPlant(t, 3)
+			for _, source := range []wire.SourceID{"c1-0", "c2-0"} {
+				p.do(state.UpdateMetadata{Source: source, NodeTag: "site", Metadata: []byte(`{"groups":true,"local_source":true}`)})
+			}
+
+			p.breakPart(c.part, c.nodes...)
+			for _, seconds := range []int{30, 200} {
+				p.run(seconds)
+				if got := fmt.Sprint(p.moves); got != c.want {
+					t.Fatalf("at %d s: got the moves %s, want %s", p.second, got, c.want)
+				}
+			}
+			if len(p.moves) > 0 {
+				p.wantFinding("n2", "API port")
+			}
+
+			p.breakPart("", c.nodes...)
+			p.run(5)
+			if got := p.mover.verdict.Load().Unwell; len(got) > 0 {
+				t.Errorf("got the closed clusters %v after the repair, want none", got)
 			}
 		})
 	}
@@ -84,6 +140,14 @@ func TestDarkCameraWithARefusedLoginIsNotTriedElsewhere(t *testing.T) {
 			t.Fatalf("got the trials %v, want none", p.mover.trials)
 		}
 	}
+}
+
+func TestCameraThatIsDarkEverywhereStaysOnAHungDisk(t *testing.T) {
+	p := newPlant(t, 3)
+	p.dark["c2-0"] = true
+	p.breakPart(frozenDisk, "n2")
+	p.run(100)
+	p.wantAt("c2-0", "n2", 0)
 }
 
 func TestDarkCameraWaitsForItsStop(t *testing.T) {
@@ -214,7 +278,7 @@ func TestCameraThatAUserMovesStopsOnANodeWithAFullDisk(t *testing.T) {
 }
 
 func TestUnwellNodeGetsNoSources(t *testing.T) {
-	for _, part := range []breakage{hungRedis, closedRaft, fullDisk} {
+	for _, part := range []breakage{hungRedis, closedSentinel, closedRaft, fullDisk, frozenDisk} {
 		t.Run(string(part), func(t *testing.T) {
 			p := newPlant(t, 3)
 			p.breakPart(part, "n1")
@@ -238,7 +302,7 @@ func TestUnwellNodeGetsNoSources(t *testing.T) {
 			}
 
 			p.breakPart("", "n1")
-			p.run(1)
+			p.run(int(checkInterval / time.Second))
 			if got, err := p.planner().Choose(p.View(), mapping, true); got != "c1" || err != nil {
 				t.Errorf("got the cluster %q and %v after the repair, want c1", got, err)
 			}
@@ -298,7 +362,7 @@ func TestWatchGivesASlowCameraTime(t *testing.T) {
 		}
 
 		now = now.Add(time.Second)
-		w.observe(r, false, now)
+		w.observe(r, delivering, now)
 		if w.gloom != delivering {
 			t.Fatalf("at %d s: got gloom %d, want a camera that delivers", second, w.gloom)
 		}
@@ -308,7 +372,7 @@ func TestWatchGivesASlowCameraTime(t *testing.T) {
 func TestWatchBlamesNoNodeForDamagedVideo(t *testing.T) {
 	now := time.Unix(0, 0)
 	w := newWatch("c1", reading{Streaming: true}, now)
-	w.observe(reading{Streaming: true, Decoded: 50, Damaged: 1}, false, now)
+	w.observe(reading{Streaming: true, Decoded: 50, Damaged: 1}, delivering, now)
 
 	if !w.needsTrial() {
 		t.Errorf("got gloom %d, want a move only after a trial", w.gloom)

@@ -8,6 +8,9 @@ import (
 // teardownTimeout is how long ffmpeg may take to end a session of RTSP.
 const teardownTimeout = 2 * time.Second
 
+// KilledWithin is the time after the end of its context by which an ffmpeg has exited or got SIGKILL.
+const KilledWithin = teardownTimeout/2 + teardownTimeout
+
 // session is what ffmpeg has at an RTSP camera. Without a TEARDOWN, the camera may keep it for a
 // minute, and refuse another one meanwhile.
 type session struct {

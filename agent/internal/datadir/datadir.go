@@ -22,7 +22,7 @@ import (
 
 // Dir is the data directory, which the agent locks while it runs. It contains:
 //
-//	agent.lock   locked while an agent runs
+//	agent.lock   locked while an agent runs, and written to probe the disk
 //	node-name    the identity, written at the first start
 //	as-typed     marks a directory whose configuration was always read literally
 //	clock        empty; its time is when the agent last trusted its clock
@@ -93,6 +93,13 @@ func dirError(path string, err error) error {
 		code, remedy = wire.CodeDiskFull, "free some space or give a directory on another disk"
 	}
 	return wire.InField("data_dir", fmt.Errorf("%w: %s: %w", wire.Errorf(code, "%s", remedy), path, err))
+}
+
+// Probe writes a byte to the lock file, and returns when the disk has taken or refused it.
+func (d *Dir) Probe() {
+	if _, err := d.lock.WriteAt([]byte("\n"), 0); err == nil {
+		_ = d.lock.Sync()
+	}
 }
 
 // Close unlocks the directory and optionally removes it.
