@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"syscall"
 )
 
@@ -51,4 +53,51 @@ func (a *Agent) LoseDisk() {
 	a.Kill()
 	Must(a.T, os.RemoveAll(a.Dir))
 	Must(a.T, os.Mkdir(a.Dir, 0o700))
+}
+
+// Disk is a file system of its own below an agent's data directory.
+type Disk struct{ agent *Agent }
+
+// MountDisk puts the data directory on an ext4 in a file. Call it before the first Start. It needs
+// root, and otherwise skips the test with that reason.
+func (a *Agent) MountDisk() Disk {
+	a.T.Helper()
+	if os.Geteuid() != 0 {
+		a.T.Skip("a loop mount needs root")
+	}
+
+	d := Disk{a}
+	image := filepath.Join(a.T.TempDir(), "disk")
+	d.run("mkfs.ext4", "-q", "-d", a.Dir, image, "2G")
+
+	// Nothing can kill a process that waits for a frozen disk. So a process of its own cleans up when
+	// its input ends, even if the test has crashed.
+	guard := exec.Command("sh", "-c", `read -r _; fsfreeze --unfreeze "$1"; umount --lazy "$1"`, "sh", a.Dir)
+	guard.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	input, err := guard.StdinPipe()
+	Must(a.T, err)
+	Must(a.T, guard.Start())
+
+	a.T.Cleanup(func() {
+		_ = exec.Command("fsfreeze", "--unfreeze", a.Dir).Run() // it fails if the disk is not frozen
+		a.PowerOff()
+		input.Close()
+		_ = guard.Wait()
+	})
+
+	d.run("mount", "-o", "loop", image, a.Dir)
+	Must(a.T, os.Remove(filepath.Join(a.Dir, "lost+found")))
+	return d
+}
+
+// Freeze makes each write hang until [Disk.Thaw].
+func (d Disk) Freeze() { d.run("fsfreeze", "--freeze", d.agent.Dir) }
+
+// Thaw lets the writes go on.
+func (d Disk) Thaw() { d.run("fsfreeze", "--unfreeze", d.agent.Dir) }
+
+func (d Disk) run(program string, args ...string) {
+	d.agent.T.Helper()
+	_, err := Output(exec.Command(program, args...))
+	Must(d.agent.T, err)
 }
