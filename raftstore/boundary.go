@@ -66,6 +66,23 @@ func (b *boundaryLog) DeleteRange(minIndex, maxIndex uint64) error {
 	return err
 }
 
+// discard deletes all entries, and leaves Raft as if it had started without any. A detached log keeps
+// them, because Raft would still count them.
+func (b *boundaryLog) discard() error {
+	if b.isEmpty() || !b.attached.Load() {
+		return nil
+	}
+	err := b.logStore.DeleteRange(b.log.First(), b.log.Last())
+
+	b.last.mu.Lock()
+	defer b.last.mu.Unlock()
+	if b.isEmpty() {
+		*b.last.logIndex, *b.last.logTerm = 0, 0
+	}
+
+	return err
+}
+
 // boundaryTransport is the leader's side of boundaryLog. It skips entries that a follower has already
 // compacted, and keeps placeholders from being replicated.
 type boundaryTransport struct{ fullTransport }

@@ -79,11 +79,18 @@ func (in *inbox) handle(rpc raft.RPC) {
 		}
 		rpc.Command = in.withoutCompacted(*request)
 	case *raft.InstallSnapshotRequest:
-		if in.has(request) {
+		last := entryID{request.LastLogIndex, request.LastLogTerm}
+		isCurrent, hasLast := in.probe(request.RPCHeader, request.Term, last)
+		if !isCurrent {
+			break // Raft refuses it
+		}
+
+		// A node that has a snapshot's last entry also has all earlier ones.
+		if hasLast || in.past.compacted(request.Term, last.index) > 0 {
 			in.working.Go(func() { discardSnapshot(rpc, request.Term) })
 			return
 		}
-		in.past.expectSnapshot(entryID{request.LastLogIndex, request.LastLogTerm})
+		in.past.expectSnapshot(last)
 	}
 
 	in.pass(rpc)
@@ -94,6 +101,12 @@ func (in *inbox) handle(rpc raft.RPC) {
 // the leader's entries up to its index.
 func (in *inbox) rewind(request *raft.AppendEntriesRequest) error {
 	if len(request.Entries) == 0 || request.Entries[0].Index != 1 || !in.past.isAsRecovered() {
+		return nil
+	}
+
+	// Raft may still have been busy with an earlier RPC.
+	isCurrent, _ := in.probe(request.RPCHeader, request.Term, entryID{})
+	if !isCurrent || !in.past.isAsRecovered() {
 		return nil
 	}
 
@@ -134,21 +147,18 @@ func (in *inbox) pass(rpc raft.RPC) {
 	}
 }
 
-// has reports whether this node has a snapshot's last entry, and with it all earlier ones. It returns
-// false for an outdated leader, which Raft then refuses.
-func (in *inbox) has(snapshot *raft.InstallSnapshotRequest) bool {
-	// Raft answers this question after all earlier RPCs. It also checks and stores the term, follows
-	// the sender, and counts the message as contact, as it would for the snapshot.
-	question := &raft.AppendEntriesRequest{
-		RPCHeader: snapshot.RPCHeader, Term: snapshot.Term,
-		PrevLogEntry: snapshot.LastLogIndex, PrevLogTerm: snapshot.LastLogTerm,
-	}
+// probe reports whether a leader's term is current, and whether Raft finds an entry of that leader.
+//
+// Raft answers this question after all earlier RPCs. It also checks and stores the term, follows
+// the sender, and counts the message as contact, as it would for the leader's own request.
+func (in *inbox) probe(leader raft.RPCHeader, term uint64, entry entryID) (isCurrent, hasEntry bool) {
+	question := &raft.AppendEntriesRequest{RPCHeader: leader, Term: term, PrevLogEntry: entry.index, PrevLogTerm: entry.term}
 	reply, ok := in.ask(raft.RPC{Command: question}).Response.(*raft.AppendEntriesResponse)
-	if !ok || reply.Term > snapshot.Term {
-		return false
+	if !ok || reply.Term > term {
+		return false, false
 	}
 
-	return reply.Success || in.past.compacted(snapshot.Term, snapshot.LastLogIndex) > 0
+	return true, reply.Success
 }
 
 // discardSnapshot acknowledges a snapshot without installing it. The leader reads the answer only
@@ -186,7 +196,12 @@ func (h localHistory) isAsRecovered() bool {
 	return h.logs.isEmpty() && h.raft.AppliedIndex() > 0 && h.raft.AppliedIndex() == h.logs.record().RecoveredAt
 }
 
-func (h localHistory) expectSnapshot(last entryID) { h.snaps.expected.Store(&last) }
+// expectSnapshot implements pastEntries. Only Recover writes snapshots that a leader may overrule.
+func (h localHistory) expectSnapshot(last entryID) {
+	if h.logs.record().RecoveredAt > 0 {
+		h.snaps.expected.Store(&last)
+	}
+}
 
 // compacted implements pastEntries. A snapshot holds committed entries, which every later leader has too.
 func (h localHistory) compacted(term, from uint64) uint64 {

@@ -231,6 +231,7 @@ func newRaft(conf *raft.Config, f raft.FSM, logs *logStore, snaps *snapshots, tr
 	}()
 
 	entries := &boundaryLog{logStore: logs}
+	snaps.discardLog = entries.discard
 	rpcs := newInbox(boundaryTransport{trans})
 	if r, err = raft.NewRaft(conf, f, entries, logs, snaps, rpcs); err != nil {
 		return nil, damaged(logs.dir, fmt.Errorf("read the log and the snapshots: %w", err))

@@ -171,14 +171,14 @@ func (r *recovery) readLastEntry() (Recovery, error) {
 		return Recovery{}, fmt.Errorf("look for snapshots: %w", err)
 	}
 	switch {
+	case len(shots) > 0 && shots[0].Index >= last: // a crash may have left a shorter log beside it
+		found.Term, found.Index = shots[0].Term, shots[0].Index
 	case last > 0:
 		var entry raft.Log
 		if err := r.logs.GetLog(last, &entry); err != nil {
 			return Recovery{}, err
 		}
 		found.Term, found.Index = entry.Term, entry.Index
-	case len(shots) > 0:
-		found.Term, found.Index = shots[0].Term, shots[0].Index
 	default:
 		return Recovery{}, wire.InField("dir", wire.Errorf(wire.CodeNotFound, "agent %q has no data: start it with an empty directory, and it joins by itself", r.logs.node()))
 	}

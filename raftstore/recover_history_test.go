@@ -4,7 +4,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -151,5 +156,203 @@ func TestRecoverRefusesNewVotersThatCouldOutvoteTheFormerOnes(t *testing.T) {
 	}
 	if _, err := Recover(RecoverConfig{Dir: voter.dir, Servers: servers[:2]}); err != nil {
 		t.Errorf("one new voter beside one: %v", err)
+	}
+}
+
+// appendAfterRecovery appends an entry to the empty log of a dead node, as if it had led for a moment.
+func appendAfterRecovery(t *testing.T, n *node) {
+	t.Helper()
+	logs, err := openLogStore(n.dir, n.name, func(time.Duration) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	err = logs.StoreLog(&raft.Log{Index: logs.record().RecoveredAt + 1, Term: 1, Type: raft.LogNoop})
+	if err := errors.Join(err, logs.close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A log that continues the recovered snapshot would begin far behind the leader's, and Raft could not start.
+func TestRecoveredFollowerStartsAfterAnInterruptedInstallation(t *testing.T) {
+	t.Parallel()
+	c, voter, follower := newDeadPair(t)
+	addPhantoms(t, follower, 20, 0)
+	recoverPair(t, false, voter, follower)
+	appendAfterRecovery(t, follower)
+
+	c.messages.set(messageFaults{only: "InstallSnapshot", dropCall: 1})
+	voter.start()
+	leader := c.leader().store()
+	propose(t, c.ctx, leader, "", mapping("in-snapshot"))
+	late := takeLateSnapshot(t, leader)
+
+	follower.start()
+	s := follower.store()
+	c.until("the follower has the leader's term", func() bool { return s.raft.CurrentTerm() == late.request.Term })
+
+	// The follower dies before its next write to the log, so its answer does not matter.
+	s.logs.stop()
+	var reply raft.InstallSnapshotResponse
+	_ = leader.transport.InstallSnapshot(raft.ServerID(follower.name), s.transport.LocalAddr(), &late.request, &reply, bytes.NewReader(late.body))
+	follower.kill()
+
+	follower.start()
+	c.messages.set(messageFaults{})
+	c.checkAgreement(follower, "after-a-restart")
+}
+
+func TestRecoverReportsASnapshotBeyondTheLog(t *testing.T) {
+	t.Parallel()
+	c, leader, follower := newPair(t)
+	follower.kill()
+	last := propose(t, c.ctx, leader, "", mapping("in-snapshot")).Index
+	snapshotNow(t, leader)
+
+	// The follower has stored the leader's snapshot, and has died before it deleted its log.
+	if err := os.CopyFS(filepath.Join(follower.dir, snapshotDir), os.DirFS(filepath.Join(c.leader().dir, snapshotDir))); err != nil {
+		t.Fatal(err)
+	}
+
+	servers := []wire.RaftServer{{Name: follower.name, Address: "n2:1", Voter: true}}
+	if got, err := Recover(RecoverConfig{Dir: follower.dir, Servers: servers, Lost: true}); err != nil || got.Index < last {
+		t.Errorf("got entry %d and %v, want at least entry %d", got.Index, err, last)
+	}
+}
+
+func TestRecoverSkipsTermsOnceAndOnlyForVotersOfANewCluster(t *testing.T) {
+	t.Parallel()
+	_, voter, reader := newDeadPair(t)
+	check := func(when string, n *node, want uint64) {
+		t.Helper()
+		logs, err := openLogStore(n.dir, n.name, func(time.Duration) {})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		term, err := logs.GetUint64([]byte(currentTermKey))
+		if err := errors.Join(err, logs.close()); err != nil || term/termStep != want {
+			t.Errorf("%s %s: got term %d and %v, want %d steps", n.name, when, term, err, want)
+		}
+	}
+
+	recoverPair(t, false, voter, reader)
+	check("without Lost", voter, 0)
+
+	for _, when := range []string{"with Lost", "after a repetition"} {
+		recoverPair(t, true, voter, reader)
+		check(when, voter, 1)
+		check(when, reader, 0)
+	}
+}
+
+func TestSnapshotsAreOverruledOnlyByTheLeadersAfterARecovery(t *testing.T) {
+	t.Parallel()
+	own := entryID{index: 50, term: 3}
+	for _, tc := range []struct {
+		name              string
+		recoveredAt       uint64
+		expected, created entryID
+		wantsOwn          bool
+	}{
+		{"a shorter history", own.index, entryID{30, 4}, entryID{30, 4}, false},
+		{"a longer history of an older term", own.index, entryID{70, 2}, entryID{70, 2}, false},
+		{"a later snapshot", own.index, entryID{70, 4}, entryID{70, 4}, true},
+		{"the node's own late snapshot", own.index, entryID{70, 4}, entryID{30, 3}, true},
+		{"a node that was never recovered", 0, entryID{30, 3}, entryID{30, 3}, true},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			logs, err := openLogStore(t.TempDir(), "n1", func(time.Duration) {})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer logs.close()
+			snaps, err := openSnapshots(logs, newTestLogger())
+			if err := errors.Join(err, logs.putRecord(record{RecoveredAt: tc.recoveredAt})); err != nil {
+				t.Fatal(err)
+			}
+
+			snaps.discardLog = (&boundaryLog{logStore: logs}).discard
+			createSnapshot(t, snaps, own)
+			localHistory{logs: logs, snaps: snaps}.expectSnapshot(tc.expected)
+			createSnapshot(t, snaps, tc.created)
+
+			all, err := snaps.List()
+			hasOwn := slices.ContainsFunc(all, func(s *raft.SnapshotMeta) bool { return s.Index == own.index })
+			if err != nil || hasOwn != tc.wantsOwn {
+				t.Errorf("has its former snapshot: got %v and %v, want %v", hasOwn, err, tc.wantsOwn)
+			}
+		})
+	}
+}
+
+func createSnapshot(t *testing.T, snaps *snapshots, last entryID) {
+	t.Helper()
+	sink, err := snaps.Create(raft.SnapshotVersionMax, last.index, last.term, raft.Configuration{}, 1, nil)
+	if err == nil {
+		err = sink.Close()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recoveredPast is the past of a recovered node, until it has entries.
+type recoveredPast struct {
+	compactedUpTo
+	hasEntries, expects atomic.Bool
+}
+
+func (p *recoveredPast) isAsRecovered() bool    { return !p.hasEntries.Load() }
+func (p *recoveredPast) expectSnapshot(entryID) { p.expects.Store(true) }
+
+func TestInboxKeepsRecoveredDataFromOutdatedRequests(t *testing.T) {
+	t.Parallel()
+	const term = 5
+	first := []*raft.Log{{Index: 1, Term: 1}}
+	for name, commands := range map[string][]any{
+		"a former leader's first entry": {&raft.AppendEntriesRequest{Term: term - 1, Entries: first}},
+		"a former leader's snapshot":    {&raft.InstallSnapshotRequest{Term: term - 1, LastLogIndex: 7, LastLogTerm: 1}},
+		"a first entry behind entries that Raft is still storing": {
+			&raft.AppendEntriesRequest{Term: term, PrevLogEntry: 50, Entries: []*raft.Log{{Index: 51, Term: term}}},
+			&raft.AppendEntriesRequest{Term: term, Entries: first},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				rpcs := make(chan raft.RPC, len(commands))
+				for _, command := range commands {
+					rpcs <- raft.RPC{Command: command, RespChan: make(chan raft.RPCResponse, 1)}
+				}
+
+				past, in := new(recoveredPast), newInbox(arrivals{rpcs: rpcs})
+				in.start(past)
+				defer in.Close()
+
+				// This loop plays a slow Raft: the inbox runs ahead as far as it can.
+				for synctest.Wait(); ; {
+					var rpc raft.RPC
+					select {
+					case rpc = <-in.Consumer():
+					default:
+					}
+					if rpc.Command == nil {
+						break
+					}
+
+					synctest.Wait()
+					if request, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && request.PrevLogEntry == 50 {
+						past.hasEntries.Store(true)
+					}
+					rpc.Respond(&raft.AppendEntriesResponse{Term: term}, nil)
+					synctest.Wait()
+				}
+
+				if past.expects.Load() {
+					t.Error("got a snapshot that may replace the node's own, want none")
+				}
+			})
+		})
 	}
 }

@@ -30,6 +30,8 @@ type snapshots struct {
 	growth *growth
 	// expected is the end of the leader's snapshot that Raft creates next, or nil.
 	expected atomic.Pointer[entryID]
+	// discardLog deletes all entries. Raft's main goroutine calls it before it overrules snapshots.
+	discardLog func() error
 }
 
 // entryID identifies an entry.
@@ -76,7 +78,7 @@ func (s *snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 	return &snapshotSink{
 		SnapshotSink: sink, unfinished: filepath.Join(s.dir, sink.ID()+tmpSuffix),
-		growth: s.growth, covers: s.growth.bytes.Load(), overruled: overruled,
+		growth: s.growth, covers: s.growth.bytes.Load(), overruled: overruled, discardLog: s.discardLog,
 	}, nil
 }
 
@@ -123,6 +125,7 @@ type snapshotSink struct {
 	raft.SnapshotSink
 	unfinished   string
 	overruled    []string // see overruledBy
+	discardLog   func() error
 	growth       *growth
 	covers, size int64 // log bytes that the snapshot replaces, and its own size
 }
@@ -135,12 +138,8 @@ func (s *snapshotSink) Write(b []byte) (int, error) {
 
 // Close commits the snapshot, or removes it on an error.
 func (s *snapshotSink) Close() error {
-	// Raft keeps only the two newest snapshots, so room is made for this one first. The newest stays
-	// until then, because a crash must not leave the node without any.
-	if len(s.overruled) > 1 {
-		if err := removeSnapshots(s.overruled[1:]); err != nil {
-			return errors.Join(err, s.Cancel())
-		}
+	if err := s.makeWay(); err != nil {
+		return errors.Join(err, s.Cancel())
 	}
 
 	if err := s.SnapshotSink.Close(); err != nil {
@@ -149,6 +148,22 @@ func (s *snapshotSink) Close() error {
 	s.growth.snapshot(s.covers, s.size)
 
 	return removeSnapshots(s.overruled)
+}
+
+// makeWay removes all of an overruled history but its newest snapshot. That one stays until this one is
+// complete, because a crash must not leave the node without any.
+func (s *snapshotSink) makeWay() error {
+	if len(s.overruled) == 0 {
+		return nil
+	}
+
+	// The log may begin far behind this snapshot. Raft could not start with that gap after a crash.
+	if err := s.discardLog(); err != nil {
+		return err
+	}
+
+	// Raft keeps only the two newest snapshots, and might otherwise remove this one.
+	return removeSnapshots(s.overruled[1:])
 }
 
 // Cancel drops the snapshot.

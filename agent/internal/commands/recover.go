@@ -30,7 +30,8 @@ needed for a dead minority, a single changed address or a wiped node.
 
 Stop all agents, run it with the same list on each node that is on the list, and
 start them. It may be repeated. Copy the data directories first. Run it as the
-agent's user.
+agent's user. Without --lost, list the former voters with --voter and the other
+agents with --reader. The leader promotes readers if it needs more voters.
 
 All agents take over the data of the first leader, and changes that it lacks are
 lost. The command prints each node's last entry. To keep the most, make the node
