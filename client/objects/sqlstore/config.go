@@ -96,8 +96,8 @@ func connectorOf(cfg *mysql.Config) (driver.Connector, error) {
 		return nil, errNoDSN
 	}
 
-	// A login gets as long as the dial before it.
-	return sqlconn.LimitLogins(sqlconn.SyncReads(c), 2*cfg.Timeout), nil
+	// A login gets as long as the dial before it. A short dial timeout says nothing about a busy server.
+	return sqlconn.LimitLogins(sqlconn.SyncReads(c), 2*max(cfg.Timeout, dialTimeout)), nil
 }
 
 func setDefault(d *time.Duration, v time.Duration) {
@@ -134,6 +134,8 @@ type server struct {
 	room      room
 	volumes   tikv.Meter              // replaces room on TiKV
 	hidden    atomic.Pointer[Backend] // nil until its first use
+
+	answerLimit time.Duration // answerTimeout, unless a test shortens it
 }
 
 var (
@@ -165,6 +167,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
+	b.answerLimit = answerTimeout
 	prepare := b.attach(bodies.AttachmentOf(ctx))
 	if err := prepare(ctx); err != nil {
 		db.Close()

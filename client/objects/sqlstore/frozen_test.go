@@ -21,6 +21,8 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
+const shortTimeout = 20 * time.Millisecond
+
 // readTimeouts shortens the driver's read timeout on demand, and counts how often it passes.
 type readTimeouts struct {
 	short  atomic.Bool
@@ -34,7 +36,7 @@ type timedConn struct {
 
 func (c timedConn) SetReadDeadline(at time.Time) error {
 	if c.timeouts.short.Load() {
-		at = time.Now().Add(20 * time.Millisecond)
+		at = time.Now().Add(shortTimeout)
 	}
 	return c.Conn.SetReadDeadline(at)
 }
@@ -71,7 +73,9 @@ func TestGetGivesUpOnAFrozenDatabase(t *testing.T) {
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	var timeouts readTimeouts
-	store := objects.New(open(t, timeouts.dsn(t, s.Database()), sqlstore.Config{Patience: time.Nanosecond}))
+	backend := open(t, timeouts.dsn(t, s.Database()), sqlstore.Config{Patience: time.Nanosecond})
+	backend.SetAnswerLimit(shortTimeout)
+	store := objects.New(backend)
 	if _, err := store.Put(t.Context(), "o", strings.NewReader("x"), objects.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}

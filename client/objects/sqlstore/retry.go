@@ -56,6 +56,7 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 	pause := retry.NewBackoff(firstPause, maxPause)
 	pause.Multiplier = 2
 	for try := 1; ; try++ {
+		began := time.Now()
 		err := f(ctx)
 		if err == nil {
 			return nil
@@ -65,7 +66,7 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 		}
 
 		// An attempt on a frozen database lasts a whole timeout, so maxTries of them would take minutes.
-		isSilent := sqlconn.IsConnectionError(err) && time.Since(start) >= min(b.waitLimit, dialTimeout)
+		isSilent := b.gotNoAnswer(err, time.Since(began)) && time.Since(start) >= min(b.waitLimit, dialTimeout)
 		hasTriedEnough := try >= maxTries || isSilent
 		kind, result := classify(err)
 		if kind == final || (hasTriedEnough && !(errors.Is(result, wire.ErrUnavailable) && waits())) {
@@ -78,6 +79,12 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 			return contextError(ctx, last)
 		}
 	}
+}
+
+// gotNoAnswer reports whether an attempt has found no server, or has timed out. The driver has one error for
+// a timeout and for a broken connection. One that breaks sooner may mean a failover, which a retry survives.
+func (b *Backend) gotNoAnswer(err error, took time.Duration) bool {
+	return isDialError(err) || (sqlconn.IsConnectionError(err) && took >= b.answerLimit)
 }
 
 // contextError returns ctx's error, combined with the last error before it.
