@@ -191,6 +191,10 @@ func TestRecoveredFollowerStartsAfterAnInterruptedInstallation(t *testing.T) {
 	s := follower.store()
 	c.until("the follower has the leader's term", func() bool { return s.raft.CurrentTerm() == late.request.Term })
 
+	if (localHistory{raft: s.raft, logs: s.logs}).isAsRecovered() {
+		t.Error("got a follower that may be rewound, want it to keep its log")
+	}
+
 	// The follower dies before its next write to the log, so its answer does not matter.
 	s.logs.stop()
 	var reply raft.InstallSnapshotResponse
@@ -200,6 +204,41 @@ func TestRecoveredFollowerStartsAfterAnInterruptedInstallation(t *testing.T) {
 	follower.start()
 	c.messages.set(messageFaults{})
 	c.checkAgreement(follower, "after-a-restart")
+}
+
+func TestRecoveredNodesAreReadyAfterARestartFromLaterSnapshots(t *testing.T) {
+	t.Parallel()
+	c, voter, follower := newDeadPair(t)
+	recoverPair(t, true, voter, follower)
+	c.heal()
+	c.checkAgreement(follower, "in-snapshot")
+	for _, n := range c.all() {
+		snapshotNow(t, n.store())
+	}
+
+	// The leader has no new entry to send.
+	follower.kill()
+	follower.start()
+	if s := follower.store(); (localHistory{raft: s.raft, logs: s.logs}).isAsRecovered() {
+		t.Error("got a follower that may be rewound, want it to keep its snapshot")
+	}
+	c.heal()
+
+	voter.kill()
+	c.heal()
+}
+
+func TestCatchUpNeedsNoCommitOnANodeThatWasNeverRecovered(t *testing.T) {
+	t.Parallel()
+	c, _, follower := newPair(t)
+	snapshotNow(t, follower.store())
+	c.leader().kill()
+	follower.kill()
+	follower.start()
+
+	if s := follower.store(); s.mayHaveOwnHistory() {
+		t.Errorf("got a history of its own at commit %d, want none", s.raft.CommitIndex())
+	}
 }
 
 func TestRecoverReportsASnapshotBeyondTheLog(t *testing.T) {
@@ -256,6 +295,7 @@ func TestSnapshotsAreOverruledOnlyByTheLeadersAfterARecovery(t *testing.T) {
 		wantsOwn          bool
 	}{
 		{"a shorter history", own.index, entryID{30, 4}, entryID{30, 4}, false},
+		{"a shorter history of the same term", own.index, entryID{30, 3}, entryID{30, 3}, false},
 		{"a longer history of an older term", own.index, entryID{70, 2}, entryID{70, 2}, false},
 		{"a later snapshot", own.index, entryID{70, 4}, entryID{70, 4}, true},
 		{"the node's own late snapshot", own.index, entryID{70, 4}, entryID{30, 3}, true},
@@ -274,14 +314,15 @@ func TestSnapshotsAreOverruledOnlyByTheLeadersAfterARecovery(t *testing.T) {
 			}
 
 			snaps.discardLog = (&boundaryLog{logStore: logs}).discard
+			createSnapshot(t, snaps, entryID{own.index - 1, own.term})
 			createSnapshot(t, snaps, own)
 			localHistory{logs: logs, snaps: snaps}.expectSnapshot(tc.expected)
 			createSnapshot(t, snaps, tc.created)
 
 			all, err := snaps.List()
 			hasOwn := slices.ContainsFunc(all, func(s *raft.SnapshotMeta) bool { return s.Index == own.index })
-			if err != nil || hasOwn != tc.wantsOwn {
-				t.Errorf("has its former snapshot: got %v and %v, want %v", hasOwn, err, tc.wantsOwn)
+			if err != nil || len(all) == 0 || hasOwn != tc.wantsOwn {
+				t.Errorf("got %d snapshots and %v; the former one is among them: got %v, want %v", len(all), err, hasOwn, tc.wantsOwn)
 			}
 		})
 	}

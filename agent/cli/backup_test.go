@@ -26,6 +26,7 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 	f := newFakeAPI(t)
 	f.answer("GET /v1/backup-targets", []wire.BackupTarget{{Name: "s3", Endpoint: "h:1", Bucket: "backups"}})
 	f.on("GET /v1/framedbs/archive/backups", lines("["+backupRow+`,"prefixes":["a/"],"skipped":1,"first_skipped":[{"key":"x","why":"bad"}]},{"name":"c","framedb_id":"archive","objects":0,"bytes":0,"damaged":"torn"}]`))
+	f.on("GET /v1/framedbs/archive-redis-node-0/backups", lines("["+backupRow+"}]"))
 	f.on("GET /v1/framedbs/site/backups", lines("["+backupRow+"}]"))
 	f.on("POST /v1/framedbs/archive/backups", lines(progressLine+`{"result":`+backupRow+`,"sent":1024}}`+"\n"))
 	f.on("POST /v1/framedbs/archive/backups/b/restore", lines(progressLine+`{"result":{"objects":1,"bytes":1024,"same":1,"kept":1,"first_kept":["k"],"expired":1}}`))
@@ -38,6 +39,8 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 		{"targets", "GET /v1/backup-targets", "TARGET  ENDPOINT  BUCKET   PREFIX\ns3      h:1       backups  -\n", 0},
 		{"list archive", "GET /v1/framedbs/archive/backups?target=s3", "BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\n" +
 			"b       2026-01-02T03:04:05Z  4s    2        2 KiB  a/*  1 skipped, the first is \"x\": bad\nc       -                     -     -        -      -    cannot be read: torn\n", 0},
+		{"list archive-redis-node-0", "GET /v1/framedbs/archive-redis-node-0/backups?target=s3",
+			"BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\nb       2026-01-02T03:04:05Z  4s    2        2 KiB  all  -\n", 0},
 		{"list site", "GET /v1/framedbs/site/backups?target=s3",
 			"BUCKET   BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\narchive  b       2026-01-02T03:04:05Z  4s    2        2 KiB  all  -\n", 0},
 		{"create archive --target s3 --name b --prefix a,b --key k --skip-damaged",

@@ -19,9 +19,13 @@ func TestPoolNamesAnInstanceThatDoesNotAnswer(t *testing.T) {
 
 	check := func(id wire.FrameDBID) {
 		t.Helper()
-		_, _, err := p.Store(id).ReadAll(t.Context(), "k", 1)
-		if wire.CodeOf(err) != wire.CodeUnavailable || !strings.Contains(err.Error(), `instance "`+string(id)+`"`) {
-			t.Errorf("%s: got %v (%s), want an ErrUnavailable that names the instance", id, err, wire.CodeOf(err))
+		_, _, readErr := p.Store(id).ReadAll(t.Context(), "k", 1)
+		_, statErr := p.Store(id).Exists(t.Context(), "k")
+
+		for _, err := range []error{readErr, statErr} {
+			if wire.CodeOf(err) != wire.CodeUnavailable || !strings.Contains(err.Error(), `instance "`+string(id)+`"`) {
+				t.Errorf("%s: got %v (%s), want an ErrUnavailable that names the instance", id, err, wire.CodeOf(err))
+			}
 		}
 	}
 

@@ -21,6 +21,7 @@ func TestRetryEndsWithThePatienceOnlyAfterATimeout(t *testing.T) {
 		takes       time.Duration
 		err         error
 		hasDeadline bool
+		isOpening   bool // Open has no patience
 		wantsRetry  bool
 	}{
 		{name: "a late failover breaks the connection", takes: late, err: mysql.ErrInvalidConn, wantsRetry: true},
@@ -28,6 +29,8 @@ func TestRetryEndsWithThePatienceOnlyAfterATimeout(t *testing.T) {
 		{name: "a statement times out", takes: answerTimeout, err: mysql.ErrInvalidConn},
 		{name: "a statement times out before the deadline", takes: answerTimeout, err: mysql.ErrInvalidConn, hasDeadline: true, wantsRetry: true},
 		{name: "a login times out within the patience", takes: 2 * dialTimeout, err: noLogin, wantsRetry: true},
+		{name: "a dial fails at once in Open", err: noLogin, isOpening: true, wantsRetry: true},
+		{name: "a login times out in Open", takes: 2 * dialTimeout, err: noLogin, isOpening: true},
 		{name: "a login times out after the patience", takes: late, err: noLogin},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -40,8 +43,13 @@ func TestRetryEndsWithThePatienceOnlyAfterATimeout(t *testing.T) {
 				}
 
 				b := &Backend{server: &server{waitLimit: defaultWaitLimit, answerLimit: answerTimeout, log: slog.New(slog.DiscardHandler)}}
+				waits := b.keepWaiting(ctx)
+				if tc.isOpening {
+					waits = func() bool { return false }
+				}
+
 				tries := 0
-				err := b.withRetries(ctx, "read", func(context.Context) error {
+				err := b.retry(ctx, waits, "read", func(context.Context) error {
 					tries++
 					if tries > 1 {
 						return nil
