@@ -229,7 +229,10 @@ func (h localHistory) compacted(term, from uint64) uint64 {
 // leader of term may lack. Recover gives its configuration the index 1. Once Raft has learned of a
 // commit, it has matched its history with a leader's.
 func (h localHistory) mayBeUncommitted(snapshot *raft.SnapshotMeta, term uint64) bool {
-	return snapshot.ConfigurationIndex == 1 && snapshot.Term < term && h.raft.CommitIndex() == 0
+	// A leader whose directory was restored from a copy may use the snapshot's term again.
+	mayBeOfAnotherLeader := snapshot.Term < term || h.isAsRecovered()
+
+	return snapshot.ConfigurationIndex == 1 && mayBeOfAnotherLeader && h.raft.CommitIndex() == 0
 }
 
 // logContradicts reports whether Raft has installed a snapshot, but has not deleted the log that it

@@ -92,6 +92,7 @@ func TestRecoveredFollowerEndsWithTheLeadersState(t *testing.T) {
 		{name: "a longer log", phantoms: 20},
 		{name: "a longer log that was recovered twice", phantoms: 20, repeats: 1},
 		{name: "entries of a term that the leader has missed", phantoms: 2, laterTerms: 1, lost: true},
+		{name: "a longer log of the term that a restored leader uses again", phantoms: 20, laterTerms: 1},
 		{name: "a leader that was not recovered", phantoms: 20, onlyFollower: true},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -32,6 +32,7 @@ Stop all agents, run it with the same list on each node that is on the list, and
 start them. It may be repeated. Copy the data directories first. Run it as the
 agent's user. Without --lost, list the former voters with --voter and the other
 agents with --reader. The leader promotes readers if it needs more voters.
+Pass --lost also if a voter runs on an older copy of its directory.
 
 All agents take over the data of the first leader, and changes that it lacks are
 lost. The command prints each node's last entry. To keep the most, make the node
