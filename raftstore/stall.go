@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // stallAfter is how long a leader's write to its log may take before the others elect a new one.
@@ -36,9 +38,23 @@ func (w *writeTimer) hasWaited(limit time.Duration) bool {
 	return w.pending.Load() > 0 && time.Since(*w.since.Load()) >= limit
 }
 
-// isStalled reports whether this node's disk hangs, and the other voters are a majority without it.
+// isStalled reports whether this node's disk hangs, and the other voters can elect a leader.
 func (s *Store) isStalled() bool {
-	return s.logs.writes.hasWaited(stallAfter) && len(s.voters()) >= 3
+	return s.logs.writes.hasWaited(stallAfter) && s.isDispensable()
+}
+
+// isDispensable reports whether the other live voters are a majority. It relies on gossip, because a
+// silent leader has no heartbeats.
+func (s *Store) isDispensable() bool {
+	voters, peers := s.voters(), s.directory.get()
+
+	others := 0
+	for _, voter := range voters {
+		if name := wire.NodeName(voter.ID); name != s.cfg.Node && peers[name].Alive {
+			others++
+		}
+	}
+	return others >= majority(len(voters))
 }
 
 // stallTransport silences a leader whose disk hangs. Raft's main loop then waits for the disk, but its
