@@ -96,6 +96,7 @@ test-system: test-tools ## Run the other system tests, and the models (RACE=1)
 test-tools: setup
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
+	@deploy/dev/require.sh mkfs.ext4 e2fsprogs
 
 .PHONY: test-servers
 test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
