@@ -63,21 +63,34 @@ func (a *agent) askMissed(ctx context.Context) map[wire.NodeName]bool {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	answered := map[wire.NodeName]bool{}
-	for _, m := range a.gossip.Members() {
-		if _, registered := a.store.View().Node(m.Name); m.Alive || !registered {
-			continue
-		}
-
+	for _, name := range a.lostByGossip() {
 		asking.Go(func() {
-			answers := a.store.Answers(ctx, m.Name)
+			answers := a.store.Answers(ctx, name)
 
 			mu.Lock()
 			defer mu.Unlock()
-			answered[m.Name] = answers
+			answered[name] = answers
 		})
 	}
 	asking.Wait()
 	return answered
+}
+
+// lostByGossip returns the registered agents that gossip considers dead, or has not seen since this one started.
+func (a *agent) lostByGossip() (lost []wire.NodeName) {
+	alive := map[wire.NodeName]bool{a.node: true}
+	for _, m := range a.gossip.Members() {
+		if m.Alive {
+			alive[m.Name] = true
+		}
+	}
+
+	for _, n := range a.store.View().Nodes() {
+		if !alive[n.Name] {
+			lost = append(lost, n.Name)
+		}
+	}
+	return lost
 }
 
 // servers returns Raft's servers. Those that only gossip misses are alive.
