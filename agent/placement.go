@@ -26,7 +26,7 @@ func (a *agent) openMover(context.Context) error {
 
 	a.host.View, a.host.Ingest, a.host.DiskFull = a.store.View, a.ingest.IngestStatus, a.lacksSpace
 	a.host.Disk = &placement.Disk{Write: a.dir.Probe}
-	a.host.RedisAnswers, a.host.SentinelAnswers = a.redisAnswers, a.sentinelAnswers
+	a.host.APIAnswers, a.host.RedisAnswers, a.host.SentinelAnswers = a.apiAnswers, a.redisAnswers, a.sentinelAnswers
 	a.host.Mover, a.host.Trials = a.mover, placement.NewTrials(a.seesPicture)
 
 	a.lifecycle.started("connections for placement", func(context.Context) error {

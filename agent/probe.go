@@ -22,6 +22,11 @@ func (a *agent) apiResponds(ctx context.Context, node *wire.Node) bool {
 			return false
 		}
 	}
+	return a.apiAnswers(ctx, node)
+}
+
+// apiAnswers is like apiResponds, for a node that is known to be alive. A dead one may have had its address.
+func (a *agent) apiAnswers(ctx context.Context, node *wire.Node) bool {
 	status := a.probeReady(ctx, node.Address)
 	return status == http.StatusOK || status == http.StatusServiceUnavailable
 }

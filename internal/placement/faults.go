@@ -51,7 +51,7 @@ type probes struct {
 	alive   map[wire.NodeName]bool    // on the Raft port
 	onlyAPI map[wire.NodeName]bool    // the others that answer on the port of the API
 	reports map[wire.NodeName]*report // of the live nodes that have given one
-	blocked map[port]bool             // never modified
+	blocked map[port]bool
 	running runs
 	// doubtful says that the leader reaches at most half of the live nodes' clusters, so that the
 	// fault may be its own.

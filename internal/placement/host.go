@@ -24,6 +24,8 @@ type Host struct {
 	Disk     *Disk
 	Holds    *Holds
 	Trials   *Trials
+	// APIAnswers probes the address of a node's API, even if a dead node has the same one.
+	APIAnswers func(context.Context, *wire.Node) bool
 	// RedisAnswers probes a member of a cluster, and SentinelAnswers the Sentinel beside it.
 	RedisAnswers, SentinelAnswers func(context.Context, *wire.Instance) bool
 	// Mover is that of this agent. Others ask for its verdict while the agent leads.
@@ -39,6 +41,7 @@ type survey struct {
 	done     chan struct{}
 	ingest   wire.IngestStatus
 	diskFull bool
+	panicked any
 }
 
 // surveyPatience is how long a report waits for its survey while the disk hangs.
@@ -85,12 +88,16 @@ func (h *Host) survey() *survey {
 	s := &survey{done: make(chan struct{})}
 	h.latest = s
 	go func() { // nobody can wait for it
-		defer close(s.done)
-		s.ingest, s.diskFull = h.Ingest(), h.DiskFull()
+		defer func() {
+			s.panicked = recover()
 
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.latest = nil
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			h.latest = nil
+			close(s.done)
+		}()
+
+		s.ingest, s.diskFull = h.Ingest(), h.DiskFull()
 	}()
 	return s
 }
@@ -108,6 +115,9 @@ func (h *Host) report(ctx context.Context, try []wire.SourceID) (report, error) 
 	s := h.survey()
 	select {
 	case <-s.done:
+		if s.panicked != nil {
+			panic(s.panicked) // the caller's actor or connection recovers from it
+		}
 		status, r.DiskFull = s.ingest, s.diskFull
 	case <-overdue:
 		status = h.stalledStatus()

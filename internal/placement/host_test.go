@@ -2,11 +2,13 @@ package placement
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -131,4 +133,40 @@ func TestHostReportsAndStopsWhileItsDiskHangs(t *testing.T) {
 			t.Errorf("got %v, want a confirmation", err)
 		}
 	})
+}
+
+func TestDiskIsProbedSeldomAndByOneWriteAtATime(t *testing.T) {
+	for took, want := range map[time.Duration]int64{0: 6, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			var writes atomic.Int64
+			disk := &Disk{Write: func() {
+				writes.Add(1)
+				retry.Sleep(t.Context(), took)
+			}}
+
+			for second := range time.Duration(60) {
+				if got, want := disk.hangs(), took > 0 && second*time.Second >= hangsAfter; got != want {
+					t.Fatalf("at %d s: got hangs %t for a write of %v, want %t", second, got, took, want)
+				}
+				<-time.After(time.Second)
+			}
+
+			if got := writes.Load(); got != want {
+				t.Errorf("got %d writes of %v in a minute, want %d", got, took, want)
+			}
+		})
+	}
+}
+
+// The caller's actor or connection recovers from it. Elsewhere it would end the agent.
+func TestHostPassesAPanicOfItsSurveyToTheCaller(t *testing.T) {
+	v := newPlant(t, 3).View()
+	host := &Host{View: func() *state.View { return v }, Ingest: func() wire.IngestStatus { panic("bug") }}
+
+	defer func() {
+		if got := recover(); got != "bug" {
+			t.Errorf("got the panic %v, want that of the survey", got)
+		}
+	}()
+	_, _ = host.report(t.Context(), nil)
 }

@@ -70,8 +70,8 @@ type memory struct {
 	trials           map[wire.NodeName][]wire.SourceID // what the next round asks each node to try
 	refused          map[*wire.Mapping]bool            // the moves that have failed in the last round
 	left             map[wire.ClusterName]exodus
-	blocked          map[port]bool
-	checkedAt        time.Time // when the ports were checked
+	blockedAt        map[port]time.Time // the latest check that found each blocked
+	checkedAt        time.Time          // when the ports were checked
 }
 
 // tenure names a cluster under one owner. A new owner does not inherit the former one's silence.

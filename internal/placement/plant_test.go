@@ -27,10 +27,12 @@ const (
 	closedRaft     breakage = "Raft port"
 	fullDisk       breakage = "full disk"
 	frozenDisk     breakage = "hung disk"
+	slowDisk       breakage = "slow disk" // each write takes slowWrite
 	closedAPI      breakage = "API port"
 	closedSentinel breakage = "Sentinel port"
 	leadersRedis   breakage = "Redis port of the leader" // its own probes pass
 	noCalls        breakage = "calls"                    // it reaches no port of its neighbors
+	poweredOff     breakage = "power"
 	noRoute        breakage = "route"
 	noFFmpeg       breakage = "ffmpeg"
 	wrongLogin     breakage = "login"
@@ -40,6 +42,9 @@ const (
 
 // connectTime is how long a simulated camera takes for its first picture, in seconds.
 const connectTime = 3
+
+// slowWrite is how long a slow disk takes, in seconds. That closes its node for a moment.
+const slowWrite = 25
 
 // plant is a site whose nodes run simulated cameras. Each step is a second, with one round of the
 // real Mover. It fails the test if a camera runs on two nodes.
@@ -65,6 +70,8 @@ type plantNode struct {
 	held     map[wire.SourceID]uint64
 	trying   map[wire.SourceID]int64 // since when
 }
+
+func (n *plantNode) isOnRaft() bool { return n.broken != closedRaft && n.broken != poweredOff }
 
 type plantCamera struct {
 	reading
@@ -95,8 +102,8 @@ func newPlant(t *testing.T, size int) *plant {
 	}
 
 	p.mover.Network, p.mover.fakeRedis = p, p.probeRedis
-	p.mover.Answers = func(_ context.Context, n *wire.Node) bool { return p.nodes[n.Name].broken != closedRaft }
-	p.mover.ServesAPI = func(context.Context, *wire.Node) bool { return true }
+	p.mover.Answers = func(_ context.Context, n *wire.Node) bool { return p.nodes[n.Name].isOnRaft() }
+	p.mover.ServesAPI = func(_ context.Context, n *wire.Node) bool { return p.nodes[n.Name].broken != poweredOff }
 	p.run(10)
 	return p
 }
@@ -111,7 +118,7 @@ func (p *plant) probeRedis(clusters []*wire.Cluster) runs {
 	all := runs{}
 	for _, c := range clusters {
 		all[c.Name] = nil
-		if broken := p.nodes[nodeOf(c)].broken; broken != hungRedis && broken != redisPort {
+		if broken := p.nodes[nodeOf(c)].broken; broken != hungRedis && broken != redisPort && broken != poweredOff {
 			all[c.Name] = map[wire.SourceID]bool{}
 		}
 	}
@@ -136,7 +143,7 @@ func (p *plant) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, 
 	switch {
 	case req.Verdict:
 		return json.Marshal(p.mover.verdict.Load())
-	case n.broken == closedRaft, n.broken == hungReport, req.Stop != nil && n.broken == deafToStops:
+	case !n.isOnRaft(), n.broken == hungReport, req.Stop != nil && n.broken == deafToStops:
 		return nil, errors.New("no answer")
 	case req.Stop != nil:
 		n.held[req.Stop.Source] = req.Stop.ModifyIndex
@@ -153,6 +160,9 @@ func (p *plant) Call(_ context.Context, to wire.NodeName, text []byte) ([]byte, 
 
 	r := report{Index: n.view.Index(), DiskFull: n.broken == fullDisk, Cameras: map[wire.SourceID]reading{}}
 	r.DiskHangs = n.broken == frozenDisk && time.Duration(p.second-n.brokenAt)*time.Second >= diskInterval+hangsAfter
+	if n.broken == slowDisk {
+		r.DiskHangs = time.Duration((p.second-n.brokenAt)%slowWrite)*time.Second >= hangsAfter
+	}
 	for source, c := range n.cameras {
 		r.Cameras[source] = c.reading
 	}
@@ -221,7 +231,7 @@ func (p *plant) stepNode(name wire.NodeName, n *plantNode) {
 		source := row.Source
 		isIsolated := n.broken == closedRaft && p.second-n.brokenAt >= 10
 		isHeld := n.view.MappingsOf(source)[0].ModifyIndex <= n.held[source]
-		if n.view.CameraNode(row) != name || isIsolated || isHeld {
+		if n.view.CameraNode(row) != name || isIsolated || isHeld || n.broken == poweredOff {
 			delete(n.cameras, source)
 			continue
 		}

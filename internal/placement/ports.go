@@ -17,6 +17,9 @@ const (
 	checkInterval = 4 * time.Second
 	// portTimeout is how long a port may take to answer. A consumer's agent waits as long for a connection.
 	portTimeout = 2 * time.Second
+	// forgetAfter is how long a port stays blocked while no check confirms that. It is below leaveAfter,
+	// so that one failed check moves no source.
+	forgetAfter = 3 * checkInterval
 	// neighborhood is how many nodes before and after it in the alphabet a node checks.
 	neighborhood = 2
 )
@@ -33,28 +36,28 @@ type port struct {
 type portChecks map[wire.NodeName]map[port]bool
 
 // isBlocked reports whether no neighbor reaches a port, while its node reaches that of a neighbor. The
-// fault then is the node's own, and another node can do better. Without answers, the port remains as it was.
-func (checks portChecks) isBlocked(p port, was bool) bool {
+// fault then is the node's own, and another node can do better. known is false if answers are missing.
+func (checks portChecks) isBlocked(p port) (blocked, known bool) {
 	isMissed := false
 	for _, results := range checks {
 		reached, tried := results[p]
 		if reached {
-			return false
+			return false, true
 		}
 		isMissed = isMissed || tried
 	}
 
 	own, answered := checks[p.Node]
 	if !answered || !isMissed {
-		return was
+		return false, false
 	}
 
 	for other, reached := range own {
 		if reached && other.Part == p.Part {
-			return true
+			return true, true
 		}
 	}
-	return false
+	return false, true
 }
 
 // checkPorts fills in the ports that are blocked. A cluster with such a port counts as silent.
@@ -63,17 +66,21 @@ func (m *Mover) checkPorts(ctx context.Context, v *state.View, p *probes, now ti
 		ports := neededPorts(v, p)
 		checks := m.askNeighbors(ctx, ports, p)
 
-		blocked := map[port]bool{}
+		confirmed := map[port]time.Time{}
 		for _, each := range ports {
-			if checks.isBlocked(each, m.blocked[each]) {
-				blocked[each] = true
+			switch blocked, known := checks.isBlocked(each); {
+			case blocked:
+				confirmed[each] = now
+			case !known && now.Sub(m.blockedAt[each]) < forgetAfter:
+				confirmed[each] = m.blockedAt[each]
 			}
 		}
-		m.blocked, m.checkedAt = blocked, now
+		m.blockedAt, m.checkedAt = confirmed, now
 	}
 
-	p.blocked = m.blocked
-	for each := range p.blocked {
+	p.blocked = map[port]bool{}
+	for each := range m.blockedAt {
+		p.blocked[each] = true
 		if each.Cluster != "" && p.alive[each.Node] {
 			p.running[each.Cluster] = nil
 		}
@@ -165,7 +172,7 @@ func (h *Host) reaches(ctx context.Context, p port) bool {
 	v := h.View()
 	if p.Part == apiPort {
 		node, registered := v.Node(p.Node)
-		return registered && h.Mover.ServesAPI(ctx, node)
+		return registered && h.APIAnswers(ctx, node)
 	}
 
 	answers := h.RedisAnswers

@@ -54,8 +54,12 @@ func (m *Mover) watchCameras(f *fleet, p *probes, now time.Time) (cameras []plac
 		}
 		w.returned = w.returned && !f.isOpen(c)
 
-		// A probe will tell when such a cluster is well again, so it deserves another chance.
-		w.rescues = slices.DeleteFunc(w.rescues, func(name wire.ClusterName) bool { return f.verdict.Unwell[name] != "" })
+		// A probe will tell when such a cluster is well again, so it deserves another chance. But a
+		// slow disk looks well after each write.
+		w.rescues = slices.DeleteFunc(w.rescues, func(name wire.ClusterName) bool {
+			failed := f.verdict.Unwell[name]
+			return failed != "" && failed != hungDisk
+		})
 
 		// Back-pressure holds frames back on purpose.
 		isPaused := w.gloom == notStored && metadata.Parse(mapping.Metadata).BackPressure

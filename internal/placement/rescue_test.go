@@ -150,6 +150,30 @@ func TestCameraThatIsDarkEverywhereStaysOnAHungDisk(t *testing.T) {
 	p.wantAt("c2-0", "n2", 0)
 }
 
+// The disks are slow in turns, so that some node always looks well.
+func TestRecordedCameraMovesFewTimesIfEveryDiskIsSlow(t *testing.T) {
+	p := newPlant(t, 3)
+	for _, node := range []wire.NodeName{"n1", "n2", "n3"} {
+		p.breakPart(slowDisk, node)
+		p.run(slowWrite / 3)
+	}
+
+	p.run(600)
+	for source, moves := range p.moves {
+		if moves > maxRescues {
+			t.Errorf("got %d moves of %s, want at most %d", moves, source, maxRescues)
+		}
+	}
+}
+
+func TestUnrecordedCameraStaysOnAHungDisk(t *testing.T) {
+	p := newPlant(t, 3)
+	p.do(state.PutIngestion{Source: "c2-0", Spec: wire.IngestionSpec{Camera: &wire.IngestCamera{URL: "rtsp://127.0.0.1:9/main"}}})
+	p.breakPart(frozenDisk, "n2")
+	p.run(100)
+	p.wantAt("c2-0", "n2", 0)
+}
+
 func TestDarkCameraWaitsForItsStop(t *testing.T) {
 	p := newPlant(t, 3)
 	p.breakPart(deafToStops, "n2")
