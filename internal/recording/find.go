@@ -209,7 +209,8 @@ func notFound(ctx context.Context, instances []Instance, source wire.SourceID, p
 	verb, nearest := "ends", before
 	switch {
 	case before.IsZero() && after.IsZero():
-		return wire.Errorf(wire.CodeNotFound, "source %s has no recording: start one with framedb recording start %[1]s --to INSTANCE; its first segment appears after 10 s", source)
+		return wire.Errorf(wire.CodeNotFound, "source %s has no recording: start one with framedb recording start %[1]s --to INSTANCE; "+
+			"its first segment appears after 10 s, or else framedb status says why", source)
 	case before.IsZero() || !after.IsZero() && after.Sub(p.To) < p.From.Sub(before):
 		verb, nearest = "begins", after
 	}
