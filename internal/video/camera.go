@@ -260,6 +260,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}
 	watchdog.follow(loadMeter(p.pid))
 
+	conn.alive = watchdog.alive
 	conn.in, conn.frames, conn.packets, conn.clock = in, d, packets, clock{stampsArrivals: c.wrongStamps}
 
 	var following sync.WaitGroup
@@ -276,13 +277,14 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		endSupervision()
 		d.close()
 		following.Wait()
-		c.settleHandover(packets)
 		_, isOtherTransfer := errors.AsType[otherTransfer](err)
-		packets.end(c.second == nil && (isOtherTransfer || err == errOtherWay))
+		wasTrial := c.second == nil && (isOtherTransfer || err == errOtherWay)
+		c.settleHandover(packets)
+		packets.end(wasTrial)
 	}()
 
 	before := c.delivered
-	err = c.deliver(conn, watchdog.alive)
+	err = c.deliver(conn)
 	if _, isFailure := errors.AsType[*Failure](err); isFailure || err == errWrongStamps || ctx.Err() != nil {
 		return cmp.Or(context.Cause(ctx), err)
 	}

@@ -13,6 +13,9 @@ type connection struct {
 	pace    pace
 	clock   clock // of the frames, unless packets times them
 
+	alive    func()    // resets the watchdog
+	progress time.Time // see noteProgress
+
 	count    int64 // of the frames so far
 	first    time.Time
 	firstPTS time.Duration
@@ -20,8 +23,17 @@ type connection struct {
 	hasDelivered bool
 }
 
+// noteProgress resets the watchdog if a packet has come since the previous call. At a low rate, a
+// slow decoder takes longer from one frame to the next than the watchdog allows.
+func (conn *connection) noteProgress() {
+	if latest := conn.packets.latest(); !latest.Equal(conn.progress) {
+		conn.progress = latest
+		conn.alive()
+	}
+}
+
 // deliver gives frames their times and delivers them, until the first error.
-func (c *Camera) deliver(conn *connection, alive func()) error {
+func (c *Camera) deliver(conn *connection) error {
 	for c.relief.previous = (time.Time{}); ; {
 		f, err := conn.frames.next()
 		if err != nil {
@@ -32,7 +44,7 @@ func (c *Camera) deliver(conn *connection, alive func()) error {
 			continue
 		}
 
-		alive()
+		conn.alive()
 		f.Ticks, f.PTS = f.mark.ticks, ticksToDuration(f.mark.ticks)
 		c.count(conn, f)
 
@@ -95,7 +107,11 @@ func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
 		}
 		age += c.threadDelay(conn.frames.process)
 	}
-	if !hasTime {
+
+	// A handover may outlast the time after which a slow connection fails. Only late frames then show why no picture comes.
+	backlog := conn.pace.backlog(time.Now())
+	isOverdue := conn.packets.recording != nil && !c.RecordOnly && backlog > c.patience.oldAfter+c.patience.failAfter
+	if !hasTime && !isOverdue {
 		return false, nil
 	}
 	if isStray {
@@ -103,7 +119,7 @@ func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
 	}
 
 	f.Time = c.times.next(f.arrival, f.arrival.Sub(c.started), age+conn.in.lag)
-	f.Late = f.Late || (!c.RecordOnly && conn.pace.backlog(time.Now()) > oldAfter)
+	f.Late = f.Late || (!c.RecordOnly && backlog > oldAfter)
 	if !isStray && !f.Late {
 		conn.packets.recordFrame(*f)
 	}

@@ -2,6 +2,8 @@ package video
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,6 +109,8 @@ func TestHandoverLosesNothingWhileDecoderStandsStill(t *testing.T) {
 		polltest.Until(t, "the camera has sent more than sockets hold, or has given up", polltest.Holds(func() bool {
 			return server.Sent.Load() > beyondBuffers || server.Timeouts.Load() > 0
 		}))
+	} else {
+		t.Log("this ffmpeg does not read ahead, so the handover is tested only with a backlog that the sockets hold")
 	}
 	releaseBoth()
 
@@ -141,7 +145,7 @@ func recordedUpTo(t *testing.T, checksums string, end time.Time) (*packetClock, 
 }
 
 func handingOverTo(second *packetClock) *Camera {
-	c := &Camera{patience: defaultPatience(), second: &secondConnection{done: make(chan struct{})}}
+	c := &Camera{patience: defaultPatience(), second: &secondConnection{stop: func() {}, done: make(chan struct{})}}
 	c.second.packets.Store(second)
 	return c
 }
@@ -168,31 +172,202 @@ func TestHandoverCutsFirstConnectionThatFails(t *testing.T) {
 	}
 }
 
-func TestHandoverDeletesVideoOfFailedSecondConnectionIfFirstHasIt(t *testing.T) {
+// failingHandover returns a camera whose second connection has recorded the keyframes x and y, up
+// to a time, and has then failed.
+func failingHandover(t *testing.T, end time.Time) (*Camera, *cutDir) {
+	second, dir := recordedUpTo(t, "xy", end)
+	c := handingOverTo(second)
+	c.second.recording = dir
+	second.end(false)
+	close(c.second.done)
+	return c, dir
+}
+
+func (d *cutDir) hasVideo() bool {
+	_, err := os.Stat(filepath.Join(d.Dir(), "000000.ts"))
+	return err == nil
+}
+
+// Issue 67: the video was deleted on the promise that the first connection would get that far.
+func TestHandoverDeletesVideoOfFailedSecondConnectionOnlyIfFirstHasIt(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
-		backlog       time.Duration
-		hasFirstEnded bool
-		wantKept      bool
+		checksums         string        // of the first connection, before it exits
+		lead, backlog     time.Duration // lead is how far it has got beyond the second's end
+		isUncertain       bool
+		want              error
+		wantKept, wantCut bool
 	}{
-		"the first goes on":     {2 * time.Second, false, false},
-		"the first is too slow": {time.Minute, false, true},
-		"the first has ended":   {2 * time.Second, true, true},
+		"the first has passed it":     {checksums: "axyb", lead: time.Second},
+		"the first fails before it":   {checksums: "ab", lead: -2 * time.Second, backlog: 2 * time.Second, wantKept: true},
+		"the first fails within it":   {checksums: "ax", lead: -time.Second, backlog: time.Second, wantKept: true, wantCut: true},
+		"the first fails just after":  {checksums: "axy", lead: maxLag / 2, wantKept: true},
+		"the first is too slow":       {checksums: "ax", lead: -time.Second, backlog: time.Minute, want: errTooSlow, wantKept: true, wantCut: true},
+		"the first only seems beyond": {checksums: "ab", lead: time.Second, isUncertain: true, wantKept: true},
 	} {
-		first, _ := recordedUpTo(t, "abc", now.Add(-time.Second))
-		second, dir := recordedUpTo(t, "x", now)
+		camera, secondDir := failingHandover(t, now)
+		first, firstDir := recordedUpTo(t, c.checksums, now.Add(c.lead))
+		first.isCertain = !c.isUncertain
 
-		camera := handingOverTo(second)
-		if err := camera.protectRecording(t.Context(), first, c.backlog); err != nil {
+		if err := camera.protectRecording(t.Context(), first, c.backlog); err != c.want {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+		camera.settleHandover(first)
+		first.end(false)
+
+		if kept, cut := secondDir.hasVideo(), firstDir.isCut.Load(); kept != c.wantKept || cut != c.wantCut {
+			t.Errorf("%s: got the second kept: %t, and the first cut: %t; want %t and %t", name, kept, cut, c.wantKept, c.wantCut)
+		}
+		if camera.second != nil || !secondDir.hasEnded.Load() {
+			t.Errorf("%s: got a second recording that is still open, want it ended", name)
+		}
+	}
+}
+
+func TestHandoverTakesBackCutIfSecondConnectionEndsSooner(t *testing.T) {
+	now := time.Now()
+	camera, _ := failingHandover(t, now)
+	first, dir := recordedUpTo(t, "axyb", now.Add(time.Second))
+	if !first.reaches(camera.second.packets.Load()) {
+		t.Fatal("got no cut, want one at the keyframe x")
+	}
+
+	camera.settleHandover(first)
+	first.end(false)
+	if dir.isCut.Load() {
+		t.Error("got a cut, want the only copy of the keyframe b kept")
+	}
+}
+
+// The times of an ffmpeg that was never idle include an unknown backlog.
+func TestHandoverCutsNothingByUncertainTimes(t *testing.T) {
+	now := time.Now()
+	first, dir := recordedUpTo(t, "abcdefgh", now.Add(maxSkew))
+	first.isCertain = false
+	second, _ := recordedUpTo(t, "x", now)
+
+	camera := handingOverTo(second)
+	if err := camera.protectRecording(t.Context(), first, time.Minute); err != errOtherWay {
+		t.Fatalf("got %v, want the end of the first connection", err)
+	}
+
+	camera.settleHandover(first)
+	first.end(false)
+	if dir.isCut.Load() {
+		t.Error("got a cut, want all video kept")
+	}
+}
+
+func TestHandoverKeepsWatchdogAwayOnlyWhilePacketsCome(t *testing.T) {
+	first, _ := recordedUpTo(t, "abc", time.Now())
+	signs := 0
+	conn := &connection{packets: first, alive: func() { signs++ }}
+
+	conn.noteProgress()
+	conn.noteProgress()
+	first.set(3*ticksPerSecond, time.Now(), true, true)
+	conn.noteProgress()
+	if signs != 2 {
+		t.Errorf("got %d signs of life, want one for each of 2 positions", signs)
+	}
+}
+
+func TestHandoverProlongsSlowConnectionForLimitedTime(t *testing.T) {
+	for backlog, want := range map[time.Duration]error{2 * time.Minute: nil, 6 * time.Minute: errTooSlow} {
+		// This process stands for a busy ffmpeg: the thread that looks at it never sleeps.
+		first, _ := recordedUpTo(t, "abc", time.Now())
+		conn := &connection{packets: first, frames: &pipeline{process: &process{pid: os.Getpid()}}}
+		conn.pace.began = time.Now().Add(-backlog)
+
+		ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+		hasSign := false
+		conn.alive = func() {
+			hasSign = true
+			cancel()
+		}
+
+		camera := handingOverTo(nil)
+		camera.recordsToo = true
+		if err := camera.supervise(ctx, conn); err != want || !hasSign {
+			t.Errorf("%v behind: got %v, and a sign of life: %t; want %v, and one", backlog, err, hasSign, want)
+		}
+		cancel()
+	}
+}
+
+// stuckHandover runs a camera whose decoder is never idle, and whose second connection never starts.
+func stuckHandover(t *testing.T, c Camera) *cameraFixture {
+	server := videotest.NewCamera(t, slowVideo, "")
+	var recordings atomic.Int64
+	c.Record = func() Recording {
+		if recordings.Add(1) > 1 {
+			<-t.Context().Done()
+			return nil
+		}
+		return segmentDir(t.TempDir())
+	}
+	return watch(t, server.URL(), "", c)
+}
+
+// Issue 67: a camera that started on a busy machine seemed to be connecting during the whole handover.
+func TestHandoverReportsLateFramesOfDecoderThatWasNeverIdle(t *testing.T) {
+	t.Parallel()
+	var b brake
+	b.set(400 * time.Millisecond)
+	w := stuckHandover(t, Camera{Options: b.options(), pictureTimeout: time.Hour, patience: patience{oldAfter: time.Second, failAfter: time.Second}})
+
+	if f := w.await(""); !f.Late || f.Pictures != nil || w.failure != nil {
+		t.Errorf("got a frame that is late: %t, with %d pictures, after %v; want a late one without, and no failure", f.Late, len(f.Pictures), w.failure)
+	}
+}
+
+func TestSecondConnectionProbesLessOnlyWithoutBFrames(t *testing.T) {
+	t.Parallel()
+	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
+	address, err := (&wire.IngestCamera{URL: server.URL()}).Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for _, hasBFrames := range []bool{true, false} {
+		first := new(packetClock)
+		first.hasReordered.Store(hasBFrames)
+		in, err := (&Camera{Address: address}).newCopier(first).open(t.Context())
+		if err != nil {
 			t.Fatal(err)
 		}
-		if c.hasFirstEnded {
-			camera.settleHandover(first)
-		}
 
-		second.end(false)
-		if _, err := os.Stat(filepath.Join(dir.Dir(), "000000.ts")); (err == nil) != c.wantKept {
-			t.Errorf("%s: got %v for the second's segment, want it kept: %t", name, err, c.wantKept)
+		stdin, toStdin := io.Pipe()
+		go in.pump(toStdin)
+		list, _ := io.ReadAll(stdin) // pump closes it without an error
+		if got := bytes.Contains(list, []byte("max_ts_probe")); got == hasBFrames {
+			t.Errorf("B-frames: %t: got a short probe: %t, want the opposite", hasBFrames, got)
 		}
+	}
+}
+
+func TestSecondConnectionKeepsItsRecordingOpenAfterFailure(t *testing.T) {
+	t.Parallel()
+	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
+	address, err := (&wire.IngestCamera{URL: server.URL()}).Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	dir := &cutDir{segmentDir: segmentDir(t.TempDir())}
+	c := Camera{Address: address, Record: func() Recording { return dir }}
+	c.startSecond(t.Context(), new(packetClock))
+	defer c.endSecond()
+	polltest.Until(t, "the second connection records", polltest.Holds(dir.hasVideo))
+
+	server.Stop()
+	<-c.second.done
+	if !dir.hasVideo() || dir.hasEnded.Load() {
+		t.Fatalf("got video: %t, and an end: %t; want video that can still be deleted", dir.hasVideo(), dir.hasEnded.Load())
+	}
+
+	c.endSecond()
+	if !dir.hasVideo() || !dir.hasEnded.Load() {
+		t.Errorf("got video: %t, and an end: %t; want both", dir.hasVideo(), dir.hasEnded.Load())
 	}
 }

@@ -35,28 +35,45 @@ type secondConnection struct {
 	done    chan struct{}
 	ended   time.Time                   // set when done is closed
 	packets atomic.Pointer[packetClock] // of its current ffmpeg
+	// recording is that of its latest ffmpeg. It stays open after a failure, because the first
+	// connection may make it superfluous. Others use it only after done is closed.
+	recording Recording
 
 	joined   time.Time // when the decoder first connected beside it
 	refusals int       // of the decoder
+}
+
+// openRecording is a Recording that outlasts its ffmpeg.
+type openRecording struct{ Recording }
+
+func (openRecording) End() {}
+
+// newCopier returns a Camera that only records, and knows what the first connection has shown.
+func (c *Camera) newCopier(first *packetClock) *Camera {
+	return &Camera{
+		Address: c.Address, CA: c.CA, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
+		checked: true, onlyUDP: c.onlyUDP, wrongStamps: c.wrongStamps,
+		isInOrder: first.isInOrder() && !c.wrongStamps,
+		Deliver:   func(Frame, string) {},
+	}
 }
 
 // startSecond starts a connection that lasts until it fails or endSecond is called.
 func (c *Camera) startSecond(ctx context.Context, first *packetClock) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &secondConnection{stop: stop, done: make(chan struct{})}
-	copier := &Camera{
-		Address: c.Address, CA: c.CA, Options: Options{FFmpeg: c.Options.FFmpeg}, RecordOnly: true,
-		checked: true, onlyUDP: c.onlyUDP, wrongStamps: c.wrongStamps, connected: s.packets.Store,
-		isInOrder: first.isInOrder() && !c.wrongStamps,
-		Deliver:   func(Frame, string) {},
-		Failed:    func(*Failure) { stop() },
-		Record: func() Recording {
-			recording := c.Record()
-			if recording == nil {
-				stop()
-			}
-			return recording
-		},
+
+	copier := c.newCopier(first)
+	copier.connected = s.packets.Store
+	copier.Failed = func(*Failure) { stop() }
+	copier.Record = func() Recording {
+		s.endRecording()
+		s.recording = c.Record()
+		if s.recording == nil {
+			stop()
+			return nil
+		}
+		return openRecording{s.recording}
 	}
 
 	c.second = s
@@ -65,6 +82,12 @@ func (c *Camera) startSecond(ctx context.Context, first *packetClock) {
 		copier.Run(ctx)
 		s.ended = time.Now()
 	}()
+}
+
+func (s *secondConnection) endRecording() {
+	if s.recording != nil {
+		s.recording.End()
+	}
 }
 
 func (s *secondConnection) hasEnded() bool {
@@ -81,6 +104,7 @@ func (c *Camera) endSecond() {
 	if c.second != nil {
 		c.second.stop()
 		<-c.second.done
+		c.second.endRecording()
 		c.second = nil
 	}
 }
@@ -128,13 +152,9 @@ func (c *Camera) protectRecording(ctx context.Context, packets *packetClock, bac
 		}
 	case c.copiesOnly():
 	case c.second != nil && c.second.hasEnded():
-		c.reviewSecond()
-		packets.hold(false)
+		return c.abandonHandover(packets, backlog)
 	case c.second != nil:
-		second := c.second.packets.Load()
-		hasReached := packets.reaches(second)
-		second.setSpare(!hasReached && backlog <= c.patience.oldAfter)
-		if hasReached {
+		if packets.reaches(c.second.packets.Load()) {
 			return errOtherWay
 		}
 	case time.Now().Before(c.oneSessionUntil):
@@ -148,15 +168,38 @@ func (c *Camera) protectRecording(ctx context.Context, packets *packetClock, bac
 	return nil
 }
 
+// abandonHandover follows the failure of a second connection. Its video is deleted once the first
+// has it too. It returns why the first must end before that, or nil.
+func (c *Camera) abandonHandover(packets *packetClock, backlog time.Duration) error {
+	if backlog > c.patience.oldAfter {
+		return errTooSlow
+	}
+
+	if second := c.second.packets.Load(); second.hasVideo() {
+		if !packets.hasPassed(second.latest()) {
+			return nil
+		}
+		second.deleteFirstSegment()
+	}
+
+	c.reviewSecond()
+	packets.hold(false)
+	return nil
+}
+
 // settleHandover is called when a connection's ffmpeg has exited. One that has failed during a
-// handover may have got further than protectRecording has seen.
+// handover may have got further than protectRecording has seen, even beyond the end of the second.
 func (c *Camera) settleHandover(packets *packetClock) {
 	if packets.recording == nil || c.second == nil {
 		return
 	}
 
-	second := c.second.packets.Load()
-	second.setSpare(false)
+	hasEnded, second := c.second.hasEnded(), c.second.packets.Load()
 	packets.noteExit()
-	packets.reaches(second)
+	if hasEnded && (!second.hasVideo() || packets.latest().After(second.latest())) {
+		packets.cancelCut()
+	} else {
+		packets.reaches(second)
+	}
+	c.reviewSecond()
 }

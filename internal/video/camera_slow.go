@@ -89,6 +89,9 @@ func (c *Camera) supervise(ctx context.Context, conn *connection) error {
 		if isHandingOver {
 			limit += handoverTime
 		}
+		if isHandingOver && backlog > c.patience.oldAfter {
+			conn.noteProgress()
+		}
 
 		switch {
 		case backlog > limit:

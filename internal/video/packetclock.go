@@ -36,7 +36,6 @@ type packetClock struct {
 	keyframes     []keyframe // guarded by mu: the latest ones, if there is a recording
 	cut           *cut       // guarded by mu: set when a second connection has taken over
 	hasExited     bool       // guarded by mu: no more packets come
-	isSpare       bool       // guarded by mu: see setSpare
 }
 
 // packetOutput returns the arguments that write the PTS of each packet to a descriptor. The muxer
@@ -152,10 +151,7 @@ func (p *packetClock) end(wasTrial bool) {
 	switch {
 	case p.cut != nil:
 		p.cutLocked()
-	case p.recording == nil:
-	case p.isSpare:
-		p.deleteFirstSegment()
-	case p.isWarm || p.hasFrames:
+	case p.isWarm || p.hasFrames || p.recording == nil:
 	case wasTrial:
 		p.deleteFirstSegment()
 	default:

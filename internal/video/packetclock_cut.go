@@ -50,7 +50,7 @@ func (p *packetClock) start() (k keyframe, at time.Time, ok bool) {
 }
 
 // reaches reports whether the recording has all video up to the start of a second one, which may
-// be nil. It notes where to cut.
+// be nil. It notes where to cut, if that is certain.
 func (p *packetClock) reaches(second *packetClock) bool {
 	if second == nil {
 		return false
@@ -77,18 +77,50 @@ func (p *packetClock) reaches(second *packetClock) bool {
 
 	// Some cameras encode each session anew. Then the times must do, once they are clearly past
 	// or no keyframe can follow.
-	margin := maxSkew
+	margin := p.marginLocked()
 	if p.isCertain && p.hasExited {
 		margin = 0
-	} else if p.isCertain {
-		margin = maxLag
 	}
 	if p.captured.Sub(at) < margin {
 		return false
 	}
+
+	// Uncertain times may be too late by any amount. A cut could then remove the only copy.
+	if !p.isCertain {
+		return true
+	}
 	ticks := p.ticks - int64(p.captured.Sub(at).Seconds()*ticksPerSecond)
 	p.cut = &cut{ticks, ticks, at}
 	return true
+}
+
+// marginLocked returns by how much the times must be beyond those of another connection to count as later.
+func (p *packetClock) marginLocked() time.Duration {
+	if p.isCertain {
+		return maxLag
+	}
+	return maxSkew
+}
+
+// hasPassed reports whether the recording is clearly beyond a time of another connection.
+func (p *packetClock) hasPassed(at time.Time) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.captured.Sub(at) >= p.marginLocked()
+}
+
+// latest returns the capture time of the latest packet, or zero.
+func (p *packetClock) latest() time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.captured
+}
+
+// hasVideo reports whether a packet has been recorded. p may be nil.
+func (p *packetClock) hasVideo() bool {
+	return p != nil && p.recording != nil && !p.latest().IsZero()
 }
 
 func (p *packetClock) noteExit() {
@@ -98,16 +130,11 @@ func (p *packetClock) noteExit() {
 	p.hasExited = true
 }
 
-// setSpare says whether the first connection would go on recording if this second one ended now.
-// Its video is then deleted, because the first has it too. p may be nil.
-func (p *packetClock) setSpare(isSpare bool) {
-	if p == nil {
-		return
-	}
-
+func (p *packetClock) cancelCut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.isSpare = isSpare
+
+	p.cut = nil
 }
 
 func (p *packetClock) hold(on bool) {

@@ -18,6 +18,7 @@ func TestCameraEndsItsSessionInOrder(t *testing.T) {
 		"socket":      {Options: Options{Pixels: wire.PixelsBGR24, Sizes: []string{"1280x720"}}},
 		"record only": {RecordOnly: true},
 		"relay":       {},
+		"read ahead":  {Record: func() Recording { return segmentDir(t.TempDir()) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
