@@ -11,12 +11,20 @@ import (
 
 // connect runs a camera until ctx ends, and beside it the stream of its recording, if that has a URL.
 func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
-	in := c.Input.Camera
-	if in.Record.URL == "" {
+	if c.Input.Camera.Record.URL == "" {
 		c.run(ctx, camera)
 		return
 	}
 
+	copier := c.splitOffRecording(camera)
+	c.setRecordState(wire.CameraConnecting)
+	defer c.setRecordState("")
+	job.Run(ctx, camera.Run, func(ctx context.Context) { c.run(ctx, copier) })
+}
+
+// splitOffRecording returns the copier of the record URL, which records in place of camera.
+func (c *cameraFetcher) splitOffRecording(camera *video.Camera) *video.Camera {
+	in := c.Input.Camera
 	copier := &video.Camera{
 		Address: in.recordAddress(), CA: in.CA, RecordOnly: true, Options: video.Options{FFmpeg: in.FFmpeg},
 		Record: c.recordWithOffset, Failed: c.recordingFailed,
@@ -26,10 +34,7 @@ func (c *cameraFetcher) connect(ctx context.Context, camera *video.Camera) {
 	if video.SameServer(in.Address, in.RecordAddress) {
 		pairStreams(camera, copier)
 	}
-
-	c.setRecordState(wire.CameraConnecting)
-	defer c.setRecordState("")
-	job.Run(ctx, camera.Run, func(ctx context.Context) { c.run(ctx, copier) })
+	return copier
 }
 
 // recordAddress returns RecordAddress with the camera's login, which never goes to another host.

@@ -31,6 +31,18 @@ func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 	}
 }
 
+func TestRecordURLIsPairedOnlyOnCamerasHost(t *testing.T) {
+	for host, want := range map[string]bool{"a": true, "b": false} {
+		c := &cameraFetcher{Fetcher: new(Fetcher)}
+		c.Input.Camera.Address = wire.CameraAddress{Scheme: "rtsp", Host: "a:554", Path: "/sub"}
+		c.Input.Camera.RecordAddress = wire.CameraAddress{Scheme: "rtsp", Host: host, Path: "/main"}
+
+		if got := c.splitOffRecording(new(video.Camera)).Await != nil; got != want {
+			t.Errorf("host %s: got a pair: %t, want %t", host, got, want)
+		}
+	}
+}
+
 // clockRecorder is a Recorder whose only recording notes its latest time.
 type clockRecorder struct {
 	video.Recording

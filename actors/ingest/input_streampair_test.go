@@ -112,6 +112,16 @@ func TestStreamPairRecordsWhileDecoderFailsForOtherReason(t *testing.T) {
 	}
 }
 
+func TestStreamPairLetsCopierTryItsOwnLogin(t *testing.T) {
+	decoder := &video.Camera{Address: wire.CameraAddress{Login: "viewer:wrong"}, Failed: func(*video.Failure) {}}
+	pair := pairStreams(decoder, &video.Camera{Address: wire.CameraAddress{Login: "admin:right"}})
+
+	decoder.Failed(&video.Failure{Cause: video.CauseLogin})
+	if pair.copierWaits(time.Now()) {
+		t.Error("got a copier that waits for another login, want it to connect")
+	}
+}
+
 func TestStreamPairExplainsRefusedSession(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCameraWith(t, videotest.Quirks{Sessions: videotest.RefusesSecond}, videotest.Spec{Frames: 25}, "")

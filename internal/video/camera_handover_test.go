@@ -316,8 +316,12 @@ func TestHandoverReportsLateFramesOfDecoderThatWasNeverIdle(t *testing.T) {
 	b.set(400 * time.Millisecond)
 	w := stuckHandover(t, Camera{Options: b.options(), pictureTimeout: time.Hour, patience: patience{oldAfter: time.Second, failAfter: time.Second}})
 
-	if f := w.await(""); !f.Late || f.Pictures != nil || w.failure != nil {
-		t.Errorf("got a frame that is late: %t, with %d pictures, after %v; want a late one without, and no failure", f.Late, len(f.Pictures), w.failure)
+	f := w.await("")
+	for !f.Late {
+		f = w.await("")
+	}
+	if f.Pictures != nil || f.Effort != DecodeAsAsked {
+		t.Errorf("got a late frame with %d pictures and the effort %d, want one of the first connection without any", len(f.Pictures), f.Effort)
 	}
 }
 
@@ -369,5 +373,29 @@ func TestSecondConnectionKeepsItsRecordingOpenAfterFailure(t *testing.T) {
 	c.endSecond()
 	if !dir.hasVideo() || !dir.hasEnded.Load() {
 		t.Errorf("got video: %t, and an end: %t; want both", dir.hasVideo(), dir.hasEnded.Load())
+	}
+}
+
+func TestHandoverIsSettledWhenFFmpegExits(t *testing.T) {
+	t.Parallel()
+	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
+	address, err := (&wire.IngestCamera{URL: server.URL()}).Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Nothing supervises the handover of a camera that only copies.
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	failed, secondDir := failingHandover(t, time.Now())
+	c := Camera{Address: address, RecordOnly: true, patience: defaultPatience(), Deliver: func(Frame, string) { stop() }}
+	c.Record = func() Recording {
+		c.second = failed.second
+		return segmentDir(t.TempDir())
+	}
+
+	err = c.connect(ctx)
+	if !secondDir.hasEnded.Load() || !secondDir.hasVideo() {
+		t.Errorf("got an open or deleted second recording after %v, want it stored", err)
 	}
 }

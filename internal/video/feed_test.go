@@ -452,3 +452,16 @@ func FuzzPlaylistNamesOnlyItsHost(f *testing.F) {
 		}
 	})
 }
+
+func TestHTTPCameraIsAdmittedOnceItAnswers(t *testing.T) {
+	t.Parallel()
+	path := videotest.File(t, videotest.Spec{Name: "camera.ts", Frames: 25})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, path) }))
+	t.Cleanup(server.Close)
+
+	var isAdmitted atomic.Bool
+	watch(t, server.URL, "", Camera{RecordOnly: true, Admitted: func() { isAdmitted.Store(true) }}).await(CauseNoPictures)
+	if !isAdmitted.Load() {
+		t.Error("got no call of Admitted, want one")
+	}
+}
