@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -98,10 +99,12 @@ func TestHostReportsAndStopsWhileItsDiskHangs(t *testing.T) {
 
 	synctest.Test(t, func(t *testing.T) {
 		thawed := make(chan struct{})
+		var surveys atomic.Int64
 		host := &Host{
 			View: view, Holds: &Holds{Node: "n1", View: view}, Trials: NewTrials(nil), Disk: &Disk{Write: func() { <-thawed }},
 			Ingest: func() wire.IngestStatus { return wire.IngestStatus{} },
 			DiskFull: func() bool {
+				surveys.Add(1)
 				<-thawed
 				return false
 			},
@@ -123,6 +126,10 @@ func TestHostReportsAndStopsWhileItsDiskHangs(t *testing.T) {
 		}
 		if r, err := call(request{}, roundInterval); err != nil || !r.DiskHangs || r.Cameras["c1-0"].Trouble != "the disk hangs" {
 			t.Errorf("got %+v and %v, want a report of the disk", r, err)
+		}
+
+		if got := surveys.Load(); got != 1 {
+			t.Errorf("got %d goroutines that wait for the disk, want 1", got)
 		}
 
 		stop := request{Stop: &stopOrder{"c1-0", v.Index()}}
@@ -155,6 +162,19 @@ func TestDiskIsProbedSeldomAndByOneWriteAtATime(t *testing.T) {
 				t.Errorf("got %d writes of %v in a minute, want %d", got, took, want)
 			}
 		})
+	}
+}
+
+func TestDiskOfASingleNodeIsNotProbed(t *testing.T) {
+	store := storetest.New()
+	store.Must(t, state.RegisterNode{Node: wire.Node{Name: "n1"}})
+	host := &Host{
+		View: store.View, Holds: &Holds{Node: "n1"}, Trials: NewTrials(nil), Disk: &Disk{Write: func() {}},
+		Ingest: func() wire.IngestStatus { return wire.IngestStatus{} }, DiskFull: func() bool { return false },
+	}
+
+	if _, err := host.report(t.Context(), nil); err != nil || !host.Disk.began.IsZero() {
+		t.Errorf("got %v and a write at %v, want neither", err, host.Disk.began)
 	}
 }
 

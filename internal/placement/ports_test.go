@@ -3,6 +3,7 @@ package placement
 import (
 	"context"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,6 +37,31 @@ func TestPortStaysBlockedWhileItsBusyNodeMissesACheck(t *testing.T) {
 	}
 }
 
+func TestPortClosesNoNodeIfAllBlockItOrNobodyNeedsIt(t *testing.T) {
+	for part, nodes := range map[breakage][]wire.NodeName{closedSentinel: {"n1", "n2", "n3"}, closedAPI: {"n2"}} {
+		p := newPlant(t, 3)
+		p.breakPart(part, nodes...)
+		p.run(30)
+
+		if got := p.mover.verdict.Load().Unwell; len(got) > 0 {
+			t.Errorf("got the closed clusters %v for the %s of %v, want none", got, part, nodes)
+		}
+	}
+}
+
+func TestPortsAreNotCheckedInEachRound(t *testing.T) {
+	p := newPlant(t, 3)
+	checks := map[time.Time]bool{}
+	for range 40 {
+		p.run(1)
+		checks[p.mover.checkedAt] = true
+	}
+
+	if got, most := len(checks), 11; got > most {
+		t.Errorf("got %d checks in 40 s, want at most %d", got, most)
+	}
+}
+
 func TestPortsAreCheckedByFourNeighbors(t *testing.T) {
 	ring := []wire.NodeName{"a", "b", "c", "d", "e", "f", "g"}
 	if got, want := fmt.Sprint(neighbors(ring, "b")), "[a c d g]"; got != want {
@@ -44,23 +70,35 @@ func TestPortsAreCheckedByFourNeighbors(t *testing.T) {
 }
 
 func TestPortsAreNotCheckedBesideOlderAgents(t *testing.T) {
-	s := newSite(t, 1)
+	s := newSite(t, 0)
+	s.addCameras("c1", 1)
+
 	all := &probes{alive: map[wire.NodeName]bool{"n1": true}, running: runs{"c1": {}}}
 	if got := neededPorts(s.View(), all); len(got) > 0 {
 		t.Errorf("got the ports %v, want none", got)
 	}
 }
 
-func TestHostChecksAnAPIPortAtItsAddress(t *testing.T) {
-	v := newPlant(t, 3).View()
+func TestHostReachesAPortIfOneMemberAnswersThere(t *testing.T) {
+	p := newPlant(t, 3)
+	p.do(state.ReportCluster{
+		Name: "c2", Status: wire.ClusterStatus{Phase: wire.PhaseReady, Owner: "n2", OwnerEpoch: 1},
+		Instances: []wire.Instance{{ID: "c2-redis-node-0", Cluster: "c2", Host: "down"}, {ID: "c2-redis-node-1", Cluster: "c2", Host: "up"}},
+	})
 	host := &Host{
-		View:       func() *state.View { return v },
-		APIAnswers: func(_ context.Context, n *wire.Node) bool { return n.Name == "n2" },
+		View:            p.View,
+		APIAnswers:      func(_ context.Context, n *wire.Node) bool { return n.Name == "n2" },
+		RedisAnswers:    func(_ context.Context, member *wire.Instance) bool { return member.Host == "up" },
+		SentinelAnswers: func(context.Context, *wire.Instance) bool { return false },
 	}
 
-	check := []port{{Node: "n2", Part: apiPort}, {Node: "n3", Part: apiPort}, {Node: "removed", Part: apiPort}}
-	got, err := ask[[]bool](t.Context(), hostNetwork{host}, "n1", request{Check: check})
-	if want := "[true false false]"; fmt.Sprint(got) != want || err != nil {
-		t.Errorf("got %v and %v, want %s", got, err, want)
+	for each, want := range map[port]bool{
+		{"n2", "", apiPort}: true, {"n3", "", apiPort}: false, {"removed", "", apiPort}: false,
+		{"n2", "c2", masterPort}: true, {"n2", "c2", sentinelPort}: false,
+	} {
+		got, err := ask[[]bool](t.Context(), hostNetwork{host}, "n1", request{Check: []port{each}})
+		if err != nil || !slices.Equal(got, []bool{want}) {
+			t.Errorf("got %v and %v for %v, want %t", got, err, each, want)
+		}
 	}
 }
