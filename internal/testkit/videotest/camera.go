@@ -117,6 +117,7 @@ func (c *Camera) Reboot(s Spec) {
 	if c.quirks.SmallBuffer {
 		listener = smallListener{listener, c}
 	}
+	listener = drainingListener{listener}
 	server := &gortsplib.Server{Handler: handler{c}, RTSPAddress: c.address, WriteQueueSize: 4096, Listen: func(string, string) (net.Listener, error) { return listener, nil }}
 	if c.quirks.SHA256 {
 		server.AuthMethods = []auth.VerifyMethod{auth.VerifyMethodDigestSHA256}
