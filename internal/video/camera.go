@@ -53,6 +53,7 @@ type Camera struct {
 
 	pictureTimeout time.Duration // 0 means the constant
 	started        time.Time
+	stopped        <-chan struct{} // closed when the context of Run ends
 	times          captureTimes
 	delivered      int64
 	patience       patience // the zero value means the default
@@ -97,6 +98,7 @@ func (c *Camera) Run(ctx context.Context) {
 		c.started, c.times = time.Now(), captureTimes{latest: math.MinInt64}
 	}
 	c.patience = cmp.Or(c.patience, defaultPatience())
+	c.stopped = ctx.Done()
 	defer c.endSecond()
 
 	for backoff := retry.NewBackoff(500*time.Millisecond, 5*time.Second); ; {

@@ -399,3 +399,77 @@ func TestHandoverIsSettledWhenFFmpegExits(t *testing.T) {
 		t.Errorf("got an open or deleted second recording after %v, want it stored", err)
 	}
 }
+
+// hungDir is a recording on a disk that hangs when it ends.
+type hungDir struct {
+	segmentDir
+	hangs    chan struct{} // closed when End has been called
+	released <-chan struct{}
+}
+
+func (d hungDir) End() {
+	close(d.hangs)
+	<-d.released
+}
+
+// A camera moves KilledWithin after its stop, even if its node's disk hangs.
+func TestSecondConnectionStopsWhileFirstRecordingHangs(t *testing.T) {
+	t.Parallel()
+	server := videotest.NewCamera(t, videotest.Spec{Frames: 250}, "")
+	address, err := (&wire.IngestCamera{URL: server.URL()}).Address()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// The decoder stands still until a second connection is wanted.
+	released, wantsSecond := make(chan struct{}), make(chan struct{})
+	first := hungDir{segmentDir(t.TempDir()), make(chan struct{}), released}
+	var delivered, recordings atomic.Int64
+	c := Camera{
+		Address: address, pictureTimeout: time.Hour, patience: patience{splitAfter: time.Second / 2, oldAfter: time.Hour},
+		Deliver: func(Frame, string) { delivered.Add(1) },
+		Failed:  func(*Failure) {},
+		Options: Options{Pixels: wire.PixelsBGR24, DirectRead: true, Skip: func() bool {
+			if delivered.Load() > 0 {
+				<-wantsSecond
+			}
+			return true
+		}},
+		Record: func() Recording {
+			switch recordings.Add(1) {
+			case 1:
+				return first
+			case 2:
+				close(wantsSecond)
+			}
+			return segmentDir(t.TempDir())
+		},
+	}
+
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { c.Run(ctx) })
+	defer running.Wait()
+	defer close(released)
+	defer stop()
+
+	<-first.hangs
+	second := c.second
+	if second == nil {
+		t.Fatal("got the end of the first recording without a second connection")
+	}
+
+	stop()
+	polltest.Until(t, "the second connection has ended", polltest.Holds(second.hasEnded))
+}
+
+func TestSecondConnectionThatWasStoppedProvesNoSingleSession(t *testing.T) {
+	stopped := make(chan struct{})
+	close(stopped)
+	c := Camera{second: endedSecond(time.Second), stopped: stopped}
+
+	c.reviewSecond()
+	if c.second != nil || !c.oneSessionUntil.IsZero() {
+		t.Errorf("got the connection %v and one session until %v, want neither", c.second, c.oneSessionUntil)
+	}
+}

@@ -58,7 +58,7 @@ func (c *Camera) newCopier(first *packetClock) *Camera {
 	}
 }
 
-// startSecond starts a connection that lasts until it fails or endSecond is called.
+// startSecond starts a connection that lasts until it fails, endSecond is called, or the camera is stopped.
 func (c *Camera) startSecond(ctx context.Context, first *packetClock) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	s := &secondConnection{stop: stop, done: make(chan struct{})}
@@ -82,6 +82,24 @@ func (c *Camera) startSecond(ctx context.Context, first *packetClock) {
 		copier.Run(ctx)
 		s.ended = time.Now()
 	}()
+
+	// A hung disk may keep Run from reaching endSecond.
+	go func(stopped <-chan struct{}) {
+		select {
+		case <-stopped:
+			stop()
+		case <-s.done:
+		}
+	}(c.stopped)
+}
+
+func (c *Camera) isStopped() bool {
+	select {
+	case <-c.stopped:
+		return true
+	default:
+		return false
+	}
 }
 
 func (s *secondConnection) endRecording() {
@@ -118,6 +136,9 @@ func (c *Camera) reviewSecond() {
 	}
 
 	c.endSecond()
+	if c.isStopped() {
+		return
+	}
 	if s.joined.IsZero() || s.ended.Sub(s.joined) < secondTrial || s.refusals >= maxRefusals {
 		c.oneSessionUntil = time.Now().Add(oneSessionTime)
 	}
