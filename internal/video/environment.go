@@ -6,6 +6,10 @@ import (
 	"strings"
 )
 
+// hugePages makes glibc ask for huge pages. The kernel then pins a picture for a direct read in a few
+// steps, instead of one for each 4 KiB. Other C libraries ignore it.
+const hugePages = "GLIBC_TUNABLES=glibc.malloc.hugetlb=1"
+
 // environment returns the variables by which ffmpeg finds its libraries and devices. Others could
 // give it a proxy, a report file or our secrets.
 func environment() []string {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 func TestEnvironmentOfFFmpegNamesOnlyLibrariesAndDevices(t *testing.T) {
@@ -27,6 +29,28 @@ func TestEnvironmentOfFFmpegNamesOnlyLibrariesAndDevices(t *testing.T) {
 	for name, want := range passes {
 		if got := strings.Contains(out.String(), name+"=set"); got != want {
 			t.Errorf("%s: got passed %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestEnvironmentAsksForHugePagesOnlyForDirectReads(t *testing.T) {
+	script := filepath.Join(t.TempDir(), "ffmpeg")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\nenv >\"$0.env\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, isDirect := range []bool{true, false} {
+		opts := Options{FFmpeg: script, Pixels: wire.PixelsBGR24, DirectRead: isDirect}
+		d, err := startPipeline(t.Context(), new(process), opts, opts.sizes())
+		if err != nil {
+			t.Fatal(err)
+		}
+		<-d.process.done
+		d.close()
+
+		env, err := os.ReadFile(script + ".env")
+		if got := strings.Contains(string(env), hugePages); err != nil || got != opts.readsDirectly() {
+			t.Errorf("direct read %v: got huge pages %v, %v", isDirect, got, err)
 		}
 	}
 }

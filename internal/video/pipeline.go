@@ -68,6 +68,9 @@ func startPipeline(ctx context.Context, p *process, opts Options, sizes []string
 	p.program, p.args = opts.FFmpeg, append(quietArgs(), p.args...)
 	d := &pipeline{opts: opts, process: p, stopped: ctx.Err, sized: make(chan struct{}), pipes: make([]pipe, 1+len(sizes))}
 	d.changed.L = &d.mu
+	if opts.readsDirectly() {
+		p.env = append(p.env, hugePages)
+	}
 	if p.session != nil {
 		p.session.opened = d.sized
 	}

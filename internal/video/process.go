@@ -46,6 +46,7 @@ func quietArgs() []string { return []string{"-nostdin", "-v", logLevel} }
 type process struct {
 	program string
 	args    []string
+	env     []string // beyond its usual environment
 	stdin   io.Reader
 	stdout  io.Writer
 	report  *os.File          // if it is not nil, it gets the messages up to the level info
@@ -86,7 +87,7 @@ func (p *process) start(ctx context.Context) error {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, path, p.args...) // SIGKILL, since a waiting ffmpeg survives SIGTERM
-	cmd.Env = environment()
+	cmd.Env = append(environment(), p.env...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = p.stdin, p.stdout, cmp.Or[io.Writer](p.stderr, stderr), p.extra, stdinTimeout
 	if p.report != nil {
 		cmd.Env = append(cmd.Env, fmt.Sprintf("FFREPORT=file=/dev/fd/%d:level=32", firstPipe+len(p.extra)))
