@@ -16,40 +16,15 @@ const heartbeatFailureDelay = 2 * transportTimeout
 // heartbeats tracks which servers the leader's heartbeats fail to reach. Gossip may see an agent
 // whose Raft port is unreachable, and miss one whose port works.
 type heartbeats struct {
-	raft         *raft.Raft
-	observer     *raft.Observer
-	observations chan raft.Observation
-	working      sync.WaitGroup // waits for the follow goroutine
-	failureDelay time.Duration  // heartbeatFailureDelay
+	failureDelay time.Duration // heartbeatFailureDelay
 
 	mu    sync.Mutex
 	names map[wire.NodeName]bool // guarded by mu
 	since time.Time              // guarded by mu: when this node began to lead
 }
 
-func newHeartbeats(r *raft.Raft, proof time.Duration) *heartbeats {
-	h := &heartbeats{raft: r, observations: make(chan raft.Observation, 256), failureDelay: proof, names: map[wire.NodeName]bool{}}
-	h.observer = raft.NewObserver(h.observations, false, func(o *raft.Observation) bool {
-		switch o.Data.(type) {
-		case raft.FailedHeartbeatObservation, raft.ResumedHeartbeatObservation:
-			return true
-		}
-		return false
-	})
-	r.RegisterObserver(h.observer)
-	h.working.Go(h.follow)
-	return h
-}
-
-func (h *heartbeats) follow() {
-	for o := range h.observations {
-		switch o := o.Data.(type) {
-		case raft.FailedHeartbeatObservation:
-			h.set(wire.NodeName(o.PeerID), true)
-		case raft.ResumedHeartbeatObservation:
-			h.set(wire.NodeName(o.PeerID), false)
-		}
-	}
+func newHeartbeats(failureDelay time.Duration) *heartbeats {
+	return &heartbeats{failureDelay: failureDelay, names: map[wire.NodeName]bool{}}
 }
 
 func (h *heartbeats) set(name wire.NodeName, failing bool) {
@@ -68,7 +43,7 @@ func (h *heartbeats) failing(name wire.NodeName) bool {
 	return h.names[name]
 }
 
-// reaches reports whether heartbeats are known to reach a server: none has failed, and this
+// reaches reports whether heartbeats are known to reach a server: the last one has not failed, and this
 // node has led long enough to notice a failure.
 func (h *heartbeats) reaches(name wire.NodeName) bool {
 	h.mu.Lock()
@@ -86,8 +61,21 @@ func (h *heartbeats) begin() {
 	h.since = time.Now()
 }
 
-func (h *heartbeats) close() {
-	h.raft.DeregisterObserver(h.observer)
-	close(h.observations)
-	h.working.Wait()
+// heartbeatTransport records the result of every heartbeat, so that each success corrects an earlier failure.
+type heartbeatTransport struct {
+	fullTransport
+	heartbeats *heartbeats
+}
+
+func (t heartbeatTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress, args *raft.AppendEntriesRequest, reply *raft.AppendEntriesResponse) error {
+	err := t.fullTransport.AppendEntries(id, to, args, reply)
+	if isHeartbeat(args) {
+		t.heartbeats.set(wire.NodeName(id), err != nil)
+	}
+	return err
+}
+
+// isHeartbeat tells a heartbeat from replication, as Raft's transport does.
+func isHeartbeat(args *raft.AppendEntriesRequest) bool {
+	return args.PrevLogEntry == 0 && len(args.Entries) == 0 && args.LeaderCommitIndex == 0
 }

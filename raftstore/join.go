@@ -75,11 +75,7 @@ func (m *membership) admit(ctx context.Context, args *JoinArgs) (string, error) 
 			return nil
 		}
 		m.log.Info("admitting an agent", "agent", args.Name, "addr", args.Addr)
-		err := m.s.configured(m.s.raft.AddNonvoter(raft.ServerID(args.Name), peer.Address(args.Name, args.Addr), 0, changeTimeout))
-		if err == nil {
-			m.heartbeats.forget(args.Name) // a heartbeat to its predecessor may have failed after the removal
-		}
-		return err
+		return m.s.configured(m.s.raft.AddNonvoter(raft.ServerID(args.Name), peer.Address(args.Name, args.Addr), 0, changeTimeout))
 	})
 }
 

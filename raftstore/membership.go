@@ -40,8 +40,6 @@ type membership struct {
 	voterCheckMu sync.Mutex    // held while mayLead queries the other voters
 	checkedTerm  atomic.Uint64 // the last term in which mayLead did so
 
-	heartbeats *heartbeats
-
 	pollWanted   chan struct{}             // wakes pollLeaderless
 	leaderlessAt atomic.Pointer[time.Time] // when most agents last had no leader
 
@@ -63,7 +61,7 @@ func newMembership(s *Store, r record) *membership {
 	m := &membership{
 		s: s, record: r, log: s.cfg.Logger.With("component", "membership"),
 		conflicts: map[wire.NodeName]conflict{}, pollWanted: make(chan struct{}, 1),
-		changing: make(chan struct{}, 1), heartbeats: newHeartbeats(s.raft, s.cfg.hooks.failureDelay),
+		changing: make(chan struct{}, 1),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -75,10 +73,7 @@ func (m *membership) start() {
 }
 
 // wait waits for the goroutines. Call it after end, once Raft has stopped.
-func (m *membership) wait() {
-	m.working.Wait()
-	m.heartbeats.close()
-}
+func (m *membership) wait() { m.working.Wait() }
 
 func (m *membership) run() {
 	for m.ctx.Err() == nil {

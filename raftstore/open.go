@@ -173,8 +173,11 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 	if err := s.port.SetCluster(context.Background(), deploymentID.deploymentID()); err != nil {
 		return record{}, err
 	}
-	s.contacts = newContacts(s.cfg.hooks.split.gap)
-	transport := contactTransport{stallTransport{s.cfg.hooks.transport(s.transport), s.isStalled}, s.contacts}
+	s.contacts, s.heartbeats = newContacts(s.cfg.hooks.split.gap), newHeartbeats(s.cfg.hooks.failureDelay)
+	transport := s.cfg.hooks.transport(s.transport)
+	transport = stallTransport{transport, s.isStalled}
+	transport = heartbeatTransport{transport, s.heartbeats}
+	transport = contactTransport{transport, s.contacts}
 	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport)
 	return deploymentID, err
 }

@@ -50,7 +50,7 @@ func (s *Store) servers(leader wire.NodeName) []wire.RaftServer {
 // That covers servers that gossip does not know yet, as after a restart, and those that
 // gossip wrongly considers dead.
 func (s *Store) reaches(name wire.NodeName, known bool) bool {
-	return s.isLeader() && (s.membership.heartbeats.reaches(name) || !known && !s.membership.heartbeats.failing(name))
+	return s.isLeader() && (s.heartbeats.reaches(name) || !known && !s.heartbeats.failing(name))
 }
 
 // Answers reports whether an agent of this deployment responds on its Raft port. A

@@ -123,20 +123,21 @@ func (noPeersSource) Changed() <-chan struct{} { return nil }
 
 // Store is one Raft node. All methods are safe for concurrent use.
 type Store struct {
-	cfg       Config
-	raft      *raft.Raft
-	state     *state.State
-	logs      *logStore
-	port      *peer.Port
-	transport *raft.NetworkTransport
-	contacts  *contacts
-	calls     *peer.Server
-	leader    *leaderLink
-	reads     *reads
-	notifier  *commitNotifier
-	log       *raftLogger
-	metrics   *metrics
-	opened    time.Time
+	cfg        Config
+	raft       *raft.Raft
+	state      *state.State
+	logs       *logStore
+	port       *peer.Port
+	transport  *raft.NetworkTransport
+	contacts   *contacts
+	heartbeats *heartbeats
+	calls      *peer.Server
+	leader     *leaderLink
+	reads      *reads
+	notifier   *commitNotifier
+	log        *raftLogger
+	metrics    *metrics
+	opened     time.Time
 
 	directory  *directory
 	membership *membership

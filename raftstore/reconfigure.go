@@ -67,7 +67,7 @@ func (m *membership) voterView(unready map[wire.NodeName]bool) voterView {
 	e := voterView{Leader: m.s.cfg.Node, Max: m.s.cfg.MaxVoters, Times: m.s.cfg.Membership, Unready: unready}
 	if term := m.s.raft.CurrentTerm(); m.term != term {
 		m.term, m.seen = term, nil
-		m.heartbeats.begin()
+		m.s.heartbeats.begin()
 	}
 	peers, view, now := m.s.directory.get(), m.s.View(), time.Now()
 	seen := map[wire.NodeName]liveness{}
@@ -92,7 +92,7 @@ func (m *membership) voterView(unready map[wire.NodeName]bool) voterView {
 // isAlive reports whether the leader considers an agent alive. Raft's heartbeats override
 // gossip, which misses agents that have other keys or a blocked gossip port.
 func (m *membership) isAlive(name wire.NodeName, peers map[wire.NodeName]Peer) bool {
-	return peers[name].Alive && !m.heartbeats.failing(name) || m.heartbeats.reaches(name)
+	return peers[name].Alive && !m.s.heartbeats.failing(name) || m.s.heartbeats.reaches(name)
 }
 
 // isCaughtUp asks an agent whether it follows this leader closely.
@@ -135,7 +135,7 @@ func (m *membership) remove(name wire.NodeName) error {
 	}
 	err := m.s.configured(m.s.raft.RemoveServer(raft.ServerID(name), 0, changeTimeout))
 	if err == nil {
-		m.heartbeats.forget(name) // a later agent may reuse the name
+		m.s.heartbeats.forget(name) // a later agent may reuse the name
 	}
 	return err
 }

@@ -86,7 +86,7 @@ func (m *membership) findConflicts() {
 	m.lastConflictCheck = time.Now()
 	var odd, others []Peer
 	for _, p := range m.others() {
-		if _, in := m.s.server(p.Name); !in || m.s.isLeader() && m.heartbeats.failing(p.Name) {
+		if _, in := m.s.server(p.Name); !in || m.s.isLeader() && m.s.heartbeats.failing(p.Name) {
 			odd = append(odd, p)
 		} else {
 			others = append(others, p)
