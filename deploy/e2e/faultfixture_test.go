@@ -70,6 +70,9 @@ func (s *faultFixture) waitHealthy(t *testing.T) {
 				if !m.Alive {
 					return fmt.Errorf("%s is not alive", m.Name)
 				}
+				if !m.Voter { // the next fault would cost the majority
+					return fmt.Errorf("%s has no vote", m.Name)
+				}
 			}
 			if len(st.Members) != len(nodeIPs()) || st.Leader == "" {
 				return fmt.Errorf("%+v", st)

@@ -154,6 +154,7 @@ type agentStatus struct {
 	Members []struct {
 		Name  string
 		Alive bool
+		Voter bool
 		Tags  []string
 	}
 }

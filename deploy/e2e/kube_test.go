@@ -116,7 +116,8 @@ func eventually(t *testing.T, timeout time.Duration, desc string, f func() error
 	t.Helper()
 	elapsed, err := poll(timeout, f)
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", desc, err, state())
+		t.Errorf("%s: %v\n%s", desc, err, state())
+		t.Fatalf("%s: %v", desc, err) // again, for those who see only the end of a long output
 	}
 	return elapsed
 }
