@@ -2,10 +2,16 @@ package raftstore
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/peer"
 )
 
 // lateHeartbeat is a network that delays one heartbeat to n3, and then fails it.
@@ -53,7 +59,12 @@ func TestHeartbeatToPredecessorDoesNotCostTheVote(t *testing.T) {
 		defer close(late.fail)
 
 		late.holdNext.Store(true)
-		f.waitFor("a heartbeat is held", late.held.Load)
+		f.waitFor("a heartbeat is held", func() bool {
+			if f.store("n3").isLeader() { // a busy machine has caused an election
+				f.makeLeader("n1")
+			}
+			return late.held.Load()
+		})
 		f.kill("n3")
 		f.wipe("n3")
 		late.dropEntries.Store(true)
@@ -67,4 +78,150 @@ func TestHeartbeatToPredecessorDoesNotCostTheVote(t *testing.T) {
 
 	late.dropEntries.Store(false)
 	f.waitForVoters(names(3)...)
+}
+
+// fixedResult is a network on which each message ends with err.
+type fixedResult struct {
+	fullTransport
+	err error
+}
+
+func (t fixedResult) AppendEntries(raft.ServerID, raft.ServerAddress, *raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error {
+	return t.err
+}
+
+func TestHeartbeatsKeepTheLastResult(t *testing.T) {
+	t.Parallel()
+	h := newHeartbeats(heartbeatFailureDelay)
+	lost := errors.New("the message is lost")
+
+	for _, step := range []struct {
+		after   string
+		args    raft.AppendEntriesRequest
+		err     error
+		failing bool
+	}{
+		{"lost first entries", raft.AppendEntriesRequest{Entries: []*raft.Log{{Index: 1}}}, lost, false},
+		{"a lost check of the log", raft.AppendEntriesRequest{PrevLogEntry: 1}, lost, false},
+		{"a lost heartbeat", raft.AppendEntriesRequest{}, lost, true},
+		{"an answered heartbeat", raft.AppendEntriesRequest{}, nil, false},
+	} {
+		transport := heartbeatTransport{fixedResult{err: step.err}, h}
+		err := transport.AppendEntries("n2", "", &step.args, &raft.AppendEntriesResponse{})
+
+		if got := h.failing("n2"); got != step.failing || !errors.Is(err, step.err) {
+			t.Errorf("after %s: got failing %t and error %v, want %t and %v", step.after, got, err, step.failing, step.err)
+		}
+	}
+}
+
+func TestHeartbeatsStartAnewInEachTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHeartbeats(heartbeatFailureDelay)
+		want := func(after time.Duration, reaches bool, when string) {
+			t.Helper()
+			<-time.After(after)
+			if got := h.reaches("n2"); got != reaches {
+				t.Errorf("got reached %t %s, want %t", got, when, reaches)
+			}
+		}
+
+		want(time.Hour, false, "before the first term")
+
+		for range 2 {
+			h.begin()
+			want(heartbeatFailureDelay-time.Second, false, "while the first heartbeat may still fail")
+			want(time.Second, true, "without a failure in this term")
+
+			h.set("n2", true)
+			want(0, false, "after a failure")
+		}
+	})
+}
+
+func TestHeartbeatsDecideOnAgentUnknownToGossip(t *testing.T) {
+	t.Parallel()
+	f := newFleet(t, 1)
+	f.change = func(c *Config) { c.Expect, c.hooks.failureDelay = 1, time.Hour }
+	f.startAll("n1")
+	f.ready("n1")
+	leader := f.store("n1")
+
+	// No real heartbeat goes to n2, and no round of the leader runs during a change.
+	err := leader.membership.change(f.ctx, func() error {
+		for _, failing := range []bool{false, true} {
+			leader.heartbeats.set("n2", failing)
+			if got := leader.reaches("n2", false); got == failing {
+				t.Errorf("got alive %t while its heartbeats fail: %t, want the opposite", got, failing)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if follower := newFleet(t, 3).start("n1"); follower.reaches("n2", false) {
+		t.Error("got alive from an agent that sends no heartbeats, want dead")
+	}
+}
+
+func TestHeartbeatsForgetRemovedAgent(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 1)
+	leader := f.store("n1")
+
+	err := leader.membership.change(f.ctx, func() error {
+		leader.membership.voterView(nil) // the term's first view clears all failures
+		leader.heartbeats.set("n2", true)
+		return leader.membership.remove("n2")
+	})
+
+	if got := leader.heartbeats.failing("n2"); got || err != nil {
+		t.Errorf("got failing %t and error %v, want neither", got, err)
+	}
+}
+
+// A leader that sends nothing must not claim that it reaches the others.
+func TestHeartbeatsOfStalledLeaderFail(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	for _, name := range names(3) {
+		end := f.store(name).logs.writes.begin()
+		defer end()
+	}
+
+	f.waitFor("a heartbeat fails", func() bool {
+		return slices.ContainsFunc(names(3), func(name wire.NodeName) bool {
+			s := f.store(name)
+			s.logs.writes.since.Store(new(time.Now().Add(-stallAfter)))
+			return slices.ContainsFunc(names(3), s.heartbeats.failing)
+		})
+	})
+}
+
+// Of the other servers, a check asks only one.
+func TestConflictCheckAsksServersThatMissHeartbeats(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 1)
+	leader := f.store("n1")
+
+	recovered := leader.membership.currentRecord()
+	for _, name := range []wire.NodeName{"n2", "n3"} {
+		lost := opened(t, f.ctx, Config{Node: name, Dir: t.TempDir(), Bind: "127.0.0.1:0", Expect: 1})
+		recovered.Former = append(recovered.Former, lost.Deployment())
+		f.gossip.set(Peer{Name: name, Addr: lost.Addr(), Alive: true})
+
+		if err := leader.raft.AddNonvoter(raft.ServerID(name), peer.Address(name, lost.Addr()), 0, 0).Error(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	f.waitFor("one check finds both", func() bool {
+		m := newMembership(leader, recovered)
+		defer m.cancel()
+
+		m.findConflicts()
+		return len(m.conflicts) == 2
+	})
 }
