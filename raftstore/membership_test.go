@@ -211,6 +211,18 @@ func TestCaughtUpAgentsAreDetected(t *testing.T) {
 	}
 }
 
+// A leader that has started with a blocked gossip port knows the others only from Raft's configuration.
+func TestCaughtUpAgentIsDetectedWithoutGossip(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 2)
+	leader := f.store("n1") // the only voter
+
+	f.gossip.set(Peer{Name: "n2"})
+	f.waitFor("gossip has no address of n2", func() bool { return leader.directory.get()["n2"].Addr == "" })
+
+	f.waitFor("n2 keeps up", func() bool { return leader.membership.isCaughtUp(f.ctx, "n2") })
+}
+
 func TestDrainingLeaderBecomesFollower(t *testing.T) {
 	t.Parallel()
 	f := newFleet(t, 3)

@@ -98,7 +98,7 @@ func (m *membership) isAlive(name wire.NodeName, peers map[wire.NodeName]Peer) b
 // isCaughtUp asks an agent whether it follows this leader closely.
 func (m *membership) isCaughtUp(ctx context.Context, name wire.NodeName) bool {
 	var reported StatusReply
-	err := m.call(ctx, m.s.directory.get()[name], "Status", struct{}{}, &reported)
+	err := m.call(ctx, Peer{Name: name, Addr: m.s.addrOf(name)}, "Status", struct{}{}, &reported)
 	return err == nil && reported.HasState && reported.Leader == m.s.cfg.Node && reported.Applied+maxBehind >= m.s.View().Index()
 }
 
