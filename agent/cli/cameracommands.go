@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -91,15 +92,18 @@ The agent reconnects, and the command waits for a picture like framedb camera ad
 // printCamera prints the result of a change. It fails if the command has waited for a picture in vain.
 func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 	streams := c.Status.State == wire.CameraStreaming
+	recordFails := streams && waited > 0 && c.Status.RecordState == wire.CameraDown
+
 	err := s.print(c, func() {
 		if streams {
 			fmt.Fprintln(s.out, joinSet(" ", string(c.Source), "is streaming", c.Status.Size, ifSet(c.Status.FPS, "at "+rateCell(c)+" fps"), "on", string(c.Status.Node)))
+			s.printRecordURL(c)
 		} else if waited <= 0 {
 			fmt.Fprintf(s.out, "an agent is connecting to %s: see framedb camera list\n", c.Source)
 		}
-		s.printNotes(c)
+		s.printNotes(c, ifSet(recordFails, c.Status.RecordTrouble))
 	})
-	if err == nil && streams && waited > 0 && c.Status.RecordState == wire.CameraDown {
+	if err == nil && recordFails {
 		return wire.Errorf(wire.CodeUnavailable, "--record-url gives no video: %s\nThe frames go on, and an agent keeps trying. To correct it, give --record-url to framedb camera update %s",
 			c.Status.RecordTrouble, c.Source)
 	}
@@ -112,9 +116,26 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 		c.Source, cause)
 }
 
-func (s *session) printNotes(c *wire.Camera) {
+// printRecordURL reports on the stream of a camera's recording, if it has one that is not down.
+func (s *session) printRecordURL(c *wire.Camera) {
+	if c.Record == nil {
+		return
+	}
+
+	switch c.Status.RecordState {
+	case wire.CameraStreaming:
+		fmt.Fprintln(s.out, "it is", recordCell(c.Record))
+	case wire.CameraConnecting:
+		fmt.Fprintln(s.out, "an agent is connecting to its record URL: see framedb camera list")
+	}
+}
+
+// printNotes leaves out a note about the cause that the command's error will name. cause may be empty.
+func (s *session) printNotes(c *wire.Camera, cause string) {
 	for _, note := range c.Notes {
-		fmt.Fprintln(s.out, note)
+		if cause == "" || !strings.HasSuffix(note, cause) {
+			fmt.Fprintln(s.out, note)
+		}
 	}
 }
 
@@ -123,7 +144,7 @@ func (s *session) printCameraRemoved(c *wire.Camera) {
 	if c.Record != nil {
 		fmt.Fprintf(s.out, "its recording stays in %s until it expires\n", c.Record.Instance)
 	}
-	s.printNotes(c)
+	s.printNotes(c, "")
 }
 
 func (s *session) cameraList(all []wire.Camera) {
