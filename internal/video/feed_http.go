@@ -48,7 +48,7 @@ func (c *Camera) openHTTP(ctx context.Context) (*feed, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, err := body.sniff()
+	kind, err := body.sniff(c.httpFormats())
 	switch {
 	case err != nil:
 		return nil, err
@@ -64,6 +64,15 @@ func (c *Camera) openHTTP(ctx context.Context) (*feed, error) {
 		_, err := body.WriteTo(stdin)
 		return err
 	}}, nil
+}
+
+// httpFormats names what the camera may send over HTTP. Only video is recorded without decoding.
+func (c *Camera) httpFormats() string {
+	const video = "FLV, MPEG-TS or HLS"
+	if c.RecordOnly {
+		return video
+	}
+	return "JPEG, MJPEG, " + video
 }
 
 // pipedInput returns the arguments that read live video from the standard input.
@@ -104,7 +113,7 @@ func (c *Camera) pumpJPEGs(web *webClient, body *webBody, in *feed, stdin io.Wri
 		if body, err = web.get(c.url()); err != nil {
 			return err
 		}
-		if kind, err := body.sniff(); kind != contentJPEG {
+		if kind, err := body.sniff(c.httpFormats()); kind != contentJPEG {
 			return err
 		}
 	}
@@ -221,8 +230,9 @@ func (w *webClient) get(u *url.URL) (*webBody, error) {
 	return &webBody{bufio.NewReaderSize(response.Body, 64<<10), response.Body.Close, response.Request.URL, isMultipart}, nil
 }
 
-// sniff reads as little as it needs to tell the content, and consumes none of it.
-func (b *webBody) sniff() (content, error) {
+// sniff reads as little as it needs to tell the content, and consumes none of it. Its error
+// for foreign content suggests formats.
+func (b *webBody) sniff(formats string) (content, error) {
 	for n := 1; ; {
 		_, err := b.Peek(n)
 		start, _ := b.Peek(min(b.Buffered(), sniffLength))
@@ -235,7 +245,7 @@ func (b *webBody) sniff() (content, error) {
 		case err != nil && (len(start) == 0 || !errors.Is(err, io.EOF)):
 			return "", err
 		case err != nil || len(start) == sniffLength:
-			return "", unsupported("the camera sends %s: give the URL of JPEG, MJPEG, FLV, MPEG-TS or HLS", describeContent(start))
+			return "", unsupported("the camera sends %s: give the URL of %s", describeContent(start), formats)
 		}
 	}
 }
