@@ -153,6 +153,27 @@ func TestCameraUpdateKeepsSecretsOnTheirHost(t *testing.T) {
 	}
 }
 
+func TestCameraUpdateKeepsLoginOnDefaultPort(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t).populate()
+	changeGate(a, "POST", gateCamera).want(t, 201)
+	update := func(scheme, rest string) string { return fmt.Sprintf(`{"url":"%s://%s"}`, scheme, rest) }
+
+	for scheme, port := range map[string]string{"rtsp": "554", "rtsps": "322", "rtmp": "1935", "rtmps": "443", "http": "80", "https": "443"} {
+		changeGate(a, "PATCH", update(scheme, "u:p@127.0.0.1/main")).want(t, 200)
+		changeGate(a, "PATCH", update(scheme, "127.0.0.1:9/main")).refused(t, wire.CodeMissingField, "login")
+		changeGate(a, "PATCH", update(scheme, "127.0.0.1:"+port+"/...")).refused(t, wire.CodeInvalidArgument, "url")
+
+		for _, host := range []string{"127.0.0.1:" + port, "127.0.0.1"} {
+			changeGate(a, "PATCH", update(scheme, host+"/sub")).want(t, 200)
+			want := wire.CameraAddress{Scheme: scheme, Host: host, Path: "/sub", Login: "u:p"}
+			if got, _ := a.store.View().Camera("gate"); got != want {
+				t.Errorf("got %#v, want %#v", got, want)
+			}
+		}
+	}
+}
+
 func TestCameraUpdatesDoNotUndoEachOther(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t).populate()

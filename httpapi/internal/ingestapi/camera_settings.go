@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -76,12 +77,11 @@ func applyAddress(camera *wire.IngestCamera, stored wire.CameraAddress, in *wire
 		return err
 	}
 
-	sameHost := address.String() == stored.String()
 	lacksLogin := address.Login == "" && stored.Login != ""
 	switch {
-	case address.IsMasked() && !sameHost:
+	case address.IsMasked() && address.String() != stored.String():
 		return wire.InField("url", wire.Errorf(wire.CodeInvalidArgument, "%s is a shortened URL: give the whole one", address))
-	case lacksLogin && in.Login == nil && !sameHost:
+	case lacksLogin && in.Login == nil && !video.SameServer(address, stored):
 		return wire.InField("login", wire.Errorf(wire.CodeMissingField, "the stored login is only for %s: give it again, or an empty one for none", stored))
 	case lacksLogin && in.Login == nil && !address.IsMasked():
 		camera.URL = address.Scheme + "://" + stored.EscapedLogin() + "@" + address.Host + address.Path
