@@ -7,6 +7,7 @@ import io
 import json
 import random
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -15,10 +16,10 @@ import pandas as pd
 import polars as pl
 import pyarrow as pa
 import pytest
-from jobs import Folder
+from jobs import BUCKET, Folder
 
 import framedb
-from framedb import _job_connection, _job_table, _job_wire
+from framedb import _job_connection, _job_results, _job_table, _job_wire
 from framedb._job_forms import decode, encode
 
 NAN, VECTOR = float("nan"), np.array([0.1, float("nan")], np.float32)
@@ -191,9 +192,32 @@ def test_table_has_a_column_for_each_field(folder: Folder) -> None:
 
 
 def test_table_of_nothing_and_of_mixed_types() -> None:
-    assert _job_table.join([]).to_pydict() == {"key": []}
+    assert _job_table.join([], BUCKET).to_pydict() == {"key": []}
     with pytest.raises(framedb.InvalidArgumentError, match=r"field 'n'.*results\(\)"):
-        _job_table.join([("a", *encode({"n": 1})), ("b", *encode({"n": "x"}))])
+        _job_table.join([(BUCKET, "a", *encode({"n": 1})), (BUCKET, "b", *encode({"n": "x"}))], BUCKET)
+
+
+def test_results_of_a_set_name_their_buckets(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
+    values = [{"bucket": "own"}, pa.table({"bucket": ["x", "y"]})]
+    keys = [f"{folder.name}/{name}" for name in folder.fill(len(values))]
+    folder.job.run(lambda item: values[int(item.text())])
+    assert folder.job.table().to_pydict() == {"key": [*keys, keys[1]], "bucket": ["own", "x", "y"]}
+
+    def as_members(response: Any, messages: Any = _job_results._messages) -> Iterator[Any]:
+        """A set with two members needs two agents."""
+        for message, data in messages(response):
+            if message["op"] == "item":
+                message["item"]["bucket"] = "a" if message["item"]["key"].endswith(keys[0]) else "b"
+            yield message, data
+
+    monkeypatch.setattr(_job_results, "_messages", as_members)
+    assert list(folder.job.table().to_pydict().items()) == [
+        ("bucket", ["a", "b", "b"]),
+        ("key", [*keys, keys[1]]),
+        ("result_bucket", ["own", "x", "y"]),
+    ]
+    assert list(folder.job.results(with_bucket=True)) == [("a", keys[0], values[0]), ("b", keys[1], values[1])]
+    assert list(folder.job.results()) == [(keys[0], values[0]), (keys[1], values[1])]
 
 
 def random_stream(rng: random.Random) -> tuple[list[tuple[int, bytes]], bytes]:

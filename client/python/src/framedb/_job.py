@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, TypeVar, overload
+from typing import Any, Literal, TypeVar, overload
 
 from ._client import Client, path
 from ._errors import Error, invalid
@@ -191,26 +191,37 @@ class Job:
         error.counts, error.failures, error.traceback = counts, failures, trace
         return error
 
-    def results(self) -> Iterator[tuple[str, Any]]:
+    @overload
+    def results(self, *, with_bucket: Literal[False] = False) -> Iterator[tuple[str, Any]]: ...
+
+    @overload
+    def results(self, *, with_bucket: Literal[True]) -> Iterator[tuple[str, str, Any]]: ...
+
+    def results(self, *, with_bucket: bool = False) -> Iterator[tuple[Any, ...]]:
         """Yield the key of each input that has a result, and what the function has returned for it.
 
         Only results of the present inputs and of the job's present version count. They come in the order of the
         keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if the job has never run.
+
+        The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         """
         from ._job_forms import decode_result
 
-        for key, content_type, data in self._read_results():
-            yield key, decode_result(key, content_type, data)
+        for bucket, key, content_type, data in self._read_results():
+            result = decode_result(key, content_type, data)
+            yield (bucket, key, result) if with_bucket else (key, result)
 
     def table(self) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
         A dict gives one row, with a column for each field. Arrays become lists. A table gives all its rows. Any other
         result is in the column `value`. A result's own field `key` is named `result_key`.
+
+        For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
         """
         from ._job_table import join
 
-        return join(self._read_results())
+        return join(self._read_results(), self.bucket)
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -240,7 +251,7 @@ class Job:
         """Delete the job with all its results, and return their number. The inputs stay."""
         return int(self._request("DELETE", "")["results"])
 
-    def _read_results(self) -> Iterator[tuple[str, str, bytes]]:
+    def _read_results(self) -> Iterator[tuple[str, str, str, bytes]]:
         return read_results(self._client, f"{self._path}/results", self.folder)
 
     def _request(self, method: str, route: str, body: Any = None) -> Any:

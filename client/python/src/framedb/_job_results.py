@@ -17,8 +17,8 @@ SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of
 _PIECE = 256 << 10
 
 
-def read_results(client: Client, target: str, folder: str) -> Iterator[tuple[str, str, bytes]]:
-    """Yield the input's key, the content type and the bytes of each result."""
+def read_results(client: Client, target: str, folder: str) -> Iterator[tuple[str, str, str, bytes]]:
+    """Yield the bucket, the input's key, the content type and the bytes of each result."""
     after, backoff = "", Backoff(client.settings.retry_for)
 
     while True:
@@ -26,7 +26,7 @@ def read_results(client: Client, target: str, folder: str) -> Iterator[tuple[str
         with contextlib.closing(_items(client, f"{target}?{query}")) as items:
             try:
                 for item in items:
-                    yield item.key.split("/", 2)[2], item.content_type, _read(item)
+                    yield item.bucket, item.key.split("/", 2)[2], item.content_type, _read(item)
                     after, backoff = f"{item.bucket}/{item.key}", Backoff(client.settings.retry_for)
                 return
             except _InterruptedError as e:

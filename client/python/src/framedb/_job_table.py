@@ -13,54 +13,60 @@ _ROWS = 4096  # that are Python's objects at the same time
 _REMEDY = "read them with results(), or let the function return the same types for each object"
 
 
-def join(results: Iterable[tuple[str, str, bytes]]) -> Any:
-    """Return the table of results, each of which is its input's key, its content type and its bytes."""
+def join(results: Iterable[tuple[str, str, str, bytes]], job_bucket: str) -> Any:
+    """Return the table of results, each of which is its bucket, its input's key, its content type and its bytes.
+
+    If `job_bucket` names a set, and so not the results' own buckets, those get a column.
+    """
     pa = required("pyarrow")
-    empty = pa.table({"key": pa.array([], pa.string())})
-    pieces = list(_pieces(results))
+    pieces = list(_pieces(results, job_bucket)) or [pa.table({"key": pa.array([], pa.string())})]
 
     try:
-        return pa.concat_tables([empty, *pieces], promote_options="permissive")
+        return pa.concat_tables(pieces, promote_options="permissive")
     except pa.ArrowException as e:
         raise InvalidArgumentError(f"the results do not fit into one table: {e}", remedy=_REMEDY) from e
 
 
-def _pieces(results: Iterable[tuple[str, str, bytes]]) -> Iterator[Any]:
+def _pieces(results: Iterable[tuple[str, str, str, bytes]], job_bucket: str) -> Iterator[Any]:
     rows: list[dict[str, Any]] = []
-    for key, content_type, data in results:
+    for bucket, key, content_type, data in results:
+        origin = {"key": key} if bucket == job_bucket else {"bucket": bucket, "key": key}
         is_table = form_of(content_type) == PARQUET
         if rows and (is_table or len(rows) == _ROWS):
             yield _from_rows(rows)
             rows = []
 
         if is_table:
-            yield _with_key(key, arrow_table(data))
+            yield _with_origin(origin, arrow_table(data))
         else:
-            rows.append(_row(key, decode_result(key, content_type, data)))
+            rows.append(_row(origin, decode_result(key, content_type, data)))
 
     if rows:
         yield _from_rows(rows)
 
 
-def _column_name(field: str, fields: Any) -> str:
-    """Keep a result's own field `key` apart from the input's key."""
-    if field != "key":
+def _column_name(field: str, fields: Any, origin: dict[str, str]) -> str:
+    """Keep a result's own fields apart from the columns that name its input."""
+    if field not in origin:
         return field
     while field in fields:
         field = f"result_{field}"
     return field
 
 
-def _with_key(key: str, table: Any) -> Any:
-    names = [_column_name(name, table.column_names) for name in table.column_names]
-    keys = required("pyarrow").repeat(key, table.num_rows)
-    return table.rename_columns(names).replace_schema_metadata().add_column(0, "key", keys)
+def _with_origin(origin: dict[str, str], table: Any) -> Any:
+    names = [_column_name(name, table.column_names, origin) for name in table.column_names]
+    table = table.rename_columns(names).replace_schema_metadata()
+
+    for place, (name, text) in enumerate(origin.items()):
+        table = table.add_column(place, name, required("pyarrow").repeat(text, table.num_rows))
+    return table
 
 
-def _row(key: str, value: Any) -> dict[str, Any]:
+def _row(origin: dict[str, str], value: Any) -> dict[str, Any]:
     if not isinstance(value, dict):
         value = {} if value is None else {"value": value}
-    return {"key": key, **{_column_name(name, value): _cell(part) for name, part in value.items()}}
+    return {**origin, **{_column_name(name, value, origin): _cell(part) for name, part in value.items()}}
 
 
 def _cell(value: Any) -> Any:
