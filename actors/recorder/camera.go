@@ -47,7 +47,10 @@ func (c connection) Dir() string { return c.folder.path }
 // Clock notes the capture time of a frame. It never blocks.
 func (c connection) Clock(pts int64, at time.Time) {
 	c.recorder.copies.extend(c.source, at)
-	c.folder.clock.Store(at.UnixNano() - pts*100_000/9) // a tick is 1/90,000 s
+
+	now := time.Now()
+	zero := time.Unix(0, at.UnixNano()-pts*100_000/9) // a tick is 1/90,000 s
+	c.folder.clock.Store(&clockReading{zero: zero, wall: now.Round(0), taken: now})
 }
 
 // Hold keeps the segments from being closed.

@@ -96,7 +96,7 @@ func piecesOf(t *testing.T, r *Recorder) (pieces []piece, folders int) {
 		data, err := os.ReadFile(s.path)
 		check(t, err)
 
-		content, err := recording.ScanVideo(bytes.NewReader(data), s.zero, s.written)
+		content, err := recording.ScanVideo(bytes.NewReader(data), s.zero, s.ended)
 		if errors.Is(err, recording.ErrEmpty) {
 			continue
 		}

@@ -32,16 +32,27 @@ import (
 type folder struct {
 	path string
 	folderInfo
-	// clock is the latest time of PTS 0 in Unix nanoseconds, or 0. Only a camera sets it.
-	clock atomic.Int64
+	// clock is the latest reading, or nil. Only a camera sets it.
+	clock atomic.Pointer[clockReading]
 	// held keeps finished segments open; see video.SharedRecording.
 	held atomic.Bool
 	// discarded is the recording whose segments the user has given up, if any. Recorder.mu guards it.
 	discarded wire.RecordingOf
 
-	mu   sync.Mutex // serializes the closing of a camera's files; taken before Recorder.mu
-	zero time.Time  // guarded by mu; as on disk, and zero if unknown
+	mu    sync.Mutex    // serializes the closing of a camera's files; taken before Recorder.mu
+	zero  time.Time     // guarded by mu; as on disk, and zero if unknown
+	noted *clockReading // guarded by mu; the reading that zero is from, or nil
 }
+
+// clockReading relates a camera's PTS to the node's clock.
+type clockReading struct {
+	zero  time.Time // the time of PTS 0
+	wall  time.Time // what the node's clock showed at the reading
+	taken time.Time // the same instant, for the monotonic clock
+}
+
+// now returns what the node's clock would show if nobody had set it since the reading.
+func (c *clockReading) now() time.Time { return c.wall.Add(time.Since(c.taken)) }
 
 type folderInfo struct {
 	Source wire.SourceID     `json:"source_id"`
@@ -62,8 +73,9 @@ type segment struct {
 	bytes     int64
 	zero      time.Time
 	written   time.Time
-	taken     bool // by an uploader; guarded by Recorder.mu
-	afterLoss bool // guarded by Recorder.mu, and constant while it is taken
+	ended     time.Time // like written, but by the clock that zero was taken from
+	taken     bool      // by an uploader; guarded by Recorder.mu
+	afterLoss bool      // guarded by Recorder.mu, and constant while it is taken
 	sequence  int
 }
 
@@ -105,11 +117,14 @@ func (r *Recorder) begin(a folderInfo) (*folder, error) {
 
 // noteClockLocked keeps the clock for the segment that is open when the agent is killed.
 func (f *folder) noteClockLocked() {
-	path, former, now := filepath.Join(f.path, zeroFile), f.zero, f.clock.Load()
-	if now == 0 || now == former.UnixNano() {
+	path, former := filepath.Join(f.path, zeroFile), f.zero
+	f.noted = f.clock.Load()
+	if f.noted == nil || f.noted.zero.Equal(former) {
 		return
 	}
-	if f.zero = time.Unix(0, now); os.Rename(stamped(path, former), stamped(path, f.zero)) != nil {
+
+	f.zero = f.noted.zero
+	if os.Rename(stamped(path, former), stamped(path, f.zero)) != nil {
 		os.WriteFile(stamped(path, f.zero), nil, 0o600) // on a full disk, the segment is lost anyway
 	}
 }
@@ -153,10 +168,15 @@ func (r *Recorder) close(f *folder, name string) {
 		r.recordLoss(s, lostUnreadable, err.Error())
 		return
 	}
-	// A running camera's offset is of now. The clock may have been set since the last write.
-	if s.bytes = info.Size(); f.clock.Load() == 0 {
-		s.written = info.ModTime()
+
+	// The node's clock may have been set since the last write, or since a running camera's last frame.
+	s.bytes = info.Size()
+	if f.noted == nil {
+		s.written, s.ended = info.ModTime(), info.ModTime()
+	} else {
+		s.ended = f.noted.now()
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.afterLoss = r.losses[f.Source] || strings.Contains(plain, gapMark)

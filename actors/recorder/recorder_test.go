@@ -136,7 +136,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"expiry": testExpiry, "trimming": testTrimming, "with a full disk": testFullDisk, "without a clock": testWithoutClock,
 		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
 		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded, "with a doubtful clock": testDoubtfulClock,
-		"with a folder that was unreadable": testUnlistedSegment,
+		"with a folder that was unreadable": testUnlistedSegment, "with a clock that is set after the last frame": testClockSetAfterLastFrame,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -260,6 +260,25 @@ func testDoubtfulClock(fx *fixture) {
 
 	watch.SetPeers(nil)
 	fx.awaitStored(1)
+}
+
+func testClockSetAfterLastFrame(fx *fixture) {
+	var want []int
+	for _, ahead := range []time.Duration{-24 * time.Hour, 10 * time.Minute, 24 * time.Hour} {
+		r := New(fx.cfg)
+		camera := fx.writeSegments(r, wire.IngestRecord{Instance: "archive"}, 1)
+
+		// The node's clock was that far ahead at the last frame, and is right now.
+		reading := camera.(connection).folder.clock.Load()
+		reading.zero, reading.wall = reading.zero.Add(ahead), reading.wall.Add(ahead)
+		camera.End()
+		r.Flush(fx.Context())
+		want = append(want, int(ahead/time.Second))
+	}
+
+	if got := fx.storedIn("archive"); !slices.Equal(got, want) {
+		fx.Errorf("got segments at the seconds %v, want %v", got, want)
+	}
 }
 
 func testUnlistedSegment(fx *fixture) {

@@ -241,7 +241,7 @@ func (s *segment) scanPictures(file *os.File) (recording.Segment, error) {
 		}
 		return recording.Segment{}, errors.New("the connection ended before its video had a time")
 	}
-	return recording.ScanVideo(file, s.zero, s.written)
+	return recording.ScanVideo(file, s.zero, s.ended)
 }
 
 // lifeLeft returns for how long a segment is still to be kept. Shorter settings apply to it only if it
