@@ -137,6 +137,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
 		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded, "with a doubtful clock": testDoubtfulClock,
 		"with a folder that was unreadable": testUnlistedSegment, "with a clock that is set after the last frame": testClockSetAfterLastFrame,
+		"with a slow database": testSlowDatabase,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -260,6 +261,24 @@ func testDoubtfulClock(fx *fixture) {
 
 	watch.SetPeers(nil)
 	fx.awaitStored(1)
+}
+
+func testSlowDatabase(fx *fixture) {
+	r := New(fx.cfg)
+	fx.writeSegments(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 1).End()
+
+	// This node and its database are a day behind two other agents.
+	r.clocks = clocks.New(time.Time{})
+	right := r.clocks.Read(time.Now().Add(24 * time.Hour))
+	r.clocks.SetPeers([]clocks.Reading{right, right})
+	r.Flush(fx.Context())
+	fx.awaitStored(0)
+
+	page, err := fx.cfg.Store("").List(fx.Context(), objects.ListOptions{})
+	check(fx.T, err)
+	if o := page.Objects[0]; o.Expires.Sub(o.Modified).Round(time.Hour) != 25*time.Hour {
+		fx.Errorf("got %+v, want it to expire an hour after the others' time", o)
+	}
 }
 
 func testClockSetAfterLastFrame(fx *fixture) {

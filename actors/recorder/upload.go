@@ -18,6 +18,7 @@ import (
 
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -204,7 +205,7 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 		content.Node, content.Connection, content.Sequence = r.cfg.Node, filepath.Base(s.folder.path), s.sequence
 	}
 	// With a deadline, the store would wait that long for a database that is down.
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(clocks.WithPresent(ctx, r.present()))
 	defer cancel()
 	defer time.AfterFunc(uploadTimeout, cancel).Stop()
 	if err := recording.Put(ctx, r.cfg.Store(to.target.ID), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
@@ -218,6 +219,13 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 		r.recordLoss(s, lostClockJump, recording.ErrClockJump.Error())
 	}
 	return nil
+}
+
+// present returns the time on which most agents agree, or zero.
+func (r *Recorder) present() time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.clocks.Present()
 }
 
 // scan describes a segment, and returns what is to be stored of its file.

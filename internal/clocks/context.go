@@ -27,8 +27,9 @@ type Room struct {
 }
 
 type (
-	limitKey struct{}
-	watchKey struct{}
+	limitKey   struct{}
+	watchKey   struct{}
+	presentKey struct{}
 )
 
 // WithLimit restricts the sweeps that run in the returned context.
@@ -40,6 +41,18 @@ func WithLimit(ctx context.Context, l Limit) context.Context {
 func LimitOf(ctx context.Context) (l Limit, found bool) {
 	l, found = ctx.Value(limitKey{}).(Limit)
 	return l, found
+}
+
+// WithPresent makes the puts in the returned context count their TTL from the given time, if the
+// database's clock is behind it by more than Tolerance.
+func WithPresent(ctx context.Context, present time.Time) context.Context {
+	return context.WithValue(ctx, presentKey{}, present)
+}
+
+// PresentOf returns the value of WithPresent, or zero.
+func PresentOf(ctx context.Context) time.Time {
+	present, _ := ctx.Value(presentKey{}).(time.Time)
+	return present
 }
 
 // WithWatch hands w to the recorder that runs in the returned context.

@@ -106,6 +106,24 @@ func (w *Watch) TrustsOwn() bool {
 	return w.trustsLocked(&w.own)
 }
 
+// Present returns the time on which most agents agree, even if this node's clock differs. It is
+// zero if there is none, and for a nil Watch.
+func (w *Watch) Present() time.Time {
+	if w == nil {
+		return time.Time{}
+	}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+
+	w.own.read(w.now())
+	agreed := clock{origin: w.own.origin.Add(-w.offsetLocked(&w.own))}
+	if w.offsetLocked(&agreed) != 0 {
+		return time.Time{}
+	}
+	return agreed.origin.Add(w.own.readAt)
+}
+
 // TrustsDatabase records the time that a database has just given, and reports whether data may be deleted by it.
 func (w *Watch) TrustsDatabase(name string, theirs time.Time) bool {
 	w.mu.Lock()

@@ -30,6 +30,34 @@ func (w *world) setPeers(ahead ...time.Duration) {
 	w.SetPeers(readings)
 }
 
+func TestPresentIsWhatMostAgentsSay(t *testing.T) {
+	type peers = []time.Duration
+	for name, c := range map[string]struct {
+		own      time.Duration
+		peers    peers
+		isAgreed bool
+	}{
+		"alone":                {0, nil, true},
+		"one fast peer of two": {0, peers{twoDays, 0}, true},
+		"a slow node":          {-twoDays, peers{0, 0}, true},
+		"a fast node":          {twoDays, peers{0, 0}, true},
+		"one against one":      {0, peers{twoDays}, false},
+		"three opinions":       {0, peers{twoDays, -twoDays}, false},
+	} {
+		w := newWorld(time.Time{}, c.own)
+		w.setPeers(c.peers...)
+		w.uptime += time.Hour
+
+		var want time.Time
+		if c.isAgreed {
+			want = w.time(0)
+		}
+		if got := w.Present(); !got.Equal(want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
+
 func TestClockCountsOnlyIfMostAgentsAgree(t *testing.T) {
 	type peers = []time.Duration
 	for name, c := range map[string]struct {

@@ -42,3 +42,28 @@ func TestSweepDeletesByAgeOnlyUpToATrustedTime(t *testing.T) {
 	expect(fast, nil, objects.Swept{})
 	expect(fast, func(time.Time) bool { return true }, objects.Swept{Expired: 2, Uploads: 1})
 }
+
+func TestPutOutlivesTheCorrectionOfASlowClock(t *testing.T) {
+	t.Parallel()
+	dsn := mysqltest.Start(t).Database()
+	now := time.Now().Truncate(time.Second)
+	past := now.Add(-48 * time.Hour)
+	slow := objects.New(open(t, fmt.Sprint(dsn, "&timestamp=", past.Unix()), sqlstore.Config{}))
+
+	for name, c := range map[string]struct{ present, countsFrom time.Time }{
+		"right":   {now, now},
+		"unknown": {time.Time{}, past},
+		"close":   {past.Add(clocks.Tolerance / 2), past},
+		"earlier": {past.Add(-time.Hour), past},
+	} {
+		// The second put replaces the first, which takes another way.
+		for _, text := range []string{"new", "replaced"} {
+			ctx := clocks.WithPresent(t.Context(), c.present)
+			info, err := slow.Put(ctx, objects.Key(name), strings.NewReader(text), objects.PutOptions{TTL: time.Hour})
+
+			if want := c.countsFrom.Add(time.Hour); err != nil || info.Expires.Sub(want).Abs() > clocks.Tolerance/4 {
+				t.Errorf("%s, %s: got the expiry %v and %v, want %v", name, text, info.Expires, err, want)
+			}
+		}
+	}
+}

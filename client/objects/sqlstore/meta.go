@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/clocks"
 )
 
 // version identifies the bytes of one Put. The zero value means that there is no object.
@@ -34,8 +35,9 @@ type meta struct {
 	damaged bool
 	// flaw is the error of a read that found this version's bytes damaged; see bucket_damage.go.
 	flaw string
-	// swap belongs to the put of this version, and is not stored.
-	swap swap
+	// swap and present belong to the put of this version, and are not stored.
+	swap    swap
+	present time.Time
 }
 
 func (m *meta) exists() bool { return m.version != version{} }
@@ -45,9 +47,15 @@ func (m *meta) expired(now int64) bool { return m.expires > 0 && m.expires <= no
 // stamp sets the times of an object that is created now.
 func (m *meta) stamp(now int64, ttl time.Duration) {
 	m.modified, m.created, m.expires = now, now, m.swap.expires
-	if ttl > 0 {
-		m.expires = now + int64((ttl+time.Millisecond-1)/time.Millisecond)
+	if ttl <= 0 {
+		return
 	}
+
+	// Otherwise the object would expire early, once the database's clock is corrected.
+	if m.present.Sub(time.UnixMilli(now)) > clocks.Tolerance {
+		now = m.present.UnixMilli()
+	}
+	m.expires = now + int64((ttl+time.Millisecond-1)/time.Millisecond)
 }
 
 func (m *meta) info(key objects.Key) objects.Info {

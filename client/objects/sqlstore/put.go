@@ -15,12 +15,13 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/clocks"
 )
 
 // Put stores an object as one row if it fits. A larger object is written in batches of
 // parts, which a final commit makes visible. In a bucket it is written as a body.
 func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion()}
+	u := &upload{b: b, key: key, src: src, opts: opts, version: newVersion(), present: clocks.PresentOf(ctx)}
 	defer func() { b.bufs.Put(u.pooled) }()
 	if b.bucket != nil {
 		return u.putInBucket(ctx)
@@ -51,6 +52,7 @@ type upload struct {
 	opts    objects.PutOptions
 	version version
 	swap    swap
+	present time.Time // see clocks.WithPresent
 
 	pooled *buffers.Buffer // holds buf
 	buf    []byte          // bytes that were read and not stored yet, at most a batch
@@ -160,7 +162,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 func (u *upload) meta() meta {
 	return meta{
 		version: u.version, size: u.src.Size(), sum: u.src.Sum(),
-		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap,
+		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap, present: u.present,
 	}
 }
 
