@@ -117,9 +117,14 @@ func (r *Recorder) begin(a folderInfo) (*folder, error) {
 
 // noteClockLocked keeps the clock for the segment that is open when the agent is killed.
 func (f *folder) noteClockLocked() {
+	reading := f.clock.Load()
+	if reading == nil {
+		return // and nothing is written, because a segmentWriter reads without the lock
+	}
+
+	f.noted = reading
 	path, former := filepath.Join(f.path, zeroFile), f.zero
-	f.noted = f.clock.Load()
-	if f.noted == nil || f.noted.zero.Equal(former) {
+	if f.noted.zero.Equal(former) {
 		return
 	}
 

@@ -137,7 +137,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"into a set": testSet, "trimming a bucket": testBucketTrimming, "with a bucket at its size": testBucketAtItsSize,
 		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded, "with a doubtful clock": testDoubtfulClock,
 		"with a folder that was unreadable": testUnlistedSegment, "with a clock that is set after the last frame": testClockSetAfterLastFrame,
-		"with a slow database": testSlowDatabase,
+		"with a slow database": testSlowDatabase, "with frames that end while they are measured": testMeasuredWriter,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -297,6 +297,28 @@ func testClockSetAfterLastFrame(fx *fixture) {
 
 	if got := fx.storedIn("archive"); !slices.Equal(got, want) {
 		fx.Errorf("got segments at the seconds %v, want %v", got, want)
+	}
+}
+
+// A writer closes its segments without the folder's lock. This test needs the race detector.
+func testMeasuredWriter(fx *fixture) {
+	r := New(fx.cfg)
+	f, err := r.begin(folderInfo{Source: "gate", Record: wire.IngestRecord{Instance: "archive"}})
+	check(fx.T, err)
+	w := &segmentWriter{recorder: r, folder: f, kind: wire.RecordedFrames}
+
+	const segments = 20
+	for range segments {
+		check(fx.T, w.admit(fx.zero, 0, false))
+
+		var both sync.WaitGroup
+		both.Go(func() { r.collect(f) })
+		both.Go(w.close)
+		both.Wait()
+	}
+
+	if len(r.waiting) != segments {
+		fx.Errorf("got %d closed segments, want %d", len(r.waiting), segments)
 	}
 }
 
