@@ -136,6 +136,7 @@ func TestCameraUpdateKeepsSecretsOnTheirHost(t *testing.T) {
 	a := newAPI(t).populate()
 	changeGate(a, "POST", gateCamera).want(t, 201)
 	changeGate(a, "PATCH", `{"url":"rtsp://127.0.0.2:9/main"}`).refused(t, wire.CodeMissingField, "login")
+	changeGate(a, "PATCH", `{"url":"http://127.0.0.1:9/main"}`).refused(t, wire.CodeMissingField, "login")
 	changeGate(a, "PATCH", `{"url":"rtsp://127.0.0.2:9/...","login":""}`).refused(t, wire.CodeInvalidArgument, "url")
 
 	for _, step := range [][2]string{

@@ -290,6 +290,9 @@ func testClockSetAfterLastFrame(fx *fixture) {
 		// The node's clock was that far ahead at the last frame, and is right now.
 		reading := camera.(connection).folder.clock.Load()
 		reading.zero, reading.wall = reading.zero.Add(ahead), reading.wall.Add(ahead)
+
+		// The time that has passed since a reading counts too.
+		reading.wall, reading.taken = reading.wall.Add(-time.Hour), reading.taken.Add(-time.Hour)
 		camera.End()
 		r.Flush(fx.Context())
 		want = append(want, int(ahead/time.Second))
