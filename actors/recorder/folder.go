@@ -117,9 +117,10 @@ func (r *Recorder) begin(a folderInfo) (*folder, error) {
 
 // noteClockLocked keeps the clock for the segment that is open when the agent is killed.
 func (f *folder) noteClockLocked() {
+	// A folder of frames or results has no reading. It must stay unchanged, because its writer takes no lock.
 	reading := f.clock.Load()
 	if reading == nil {
-		return // and nothing is written, because a segmentWriter reads without the lock
+		return
 	}
 
 	f.noted = reading

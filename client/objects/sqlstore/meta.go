@@ -51,7 +51,7 @@ func (m *meta) stamp(now int64, ttl time.Duration) {
 		return
 	}
 
-	// Otherwise the object would expire early, once the database's clock is corrected.
+	// A TTL that counts from a slow clock would end early once that clock is corrected.
 	if m.present.Sub(time.UnixMilli(now)) > clocks.Tolerance {
 		now = m.present.UnixMilli()
 	}
