@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// drain writes up to maxDrains batches from the spool.
+// drain writes up to maxDrains batches from the spool, or one if a recorder sets the pace.
 func (p *partition) drain(ctx context.Context) error {
 	log, err := p.openSpool()
 	if err != nil {
@@ -21,11 +21,22 @@ func (p *partition) drain(ctx context.Context) error {
 		p.setTrouble(err)
 		return err
 	}
+
 	settings := p.settings()
+	batches, limit := maxDrains, settings.batchFrames()
+	if to, paces := target.Destination.(recorderPacer); paces && to.IsRecorded(p.key.source) {
+		batches, limit = 1, max(1, int(min(log.Depth().Records, uint64(limit))))
+		// This comes before the grant, which other partitions may need meanwhile.
+		if err := to.AwaitRecorder(ctx, p.key.source, limit); err != nil {
+			p.setTrouble(err)
+			return err
+		}
+	}
+
 	memory := p.service.memory
 	size := max(minDrain, p.largestRecord, min(settings.batchBytes(), log.Depth().Bytes, memory.reserve()/2))
 	total := size
-	if 2*size <= memory.reserve() {
+	if batches > 1 && 2*size <= memory.reserve() {
 		total = 2 * size
 	}
 	grant, err := memory.wait(ctx, forDrain, total)
@@ -35,8 +46,8 @@ func (p *partition) drain(ctx context.Context) error {
 	defer grant.Release()
 	buf := grant.Buffer(int(total))
 	log.Rewind()
-	d := drainer{partition: p, log: log, storage: target.Storage, to: target.Destination, limit: settings.batchFrames(), buf: buf[:size], spare: buf[size:]}
-	err = d.run(ctx)
+	d := drainer{partition: p, log: log, storage: target.Storage, limit: limit, buf: buf[:size], spare: buf[size:]}
+	err = d.run(ctx, batches)
 	if log.Empty() {
 		p.largestRecord = 0
 	}
@@ -53,8 +64,10 @@ func (p *partition) setTrouble(err error) {
 // recorderPacer is a Destination whose sources may be recorded. A spool drains faster than a
 // recorder writes, whose group would drop the difference.
 type recorderPacer interface {
-	// AwaitRecorder returns when n more frames of a source should be written.
-	AwaitRecorder(ctx context.Context, source wire.SourceID, n int)
+	// IsRecorded reports whether a recorder gets the frames of a source.
+	IsRecorded(source wire.SourceID) bool
+	// AwaitRecorder returns nil when n more frames of a source should be written.
+	AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error
 }
 
 // drainer moves batches from a spool to their destination.
@@ -62,15 +75,14 @@ type drainer struct {
 	partition *partition
 	log       *spool.Log
 	storage   bool
-	to        Destination
 	limit     int
 	buf       []byte // of the current batch
 	spare     []byte // for reading ahead; empty if the records are too large for that
 }
 
-func (d *drainer) run(ctx context.Context) error {
+func (d *drainer) run(ctx context.Context, batches int) error {
 	read := func() drainBatch { return d.read(d.buf) }
-	for range maxDrains {
+	for range batches {
 		now := read()
 		if now.err != nil {
 			return now.err
@@ -94,9 +106,6 @@ func (d *drainer) run(ctx context.Context) error {
 		}
 		d.partition.service.metrics.expired.Add(float64(now.expired))
 		d.ack(now.batch)
-		if to, paces := d.to.(recorderPacer); paces {
-			to.AwaitRecorder(ctx, d.partition.key.source, d.limit)
-		}
 		if ctx.Err() != nil || d.partition.pausedNow() || d.partition.service.memory.drainsShouldYield() {
 			break
 		}

@@ -3,6 +3,7 @@ package recorder
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -76,7 +77,8 @@ func (r *Recorder) keepConsuming(ctx context.Context, g Groups, a folderInfo) {
 			pauses.Reset()
 			r.withdraw(key)
 		})
-		if ctx.Err() == nil && !errors.Is(err, wire.ErrUnavailable) { // a cluster that is down has its own finding
+		isClusterDown := errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrOutcomeUnknown) // that has its own finding
+		if ctx.Err() == nil && !isClusterDown {
 			r.report(key, 0, wire.Finding{Grade: wire.GradeWrong, Source: a.Source,
 				What:   fmt.Sprintf("source %s is not recorded on node %s: %v", a.Source, r.cfg.Node, err),
 				Remedy: "Remove the cause. The agent retries by itself."})
@@ -107,7 +109,9 @@ func (r *Recorder) removeGroup(ctx context.Context, g Groups, source wire.Source
 // consume writes frames to segments, and acknowledges them once they are on disk. It calls
 // working after each round, and returns at the first error.
 func (r *Recorder) consume(ctx context.Context, g Groups, a folderInfo, working func()) error {
-	c, _, err := g.Open(ctx, recording.Consume(a.Source))
+	request := recording.Consume(a.Source)
+	request.Consumer = consumerID(r.cfg.Node, a)
+	c, _, err := g.Open(ctx, request)
 	if err != nil {
 		return err
 	}
@@ -138,6 +142,13 @@ func (r *Recorder) consume(ctx context.Context, g Groups, a folderInfo, working 
 		working()
 	}
 	return nil
+}
+
+// consumerID is the same for each connection of a node's recording, also after a restart. The next
+// one then replaces a connection that could not leave its group, which would keep the source until it
+// expires. Other settings have another ID, because their consumer may still be finishing its frames.
+func consumerID(node wire.NodeName, a folderInfo) string {
+	return fmt.Sprintf("%.16x", sha256.Sum256(fmt.Appendln(nil, node, a.Source, a.Record)))
 }
 
 // ackOrReturn acknowledges frames, or returns them as not at fault if writing them has failed.

@@ -2,6 +2,7 @@ package intake
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -19,9 +20,10 @@ const (
 	// More would only fill the cluster.
 	recorderLead = 64
 	// A drain waits for a recorder that acknowledges nothing for shortPatience, and for
-	// longPatience if the next batch would drop frames. That covers its reconnection.
+	// longPatience if the next batch would drop frames. That covers a takeover: the recorder's
+	// reconnection takes up to 5 s, and its predecessor keeps the source for up to 15 s.
 	shortPatience = time.Second
-	longPatience  = 10 * time.Second
+	longPatience  = 30 * time.Second
 	pacePoll      = 10 * time.Millisecond
 )
 
@@ -33,43 +35,63 @@ type recorderPace struct {
 	progress map[wire.SourceID]progress // guarded by mu; of the sources whose recorder is behind
 }
 
-// progress is the number of frames that a recorder has acknowledged, and since when.
+// progress is what a drain has last seen of a recorder.
 type progress struct {
 	acknowledged int64
-	since        time.Time
+	seen         time.Time
+	// stalled is how long the recorder has acknowledged nothing although its cluster answered.
+	stalled time.Duration
+}
+
+// IsRecorded reports whether a recorder gets the frames of a source through its group.
+func (d *clusterDestination) IsRecorded(source wire.SourceID) bool {
+	row, found := d.pace.view().Ingestion(source)
+	return found && recording.ByGroup(&row.IngestionSpec)
 }
 
 // AwaitRecorder returns when the recorder of a source has room for n more frames, or has
 // stalled. A stall delays the source's other consumers once, and the frames that its group
-// then drops are reported by the recorder.
-func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.SourceID, n int) {
-	if row, found := d.pace.view().Ingestion(source); !found || !recording.ByGroup(&row.IngestionSpec) {
-		return
-	}
+// then drops are reported by the recorder. It fails if the cluster does not answer.
+func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error {
 	for more := true; more; more = retry.Sleep(ctx, pacePoll) {
 		g, err := clusterpool.Groups(d.cluster).GroupState(ctx, recording.Group(source))
+		if errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrOutcomeUnknown) {
+			return err
+		}
+
+		// A cluster that only refuses this call must still get its frames.
 		i := slices.IndexFunc(g.Sources, func(s groupstore.GroupSource) bool { return s.Source == source })
-		if err != nil || i < 0 || !d.pace.shouldWait(&g.Sources[i], int64(g.KeepLast-n), time.Now()) {
-			return // the next write reports an error of the cluster
+		if i < 0 || !d.pace.shouldWait(&g.Sources[i], int64(g.KeepLast-n), time.Now()) {
+			break
 		}
 	}
+
+	return ctx.Err()
 }
 
-// shouldWait decides by the recorder's state. Above room waiting frames, the next batch drops some.
+// shouldWait decides by the recorder's state. If it has more than room frames, the next batch drops some.
 func (p *recorderPace) shouldWait(s *groupstore.GroupSource, room int64, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.Waiting <= max(0, min(room, recorderLead)) {
+
+	isFull := s.Waiting+s.Pending > max(0, room) // a recorder that fails returns its pending frames
+	if !isFull && s.Waiting <= recorderLead {
 		delete(p.progress, s.Source)
 		return false
 	}
+
 	latest, known := p.progress[s.Source]
 	if !known || latest.acknowledged != s.Acknowledged {
-		latest = progress{s.Acknowledged, now}
-		p.progress[s.Source] = latest
+		latest = progress{acknowledged: s.Acknowledged, seen: now}
 	}
-	stalled := now.Sub(latest.since)
-	return stalled < shortPatience || s.Waiting > room && stalled < longPatience
+	latest.stalled += min(now.Sub(latest.seen), shortPatience) // a longer gap may be an outage of the cluster
+	latest.seen = now
+	p.progress[s.Source] = latest
+
+	if isFull {
+		return latest.stalled < longPatience
+	}
+	return latest.stalled < shortPatience
 }
 
 func (ds *destinations) newPace() *recorderPace {

@@ -193,6 +193,9 @@ func TestFramesAreRecordedOrReportedUnderFaults(t *testing.T) {
 	}
 	signalRedis(syscall.SIGSTOP)
 	l.send(6000, durable)
+	polltest.Until(t, "the recorder has given up its connection, and could not leave its group", polltest.Holds(func() bool {
+		return l.agent.Log.Since("cannot update the group on disconnect")
+	}))
 	signalRedis(syscall.SIGCONT)
 	if missing := l.check(lost); missing > 0 {
 		t.Errorf("%d frames of the spool are missing", missing)
