@@ -20,10 +20,10 @@ const (
 	// More would only fill the cluster.
 	recorderLead = 64
 	// A drain waits for a recorder that acknowledges nothing for shortPatience, and for
-	// longPatience if the next batch would drop frames. That covers a takeover: the recorder's
-	// reconnection takes up to 5 s, and its predecessor keeps the source for up to 15 s.
+	// longPatience if the next batch would drop frames. That covers the death of the recorder's
+	// agent: a new owner takes over its cluster after nearly a minute.
 	shortPatience = time.Second
-	longPatience  = 30 * time.Second
+	longPatience  = 90 * time.Second
 	pacePoll      = 10 * time.Millisecond
 )
 

@@ -58,8 +58,8 @@ func TestDrainDoesNotBlameTheRecorderForAnOutage(t *testing.T) {
 	drain.wait(full, time.Second)
 	drain.now = drain.now.Add(time.Hour)
 
-	// A recorder needs up to 5 s to reconnect, and its predecessor 15 s to expire.
-	if got := drain.wait(full, time.Hour); got <= 20*time.Second {
+	// The outage may have ended the cluster's owner, whose successor needs nearly a minute.
+	if got := drain.wait(full, time.Hour); got <= time.Minute {
 		t.Errorf("after the outage, the drain waits for only %v", got)
 	}
 }
