@@ -103,6 +103,7 @@ func (m *membership) round() {
 	switch {
 	case m.s.isLeader():
 		m.failures = 0
+		m.setRefused(nil)
 		m.adjustVoters()
 	case m.settled():
 		m.failures = 0

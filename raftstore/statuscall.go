@@ -129,8 +129,11 @@ func (m *membership) findLeader() (Peer, bool) {
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 		peers = peers[:1+min(len(rest), maxSampled)]
 	}
+
+	// Agents that were declared lost may have a leader too. It would tell this node to give up its data.
+	former := m.currentRecord().Former
 	for _, reported := range m.callAll(m.ctx, peers) {
-		if reported.Leader != "" && reported.Leader != m.s.cfg.Node {
+		if reported.Leader != "" && reported.Leader != m.s.cfg.Node && !slices.Contains(former, reported.Cluster) {
 			return Peer{Name: reported.Leader, Addr: reported.LeaderAddr}, true
 		}
 	}

@@ -71,6 +71,43 @@ func TestSupersededVotersRejectChanges(t *testing.T) {
 	})
 }
 
+// The lost agents have a leader before the recovered ones do. Its refusal would advise
+// a survivor to give up its data.
+func TestSupersededLeaderIsNotAskedForAdmission(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	f.waitForVoters(names(3)...)
+	for _, name := range names(3) {
+		f.kill(name)
+	}
+
+	// n4 does not start, so n1 stays without a leader.
+	list := []wire.RaftServer{{Name: "n1", Address: "127.0.0.1:1", Voter: true}, {Name: "n4", Address: "127.0.0.1:2", Voter: true}}
+	if _, err := Recover(RecoverConfig{Dir: f.config("n1").Dir, Servers: list, Lost: true}); err != nil {
+		t.Fatal(err)
+	}
+
+	f.startAll("n2", "n3")
+	f.leader()
+	survivor := f.start("n1")
+
+	// A round looks for a leader first, and then for rivals.
+	f.waitFor("n1 names both lost agents", func() bool { return len(survivor.Rivals()) == 2 })
+	if err := survivor.Problem(); err != nil {
+		t.Errorf("got %v, want no problem", err)
+	}
+}
+
+// An agent may win an election right after the leader of another deployment has refused it.
+func TestRefusalEndsWhenTheAgentLeads(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 1)
+	leader := f.store("n1")
+
+	leader.membership.setRefused(wire.ErrConflict)
+	f.waitFor("the leader has no problem", func() bool { return leader.Problem() == nil })
+}
+
 // openDuplicate opens one more agent under a name that another one has.
 func (f *fleet) openDuplicate(name wire.NodeName, seen func() []Peer) *Store {
 	f.t.Helper()
