@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,41 @@ func TestKilledMasterIsReplacedImmediately(t *testing.T) {
 			return fmt.Errorf("behind the tag's socket: role %v (%v)", role, err)
 		}
 		return nil
+	})
+}
+
+// The master and all Sentinels die while no agent runs. To the new Sentinels, the replica
+// seems to have lost its link long before the master died.
+func TestKilledMasterIsReplacedLongAfterItsSentinelsDied(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, newMachine(t)).start()
+	fx.create("alpha", spec(2))
+	before := fx.ready("alpha").Status.Master
+	fx.replicated("alpha")
+	replica := fx.redisOf(fx.member(wire.ClusterName("alpha").Member(1)))
+
+	fx.stop()
+	for _, at := range fx.sentinels("alpha") {
+		fx.kill(fx.sentinel(at))
+	}
+	fx.kill(fx.redisOf(fx.member(before)))
+
+	downAfter := int64(300)
+	fx.store.must(t, state.UpdateCluster{Name: "alpha", UpdateCluster: wire.UpdateCluster{DownAfter: &downAfter}})
+	eventually(t, func() error {
+		text := replica.InfoMap(t.Context(), "replication").Item("Replication", "master_link_down_since_seconds")
+		if seconds, _ := strconv.ParseInt(text, 10, 64); seconds*1000 <= 25*downAfter {
+			return fmt.Errorf("the link has been down for %q seconds, want far more than ten times down-after", text)
+		}
+		return nil
+	})
+
+	fx.start()
+	eventually(t, func() error {
+		if status := fx.store.cluster("alpha").Status; status.Master == before || status.Master == "" {
+			return fmt.Errorf("the master is %q: %s", status.Master, status.Reason)
+		}
+		return replica.Get(t.Context(), "replicated").Err()
 	})
 }
 

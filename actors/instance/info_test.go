@@ -3,6 +3,7 @@ package instance
 import (
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -30,6 +31,11 @@ func TestParseInfo(t *testing.T) {
 	}
 	if loading := parseInfo("role:slave\r\nloading:1\r\n", nil); !loading.Syncing {
 		t.Error("a replica that loads counts as in sync")
+	}
+	for seconds, want := range map[string]time.Duration{"-1": 0, "90": 90 * time.Second} {
+		if got := parseInfo("master_link_down_since_seconds:"+seconds+"\r\n", nil).linkDownFor; got != want {
+			t.Errorf("a link that is down since %s seconds: got %v, want %v", seconds, got, want)
+		}
 	}
 	for text, want := range map[string]string{
 		"aof_enabled:1\r\naof_last_write_status:ok\r\nrdb_last_bgsave_status:ok\r\n":  "",

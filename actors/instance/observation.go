@@ -46,6 +46,9 @@ type Info struct {
 	Follows wire.Endpoint
 	// LinkUp is true while the replica is connected to that master.
 	LinkUp bool
+	// linkDownFor is how long ago the replica lost that connection. It is 0 while the link is up, and if
+	// there never was one.
+	linkDownFor time.Duration
 	// Syncing is true during a full sync and while data is loading.
 	Syncing bool
 	// Online is the number of replicas that a master lists as online. It lags slightly behind

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -50,10 +51,41 @@ func (p *planner) sentinelOptions(r *sentinel.Report) map[string]string {
 	}
 	spec := &p.Cluster.ClusterSpec
 	set("quorum", int64(r.Quorum), int64(spec.Quorum))
-	set("down-after-milliseconds", r.DownAfter, spec.DownAfter)
+	set("down-after-milliseconds", r.DownAfter, p.downAfter(r))
 	set("failover-timeout", r.FailoverTimeout, spec.FailoverTimeout)
 	set("parallel-syncs", int64(r.ParallelSyncs), int64(spec.ParallelSyncs))
 	return options
+}
+
+// downAfter returns the down-after period for a Sentinel, in milliseconds. It is the cluster's setting,
+// unless that would prevent the forced failover from a dead master.
+//
+// Sentinel never promotes a replica that lost its link more than ten periods before Sentinel saw the
+// master fail. A Sentinel that has started long after the master's death would thus refuse all replicas.
+func (p *planner) downAfter(r *sentinel.Report) int64 {
+	const toleratedPeriods = 5 // half of Sentinel's limit, because the outage goes on
+	setting := p.Cluster.DownAfter
+
+	// A master's backup may be much newer than such a replica, and the failover would wipe it.
+	master := p.Seen.memberAt(p.master)
+	if master == nil || master.Redis.Running || p.Cluster.Backup || !slices.Contains(p.forDeadMaster(), r.Sentinel) {
+		return setting
+	}
+
+	var outage int64
+	for i := range p.Seen.Members {
+		if m := &p.Seen.Members[i]; m.wasInSync(p.master) {
+			outage = max(outage, m.Info.linkDownFor.Milliseconds())
+		}
+	}
+
+	switch {
+	case outage <= toleratedPeriods*setting:
+		return setting
+	case outage <= toleratedPeriods*r.DownAfter:
+		return r.DownAfter
+	}
+	return outage
 }
 
 // resetSentinel makes one Sentinel forget removed members. After a reset it briefly knows
