@@ -12,12 +12,16 @@ import (
 	"net/http/httptest"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
@@ -177,34 +181,85 @@ func agentWithoutGroupsIsSkipped(t *testing.T, cam *camera) {
 	})
 }
 
-// The viewer reads nothing while many frames are written. The agent's socket could hold them all.
+// The viewer falls behind by many frames, and the agent's socket could hold them all. While they are
+// written, it reads only often enough to stay connected, which on most machines is never.
 func slowViewerGetsNewFrames(t *testing.T, cam *camera) {
-	status, err := cam.db.Client().Status(t.Context())
-	must(t, err)
-	const size, written = 32 << 10, 16
-	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
-		return raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, size/8) })
-	}}
-	viewer := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	const size, backlog, last = 32 << 10, 16, 255
+
 	data := make([]byte, size)
 	must(t, cam.put(0, data, frames.PutOptions{}))
-	res, err := viewer.Get("http://" + status.Members[0].Address + wire.ConsumePath + "?last=1&source=" + cam.name)
-	must(t, err)
-	defer res.Body.Close()
-	for n := 1; n <= written; n++ {
-		data[0] = byte(n)
+	parts := cam.view(size / 8)
+
+	var read atomic.Int64
+	var late []byte // the frames that it has read after the writer has finished
+	writing, finish := context.WithCancel(t.Context())
+	defer finish()
+
+	var viewer errgroup.Group
+	viewer.Go(func() error {
+		for {
+			retry.Sleep(writing, viewerPace)
+			isLate := writing.Err() != nil
+			number, err := readNumber(parts)
+			if err != nil {
+				return err
+			}
+
+			read.Add(1)
+			if isLate {
+				late = append(late, number)
+			}
+			if number == last {
+				return nil
+			}
+		}
+	})
+
+	n := 1
+	for ; n < backlog+int(read.Load()); n++ {
+		data[0] = byte(n % last)
 		must(t, cam.put(n, data, frames.PutOptions{}))
 		cam.await(cam.db.Client(), "the viewer is connected", func(g wire.Group) bool { return g.Name.Anonymous() }) // gives the agent time to send
 	}
-	var seen []byte
-	for parts := multipart.NewReader(res.Body, "framedb"); len(seen) == 0 || seen[len(seen)-1] != written; {
-		part, err := parts.NextRawPart()
-		must(t, err)
-		_, err = io.ReadFull(part, data[:1])
-		must(t, err)
-		seen = append(seen, data[0])
+	data[0] = last
+	must(t, cam.put(n, data, frames.PutOptions{}))
+	finish()
+
+	must(t, viewer.Wait())
+	if len(late) > 3 {
+		t.Errorf("got the frames %v after the last one was written, want at most 3", late)
 	}
-	if len(seen) > 3 {
-		t.Errorf("the viewer had to read the frames %v", seen)
+}
+
+// viewerPace is well within the 10 s after which an agent disconnects a viewer that does not read.
+const viewerPace = 3 * time.Second
+
+// view watches the camera over plain HTTP, from its newest frame on, with a receive buffer of that size.
+func (c *camera) view(buffer int) *multipart.Reader {
+	status, err := c.db.Client().Status(c.t.Context())
+	must(c.t, err)
+
+	dialer := net.Dialer{Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, buffer) })
+	}}
+	viewer := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	res, err := viewer.Get("http://" + status.Members[0].Address + wire.ConsumePath + "?last=1&source=" + c.name)
+	must(c.t, err)
+	c.t.Cleanup(func() { res.Body.Close() })
+
+	return multipart.NewReader(res.Body, "framedb")
+}
+
+// readNumber reads a whole frame, and returns its first byte.
+func readNumber(parts *multipart.Reader) (byte, error) {
+	part, err := parts.NextRawPart()
+	if err != nil {
+		return 0, err
 	}
+
+	data, err := io.ReadAll(part)
+	if err != nil {
+		return 0, err
+	}
+	return data[0], nil
 }
