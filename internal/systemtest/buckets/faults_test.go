@@ -117,7 +117,9 @@ func testDownloadOutlastsARestart(t *testing.T, home, other *agenttest.Agent) {
 	const size = 24 << 20 // more than the sockets on its way hold
 	agenttest.Must(t, putCorpus(home, "long", size))
 
-	res, err := other.HTTP().Get("http://" + other.Addr() + corpusObjects + "long")
+	// An agent waits only 15 s for a bucket's node. A unix socket holds less than the first piece, so
+	// this agent waits for the test instead, and finds its connection broken after the restart.
+	res, err := other.SocketHTTP().Get("http://" + other.Addr() + corpusObjects + "long")
 	agenttest.Must(t, err)
 	defer res.Body.Close()
 
