@@ -36,7 +36,7 @@ func runOfKilledWriter(fx *runtest.Fixture) {
 	fx.AwaitWaiting("g", wire.RunWindow)
 	fx.Must(writer.Process.Kill())
 	writer.Wait()
-	fx.Age("beat")
+	fx.TryAge("beat") // shortens the wait, unless the run has failed already
 	n := 0
 	for _, err := range c.All() {
 		if err != nil {

@@ -117,9 +117,12 @@ func (fx *Fixture) AwaitRun() {
 // Age sets a time in the state of the run back to 1970, once the run has it.
 func (fx *Fixture) Age(field string) {
 	fx.T.Helper()
+	polltest.Until(fx.T, "the run has "+field, polltest.Holds(func() bool { return fx.TryAge(field) }))
+}
+
+// TryAge is like Age, but does not wait. It reports whether the run had that time. A run that is over has none.
+func (fx *Fixture) TryAge(field string) bool {
 	const script = `local text, n = (redis.call('HGET', KEYS[1], ARGV[1]) or ''):gsub('"' .. ARGV[2] .. '":%d+', '"' .. ARGV[2] .. '":1')
 		if n > 0 then redis.call('HSET', KEYS[1], ARGV[1], text) end return n`
-	polltest.Until(fx.T, "the run has "+field, polltest.Holds(func() bool {
-		return fx.Redis().Eval(fx.T.Context(), script, []string{"framedb:runs"}, string(fx.Source), field).Val() == int64(1)
-	}))
+	return fx.Redis().Eval(fx.T.Context(), script, []string{"framedb:runs"}, string(fx.Source), field).Val() == int64(1)
 }
