@@ -2,11 +2,21 @@ package ingest
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// maxRecordedBatch limits the frames of a batch that a recorder gets. With room for a much
+	// larger one, its group would have to be empty before each batch.
+	maxRecordedBatch = 256
+	// stallPause is the time between two questions about a recorder that has stalled.
+	stallPause = 100 * time.Millisecond
 )
 
 // drain writes up to maxDrains batches from the spool, or one if a recorder sets the pace.
@@ -25,11 +35,14 @@ func (p *partition) drain(ctx context.Context) error {
 	settings := p.settings()
 	batches, limit := maxDrains, settings.batchFrames()
 	if to, paces := target.Destination.(recorderPacer); paces && to.IsRecorded(p.key.source) {
-		batches, limit = 1, max(1, int(min(log.Depth().Records, uint64(limit))))
+		batches, limit = 1, int(min(log.Depth().Records, uint64(limit), maxRecordedBatch))
+		if limit == 0 { // an earlier run has left an empty spool
+			return nil
+		}
+
 		// This comes before the grant, which other partitions may need meanwhile.
 		if err := to.AwaitRecorder(ctx, p.key.source, limit); err != nil {
-			p.setTrouble(err)
-			return err
+			return p.holdBack(ctx, err)
 		}
 	}
 
@@ -55,6 +68,19 @@ func (p *partition) drain(ctx context.Context) error {
 	return err
 }
 
+// holdBack reports why AwaitRecorder has failed, and returns the result of the drain. The next drain
+// asks again, by the route and the back-pressure of that time.
+func (p *partition) holdBack(ctx context.Context, cause error) error {
+	p.setTrouble(cause)
+	if errors.Is(cause, wire.ErrOverloaded) {
+		retry.Sleep(ctx, stallPause) // the writer's backoff would leave gaps that look like an outage
+		return ctx.Err()
+	}
+
+	p.service.metrics.retries.Inc()
+	return cause
+}
+
 func (p *partition) setTrouble(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -66,7 +92,8 @@ func (p *partition) setTrouble(err error) {
 type recorderPacer interface {
 	// IsRecorded reports whether a recorder gets the frames of a source.
 	IsRecorded(source wire.SourceID) bool
-	// AwaitRecorder returns nil when n more frames of a source should be written.
+	// AwaitRecorder returns nil when n more frames of a source should be written. It returns
+	// ErrOverloaded while they should wait for a recorder that has stalled.
 	AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error
 }
 

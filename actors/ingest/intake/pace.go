@@ -49,9 +49,12 @@ func (d *clusterDestination) IsRecorded(source wire.SourceID) bool {
 	return found && recording.ByGroup(&row.IngestionSpec)
 }
 
-// AwaitRecorder returns when the recorder of a source has room for n more frames, or has
-// stalled. A stall delays the source's other consumers once, and the frames that its group
-// then drops are reported by the recorder. It fails if the cluster does not answer.
+// AwaitRecorder returns nil when the recorder of a source has room for n more frames, or has
+// stalled for too long. A stall delays the source's other consumers once, and the frames that its
+// group then drops are reported by the recorder.
+//
+// Errors: ErrOverloaded from shortPatience until longPatience, because the source may move meanwhile,
+// and the status should say why its frames wait. Others if the cluster does not answer.
 func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error {
 	for more := true; more; more = retry.Sleep(ctx, pacePoll) {
 		g, err := clusterpool.Groups(d.cluster).GroupState(ctx, recording.Group(source))
@@ -63,6 +66,12 @@ func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.Sour
 		i := slices.IndexFunc(g.Sources, func(s groupstore.GroupSource) bool { return s.Source == source })
 		if i < 0 || !d.pace.shouldWait(&g.Sources[i], int64(g.KeepLast-n), time.Now()) {
 			break
+		}
+
+		if d.pace.hasStalled(source) {
+			return wire.Errorf(wire.CodeOverloaded,
+				"its recorder has stalled, and the group %s is full; if that lasts for %.0f s, the recording loses frames",
+				recording.Group(source), longPatience.Seconds())
 		}
 	}
 
@@ -92,6 +101,14 @@ func (p *recorderPace) shouldWait(s *groupstore.GroupSource, room int64, now tim
 		return latest.stalled < longPatience
 	}
 	return latest.stalled < shortPatience
+}
+
+// hasStalled reports whether the recorder of a source has acknowledged nothing for shortPatience.
+func (p *recorderPace) hasStalled(source wire.SourceID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return p.progress[source].stalled >= shortPatience
 }
 
 func (ds *destinations) newPace() *recorderPace {
