@@ -49,8 +49,11 @@ func TestRecorderReplacesItsConnectionThatCouldNotLeave(t *testing.T) {
 
 	// The first connection stays in the group with a frame, as after a kill or an outage of Redis.
 	hang := func(ctx context.Context, request wire.Consume) (*groups.Consumer, wire.Consuming, error) {
-		former, _, err := hub.Open(ctx, request)
-		check(t, err)
+		var former *groups.Consumer
+		polltest.Until(t, "the cluster answers within the hub's timeout", func() (err error) {
+			former, _, err = hub.Open(ctx, request)
+			return err
+		})
 		t.Cleanup(func() { former.Close(false) })
 
 		for n := range uint64(3) {
@@ -58,9 +61,13 @@ func TestRecorderReplacesItsConnectionThatCouldNotLeave(t *testing.T) {
 			_, err := framewrite.Store(ctx, (*redismaster.Client)(cluster), []framewrite.Write{frame}, framewrite.Options{})
 			check(t, err)
 		}
-		got, err := former.Take(ctx, groups.Want{Frames: 1, Wait: polltest.Timeout})
-		check(t, err)
-		got.Release()
+		polltest.Until(t, "the first connection holds a frame", func() error {
+			got, err := former.Take(ctx, groups.Want{Frames: 1, Wait: polltest.Timeout})
+			if err == nil {
+				got.Release()
+			}
+			return err
+		})
 
 		return nil, wire.Consuming{}, wire.ErrUnavailable
 	}
