@@ -41,7 +41,11 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	d := agenttest.NewDeployment(t, 1, agenttest.QuickSpill)
+	return newFixtureWith(t, agenttest.QuickSpill)
+}
+
+func newFixtureWith(t *testing.T, env ...string) *fixture {
+	d := agenttest.NewDeployment(t, 1, env...)
 	fx := &fixture{T: t, deployment: d, agent: d.Agents[0], database: mysqltest.Start(t)}
 	d.StartReady()
 

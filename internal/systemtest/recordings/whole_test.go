@@ -153,8 +153,8 @@ func (fx *fixture) blockRecorder() (undo func()) {
 	return func() { check(fx.T, os.Remove(dir)) }
 }
 
-// awaitDrops waits until the recorder's group has dropped n frames. On a busy machine, frames that
-// were sent may still be in the spool, where they wait for the recorder for 90 s.
+// awaitDrops waits until the recorder's group has dropped n frames. After a write that has failed,
+// frames are in the spool, where they wait for the recorder for 90 s.
 func (l *ledger) awaitDrops(n int64) {
 	l.Helper()
 	check(l.T, polltest.TryEvery(100*time.Millisecond, 90*time.Second+polltest.Timeout, func() error {
@@ -172,7 +172,8 @@ var durable = ingest.Level{Promise: ingest.Durable}
 
 func TestFramesAreRecordedOrReportedUnderFaults(t *testing.T) {
 	t.Parallel()
-	l := &ledger{fixture: newFixture(t)}
+	// A slow write would send the first frames to the spool, where they wait for the blocked recorder.
+	l := &ledger{fixture: newFixtureWith(t, "FRAMEDB_INGEST_SPILL_AFTER=1m")}
 	l.database.Settle()
 
 	unblock := l.blockRecorder()
