@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxRecordedBatch limits the frames of a batch that a recorder gets. With room for a much
-	// larger one, its group would have to be empty before each batch.
+	// maxRecordedBatch limits the frames in a batch of a recorded source. A much larger batch
+	// would only fit once the recorder's group is empty.
 	maxRecordedBatch = 256
 	// stallPause is the time between two questions about a recorder that has stalled.
 	stallPause = 100 * time.Millisecond
@@ -37,6 +37,7 @@ func (p *partition) drain(ctx context.Context) error {
 	if to, paces := target.Destination.(recorderPacer); paces && to.IsRecorded(p.key.source) {
 		batches, limit = 1, int(min(log.Depth().Records, uint64(limit), maxRecordedBatch))
 		if limit == 0 { // an earlier run has left an empty spool
+			p.setTrouble(nil)
 			return nil
 		}
 
@@ -68,12 +69,13 @@ func (p *partition) drain(ctx context.Context) error {
 	return err
 }
 
-// holdBack reports why AwaitRecorder has failed, and returns the result of the drain. The next drain
-// asks again, by the route and the back-pressure of that time.
+// holdBack ends a drain after AwaitRecorder has failed, and shows the cause in the status.
+// The next drain reads the route again, so it follows a source that has moved.
 func (p *partition) holdBack(ctx context.Context, cause error) error {
 	p.setTrouble(cause)
 	if errors.Is(cause, wire.ErrOverloaded) {
-		retry.Sleep(ctx, stallPause) // the writer's backoff would leave gaps that look like an outage
+		// The writer's backoff is too long here: the pacer takes a long pause for an outage.
+		retry.Sleep(ctx, stallPause)
 		return ctx.Err()
 	}
 

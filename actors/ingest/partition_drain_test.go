@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -161,8 +162,9 @@ func TestDrainOfAnEmptySpoolAsksNoRecorder(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
 	defer cancel()
 
-	if err := p.drain(ctx); err != nil {
-		t.Errorf("got %v, want nil", err)
+	p.setTrouble(errors.New("the spool could not be opened"))
+	if err := p.drain(ctx); err != nil || p.lastErr != nil {
+		t.Errorf("got %v and the trouble %v, want neither", err, p.lastErr)
 	}
 }
 

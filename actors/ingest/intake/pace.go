@@ -53,8 +53,8 @@ func (d *clusterDestination) IsRecorded(source wire.SourceID) bool {
 // stalled for too long. A stall delays the source's other consumers once, and the frames that its
 // group then drops are reported by the recorder.
 //
-// Errors: ErrOverloaded from shortPatience until longPatience, because the source may move meanwhile,
-// and the status should say why its frames wait. Others if the cluster does not answer.
+// It does not block for a whole stall, because the source may move meanwhile. After shortPatience it
+// returns ErrOverloaded, and the caller asks again. Other errors mean that the cluster does not answer.
 func (d *clusterDestination) AwaitRecorder(ctx context.Context, source wire.SourceID, n int) error {
 	for more := true; more; more = retry.Sleep(ctx, pacePoll) {
 		g, err := clusterpool.Groups(d.cluster).GroupState(ctx, recording.Group(source))

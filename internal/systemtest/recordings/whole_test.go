@@ -153,19 +153,18 @@ func (fx *fixture) blockRecorder() (undo func()) {
 	return func() { check(fx.T, os.Remove(dir)) }
 }
 
-// awaitDrops waits until the recorder's group has dropped n frames. After a write that has failed,
-// frames are in the spool, where they wait for the recorder for 90 s.
+// awaitDrops waits until the recorder's group has dropped n frames.
 func (l *ledger) awaitDrops(n int64) {
 	l.Helper()
-	check(l.T, polltest.TryEvery(100*time.Millisecond, 90*time.Second+polltest.Timeout, func() error {
+	polltest.Until(l, "the recorder's group has overflowed", func() error {
 		list, err := l.client.Groups(l.Context(), "")
 		for _, g := range list.Groups {
 			if g.Name == recording.Group("gate") && len(g.Sources) == 1 && g.Sources[0].Dropped >= n {
 				return nil
 			}
 		}
-		return errors.Join(err, fmt.Errorf("the recorder's group has not overflowed: %+v", list.Groups))
-	}))
+		return errors.Join(err, fmt.Errorf("the groups are %+v", list.Groups))
+	})
 }
 
 var durable = ingest.Level{Promise: ingest.Durable}
