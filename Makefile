@@ -101,7 +101,7 @@ test-tools: setup
 .PHONY: test-servers
 test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
 	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m $(PACKAGES); done
-	for server in $(MYSQL); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m ./client/objects/sqlstore; done
+	for server in $(MYSQL); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m ./internal/storage/sqlstore; done
 	deploy/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs ./internal/testkit/s3test
 	@$(MAKE) --no-print-directory test-ffmpeg FFMPEG="$(FFMPEGS)"
 

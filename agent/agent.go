@@ -23,7 +23,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/certs"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
@@ -36,6 +35,7 @@ import (
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/raftstore"
 )
 

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 func (a *agent) openBuckets(context.Context) error {

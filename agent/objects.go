@@ -6,9 +6,9 @@ import (
 
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/agent/internal/damage"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 // observingLocator lets the pool tell the agent of damaged objects.

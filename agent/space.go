@@ -14,12 +14,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/client/objects/pool"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

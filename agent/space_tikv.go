@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/tikv"
 )
 

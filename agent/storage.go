@@ -7,10 +7,10 @@ import (
 	"github.com/framedb/framedb/actors/storage"
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/pool"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // database implements storage.Database with sqlstore, which keeps SQL out of the agent.

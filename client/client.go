@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 // Client calls the agents' v1 API. It is safe for concurrent use. It does no work between

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 // SetSilence changes how long c lets an event stream be silent.

@@ -18,10 +18,10 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/testkit/storetest"
 	"github.com/framedb/framedb/raftstore/state"
 )

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/url"
 
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

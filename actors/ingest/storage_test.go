@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

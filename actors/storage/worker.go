@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/round"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -7,9 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/tidbconf"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // TiDBDesign holds all inputs from which a persistent instance's objects are built.

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // sqlTimeout limits one call of setPassword or configurePD.

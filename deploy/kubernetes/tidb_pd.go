@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/tidbconf"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/tikv"
 )
 

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // restartGrace is how long a database may take to shut down before it is killed. A kill

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // TestStorageDriverRecoversFromKillAtAnyPoint kills the program of a driver at many moments

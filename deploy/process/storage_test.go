@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // Except for TestStorageRunsOnRealTiDB, these tests run MariaDB. They cover the driver and the MySQL

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // TestStorageRunsOnRealTiDB runs the tidb-server that FRAMEDB_TEST_TIDB_SERVER names.

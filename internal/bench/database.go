@@ -12,8 +12,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 // databaseCommand returns MariaDB with the process driver's buffers, which syncs its log at

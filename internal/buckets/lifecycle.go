@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.

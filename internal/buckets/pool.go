@@ -3,9 +3,9 @@ package buckets
 import (
 	"context"
 
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/pool"
 )
 
 // The pool of object stores and the REST API are public packages, and have no fields for buckets.

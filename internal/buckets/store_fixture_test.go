@@ -10,11 +10,11 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/s3client"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/s3test"

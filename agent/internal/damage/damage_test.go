@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 

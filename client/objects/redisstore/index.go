@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/internal/listing"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 // ListSorted reads the index, and removes the entries that it finds to be obsolete.

@@ -9,8 +9,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/internal/listing"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 // A listing scans the database in two passes. The first finds strings, which are foreign

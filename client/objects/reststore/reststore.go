@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/internal/listing"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 // Config names an instance and the agent through which to reach it.

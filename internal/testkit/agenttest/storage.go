@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 

@@ -25,12 +25,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/framedb/framedb/client"
-	"github.com/framedb/framedb/client/objects/pool"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/objectcache"
+	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/storetest"

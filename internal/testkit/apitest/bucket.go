@@ -6,8 +6,8 @@ import (
 	"github.com/go-sql-driver/mysql"
 	"github.com/zeebo/xxh3"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )

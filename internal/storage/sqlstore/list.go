@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/internal/listing"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 // List returns the objects in the order of their keys. The cursor is the last key or folder

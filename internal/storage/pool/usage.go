@@ -3,8 +3,8 @@ package pool
 import (
 	"context"
 
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // Usage estimates the bytes that a persistent instance uses; see sqlstore.Backend.Usage.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
@@ -25,7 +25,7 @@ var benchObjects = flag.Int("objects", 2000, "the number of objects in Benchmark
 // servers' mean processor time. On TiDB it repeats both without the index by_key, as in the
 // tables of earlier versions.
 //
-//	FRAMEDB_TEST_TIDB_SERVER=$(command -v tidb-server) go test -run '^$' -bench ListAndSweep -benchtime 20s -timeout 1h ./client/objects/sqlstore
+//	FRAMEDB_TEST_TIDB_SERVER=$(command -v tidb-server) go test -run '^$' -bench ListAndSweep -benchtime 20s -timeout 1h ./internal/storage/sqlstore
 func BenchmarkListAndSweep(b *testing.B) {
 	sides := []*filled{fill(b, "5KB", 5e3), fill(b, "5MB", 5e6)}
 	measure := func(b *testing.B) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects/redisstore"
-	"github.com/framedb/framedb/client/objects/sqlstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // connect opens an instance and wakes its waiters. On failure it removes the entry from

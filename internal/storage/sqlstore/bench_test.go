@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/objects/sqlstore"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
@@ -131,7 +131,7 @@ func benchServer(b *testing.B) (ours *objects.Store, plain *plainSQL) {
 // same server, in turns, so that whatever else the machine does hits both. It
 // reports the median throughput of each and ours as a part of theirs.
 //
-//	go test -run '^$' -bench VersusHand -benchtime 20x ./client/objects/sqlstore
+//	go test -run '^$' -bench VersusHand -benchtime 20x ./internal/storage/sqlstore
 func BenchmarkVersusHand(b *testing.B) {
 	ours, plain := benchServer(b)
 	for _, size := range []int64{1 << 10, 1 << 20, 256 << 20} {
