@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/deploy/external"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
 )
 
 // startActors runs the actors once the log is replayed. Until then the store shows

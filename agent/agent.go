@@ -30,12 +30,12 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/demand"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore"
 )
 

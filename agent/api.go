@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 func (a *agent) serve(context.Context) error {

@@ -12,9 +12,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/backup"
 	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 // scheduledJob is the job name of scheduled backups. An instance has one plan at a time, and

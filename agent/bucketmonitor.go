@@ -3,7 +3,7 @@ package agent
 import (
 	"context"
 
-	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // monitorBuckets starts the slow check, and the search for findings of buckets.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
-	"github.com/framedb/framedb/internal/objectcache"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/objectcache"
 )
 
 // cacheInterval is the pause between two looks at the cache's disk. The cache's headroom covers

@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 )
 
 // openConsumers starts the hub that delivers frames to consumers. The hub stops after the

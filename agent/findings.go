@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
 )
 
 const (

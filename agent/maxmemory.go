@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/maxmemory"
+	"github.com/framedb/framedb/internal/fleet/maxmemory"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
 )
 

@@ -5,11 +5,11 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
-	"github.com/framedb/framedb/internal/placement"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore"
 )
 

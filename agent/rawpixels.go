@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/metadata"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clocks"
-	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

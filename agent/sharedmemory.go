@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/frames"
-	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 )
 
 // openFrameCache lets local programs read frames from shared memory. If shared memory is

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/tikv"
+	"github.com/framedb/framedb/internal/storage/tikv"
 )
 
 // usage returns the bytes that an instance uses, and the bytes of objects that fit into it.

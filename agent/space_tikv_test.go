@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/tikv"
+	"github.com/framedb/framedb/internal/storage/tikv"
 )
 
 func TestTiKVVolumesAreReportedWhenFull(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/metadata"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 // OutputSerializer converts outputs to the values to store. It must not modify its

@@ -10,8 +10,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobwire"
-	"github.com/framedb/framedb/internal/localfile"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // JobItem is an object that a job's function processes, or a result that is read. Its methods give

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 // maxFailureText keeps a failure within jobwire.MaxLine, even if JSON escapes each byte.

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/localfile"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // LocalObject is one version of an object as a file on this machine. Do not write to it.

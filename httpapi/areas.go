@@ -23,12 +23,12 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/buckets"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/peerauth"
-	"github.com/framedb/framedb/internal/placement"
-	"github.com/framedb/framedb/internal/rawjpeg"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/video/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

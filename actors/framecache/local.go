@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // LocalSources connects a Store to the local sources of its node.

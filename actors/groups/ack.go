@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // End acknowledges the frames in ack and requeues those in nack, whose deliveries count. It

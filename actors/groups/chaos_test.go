@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
 )

@@ -20,8 +20,8 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
-	"github.com/framedb/framedb/internal/demand"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

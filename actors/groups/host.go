@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // host is a Consumer as its memberships see it. It keeps these methods out of the Consumer's public ones.

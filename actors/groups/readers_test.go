@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/records"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

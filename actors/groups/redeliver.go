@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/membership"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // exclusiveFor bounds each of the two pauses around a frame's last delivery, in which the

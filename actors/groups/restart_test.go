@@ -3,7 +3,7 @@ package groups
 import (
 	"testing"
 
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // Older agents record no stays, so the frames that they left on a cluster have none.

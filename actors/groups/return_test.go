@@ -9,7 +9,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // dialConsumer connects a consumer of all sources over the protocol.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 func TestSequenceHoldsBackWhileAStageDrainsItsFormerCluster(t *testing.T) {

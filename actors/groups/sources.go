@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/membership"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/demand"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/video/demand"
 )
 
 // Frames is the result of Take.

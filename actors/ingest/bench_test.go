@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )
 

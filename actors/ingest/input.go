@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/demand"
+	"github.com/framedb/framedb/internal/video/demand"
 )
 
 // Queues is the cluster that a queue is on, such as a *frames.Cluster.

@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/demand"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/demand"
 )
 
 // CameraInput is a camera and how to decode it. A change of any field needs a new connection.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/watch"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
-	"github.com/framedb/framedb/internal/framewrite"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 )
 
 func entryOf(n int) *entry {

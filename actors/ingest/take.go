@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/retry"
 )
 

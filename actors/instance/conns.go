@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 // queryTimeout bounds one dial and one reply. It is ample for a healthy member, and short

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // Begin prepares the recording of one connection to a camera. It reports its error as a finding,

@@ -17,7 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/atomicfile"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // folder is a directory with the segments of one connection to a camera, or of one consumer:

@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // Each loss is counted, reported as a finding, and noted in the next segment of its source,

@@ -1,6 +1,6 @@
 // Package recorder records the sources of this node: it keeps their segments on disk until
 // a persistent instance has them, and keeps the instances that it owns from filling up. See
-// internal/recording/DESIGN.md.
+// internal/video/recording/DESIGN.md.
 package recorder
 
 import (

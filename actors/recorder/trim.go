@@ -7,8 +7,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 const (

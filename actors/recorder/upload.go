@@ -19,8 +19,8 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/clocks"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // Quota is the limit that segments share with the spool of ingestion.

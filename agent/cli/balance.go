@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/retry"
 )
 

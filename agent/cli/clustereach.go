@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/eachnode"
+	"github.com/framedb/framedb/internal/fleet/eachnode"
 )
 
 // createOnEachNode creates the request's cluster on each usable node of its tag that lacks it.

@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/eachnode"
+	"github.com/framedb/framedb/internal/fleet/eachnode"
 )
 
 func TestNodeClusterNamesNeverChange(t *testing.T) {

@@ -21,8 +21,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/rawjpeg"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video/rawjpeg"
 )
 
 // consumeFlags are the flags of consume.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
 )
 
 // drainPause is the polling interval during a drain. No event reports a change of voters.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/filerun"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/filerun"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/textfile"
 	"github.com/framedb/framedb/internal/units"
 )

@@ -12,10 +12,10 @@ import (
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/reach"
-	"github.com/framedb/framedb/internal/redismaster"
 )
 
 // frameStore gives access to a source's frames on one node tag.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/frames/filerun"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/internal/video"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/frames/filerun"
 	"github.com/framedb/framedb/internal/retry"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/frames/filerun"
 )
 
 func TestIngestDrawsStatusLineOnTerminal(t *testing.T) {

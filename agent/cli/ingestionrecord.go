@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // recorderTimeout is how long a command waits for the group of a recording.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobexec"
-	"github.com/framedb/framedb/internal/objectdir"
+	"github.com/framedb/framedb/internal/jobs/jobexec"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 const jobRunHelp = `Run a command for each object of a folder that has no result yet.

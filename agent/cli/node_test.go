@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
 )
 
 func TestDrainWaitsUntilNodeHasNoVoteOrWork(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/objectdir"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 func (a *app) objectCommand() *cobra.Command {

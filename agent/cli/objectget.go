@@ -13,7 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/objectdir"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 func (a *app) objectGet() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/objectdir"
-	"github.com/framedb/framedb/internal/objecttar"
+	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/storage/objecttar"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/objectdir"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 // objectPut holds the flags of object put.

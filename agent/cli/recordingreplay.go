@@ -8,9 +8,9 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/filerun"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/frames/filerun"
 	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 func (a *app) recordingReplay() *cobra.Command {

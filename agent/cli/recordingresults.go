@@ -13,7 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // resultTime is RFC 3339 with milliseconds.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // noteUnstored says which delayed segments stay on the nodes after a command, and how to store them.

@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/filerun"
+	"github.com/framedb/framedb/internal/frames/filerun"
 )
 
 // runFlags are the flags of the commands that write videos as runs.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/metadata"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framekeys"
+	"github.com/framedb/framedb/internal/frames/framekeys"
 )
 
 // CheckDecrement validates one decrement.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 // maxAnswer bounds the reply to one batch, at 20 bytes per count.

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // This file keeps programs compiling that use the consumer groups of a cluster directly, or that

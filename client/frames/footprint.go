@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // Footprint returns the bytes that Get would allocate for key: the length of its value,

@@ -5,9 +5,9 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // GetWithFormat is like [Cluster.Get] for one key, and also returns the format that

@@ -26,8 +26,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 // Config configures the connections to a cluster.

@@ -8,10 +8,10 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // Mark uniquely identifies an announced frame within a cluster, even if its key is reused.

@@ -74,7 +74,7 @@ func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
 	}
 }
 
-// The tests of internal/groupstore check the groups. This one keeps a program working that uses them
+// The tests of internal/frames/groupstore check the groups. This one keeps a program working that uses them
 // through the deprecated methods.
 func TestDeprecatedGroupMethodsDeliverAFrame(t *testing.T) {
 	t.Parallel()

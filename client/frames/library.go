@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framekeys"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/framekeys"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 //go:embed framedb.lua

@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framekeys"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/framekeys"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // PutOptions holds the options of a write.

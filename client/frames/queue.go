@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // PoisonKey is the dead-letter list. It holds the latest 10,000 rejected entries as JSON

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/redismaster"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // batchBytes bounds the reply to an MGET of several keys. Redis builds the whole reply

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framekeys"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/framekeys"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/retry"
 )
 

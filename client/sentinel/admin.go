@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // These errors explain a refused failover. Each is wrapped together with ErrConflict.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // maxReplyBytes bounds one string in a Sentinel's answer, in bytes.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // idleAfter is how long an unused connection stays open. A shorter time causes more dials;

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // Permission says whether a Sentinel accepts a command with the deployment's

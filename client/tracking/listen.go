@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // listen handles messages from Redis until the connection closes.

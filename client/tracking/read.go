@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 // stallTimeout is the timeout for reading one value.

@@ -27,7 +27,7 @@ import (
 
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/resp"
+	"github.com/framedb/framedb/internal/frames/resp"
 )
 
 const (

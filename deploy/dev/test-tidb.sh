@@ -11,8 +11,8 @@ failed=0
 run() { go test -count 1 -timeout 30m -run "$2" "./$1" || failed=1; }
 run internal/storage/sqlstore '^TestTiDB(Passes|Handles|Write|Reaches)|TrailingSpace|ForeignRow'
 run httpapi/internal/s3 ServesS3Clients
-run internal/backup 'RoundTrips|TrailingSpace|DatabaseKill'
-run internal/recording .
+run internal/storage/backup 'RoundTrips|TrailingSpace|DatabaseKill'
+run internal/video/recording .
 run actors/recorder .
 run deploy/process 'TestStorage.*TiDB'
 run internal/systemtest/storage RealTiDB

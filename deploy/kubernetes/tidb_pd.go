@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/tidbconf"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/tikv"
+	"github.com/framedb/framedb/internal/storage/tikv"
 )
 
 const pdWaits = "its parameters for PD are not set yet"

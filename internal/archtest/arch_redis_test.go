@@ -14,7 +14,7 @@ import (
 
 // goRedisCallers may make go-redis clients themselves.
 var goRedisCallers = []string{
-	"internal/redismaster/goredis.go",
+	"internal/frames/redismaster/goredis.go",
 	"deploy/kubernetes/servers.go", "deploy/process/query.go", // each closes the one socket that it dials
 	"internal/bench", "internal/testkit",
 }

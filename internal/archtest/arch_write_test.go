@@ -18,7 +18,7 @@ import (
 func TestMSETIsSentOnlyByFramewrite(t *testing.T) {
 	t.Parallel()
 	for name, tree := range sources(t, parser.SkipObjectResolution) {
-		if strings.HasSuffix(name, "_test.go") || filepath.ToSlash(name) == "internal/framewrite/transaction.go" {
+		if strings.HasSuffix(name, "_test.go") || filepath.ToSlash(name) == "internal/frames/framewrite/transaction.go" {
 			continue
 		}
 		ast.Inspect(tree, func(node ast.Node) bool {
@@ -65,7 +65,7 @@ func TestNothingUsesDeprecatedSymbols(t *testing.T) {
 			if isDeprecated(object.Pos()) && isDeprecated(use.Pos()) {
 				inside++
 			} else if isDeprecated(object.Pos()) {
-				t.Errorf("%v: %s is deprecated: use internal/groupstore or internal/framewrite", m.fset.Position(use.Pos()), use.Name)
+				t.Errorf("%v: %s is deprecated: use internal/frames/groupstore or internal/frames/framewrite", m.fset.Position(use.Pos()), use.Name)
 			}
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 // memberTimeout is how long a bucket of a set may take to answer before the others are asked.

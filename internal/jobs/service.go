@@ -17,8 +17,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
-	"github.com/framedb/framedb/internal/keysource"
+	"github.com/framedb/framedb/internal/jobs/keysource"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

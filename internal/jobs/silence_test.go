@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // newFrozenService has databases that never answer.

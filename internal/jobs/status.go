@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 // storedJob is a job as its buckets have it.

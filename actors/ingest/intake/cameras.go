@@ -10,8 +10,8 @@ import (
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/metadata"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
 )

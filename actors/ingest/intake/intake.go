@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/demand"
+	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

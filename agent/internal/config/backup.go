@@ -11,7 +11,7 @@ import (
 	"github.com/knadh/koanf/v2"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 // The keys whose values are lists of locations in S3.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 func TestBackupTargetsAreChecked(t *testing.T) {

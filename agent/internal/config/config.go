@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 // The drivers, as Config.Driver names them.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
-	"github.com/framedb/framedb/internal/objectcache"
+	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/textfile"
 	"github.com/framedb/framedb/internal/yamlfile"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/leanread"
+	"github.com/framedb/framedb/internal/storage/leanread"
 )
 
 // object is an open object that is read block by block. Of a block that the section covers

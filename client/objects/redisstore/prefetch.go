@@ -6,7 +6,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/prefetch"
+	"github.com/framedb/framedb/internal/storage/prefetch"
 )
 
 // prefetch reads the values of a page's small objects, if ctx asks for them. It reports no error, because

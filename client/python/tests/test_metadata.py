@@ -11,7 +11,7 @@ from framedb._client import path
 from framedb._metadata import parse
 
 # The Go package reads the same file. Python has no use for "history" and "back_pressure".
-CASES = json.loads((Path(__file__).parents[3] / "internal/metadata/testdata/cases.json").read_text())
+CASES = json.loads((Path(__file__).parents[3] / "internal/frames/metadata/testdata/cases.json").read_text())
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: json.dumps(case["metadata"]))

@@ -13,8 +13,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/clusterpool"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // DescribeGroup converts the state of a group on one cluster to its form in the API.

@@ -3,8 +3,8 @@ package compat
 
 import (
 	"github.com/framedb/framedb/httpapi/internal/control"
-	"github.com/framedb/framedb/internal/clusterpool"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/eachnode"
+	"github.com/framedb/framedb/internal/fleet/eachnode"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/backup"
-	"github.com/framedb/framedb/internal/buckets"
 	"github.com/framedb/framedb/internal/catchup"
-	"github.com/framedb/framedb/internal/clusterpool"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/placement"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -2,7 +2,7 @@ package control
 
 import (
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/maxmemory"
+	"github.com/framedb/framedb/internal/fleet/maxmemory"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

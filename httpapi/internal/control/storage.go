@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/backup"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )

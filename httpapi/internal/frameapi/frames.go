@@ -12,9 +12,9 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/metadata"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 )
 
 // frameList is the default page size for frames. Each frame costs a few Redis calls.

@@ -22,7 +22,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/metadata"
+	"github.com/framedb/framedb/internal/frames/metadata"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/pattern"
+	"github.com/framedb/framedb/internal/frames/pattern"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs"
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 // scopeOf returns the keys that the request's token may use.

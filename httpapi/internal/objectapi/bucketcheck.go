@@ -12,7 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/backup"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 const (

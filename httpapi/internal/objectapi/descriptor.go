@@ -7,8 +7,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/buckets"
-	"github.com/framedb/framedb/internal/localfile"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // descriptorPatience is how long a request waits for a verification or a fetch. The client then asks

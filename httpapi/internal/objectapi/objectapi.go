@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/buckets"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.

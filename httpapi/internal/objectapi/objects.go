@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/localfile"
+	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
 // Objects is httpapi.Objects, which documents it.

@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/objecttar"
-	"github.com/framedb/framedb/internal/prefetch"
+	"github.com/framedb/framedb/internal/storage/objecttar"
+	"github.com/framedb/framedb/internal/storage/prefetch"
 )
 
 const (

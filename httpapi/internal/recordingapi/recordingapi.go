@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/bodies"
-	"github.com/framedb/framedb/internal/recording"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // Objects opens the objects of an instance.

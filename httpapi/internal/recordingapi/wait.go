@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/activity"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/peerauth"
-	"github.com/framedb/framedb/internal/placement"
 )
 
 // NodeFindingsPath is the route at which agents ask each other for their findings.

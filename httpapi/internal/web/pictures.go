@@ -9,7 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/rawjpeg"
+	"github.com/framedb/framedb/internal/video/rawjpeg"
 )
 
 // Pictures turns raw frames into JPEGs for a request that asks for pictures.

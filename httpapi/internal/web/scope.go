@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/keysource"
+	"github.com/framedb/framedb/internal/jobs/keysource"
 )
 
 // Scope holds the patterns of a narrow token. A nil *Scope allows everything. Its methods

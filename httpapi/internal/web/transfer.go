@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/leanread"
+	"github.com/framedb/framedb/internal/storage/leanread"
 )
 
 // Memory limits of one object transfer and of all together. They include the buffers of

@@ -8,7 +8,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clusterpool"
+	"github.com/framedb/framedb/internal/frames/clusterpool"
 )
 
 const maxLinks = 6

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/jobtest"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 
 // backend looks up the current location of an instance on every call.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // bucketLocator is an optional part of a Locator. Only the agent's has it, because only agents

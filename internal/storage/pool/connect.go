@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
-	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 

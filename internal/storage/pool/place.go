@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // Place holds the address and credentials of an instance.

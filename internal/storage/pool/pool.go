@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
-	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 
 // Config configures a Pool.

@@ -11,7 +11,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 
 // About holds a server's engine and version.

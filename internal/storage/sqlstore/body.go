@@ -8,8 +8,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // An object with a body is stored like an object in parts, so both are listed, replaced and expired

@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // bodyPiece is the size of one read. It fits the processor's cache, so that the bytes are fetched

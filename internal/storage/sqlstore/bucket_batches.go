@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // unexpired subtracts, so that the server cannot prefer the index by_expiry to the order of the keys.

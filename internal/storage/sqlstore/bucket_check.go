@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // The methods of this file implement bodies.Checker.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/bodies"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // The values of framedb_bucket.id.

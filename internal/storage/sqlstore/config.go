@@ -13,10 +13,10 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/bodies"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/sqlconn"
-	"github.com/framedb/framedb/internal/tikv"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
+	"github.com/framedb/framedb/internal/storage/tikv"
 )
 
 // Config says which database holds the objects and how it is used.

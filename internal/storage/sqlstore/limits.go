@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/sqlconn"
+	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 
 // Limits holds a server's size limits and the sizes derived from them, in bytes.

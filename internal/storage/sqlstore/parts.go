@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/leanread"
+	"github.com/framedb/framedb/internal/storage/leanread"
 )
 
 // partsObject reads an object's parts in batches, with read-ahead. It holds no connection

@@ -17,9 +17,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/storage/tikv"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
-	"github.com/framedb/framedb/internal/tikv"
 )
 
 // TestTiDBPassesStoreSuite runs the suite against a real TiDB; see onTiDB.

@@ -14,8 +14,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/storage/tikv"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
-	"github.com/framedb/framedb/internal/tikv"
 )
 
 // TestTiKVsSpace runs on MariaDB, with ordinary tables in place of those in which TiDB

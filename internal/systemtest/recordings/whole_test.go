@@ -20,10 +20,10 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/recording"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // ledger sends numbered frames to "gate", and checks that each is in the recording, or in a gap

@@ -10,7 +10,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/framedb/framedb/internal/jobwire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/leanread"
+	"github.com/framedb/framedb/internal/storage/leanread"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 func TestSourceAssignmentIsBalancedAndStable(t *testing.T) {

@@ -2,8 +2,8 @@ package assign
 
 import (
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/locality"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/locality"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

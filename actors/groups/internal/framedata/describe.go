@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // Dimensions parses a size of the form "<W>x<H>". It returns zeros for any other name.

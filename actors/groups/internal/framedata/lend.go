@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/framecache"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // lend appends to all.Frames the frames that the consumer can read from shared memory. It

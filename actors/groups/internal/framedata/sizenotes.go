@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // maxSizeNotes bounds the sources about which a consumer is told. They usually share one cause.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
+	"github.com/framedb/framedb/internal/frames/framewrite"
 )
 
 // A new source is delayed only briefly and does not delay others, however many keys are

@@ -10,9 +10,9 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/framewrite"
-	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/redismaster"
+	"github.com/framedb/framedb/internal/frames/framewrite"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )

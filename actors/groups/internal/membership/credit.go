@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // credit is a membership's permission for Redis to push one frame. One is out only while Take waits.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/groups/internal/framedata"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // staleAfter is how long a frame that came too late for one answer waits for the next. The

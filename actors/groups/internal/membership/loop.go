@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/framedata"
 	"github.com/framedb/framedb/actors/internal/job"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/retry"
 )
 

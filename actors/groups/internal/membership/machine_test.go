@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 func TestStandingFollowsItsDrawing(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/assign"
 	"github.com/framedb/framedb/actors/groups/internal/timing"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
-	"github.com/framedb/framedb/internal/locality"
+	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/locality"
 )
 
 // gatherTime lets the other consumers join a cluster that is new to the group before its sources are shared.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // store lists the calls that a membership makes to its cluster.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/framedb/framedb/internal/groupstore"
+	"github.com/framedb/framedb/internal/frames/groupstore"
 )
 
 // updates is what a cluster has yet to learn about a consumer's frames. It may be sent

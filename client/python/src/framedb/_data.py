@@ -38,7 +38,7 @@ _ROUTE_TTL = 1.0  # seconds for which routes are cached
 _ROUTE_TIMEOUT = 0.5  # seconds after which the last known routes are used, if no agent answers
 _MEMORY_RETRY_AFTER = 5.0  # the agent is not asked again after a failure
 _SIZES_REFRESH = 3600.0  # seconds after which a source's sizes are recorded again
-# The next three are as in the Go package internal/framewrite.
+# The next three are as in the Go package internal/frames/framewrite.
 _SIZES_TTL = 7 * 24 * 3600
 _FRAME_SIZES_TTL = 600
 _MAX_PROBED_SIZES = 8  # how many sizes of a source a decrement tries for every frame

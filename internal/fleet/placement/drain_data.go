@@ -1,0 +1,67 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// DataOnlyOn returns the persistent instances whose database or files lie on a node's disk.
+func (p *Planner) DataOnlyOn(v *state.View, name wire.NodeName) (instances []*wire.PersistentInstance) {
+	for _, in := range v.PersistentInstances() {
+		hasFiles := in.Bodies != nil && in.Bodies.Node == name
+		hasDatabase := p.nodeBound && in.External == nil && in.Status.Owner == name
+		if (hasFiles || hasDatabase) && in.Status.Phase != wire.PhaseRemoving {
+			instances = append(instances, in)
+		}
+	}
+	return instances
+}
+
+func (r *drainReport) addInstances(instances []*wire.PersistentInstance) {
+	for _, in := range instances {
+		r.Staying = append(r.Staying, wire.DrainItem{Instance: in.ID, Reason: "its data is only on the node", Command: fmt.Sprintf("framedb object cp %s/ NEW/", in.ID)})
+	}
+}
+
+// AddUnsent adds what waits on the disk of a node's agent to the status of its drain. It leaves out
+// the sources that the node still works for, which would never let the drain end.
+func AddUnsent(status *wire.DrainStatus, v *state.View, name wire.NodeName, segments []wire.WaitingSegments, spooled []wire.IngestLane) {
+	for _, w := range segments {
+		item := wire.DrainItem{Source: w.Source}
+		what := findings.Count(w.Segments, "segment") + " of its recording"
+
+		switch {
+		case w.Stranded:
+			item.Reason = fmt.Sprintf("the node keeps %s, because %s was removed", what, w.Instance)
+			item.Command = fmt.Sprintf("framedb recording start %s --to NEW", recording.Argument(recording.Of(w.Source, w.Results)))
+			status.Staying = append(status.Staying, item)
+		case !worksFor(v, name, w.Source):
+			item.Reason = fmt.Sprintf("the node has yet to store %s in %s", what, w.Instance)
+			status.Pending = append(status.Pending, item)
+		}
+	}
+
+	for _, lane := range spooled {
+		if lane.SpoolFrames > 0 && !worksFor(v, name, lane.Source) {
+			reason := fmt.Sprintf("the node has yet to send %s from its spool", findings.Count(int(lane.SpoolFrames), "frame"))
+			status.Pending = append(status.Pending, wire.DrainItem{Source: lane.Source, Reason: reason})
+		}
+	}
+}
+
+// worksFor reports whether a node runs the camera of a source, or owns one of its clusters.
+func worksFor(v *state.View, name wire.NodeName, source wire.SourceID) bool {
+	if row, found := v.Ingestion(source); found && v.CameraNode(row) == name {
+		return true
+	}
+
+	return slices.ContainsFunc(v.MappingsOf(source), func(m *wire.Mapping) bool {
+		c, found := v.Cluster(m.Cluster)
+		return found && c.Status.Owner == name
+	})
+}

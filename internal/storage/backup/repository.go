@@ -1,0 +1,122 @@
+package backup
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/s3client"
+)
+
+// Config holds the optional dependencies of a Repository.
+type Config struct {
+	Metrics *Metrics     // nil disables metrics
+	Logger  *slog.Logger // nil disables logging
+}
+
+// Repository holds the backups of any number of instances at one Target. It is safe for
+// concurrent use, also by several processes.
+//
+// Besides the errors that they list, all methods can return ctx's error or a *wire.Error:
+// ErrForbidden (credentials), ErrNotFound and ErrInvalidArgument with Field "bucket",
+// ErrUnavailable (no response, untrusted certificate, clock skew), ErrDiskFull,
+// ErrOverloaded or ErrTimeout. Field names the field of Target to check, if any.
+type Repository struct {
+	s3      *bucket
+	root    string // "" or ends with '/'
+	log     *slog.Logger
+	metrics *Metrics
+	bufs    sync.Pool // of *[]byte of PieceSize
+}
+
+// New returns a repository without connecting to it. The caller must close it.
+//
+// Errors: those of Target.Validate.
+func New(t Target, cfg Config) (*Repository, error) {
+	client, err := s3client.New(t, requestTries)
+	if err != nil {
+		return nil, err
+	}
+	r := &Repository{
+		s3: &bucket{client}, root: client.Root,
+		log: cfg.Logger, metrics: cfg.Metrics,
+	}
+	if r.log == nil {
+		r.log = slog.New(slog.DiscardHandler)
+	}
+	r.log = r.log.With("target", t.Name)
+	r.bufs.New = func() any { b := make([]byte, PieceSize); return &b }
+	return r, nil
+}
+
+// Close closes idle connections.
+func (r *Repository) Close() { r.s3.Close() }
+
+// Check tests the target by writing, reading, listing and removing an object.
+func (r *Repository) Check(ctx context.Context) error {
+	key, data := r.root+".check-"+newRun().String(), []byte("framedb")
+	if _, err := r.s3.put(ctx, key, data, false); err != nil {
+		return err
+	}
+	got, _, err := r.s3.get(ctx, key, nil, int64(len(data)))
+	if err == nil && !bytes.Equal(got, data) {
+		err = wire.Errorf(wire.CodeCorrupt, "S3 returned wrong data for a test object: %q", got)
+	}
+	for _, lerr := range r.s3.list(ctx, key) {
+		if err == nil {
+			err = lerr
+		}
+	}
+	if rerr := r.s3.Delete(ctx, key); err == nil {
+		err = rerr
+	}
+	return err
+}
+
+// location is the key prefix that holds the backups of one instance:
+//
+//	backups/<name>                         the head of a backup
+//	data/<2 digits>/<sum>-<size>-<run>     a piece
+//	runs/<run>                             the heartbeat of a run
+//	marks/<run>                            pieces that are going to be dropped
+//	clock                                  written to read the server's time
+type location struct {
+	s3  *bucket
+	dir string // ends with '/'
+}
+
+func (r *Repository) locationOf(id wire.FrameDBID) (location, error) {
+	if err := id.Validate(); err != nil {
+		return location{}, wire.InField("framedb_id", err)
+	}
+	return location{s3: r.s3, dir: r.root + string(id) + "/"}, nil
+}
+
+// now returns the S3 server's time. Ages are measured with it, so the agents' clocks do
+// not matter.
+func (l location) now(ctx context.Context) (time.Time, error) {
+	key := l.dir + "clock"
+	if _, err := l.s3.put(ctx, key, nil, false); err != nil {
+		return time.Time{}, err
+	}
+	_, now, err := l.s3.get(ctx, key, nil, 0)
+	return now, err
+}
+
+// FrameDBs lists the instances that have data in the repository.
+func (r *Repository) FrameDBs(ctx context.Context) ([]wire.FrameDBID, error) {
+	names, err := r.s3.folders(ctx, r.root)
+	if err != nil {
+		return nil, err
+	}
+	var ids []wire.FrameDBID
+	for _, n := range names {
+		if id := wire.FrameDBID(n); id.Validate() == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids, nil
+}

@@ -1,0 +1,116 @@
+// Package bodies keeps the bytes of a bucket's large objects outside its database. A body is
+// written once, under a new name, and never changes. The database decides which bodies are
+// visible, and holds their checksums. internal/storage/buckets/DESIGN.md shows how the parts work together.
+package bodies
+
+import (
+	"context"
+	"encoding/hex"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// MaxInline is the size of the largest object that stays in the database.
+const MaxInline = 128 << 10
+
+// Name names a body. It is the random version of its object.
+type Name [16]byte
+
+// ParseName is the inverse of Name.String.
+//
+// Errors: ErrInvalidArgument.
+func ParseName(text string) (Name, error) {
+	var name Name
+	if len(text) == 2*len(name) {
+		if _, err := hex.Decode(name[:], []byte(text)); err == nil && name.String() == text {
+			return name, nil
+		}
+	}
+
+	return Name{}, wire.Errorf(wire.CodeInvalidArgument, "%.100q is not the name of a body: give 32 lower-case hexadecimal digits", text)
+}
+
+func (n Name) String() string { return hex.EncodeToString(n[:]) }
+
+// Section is a range of a body.
+type Section struct {
+	Name           Name
+	Size           int64 // of the whole body
+	Offset, Length int64
+	// Doubt is true if an earlier read has returned wrong bytes. A cached copy must then be dropped.
+	Doubt bool
+	// Check asks for the bytes of the disk or the store. Caches are neither used nor changed.
+	Check bool
+}
+
+// Store is a place for bodies. It is safe for concurrent use.
+//
+// Each method, and each reader, may return ErrUnavailable. If that has a RetryAfter, the caller
+// may wait and call again.
+type Store interface {
+	// Write returns nil only if all of r survives a power failure. size is -1 if it is unknown.
+	// Write does not use r after it has returned. If it fails before it has read from r, it may be
+	// repeated. Otherwise it may leave bytes behind, until Remove.
+	//
+	// Errors: ErrDiskFull, and r's error.
+	Write(ctx context.Context, name Name, r io.Reader, size int64) error
+	// Open returns a reader that begins with the section's bytes, which the caller must verify. Any
+	// error of the reader but ErrUnavailable means that the body is damaged.
+	//
+	// Errors: ErrCorrupt if the body is known to be missing, or has another size.
+	Open(ctx context.Context, s Section) (io.ReadCloser, error)
+	// Remove deletes bodies for good. It succeeds for those that are known to be missing.
+	Remove(ctx context.Context, names []Name) error
+}
+
+// Bucket is what a database needs to serve as a bucket.
+type Bucket struct {
+	ID wire.FrameDBID
+	// Identity is stamped on the database, so that no other bucket can use it.
+	Identity string
+	// Creating allows to stamp an empty database. Later, a missing stamp means that data was lost.
+	Creating bool
+
+	Store Store
+	// Limit bounds the bytes of all objects. 0 means no limit.
+	Limit int64
+	// Keep is how long the body of a deleted object stays for its readers.
+	Keep time.Duration
+}
+
+// Same reports whether connections that were opened for b also serve other. Either may be nil.
+func (b *Bucket) Same(other *Bucket) bool {
+	if b == nil || other == nil {
+		return b == other
+	}
+
+	return b.Identity == other.Identity && b.Limit == other.Limit
+}
+
+// Entry is an object with the name of its version.
+type Entry struct {
+	objects.Info
+	// Name is also set for an object without a body.
+	Name    Name
+	HasBody bool
+}
+
+// Catalog is what the agent asks of a bucket's database, beyond the methods of objects.Store. Its
+// methods can return the errors of objects.Backend.
+type Catalog interface {
+	Batches
+	Checker
+
+	// Find returns an object's current version, and reads none of its bytes.
+	//
+	// Errors: ErrNotFound, ErrCorrupt.
+	Find(ctx context.Context, key objects.Key) (Entry, error)
+}
+
+// Catalogs calls f while the database of a bucket is open.
+//
+// Errors: those of objects.Store, ErrInvalidArgument (the instance is no bucket), and f's.
+type Catalogs func(ctx context.Context, id wire.FrameDBID, f func(Catalog) error) error

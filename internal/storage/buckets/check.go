@@ -1,0 +1,144 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+const (
+	// checkPage is how many objects a check lists at once.
+	checkPage = 256
+	// maxNamed limits each list of a report.
+	maxNamed = 100
+	// maxSilent is how many bodies in a row a check waits for in vain, before it skips the others.
+	maxSilent = 2
+)
+
+// Check reads all objects of a bucket, and looks for strays. It is meant for the node that has the
+// bodies. progress is called often, and must not block.
+//
+// Errors: those of bodies.Catalogs. What the check finds is in the report.
+func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
+	err = s.Catalog(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
+		report, err = Check(ctx, catalog, s.Dir(p), progress)
+		return err
+	})
+
+	report.Bucket = p.ID
+	return report, err
+}
+
+// Check is like Service.Check, for an open database. dir is nil if the bodies are not on this node.
+func Check(ctx context.Context, catalog bodies.Checker, dir *Dir, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
+	totals, err := catalog.Recount(ctx)
+	if err != nil {
+		return wire.BucketCheck{}, err
+	}
+
+	c := &check{catalog: catalog, show: progress, report: wire.BucketCheck{Correction: totals.Correction}}
+	c.progress.TotalObjects, c.progress.TotalBytes = totals.Objects, totals.Bytes
+	if err := c.readAll(ctx); err != nil {
+		return c.report, err
+	}
+
+	// This comes last, because a body whose checksums are lost looks like a stray until it is marked.
+	err = c.findStrays(ctx, dir)
+	return c.report, err
+}
+
+// check is the state of one call of Check.
+type check struct {
+	catalog  bodies.Checker
+	report   wire.BucketCheck
+	progress wire.BackupProgress
+	show     func(wire.BackupProgress)
+
+	silent  int   // the bodies in a row whose store did not answer
+	silence error // the last of those errors
+}
+
+func (c *check) readAll(ctx context.Context) error {
+	for after := objects.Key(""); ; {
+		entries, err := c.catalog.Entries(ctx, after, checkPage)
+		if err != nil || len(entries) == 0 {
+			return err
+		}
+
+		for _, entry := range entries {
+			if err := c.read(ctx, entry); err != nil {
+				return err
+			}
+			after = entry.Key
+		}
+	}
+}
+
+// read adds one object to the report. It fails only if the check cannot go on.
+func (c *check) read(ctx context.Context, entry bodies.Entry) error {
+	before := c.progress.Bytes
+	defer func() {
+		c.progress.Objects++
+		c.progress.Bytes = before + entry.Size
+		c.show(c.progress)
+	}()
+
+	if entry.HasBody && c.silent == maxSilent {
+		c.count(entry, c.silence)
+		return nil
+	}
+
+	err := c.catalog.Verify(ctx, entry, func(bytes int64) {
+		c.progress.Bytes += bytes
+		c.show(c.progress)
+	})
+	if !isVerdict(err) {
+		// Without the database, each further object would wait as long.
+		if _, err := c.catalog.Position(ctx); err != nil {
+			return err
+		}
+	}
+
+	if entry.HasBody && errors.Is(err, wire.ErrUnavailable) && wire.AsError(err).RetryAfter > 0 {
+		c.silent++
+		c.silence = err
+	} else if entry.HasBody {
+		c.silent = 0
+	}
+
+	c.count(entry, err)
+	return nil
+}
+
+// isVerdict reports whether a result of bodies.Checker.Verify says anything about the object.
+func isVerdict(err error) bool {
+	return err == nil || errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrNotFound)
+}
+
+func (c *check) count(entry bodies.Entry, err error) {
+	r := &c.report
+	switch {
+	case err == nil:
+		r.Objects++
+		r.Bytes += entry.Size
+		if entry.Damaged {
+			r.Mended++
+		}
+	case errors.Is(err, wire.ErrCorrupt):
+		r.Damaged++
+		r.FirstDamaged = appendFirst(r.FirstDamaged, wire.SkippedObject{Key: string(entry.Key), Why: wire.AsError(err).Message})
+	case !isVerdict(err):
+		r.Unchecked++
+		r.FirstUnchecked = appendFirst(r.FirstUnchecked, wire.SkippedObject{Key: string(entry.Key), Why: wire.AsError(err).Message})
+	}
+}
+
+func appendFirst[T any](list []T, item T) []T {
+	if len(list) == maxNamed {
+		return list
+	}
+	return append(list, item)
+}

@@ -1,0 +1,186 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/objectcache"
+)
+
+// markerFile names the bucket in its folder. Without it, a missing body proves nothing.
+const markerFile = "bucket"
+
+// Dir keeps the bodies of one bucket as files on this node:
+//
+//	ID.IDENTITY/        mode 0700, so that only the agent can open a body by its path
+//	  bucket            the marker: "ID IDENTITY\n"
+//	  00/ to ff/        the first two digits of a name
+//	    NAME            mode 0444, so that a program can reopen a descriptor that it was given
+type Dir struct {
+	path    string
+	id      wire.FrameDBID
+	node    wire.NodeName
+	marker  string
+	minFree int64
+	buffers *buffers.Pool
+	cache   *objectcache.Cache // gives way if it is on the same disk
+}
+
+var _ bodies.Store = (*Dir)(nil)
+
+// Path returns the bucket's folder.
+func (d *Dir) Path() string { return d.path }
+
+func (d *Dir) pathOf(name bodies.Name) string {
+	text := name.String()
+	return filepath.Join(d.path, text[:2], text)
+}
+
+// Create makes the folders, and then the marker. It may be repeated.
+func (d *Dir) Create() error {
+	for i := range 256 {
+		if err := os.MkdirAll(filepath.Join(d.path, fmt.Sprintf("%02x", i)), 0o700); err != nil {
+			return d.explain(err)
+		}
+	}
+
+	parent := filepath.Dir(d.path)
+	if err := errors.Join(syncDir(d.path), syncDir(parent), syncDir(filepath.Dir(parent))); err != nil {
+		return d.explain(err)
+	}
+	return d.explain(atomicfile.Write(filepath.Join(d.path, markerFile), []byte(d.marker), 0o600))
+}
+
+// Probe returns an ErrUnavailable unless the folder has the bucket's marker.
+func (d *Dir) Probe() error {
+	isMarked, err := d.hasMarker()
+	if err != nil || isMarked {
+		return err
+	}
+	return wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are not in %s on node %s: mount their disk, or correct the setting bodies_dir", d.id, d.path, d.node)
+}
+
+func (d *Dir) hasMarker() (bool, error) {
+	marker, err := os.ReadFile(filepath.Join(d.path, markerFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return string(marker) == d.marker, d.explain(err)
+}
+
+// hasBodies is also true if the folder cannot be read.
+func (d *Dir) hasBodies() bool {
+	for i := range 256 {
+		files, err := os.ReadDir(filepath.Join(d.path, fmt.Sprintf("%02x", i)))
+		if len(files) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Destroy deletes the folder with all bodies.
+func (d *Dir) Destroy() error { return d.explain(os.RemoveAll(d.path)) }
+
+// File opens a body for reading. Its bytes are not verified.
+//
+// Errors: those of bodies.Store.Open.
+func (d *Dir) File(name bodies.Name, size int64) (*os.File, error) {
+	f, err := os.Open(d.pathOf(name))
+	if errors.Is(err, fs.ErrNotExist) {
+		if err := d.Probe(); err != nil {
+			return nil, err
+		}
+		return nil, wire.Errorf(wire.CodeCorrupt, "its file %s is missing on node %s", d.pathOf(name), d.node)
+	} else if err != nil {
+		return nil, d.explain(err)
+	}
+
+	info, err := f.Stat()
+	if err != nil {
+		f.Close()
+		return nil, d.explain(err)
+	}
+	if info.Size() != size {
+		f.Close()
+		return nil, wire.Errorf(wire.CodeCorrupt, "its file %s on node %s has %d bytes instead of %d", d.pathOf(name), d.node, info.Size(), size)
+	}
+	return f, nil
+}
+
+// Open implements bodies.Store. The reader keeps its version, even if the body is removed.
+func (d *Dir) Open(_ context.Context, s bodies.Section) (io.ReadCloser, error) {
+	f, err := d.File(s.Name, s.Size)
+	if err != nil {
+		return nil, err
+	}
+
+	if _, err := f.Seek(s.Offset, io.SeekStart); err != nil {
+		f.Close()
+		return nil, d.explain(err)
+	}
+
+	if s.Doubt || s.Check {
+		return readDirectly(f), nil
+	}
+	return f, nil
+}
+
+// Remove implements bodies.Store.
+func (d *Dir) Remove(_ context.Context, names []bodies.Name) error {
+	if err := d.Probe(); err != nil {
+		return err
+	}
+
+	changed := map[string]bool{}
+	for _, name := range names {
+		path := d.pathOf(name)
+		switch err := os.Remove(path); {
+		case err == nil:
+			changed[filepath.Dir(path)] = true
+		case !errors.Is(err, fs.ErrNotExist):
+			return d.explain(err)
+		}
+	}
+
+	// The caller forgets these names next, so no file may return after a power failure.
+	for folder := range changed {
+		if err := syncDir(folder); err != nil {
+			return d.explain(err)
+		}
+	}
+	return nil
+}
+
+// explain gives an error of the file system a code.
+func (d *Dir) explain(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return d.diskFull()
+	}
+	return wire.Errorf(wire.CodeUnavailable, "the disk of bucket %s on node %s fails: %v", d.id, d.node, err)
+}
+
+func (d *Dir) diskFull() error {
+	return wire.Errorf(wire.CodeDiskFull, "the disk of bucket %s on node %s is full, apart from the agent's storage_min_free: delete objects or free disk space", d.id, d.node)
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}

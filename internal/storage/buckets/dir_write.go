@@ -1,0 +1,158 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+const (
+	// pieceSize is the size of one write. It fits the processor's cache, where the checksums find it.
+	pieceSize = 256 << 10
+	// strideSize is how many bytes are written between two looks at the free space. The kernel is
+	// then told to flush them, so that the final sync has little left to do.
+	strideSize = 4 << 20
+)
+
+// Room returns the bytes that bodies may still take on the disk. That includes the cache's.
+func (d *Dir) Room() (int64, error) {
+	free, err := d.free()
+	return max(free+d.cache.Reclaimable(d.path), 0), err
+}
+
+// free returns the free space beyond minFree, which may be negative.
+func (d *Dir) free() (int64, error) {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(d.path, &disk); err != nil {
+		return 0, d.explain(err)
+	}
+
+	if disk.Blocks == 0 { // a file system without a size
+		return math.MaxInt64 / 2, nil
+	}
+	return int64(disk.Bavail)*int64(disk.Bsize) - d.minFree, nil
+}
+
+func (d *Dir) checkRoom(n int64) error {
+	n = max(n, 1)
+	free, err := d.free()
+	if err == nil && free < n && free+d.cache.Reclaimable(d.path) >= n {
+		d.cache.Yield(n)
+		free, err = d.free()
+	}
+
+	if err == nil && free < n {
+		return d.diskFull()
+	}
+	return err
+}
+
+// Write implements bodies.Store. It leaves nothing behind unless the agent dies.
+func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64) error {
+	if err := d.Probe(); err != nil {
+		return err
+	}
+	if err := d.checkRoom(size); err != nil {
+		return err
+	}
+
+	w := &bodyWriter{dir: d, path: d.pathOf(name)}
+	err := w.copyFrom(r)
+	if w.file == nil {
+		return err
+	}
+
+	if closeErr := w.file.Close(); err == nil {
+		err = d.explain(closeErr)
+	}
+	if err == nil {
+		err = d.explain(syncDir(filepath.Dir(w.path)))
+	}
+	if err != nil {
+		os.Remove(w.path) // if this fails too, the sweep removes the file
+	}
+	return err
+}
+
+// bodyWriter writes one file.
+type bodyWriter struct {
+	dir              *Dir
+	path             string
+	file             *os.File // nil before the first bytes, so that a write which has read nothing can be repeated
+	written, flushed int64
+}
+
+func (w *bodyWriter) copyFrom(r io.Reader) error {
+	buffer := w.dir.buffers.Get(pieceSize)
+	defer w.dir.buffers.Put(buffer)
+
+	for {
+		n, readErr := fill(r, buffer.Bytes[:pieceSize])
+		if readErr != nil && readErr != io.EOF {
+			return readErr
+		}
+		if err := w.write(buffer.Bytes[:n]); err != nil {
+			return err
+		}
+		if readErr == io.EOF {
+			return w.dir.explain(w.file.Sync())
+		}
+	}
+}
+
+func (w *bodyWriter) write(piece []byte) error {
+	if w.file == nil {
+		if err := w.create(); err != nil {
+			return w.dir.explain(err)
+		}
+	}
+
+	if _, err := w.file.Write(piece); err != nil {
+		return w.dir.explain(err)
+	}
+	w.written += int64(len(piece))
+	if w.written-w.flushed < strideSize {
+		return nil
+	}
+
+	startFlush(w.file, w.flushed, w.written-w.flushed)
+	w.flushed = w.written
+	return w.dir.checkRoom(0)
+}
+
+func (w *bodyWriter) create() (err error) {
+	const flags, mode = os.O_WRONLY | os.O_CREATE | os.O_EXCL, 0o444
+
+	w.file, err = os.OpenFile(w.path, flags, mode)
+	if errors.Is(err, fs.ErrNotExist) { // some tools leave out empty folders when they copy a disk
+		if err = os.Mkdir(filepath.Dir(w.path), 0o700); err == nil || errors.Is(err, fs.ErrExist) {
+			err = syncDir(w.dir.path)
+		}
+		if err == nil {
+			w.file, err = os.OpenFile(w.path, flags, mode)
+		}
+	}
+	if err != nil {
+		return err
+	}
+
+	return w.file.Chmod(mode) // whatever the umask is
+}
+
+// fill is like io.ReadFull, but keeps the end of r apart from an io.ErrUnexpectedEOF that r returns.
+func fill(r io.Reader, p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var more int
+		more, err = r.Read(p[n:])
+		n += more
+	}
+	return n, err
+}

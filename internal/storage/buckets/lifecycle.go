@@ -1,0 +1,134 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
+)
+
+// The owner of a bucket calls the methods of this file and of removal.go, in the rounds of its actor.
+
+// isNew reports whether a bucket has never been ready. Only then may its folder and its stamp be
+// created. Later, an empty one would hide that data was lost.
+func isNew(p *wire.PersistentInstance) bool { return p.Status.ObservedGeneration == 0 }
+
+// home is where the bodies of a bucket lie, as its owner sees it.
+type home interface {
+	isMarked(ctx context.Context) (bool, error)
+	// mark creates the place, and then its marker.
+	mark(ctx context.Context) error
+	// probe returns an ErrUnavailable unless the marker is there.
+	probe(ctx context.Context) error
+}
+
+// dirHome is a Dir as a home.
+type dirHome struct{ *Dir }
+
+func (d dirHome) isMarked(context.Context) (bool, error) { return d.hasMarker() }
+func (d dirHome) mark(context.Context) error             { return d.Create() }
+func (d dirHome) probe(context.Context) error            { return d.Probe() }
+
+// homeOf returns nil if the bodies are on another node.
+func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
+	if p.Bodies.Store != "" {
+		return s.storeFolder(p)
+	}
+	if dir := s.Dir(p); dir != nil {
+		return dirHome{dir}, nil
+	}
+	return nil, nil
+}
+
+// PrepareBucket creates the tables and then the marker of a new bucket. For any other, it checks
+// that the database is the bucket's own.
+func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	bucket, err := s.Bucket(p)
+	if err != nil {
+		return err
+	}
+	bucket.Creating = isNew(p)
+
+	home, err := s.homeOf(p)
+	if err != nil {
+		return err
+	}
+	if home == nil || !bucket.Creating {
+		return openOnce(ctx, bucket, at)
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, stallLimit)
+	defer cancel()
+	isMarked, err := checkHalves(ctx, p, home, at)
+	if err != nil {
+		return err
+	}
+	if err := openOnce(ctx, bucket, at); err != nil || isMarked {
+		return err
+	}
+	return home.mark(ctx)
+}
+
+// checkHalves refuses a bucket that is created again with only one of its halves. An empty database
+// would hide its objects, and a new marker would make them look damaged.
+func checkHalves(ctx context.Context, p *wire.PersistentInstance, home home, at sqlstore.Server) (isMarked bool, err error) {
+	if isMarked, err = home.isMarked(ctx); err != nil {
+		return false, err
+	}
+
+	err = withTables(ctx, p, at, func(_ bodies.Tables, found bodies.Contents) error {
+		switch {
+		case isMarked && found.Claim == bodies.Unclaimed:
+			return wire.Errorf(wire.CodeConflict, "the bodies of bucket %s exist, but the database %q does not know them: "+
+				"remove the bucket, which deletes nothing, and create it with the database that it had", p.ID, at.Database)
+		case !isMarked && found.Claim == bodies.Own && found.HasBodies:
+			return home.probe(ctx)
+		}
+		return nil
+	})
+	return isMarked, err
+}
+
+// openOnce checks or writes the stamp, and creates the missing tables.
+func openOnce(ctx context.Context, bucket *bodies.Bucket, at sqlstore.Server) error {
+	database, err := sqlstore.OpenServer(bodies.Attach(ctx, &bodies.Attachment{Bucket: *bucket}), at, sqlstore.Config{PoolSize: 1})
+	if err != nil {
+		return err
+	}
+	return database.Close()
+}
+
+// withTables calls f with the database as it is, and creates nothing. If the server lacks the
+// database, that is unclaimed, and the tables are nil.
+func withTables(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server, f func(bodies.Tables, bodies.Contents) error) error {
+	attachment := &bodies.Attachment{Bucket: bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity}, Bare: true}
+	database, err := sqlstore.OpenServer(bodies.Attach(ctx, attachment), at, sqlstore.Config{PoolSize: 1, Patience: time.Second})
+	if errors.Is(err, wire.ErrNotFound) {
+		return f(nil, bodies.Contents{Claim: bodies.Unclaimed})
+	} else if err != nil {
+		return err
+	}
+	defer database.Close()
+
+	found, err := attachment.Tables.Inspect(ctx)
+	if err != nil {
+		return err
+	}
+	return f(attachment.Tables, found)
+}
+
+// ProbeBucket returns why the bodies of a bucket cannot be reached, or nil.
+func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) error {
+	home, err := s.homeOf(p)
+	if err != nil || home == nil || isNew(p) {
+		return err
+	}
+
+	if folder, isStore := home.(*storeFolder); isStore {
+		return s.cfg.Stores.probe(ctx, p.Bodies.Identity, folder)
+	}
+	return home.probe(ctx)
+}

@@ -1,0 +1,192 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+const (
+	// lookInterval is how long a finding may lag behind the database and the disk.
+	lookInterval = 5 * time.Second
+	// lookTimeout limits the query of one bucket.
+	lookTimeout = 5 * time.Second
+	// maxCounted limits the marked objects that a look reads.
+	maxCounted = 1000
+	// slowInterval is the pause between the steps of the slow check. Each writes one row.
+	slowInterval = 5 * time.Minute
+	// maxSlowStep limits the time that one step makes up for, as after the agent was frozen.
+	maxSlowStep = time.Hour
+)
+
+// Monitor runs the slow check of the buckets that this node owns, and reports their damage and the
+// folders that belong to no bucket. It is safe for concurrent use.
+type Monitor struct {
+	service *Service
+	log     *slog.Logger
+
+	damagedObjects *prometheus.GaugeVec
+	checkedBytes   *prometheus.CounterVec
+
+	mu      sync.Mutex
+	damaged map[wire.FrameDBID][]objects.Key // guarded by mu; replaced, never changed
+	orphans []orphan                         // likewise
+}
+
+// NewMonitor returns a Monitor; it starts nothing.
+func NewMonitor(service *Service, metrics prometheus.Registerer, log *slog.Logger) *Monitor {
+	factory := promauto.With(metrics)
+	return &Monitor{
+		service: service, log: log,
+		damagedObjects: factory.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "framedb_bucket_damaged_objects", Help: "Objects that are marked as damaged in a bucket of this agent, up to 1,000."}, []string{"bucket"}),
+		checkedBytes: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "framedb_bucket_checked_bytes_total", Help: "Bytes of the objects that the slow check found intact, damaged or unreachable."}, []string{"bucket", "result"}),
+	}
+}
+
+// Run returns when ctx has ended.
+func (m *Monitor) Run(ctx context.Context) {
+	var slow sync.WaitGroup
+	defer slow.Wait()
+
+	slow.Go(func() {
+		// The difference of two readings uses the monotonic clock, so a jump of the date changes nothing.
+		for last := time.Now(); retry.Sleep(ctx, slowInterval); {
+			now := time.Now()
+			m.Step(ctx, min(now.Sub(last), maxSlowStep))
+			last = now
+		}
+	})
+
+	for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
+		m.Look(ctx)
+	}
+}
+
+// owned returns the buckets of which this node is the owner.
+func (m *Monitor) owned() (list []*wire.PersistentInstance) {
+	for _, p := range m.service.cfg.View().PersistentInstances() {
+		if p.Bodies != nil && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// Step advances the slow check of each bucket.
+func (m *Monitor) Step(ctx context.Context, elapsed time.Duration) {
+	for _, p := range m.owned() {
+		if !findings.Answers(p) || m.service.ProbeBucket(ctx, p) != nil {
+			continue // that has a finding of its own
+		}
+
+		err := m.service.Catalog(ctx, p.ID, func(catalog bodies.Catalog) error {
+			return CheckSlowly(ctx, catalog, elapsed, func(entry bodies.Entry, err error) { m.observe(p.ID, entry, err) })
+		})
+		if err != nil && ctx.Err() == nil {
+			m.log.Warn("the slow check of a bucket was interrupted, and will go on", "framedb_id", p.ID, "err", err)
+		}
+	}
+}
+
+func (m *Monitor) observe(id wire.FrameDBID, entry bodies.Entry, err error) {
+	result := "intact"
+	switch {
+	case errors.Is(err, wire.ErrNotFound):
+		return
+	case errors.Is(err, wire.ErrCorrupt):
+		result = "damaged"
+		m.log.Warn("the slow check has found a damaged object", "framedb_id", id, "key", entry.Key, "err", err)
+	case err != nil:
+		result = "unreachable"
+	}
+
+	m.checkedBytes.WithLabelValues(string(id), result).Add(float64(entry.Size))
+}
+
+// Look renews the findings. It must not be called concurrently.
+func (m *Monitor) Look(ctx context.Context) {
+	m.mu.Lock()
+	before, orphans := m.damaged, m.orphans
+	m.mu.Unlock()
+
+	damaged := map[wire.FrameDBID][]objects.Key{}
+	for _, p := range m.owned() {
+		damaged[p.ID] = before[p.ID] // a database that does not answer has repaired nothing
+		if keys, err := m.marked(ctx, p); err == nil {
+			damaged[p.ID] = keys
+		}
+		m.damagedObjects.WithLabelValues(string(p.ID)).Set(float64(len(damaged[p.ID])))
+	}
+
+	for id := range before {
+		if _, stillOwned := damaged[id]; !stillOwned {
+			m.damagedObjects.DeleteLabelValues(string(id))
+			m.checkedBytes.DeletePartialMatch(prometheus.Labels{"bucket": string(id)})
+		}
+	}
+
+	orphans = m.service.findOrphans(ctx, orphans)
+
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.damaged, m.orphans = damaged, orphans
+}
+
+func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys []objects.Key, err error) {
+	if !findings.Answers(p) {
+		return nil, wire.ErrUnavailable
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+
+	err = m.service.Catalog(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
+		keys, err = catalog.Damaged(ctx, maxCounted)
+		return err
+	})
+	return keys, err
+}
+
+// Findings returns what the last Look has seen.
+func (m *Monitor) Findings() (list []wire.Finding) {
+	m.mu.Lock()
+	damaged, orphans := m.damaged, m.orphans
+	m.mu.Unlock()
+
+	for _, p := range m.owned() {
+		if keys := damaged[p.ID]; len(keys) > 0 {
+			list = append(list, damageFinding(p.ID, keys))
+		}
+	}
+	for _, o := range orphans {
+		list = append(list, o.finding(m.service.cfg.Node))
+	}
+	return list
+}
+
+func damageFinding(id wire.FrameDBID, keys []objects.Key) wire.Finding {
+	what := fmt.Sprintf("object %q of bucket %s is damaged, and cannot be read", keys[0], id)
+	if len(keys) == maxCounted {
+		what = fmt.Sprintf("at least %d objects of bucket %s are damaged, and cannot be read; the first is %q", len(keys), id, keys[0])
+	} else if len(keys) > 1 {
+		what = fmt.Sprintf("%d objects of bucket %s are damaged, and cannot be read; the first is %q", len(keys), id, keys[0])
+	}
+
+	return wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Storage: id, What: what,
+		Remedy:  "Check the bucket, because other objects may be damaged too. Then restore a backup, or replace or delete those objects.",
+		Command: "framedb bucket check " + string(id)}
+}

@@ -1,0 +1,144 @@
+package buckets
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+// maxFailure limits the bytes that are read of an error response.
+const maxFailure = 64 << 10
+
+// remote is the Dir of another node, which that node's agent serves.
+type remote struct {
+	service  *Service
+	id       wire.FrameDBID
+	identity string
+	node     wire.NodeName
+}
+
+var _ bodies.Store = remote{}
+
+// Write implements bodies.Store. It reads nothing before the other agent has admitted the request.
+func (r remote) Write(ctx context.Context, name bodies.Name, body io.Reader, size int64) error {
+	sent := objects.NewSummer()
+	req, err := r.request(ctx, http.MethodPut, name, url.Values{}, io.TeeReader(body, sent))
+	if err != nil {
+		return err
+	}
+	req.ContentLength = size
+	req.Header.Set("Expect", "100-continue")
+
+	res, err := r.send(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+
+	if res.Header.Get(wire.HeaderChecksum) != sent.Sum().String() {
+		return wire.Errorf(wire.CodeUnavailable, "node %s has received other bytes than were sent: check the network, and retry", r.node)
+	}
+	return nil
+}
+
+// Open implements bodies.Store.
+func (r remote) Open(ctx context.Context, s bodies.Section) (io.ReadCloser, error) {
+	query := url.Values{}
+	for name, n := range map[string]int64{"size": s.Size, "offset": s.Offset, "length": s.Length} {
+		query.Set(name, strconv.FormatInt(n, 10))
+	}
+
+	req, err := r.request(ctx, http.MethodGet, s.Name, query, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	res, err := r.send(req)
+	if err != nil {
+		return nil, err
+	}
+	return res.Body, nil
+}
+
+// Remove implements bodies.Store. It always fails, because the bucket's own node sweeps it.
+func (r remote) Remove(context.Context, []bodies.Name) error {
+	return wire.Errorf(wire.CodeForbidden, "only the agent of node %s removes the files of bucket %s", r.node, r.id)
+}
+
+func (r remote) request(ctx context.Context, method string, name bodies.Name, query url.Values, body io.Reader) (*http.Request, error) {
+	node, registered := r.service.cfg.View().Node(r.node)
+	if !registered {
+		return nil, wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are on node %s, which is not registered: start its agent", r.id, r.node)
+	}
+
+	query.Set("identity", r.identity)
+	address := fmt.Sprintf("http://%s/v1/framedbs/%s/bodies/%s?%s", node.Address, r.id, name, query.Encode())
+	return http.NewRequestWithContext(ctx, method, address, body)
+}
+
+// send returns a successful response, or the other agent's error.
+func (r remote) send(req *http.Request) (*http.Response, error) {
+	transport := peerauth.Transport{Passwords: r.service.Passwords(r.id), Next: r.service.peers}
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if res.StatusCode < http.StatusMultipleChoices {
+		return res, nil
+	}
+	defer res.Body.Close()
+
+	var failure wire.Failure
+	if json.NewDecoder(io.LimitReader(res.Body, maxFailure)).Decode(&failure) != nil || failure.Code == "" {
+		return nil, transient("node %s answers with status %d", r.node, res.StatusCode)
+	}
+
+	isFinal := failure.Code == wire.CodeUnavailable && failure.Field == FieldDisk
+	if isFinal || failure.Code == wire.CodeCorrupt || failure.Code == wire.CodeDiskFull {
+		return nil, wire.Errorf(failure.Code, "%s", failure.Message)
+	}
+
+	// The other agent is starting or stopping, or has not learned of the bucket or its password yet.
+	return nil, transient("node %s does not serve the files of bucket %s: %s", r.node, r.id, failure.Message)
+}
+
+// FieldDisk is the Field of an ErrUnavailable between agents that comes from the disk. Nobody waits for it.
+const FieldDisk = "bodies"
+
+// Upgrade opens a connection to a route of another agent that admits only those who may open the bucket.
+// ctx limits only the opening.
+func (s *Service) Upgrade(ctx context.Context, node wire.NodeName, id wire.FrameDBID, path, protocol string) (io.ReadWriteCloser, error) {
+	peer, registered := s.cfg.View().Node(node)
+	if !registered {
+		return nil, transient("node %s is not registered", node)
+	}
+
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+peer.Address+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Connection", "Upgrade")
+	req.Header.Set("Upgrade", protocol)
+
+	transport := peerauth.Transport{Passwords: s.Passwords(id), Next: s.peers}
+	res, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+
+	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
+	if !isUpgraded {
+		res.Body.Close()
+		return nil, transient("node %s answers with status %d", node, res.StatusCode)
+	}
+	return conn, nil
+}

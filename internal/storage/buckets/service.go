@@ -1,0 +1,159 @@
+// Package buckets is the agent's part of buckets. It knows where the bodies of each bucket lie, and
+// gives its database the store that reaches them from this node. See DESIGN.md.
+package buckets
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/objectcache"
+	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// Config configures a Service.
+type Config struct {
+	Node wire.NodeName
+	// Dir is the setting bodies_dir. Each bucket of this node has a folder in it.
+	Dir string
+	// MinFree is the disk space in bytes that bodies leave free.
+	MinFree int64
+	View    func() *state.View
+	// Stores may be nil.
+	Stores *Stores
+	// Password is the deployment's password, the default of an external database.
+	Password string
+	// Dial connects to another agent's API.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
+	// Cache has objects whose bytes lie elsewhere. It may be nil.
+	Cache *objectcache.Cache
+}
+
+// Service is safe for concurrent use.
+type Service struct {
+	cfg      Config
+	peers    *http.Transport
+	buffers  buffers.Pool
+	catalogs bodies.Catalogs // set when the pool is created, before any call
+	flights  *flights
+	verified verified
+}
+
+const (
+	// dialTimeout limits one attempt to connect to another agent.
+	dialTimeout = 3 * time.Second
+	// maxIdle is how many idle connections to each agent are kept, and idleTimeout for how long.
+	maxIdle     = 16
+	idleTimeout = time.Minute
+)
+
+// New returns a Service; it starts nothing.
+func New(cfg Config) *Service {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return cfg.Dial(ctx, addr)
+	}
+
+	return &Service{cfg: cfg, flights: newFlights(), peers: &http.Transport{
+		DialContext: dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
+		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
+	}}
+}
+
+// Close ends the verifications and fetches, and closes the idle connections to other agents and stores.
+func (s *Service) Close() {
+	s.flights.close()
+	s.peers.CloseIdleConnections()
+	s.cfg.Stores.close()
+}
+
+// Passwords returns what an agent must prove to read or write a bucket's files: that it can open
+// the bucket's database. An API token or the deployment's password would admit programs too.
+func (s *Service) Passwords(id wire.FrameDBID) peerauth.Passwords {
+	return func() []string {
+		secret, found := s.cfg.View().Secret(id)
+		if !found {
+			return nil
+		}
+
+		passwords := []string{cmp.Or(secret.Password, s.cfg.Password)}
+		if secret.Changing {
+			passwords = append(passwords, cmp.Or(secret.Former, s.cfg.Password))
+		}
+		return passwords
+	}
+}
+
+// Bucket returns what the database of an instance needs to serve as a bucket. It returns nil for
+// an instance that is no bucket. It does no I/O.
+//
+// Errors: ErrUnavailable if this agent does not know the bucket's store.
+func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
+	if p.Bodies == nil {
+		return nil, nil
+	}
+
+	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Limit: Limit(p)}
+	switch node := p.Bodies.Node; node {
+	case "":
+		folder, err := s.storeFolder(p)
+		if err != nil {
+			return nil, err
+		}
+		bucket.Store, bucket.Keep = folder.watched(), storeKeep
+	case s.cfg.Node:
+		bucket.Store = s.Dir(p)
+	default:
+		bucket.Store = watched{
+			store: remote{service: s, id: p.ID, identity: p.Bodies.Identity, node: node},
+			what:  fmt.Sprintf("node %s, which has the files of bucket %s,", node, p.ID),
+			limit: stallLimit,
+		}
+	}
+
+	bucket.Store = s.cached(p, bucket.Store)
+	return bucket, nil
+}
+
+// Dir returns the folder of a bucket whose bodies are on this node, and otherwise nil.
+func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
+	if p.Bodies == nil || p.Bodies.Node != s.cfg.Node {
+		return nil
+	}
+
+	return &Dir{
+		path:   filepath.Join(s.cfg.Dir, folderName(p)),
+		marker: markerOf(p),
+		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
+	}
+}
+
+func folderName(p *wire.PersistentInstance) string {
+	return fmt.Sprintf("%s.%s", p.ID, p.Bodies.Identity)
+}
+func markerOf(p *wire.PersistentInstance) string {
+	return fmt.Sprintf("%s %s\n", p.ID, p.Bodies.Identity)
+}
+
+// Limit returns the bytes of objects that a bucket may hold, or 0 if it has no size.
+func Limit(p *wire.PersistentInstance) int64 {
+	if p.Bodies == nil || p.Bodies.Size == "" {
+		return 0
+	}
+
+	n, err := units.ParseSize(p.Bodies.Size)
+	if err != nil {
+		return 0 // the size has been validated, so it is beyond all disks
+	}
+	return n
+}
