@@ -16,4 +16,4 @@ job.run(embed)
 
 table = job.table()
 scores = np.stack(table["vector"].to_numpy()) @ model.encode(sys.argv[2:])[0]
-print(*table.take(np.argsort(-scores)[:3]).select(["key", "text"]).to_pylist(), sep="\n")
+print(*table.take(np.argsort(-scores)[:3].tolist()).select(["key", "text"]).to_pylist(), sep="\n")

@@ -189,14 +189,19 @@ def _to_npz(plain: Any, parts: _Parts) -> bytes:
 
 
 def _to_parquet(table: Any, library: str) -> bytes:
-    out = io.BytesIO()
+    if library == "polars":
+        table.write_parquet(file := io.BytesIO())
+        return file.getvalue()
+    if library == "pandas" and not installed("pyarrow"):  # it has another engine, or says what to install
+        return bytes(table.to_parquet())
+
+    pa = required("pyarrow")
+    out = pa.BufferOutputStream()  # and no file of Python's; see _arrow_file
     if library == "pandas":
         table.to_parquet(out)
-    elif library == "polars":
-        table.write_parquet(out)
     else:
-        required("pyarrow.parquet").write_table(required("pyarrow").table(table), out)
-    return out.getvalue()
+        required("pyarrow.parquet").write_table(pa.table(table), out)
+    return bytes(out.getvalue())
 
 
 def form_of(content_type: str) -> str:
@@ -252,10 +257,23 @@ def _from_npz(data: bytes) -> Any:
 
 def _from_parquet(data: bytes, library: str) -> Any:
     if library in ("pandas", "polars") and (module := installed(library)):
-        return module.read_parquet(io.BytesIO(data))
+        uses_arrow = library == "pandas" and installed("pyarrow")
+        return module.read_parquet(_arrow_file(data) if uses_arrow else io.BytesIO(data))
     return arrow_table(data)
 
 
 def arrow_table(parquet: bytes) -> Any:
     """Return the bytes of a Parquet file as a table of pyarrow."""
-    return required("pyarrow.parquet").ParquetFile(required("pyarrow").BufferReader(parquet)).read()
+    return required("pyarrow.parquet").ParquetFile(_arrow_file(parquet)).read()
+
+
+def _arrow_file(data: bytes) -> Any:
+    """Return a file with a copy of the bytes in Arrow's own memory.
+
+    A thread of Arrow may drop the last reference to a file after the read has returned. To free an object of Python's,
+    that thread needs the interpreter's lock. If the interpreter is ending by then, the process aborts.
+    """
+    pa = required("pyarrow")
+    copy = pa.allocate_buffer(len(data))
+    pa.FixedSizeBufferWriter(copy).write(data)
+    return pa.BufferReader(copy)
