@@ -128,21 +128,19 @@ class Objects:
         return b"".join(self.stream(key))
 
     def download(self, key: str, target: os.PathLike[str] | IO[bytes], progress: Progress | None = None) -> None:
-        """Write an object to a path or an open file. A path is replaced only after a complete download."""
+        """Write an object to a path or an open file.
+
+        A regular file is replaced only after a complete download, also through a symbolic link. A device, a pipe or
+        /dev/stdout gets the bytes as they arrive.
+        """
         if hasattr(target, "write"):
             for chunk in self.stream(key, progress=progress):
                 target.write(chunk)
             return
-        from pathlib import Path
+        from ._destination import open_destination  # it imports pathlib, which few programs need
 
-        final_path = Path(target)
-        part = final_path.with_name(f".{final_path.name}.{os.getpid()}.part")
-        try:
-            with part.open("wb") as file:
-                self.download(key, file, progress)
-            part.replace(final_path)
-        finally:
-            part.unlink(missing_ok=True)
+        with open_destination(target) as file:
+            self.download(key, file, progress)
 
     def stream(
         self, key: str, start: int = 0, end: int | None = None, progress: Progress | None = None
