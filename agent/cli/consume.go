@@ -21,6 +21,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/destination"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 )
@@ -173,7 +174,8 @@ func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Fr
 	case o.options.Forward:
 		return func(ctx context.Context, f *client.Frame) error { return s.forwardFrame(ctx, o.command, f) }, nil
 	case o.dir != "":
-		return func(_ context.Context, f *client.Frame) error { return s.keepFrame(o.dir, f) }, os.MkdirAll(o.dir, 0o777)
+		keep := func(_ context.Context, f *client.Frame) error { return s.keepFrame(o.dir, f) }
+		return keep, destination.MakeDir(o.dir, 0o777)
 	case o.command != "":
 		return func(ctx context.Context, f *client.Frame) error { return s.execFrame(ctx, o.command, f, s.out) }, nil
 	case s.json():
@@ -198,6 +200,9 @@ func (s *session) describe(f *client.Frame) error {
 // keepFrame writes a frame to a file atomically. A redelivered frame overwrites its file.
 func (s *session) keepFrame(dir string, f *client.Frame) error {
 	name := filepath.Join(dir, fileName(f.ConsumedFrame))
+	if err := destination.CheckEntry(name); err != nil {
+		return err
+	}
 	temporary, err := os.CreateTemp(dir, ".frame-*")
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -19,7 +20,15 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-func TestMain(m *testing.M) { leaktest.Main(m) }
+// envAsCommand makes the test binary act as the command line.
+const envAsCommand = "FRAMEDB_TEST_AS_COMMAND"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(envAsCommand) != "" {
+		os.Exit(Execute(context.Background(), newRoot(&app{program: "framedb", terminal: isTerminal}, "v1")))
+	}
+	leaktest.Main(m)
+}
 
 // fakeAPI speaks the v1 API with fixed answers by "METHOD /path".
 type fakeAPI struct {

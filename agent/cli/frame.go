@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -51,12 +54,33 @@ func (a *app) frameGet() *cobra.Command {
 				_, err = s.out.Write(data)
 				return err
 			}
-			return os.WriteFile(file, data, 0o644)
+			return s.writeFrame(ctx, file, data)
 		}),
 	}
 	cmd.Flags().StringVar(&file, "out", "-", "the file to write, - for stdout")
 	a.addTagFlag(cmd, &tag)
 	return cmd
+}
+
+// writeFrame writes the FILE of frame get. An existing file gets no wider permissions.
+func (s *session) writeFrame(ctx context.Context, file string, data []byte) error {
+	to, err := s.findDestination(file)
+	if err != nil {
+		return err
+	}
+	mode := os.FileMode(0o644)
+	if info, err := os.Stat(to.Path); err == nil {
+		mode = info.Mode().Perm()
+	}
+	err = to.Copy(ctx, bytes.NewReader(data), mode)
+
+	// A writable file may be impossible to replace, as a mount point or in a read-only directory.
+	for _, cause := range []error{os.ErrPermission, syscall.EBUSY, syscall.EROFS, syscall.ENAMETOOLONG} {
+		if errors.Is(err, cause) && !to.IsStream() {
+			return os.WriteFile(to.Path, data, mode)
+		}
+	}
+	return err
 }
 
 func (a *app) frameList() *cobra.Command {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/destination"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
@@ -28,7 +29,10 @@ An empty object whose key ends with a slash becomes a directory.
 Files that already have the same bytes are skipped. An incomplete file is named
 <FILE>.<checksum>.part, and repeating the command resumes it. It is renamed after
 its checksum is verified. Small objects of a directory arrive together, in tars
-from the agent.`,
+from the agent.
+
+FILE may be a symbolic link, a device or a pipe. Below a directory, a link in the
+place of an object's file is replaced, and a device or a pipe is an error.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
 		ValidArgsFunction: a.completeObjects(1, completeFiles),
@@ -72,14 +76,42 @@ func (s *session) getObject(ctx context.Context, arg, file string) error {
 	if file == "-" {
 		return s.getToStdout(ctx, at, objects.Key(from.Key))
 	}
+
+	to, err := s.findDestination(file)
+	if err != nil {
+		return err
+	}
 	info, err := at.Stat(ctx, objects.Key(from.Key))
 	if err != nil {
 		return err
 	}
+
 	t := s.newTransfer("reading", "read", 1, info.Size)
-	m, err := download(ctx, at, info, file, t)
+	var m transferResult
+	if to.IsStream() {
+		m, err = streamObject(ctx, at, info.Key, to, t)
+	} else {
+		m, err = download(ctx, at, info, to.Path, t)
+	}
+	m.File = file
 	t.end(m, err)
 	return t.finish(ctx)
+}
+
+// streamObject writes a whole object to a device or a pipe, which has nothing to compare or to resume.
+func streamObject(
+	ctx context.Context, at objectStore, key objects.Key, to destination.Destination, t *transfer,
+) (transferResult, error) {
+	m := transferResult{Object: string(at.id) + "/" + string(key)}
+	r, err := at.Get(ctx, key, objects.GetOptions{})
+	if err != nil {
+		return m, err
+	}
+	defer r.Close()
+
+	info := r.Info()
+	m.Size, m.Sum = &info.Size, &info.Sum
+	return m, to.Copy(ctx, io.TeeReader(r, t), 0o644)
 }
 
 func (s *session) getToStdout(ctx context.Context, at objectStore, key objects.Key) error {
@@ -111,6 +143,9 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 	}
 	if len(list) == 0 {
 		return wire.Errorf(wire.CodeNotFound, "there is no object whose key begins with %q", from.Key)
+	}
+	if err := destination.MakeDir(filepath.Clean(dir), 0o755); err != nil {
+		return err
 	}
 	list = slices.DeleteFunc(list, func(o objects.Info) bool { return objectdir.IsFolder(o) && makeFolder(o.Key, from.Key, dir) == nil })
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
@@ -159,6 +194,9 @@ func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, di
 	case strings.HasSuffix(string(info.Key), "/"):
 		return m, notAFile(info.Key)
 	}
+	if err := destination.CheckEntry(file); err != nil {
+		return m, err
+	}
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return m, err
 	}
@@ -173,7 +211,7 @@ func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, di
 	return download(ctx, at, info, file, t)
 }
 
-// download writes the object to file, resuming a partial download.
+// download replaces a regular file or a link by the object, resuming a partial download.
 func download(ctx context.Context, at objectStore, info objects.Info, file string, t *transfer) (transferResult, error) {
 	m := transferResult{Object: string(at.id) + "/" + string(info.Key), File: file, Size: &info.Size, Sum: &info.Sum}
 	if same, err := isObject(file, info); same || err != nil {
@@ -220,8 +258,8 @@ const maxName = 255
 // download never resumes with the bytes of another object.
 func partOf(file string, sum objects.Sum) string {
 	end := "." + sum.String() + partEnd
-	name := filepath.Base(file)
-	return filepath.Join(filepath.Dir(file), name[:min(len(name), maxName-len(end))]+end)
+	dir, name := filepath.Split(file)
+	return dir + name[:min(len(name), maxName-len(end))] + end
 }
 
 // fetch appends the missing bytes to the partial download and verifies the checksum.

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/destination"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/storage/objecttar"
 )
@@ -89,6 +90,9 @@ func (d *tarDownload) compare(_ context.Context, files []*folderFile) {
 			continue
 		}
 
+		if destination.CheckEntry(path) != nil {
+			continue
+		}
 		same, err := isObject(path, f.Info)
 		if same {
 			d.finish(f, transferResult{File: path, Skipped: true})

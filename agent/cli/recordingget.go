@@ -1,12 +1,12 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
 	"iter"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,14 +69,11 @@ func (s *session) getClip(ctx context.Context, source, file string, o periodFlag
 	if early := (wire.Period{From: covers.From, To: p.From}); p.From.Sub(covers.From) >= 100*time.Millisecond {
 		s.note("the video begins at the keyframe of %s, %s before --from", localTime(covers.From), lengthOf(early))
 	}
-	get := func(w io.Writer) error {
-		_, err := io.Copy(w, clip)
+	if file == "-" {
+		_, err := io.Copy(s.out, clip)
 		return err
 	}
-	if file == "-" {
-		return get(s.out)
-	}
-	if err := writeWhole(file, get); err != nil {
+	if err := s.copyToFile(ctx, file, clip); err != nil {
 		return err
 	}
 	return s.printLine(found, "wrote %s, from %s to %s", printable(file), localTime(covers.From), localTime(covers.To))
@@ -111,30 +108,8 @@ func (s *session) getStill(ctx context.Context, source, file string, o periodFla
 	if err != nil || !found {
 		return cmp.Or(err, errors.New("the agent has sent no picture"))
 	}
-	if err := writeWhole(file, func(w io.Writer) error { _, err := w.Write(f.Sizes[0].Data); return err }); err != nil {
+	if err := s.copyToFile(ctx, file, bytes.NewReader(f.Sizes[0].Data)); err != nil {
 		return err
 	}
 	return s.printLine(map[string]any{"source_id": source, "time": f.Time}, "wrote %s, the picture of %s", printable(file), f.Time.Local().Format(time.RFC3339Nano))
-}
-
-// writeWhole replaces a file only if write succeeds. It writes directly to a device or a pipe.
-func writeWhole(file string, write func(io.Writer) error) error {
-	part := file + partEnd
-	if info, err := os.Stat(file); err == nil && !info.Mode().IsRegular() {
-		part = file
-	}
-	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
-	if err != nil {
-		return err
-	}
-	if err = errors.Join(write(f), f.Close()); part == file {
-		return err
-	}
-	if err == nil {
-		err = os.Rename(part, file)
-	}
-	if err != nil {
-		os.Remove(part)
-	}
-	return err
 }

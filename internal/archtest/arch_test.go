@@ -39,6 +39,7 @@ var layers = []struct {
 	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames/clusterpool", "internal/frames/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
 	{"internal/testkit", []string{"internal/jobs/jobwire", "client", "httpapi", "internal/storage/bodies", "internal/storage/buckets", "internal/storage/leanread", "internal/storage/objectcache", "internal/storage/s3client", "raftstore", "internal/storage"}, "only tests import it"},
 	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
+	{"internal/destination", []string{"internal/atomicfile"}, "it writes to what a user has named, whatever the bytes mean"},
 	{"internal/storage/backup", []string{"client", "internal/storage/s3client"}, "it copies objects, whatever keeps them"},
 	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video", "internal/storage"}, "it measures what a user's program sees"},
 	{"internal/storage/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
@@ -52,7 +53,7 @@ var layers = []struct {
 	{"internal/frames/clusterpool", []string{"client", "internal/frames/groupstore", "internal/frames/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
 	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
 	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
-	{"internal/frames/filerun", []string{"client", "internal/atomicfile", "internal/frames/metadata", "internal/storage/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
+	{"internal/frames/filerun", []string{"client", "internal/atomicfile", "internal/destination", "internal/frames/metadata", "internal/storage/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
 	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
 	{"internal/jobs/jobexec", []string{"client"}, "it is a job's function like any other, and leaves flags and printing to the command line"},
 	{"internal/storage/localfile", nil, "it receives a file and gives it a path, whatever the file is"},
@@ -90,9 +91,9 @@ var layers = []struct {
 	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
 	{"internal/storage", []string{"client", "internal/storage/bodies", "internal/buffers", "internal/clocks", "internal/storage/leanread", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/tikv"}, "the client carries it"},
 	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/fleet/eachnode", "internal/frames/filerun", "internal/findings", "internal/frames/framewrite", "internal/fleet/manifest", "internal/frames/metadata", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video/rawjpeg", "internal/video/recording", "internal/frames/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/fleet/placement", "internal/reach"}, "it is a client like any other and works from any machine"},
+	{"agent/cli", []string{"agent/demo", "client", "internal/destination", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/fleet/eachnode", "internal/frames/filerun", "internal/findings", "internal/frames/framewrite", "internal/fleet/manifest", "internal/frames/metadata", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video/rawjpeg", "internal/video/recording", "internal/frames/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/fleet/placement", "internal/reach"}, "it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/storage/backup", "internal/storage/buckets", "internal/catchup", "internal/frames/clusterpool", "internal/crashlog", "internal/video/demand", "internal/feature", "internal/findings", "internal/frames/metadata", "internal/storage/objectcache", "internal/video/recording", "internal/storage/sqlconn", "internal/textfile", "internal/storage/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/fleet/placement", "internal/fleet/maxmemory", "internal/storage"}, "the composition root"},
+	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/destination", "internal/storage/backup", "internal/storage/buckets", "internal/catchup", "internal/frames/clusterpool", "internal/crashlog", "internal/video/demand", "internal/feature", "internal/findings", "internal/frames/metadata", "internal/storage/objectcache", "internal/video/recording", "internal/storage/sqlconn", "internal/textfile", "internal/storage/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/fleet/placement", "internal/fleet/maxmemory", "internal/storage"}, "the composition root"},
 }
 
 // restrictedImports restricts libraries to the directories that may import them. Test support

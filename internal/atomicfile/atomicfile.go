@@ -46,11 +46,15 @@ func replace(path string, r io.Reader, mode fs.FileMode, flag int) error {
 		os.Remove(part)
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	dir, _ := filepath.Split(path) // Dir would drop a link that ".." follows
+	return syncDir(dir + ".")
 }
 
 func syncDir(path string) error {
 	dir, err := os.Open(path)
+	if errors.Is(err, fs.ErrPermission) { // a directory that may be written but not listed cannot be synced
+		return nil
+	}
 	if err != nil {
 		return err
 	}

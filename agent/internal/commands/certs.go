@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"bytes"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -23,7 +25,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/destination"
 )
 
 const (
@@ -58,7 +60,7 @@ redis_tls_cert_file and redis_tls_key_file.`,
 					return err
 				}
 			}
-			return issueCertificates(cmd.OutOrStdout(), dir, hosts, days)
+			return issueCertificates(cmd.Context(), cmd.OutOrStdout(), dir, hosts, days)
 		},
 	}
 	cmd.Flags().StringVar(&dir, "dir", "framedb-certs", "directory for the authority and the certificates")
@@ -73,8 +75,8 @@ func checkCertHost(host string) error {
 	return nil
 }
 
-func issueCertificates(out io.Writer, dir string, hosts []string, days int) error {
-	authority, err := openAuthority(dir)
+func issueCertificates(ctx context.Context, out io.Writer, dir string, hosts []string, days int) error {
+	authority, err := openAuthority(ctx, dir)
 	if err != nil {
 		return wire.InField("--dir", wire.Errorf(wire.CodeInvalidArgument, "%v: give a writable directory that has both ca.crt and ca.key, or neither", err))
 	}
@@ -83,7 +85,7 @@ func issueCertificates(out io.Writer, dir string, hosts []string, days int) erro
 		for _, holder := range []struct{ name, suffix string }{{certs.Name, ""}, {certs.RedisName, "_redis"}} {
 			cert := hostCertificate(host, holder.name, days, authority.Leaf)
 			base := filepath.Join(dir, host+holder.suffix)
-			if err := writeKeyPair(base, cert, &authority); err != nil {
+			if err := writeKeyPair(ctx, base, cert, &authority); err != nil {
 				return err
 			}
 			fmt.Fprintf(out, "%[1]s.crt and %[1]s.key are valid until %s\n", base, cert.NotAfter.Format(time.DateOnly))
@@ -111,14 +113,14 @@ func hostCertificate(host, name string, days int, authority *x509.Certificate) *
 
 // openAuthority loads the certificate authority in dir. If neither of its files exists,
 // openAuthority creates them first.
-func openAuthority(dir string) (tls.Certificate, error) {
+func openAuthority(ctx context.Context, dir string) (tls.Certificate, error) {
 	base := filepath.Join(dir, authorityName)
 	_, errCert := os.Stat(base + ".crt")
 	_, errKey := os.Stat(base + ".key")
 	if errors.Is(errCert, fs.ErrNotExist) && errors.Is(errKey, fs.ErrNotExist) {
 		cert := newCertificate("FrameDB authority", authorityDays)
 		cert.IsCA, cert.MaxPathLenZero, cert.KeyUsage = true, true, x509.KeyUsageCertSign
-		if err := writeKeyPair(base, cert, nil); err != nil {
+		if err := writeKeyPair(ctx, base, cert, nil); err != nil {
 			return tls.Certificate{}, err
 		}
 	}
@@ -133,7 +135,7 @@ func newCertificate(name string, days int) *x509.Certificate {
 }
 
 // writeKeyPair writes base.crt and base.key. Without a signer the certificate is self-signed.
-func writeKeyPair(base string, cert *x509.Certificate, signer *tls.Certificate) error {
+func writeKeyPair(ctx context.Context, base string, cert *x509.Certificate, signer *tls.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -143,11 +145,19 @@ func writeKeyPair(base string, cert *x509.Certificate, signer *tls.Certificate) 
 	}
 	certDER, errCert := x509.CreateCertificate(rand.Reader, cert, signer.Leaf, key.Public(), signer.PrivateKey)
 	keyDER, errKey := x509.MarshalPKCS8PrivateKey(key)
-	if err := errors.Join(errCert, errKey, os.MkdirAll(filepath.Dir(base), 0o700)); err != nil {
+	if err := errors.Join(errCert, errKey, destination.MakeDir(filepath.Dir(base), 0o700)); err != nil {
 		return err
 	}
-	if err := atomicfile.Write(base+".key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), 0o600); err != nil {
+	if err := writePEM(ctx, base+".key", &pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}, 0o600); err != nil {
 		return err
 	}
-	return atomicfile.Write(base+".crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}), 0o644)
+	return writePEM(ctx, base+".crt", &pem.Block{Type: "CERTIFICATE", Bytes: certDER}, 0o644)
+}
+
+func writePEM(ctx context.Context, file string, block *pem.Block, mode fs.FileMode) error {
+	to, err := destination.Find(file)
+	if err != nil {
+		return err
+	}
+	return to.Copy(ctx, bytes.NewReader(pem.EncodeToMemory(block)), mode)
 }

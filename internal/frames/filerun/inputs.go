@@ -128,7 +128,9 @@ func (s *session) listInputs(ctx context.Context, args []string, o *Options) ([]
 			return nil, err
 		}
 	}
-	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool { return isProgressFile(in, o.Resume) })
+	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool {
+		return s.progress != nil && (isProgressFile(in, o.Resume) || isProgressFile(in, s.progress.journal.path))
+	})
 	if len(all) == 0 && len(s.include) > 0 {
 		return nil, usagef("--include: no file matches %q", []string(s.include))
 	}

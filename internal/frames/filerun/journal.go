@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/destination"
 )
 
 // syncEvery bounds the progress that a power cut can take. A killed process loses no written line.
@@ -21,13 +22,26 @@ const syncEvery = time.Second
 
 // journal is a progress file on the disk. It is not safe for concurrent use.
 type journal struct {
-	path string
+	path string   // after its links
 	file *os.File // locked; nil while it does not exist
 
 	size     int64 // 0 until this call has replaced the file
 	synced   int64
 	syncedAt time.Time
 	broken   error // a write has failed, so the file may end with a part of a line
+}
+
+// find follows the links of the file's name. It refuses a stream, which could not be read again.
+func (j *journal) find(name string) error {
+	to, err := destination.Find(name)
+	if err != nil {
+		return err
+	}
+	if to.IsStream() {
+		return usagef("%s cannot keep the progress for the next call: give a regular file, or omit --resume", name)
+	}
+	j.path = to.Path
+	return nil
 }
 
 // lock opens the file, and keeps other commands from using it.
@@ -65,8 +79,6 @@ func (j *journal) read() (text string, exists bool, err error) {
 		return "", false, nil
 	} else if err != nil {
 		return "", false, err
-	} else if !info.Mode().IsRegular() {
-		return "", false, usagef("%s is not a regular file", j.path)
 	}
 	if err := j.lock(); err != nil {
 		return "", false, err
@@ -83,7 +95,8 @@ func (j *journal) read() (text string, exists bool, err error) {
 
 // checkWritable returns an error if the file could not be replaced. It leaves nothing behind.
 func (j *journal) checkWritable() error {
-	trial, err := os.CreateTemp(filepath.Dir(j.path), ".*.part")
+	dir, _ := filepath.Split(j.path)
+	trial, err := os.CreateTemp(dir+".", ".*.part")
 	if err == nil {
 		defer os.Remove(trial.Name())
 		_, err = trial.Write(encodeHead(0, false)) // an empty file fits on a full disk

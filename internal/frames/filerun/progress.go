@@ -34,10 +34,13 @@ type progressFile struct {
 // openProgress reads the file of --resume, if it exists, and compares its options with this call.
 // It changes nothing. The caller must close its journal.
 func openProgress(o *Options, began time.Time) (*progressFile, error) {
-	p := &progressFile{journal: journal{path: o.Resume}, format: o.Format, isStale: true}
+	p := &progressFile{format: o.Format, isStale: true}
 	p.job = jobRecord{ID: newJobID(o), Options: o.Identity, Times: videoTimes{End: began}}
 
-	err := p.load(o.Identity)
+	err := p.journal.find(o.Resume)
+	if err == nil {
+		err = p.load(o.Identity)
+	}
 	if err == nil {
 		err = p.journal.checkWritable()
 	}

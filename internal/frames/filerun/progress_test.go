@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/desttest"
 )
 
 func must(t testing.TB, err error) {
@@ -152,6 +153,34 @@ func TestProgressRefusesForeignFiles(t *testing.T) {
 		}
 		if got, err := os.ReadFile(o.Resume); err != nil || string(got) != text {
 			t.Errorf("got %q (%v), want %q", got, err, text)
+		}
+	}
+}
+
+func TestProgressIsKeptBehindALink(t *testing.T) {
+	dir := t.TempDir()
+	must(t, os.WriteFile(filepath.Join(dir, "a"), []byte("a"), 0o600))
+	o := resumeOptions(t, dir)
+	must(t, os.Symlink(filepath.Join(dir, "among-the-inputs"), o.Resume))
+	desttest.Keeps(t, o.Resume)
+
+	for _, want := range []string{"a", ""} {
+		if got := namesOf(finishCall(t, o)); got != want {
+			t.Errorf("got the inputs %q, want %q", got, want)
+		}
+	}
+}
+
+func TestProgressRefusesWhatItCannotReadBack(t *testing.T) {
+	redirected, err := os.Create(filepath.Join(t.TempDir(), "out"))
+	must(t, err)
+	defer redirected.Close()
+	pipe, _ := desttest.Pipe(t)
+
+	for _, name := range []string{pipe, desttest.Link(t, fmt.Sprint("/proc/self/fd/", redirected.Fd()))} {
+		_, err := openProgress(&Options{Resume: name}, time.Now())
+		if !strings.Contains(fmt.Sprint(err), "give a regular file") {
+			t.Errorf("%s: got %v, want it refused with a remedy", name, err)
 		}
 	}
 }

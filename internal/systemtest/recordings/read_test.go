@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/desttest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -49,8 +50,17 @@ func TestProgramsWaitForThePeriodAndLearnWhatItCovers(t *testing.T) {
 	// The camera has a keyframe every 25 frames.
 	i := slices.IndexFunc(numbers, func(n int) bool { return n%25 == 20 })
 	from := between(times[i].Add(-time.Millisecond), period.To)
-	fx.expectOutput(0, "recording get gate --wait"+from+os.DevNull, "800ms before --from")
+	pipe, received := desttest.Pipe(t)
+	fx.expectOutput(0, "recording get gate --wait"+from+pipe, "800ms before --from")
+	file := filepath.Join(t.TempDir(), "clip.mp4")
+	fx.must("recording get gate" + from + desttest.Link(t, file))
+	if linked, err := os.ReadFile(file); err != nil || len(linked) == 0 || len(linked) != len(received()) {
+		t.Errorf("got %d bytes behind a link (%v), want the video that a pipe has got", len(linked), err)
+	}
+
 	still := filepath.Join(t.TempDir(), "still.jpg")
+	check(t, os.Symlink("picture", still))
+	desttest.Keeps(t, still)
 	fx.must("recording get gate --wait" + from + still)
 	data, err := os.ReadFile(still)
 	check(t, err)

@@ -219,8 +219,9 @@ func TestFramesAreRecordedByAGroup(t *testing.T) {
 			t.Fatalf("frame %d is replayed as %+v, and is %d in the MP4", n, f, numbers[i])
 		}
 	}
-	fx.expectOutput(0, "recording get gate"+period+os.DevNull, "recording ends at ")
-	fx.expectOutput(0, "recording get gate"+between(start.Add(-time.Hour), start.Add(time.Second))+os.DevNull, "recording begins at ")
+	unused := filepath.Join(t.TempDir(), "unused.mp4")
+	fx.expectOutput(0, "recording get gate"+period+unused, "recording ends at ")
+	fx.expectOutput(0, "recording get gate"+between(start.Add(-time.Hour), start.Add(time.Second))+unused, "recording begins at ")
 
 	// A damaged segment must not give a shorter video that looks whole.
 	found, err := fx.client.Recording(t.Context(), "gate", wire.Period{}, true)
