@@ -22,10 +22,10 @@ const markerFile = "bucket"
 
 // Dir keeps the bodies of one bucket as files on this node:
 //
-//	ID.IDENTITY/        mode 0700, so that only the agent can open a body by its path
+//	ID.IDENTITY/        mode 0700 or 0711, like its subfolders, so that only the agent can list names
 //	  bucket            the marker: "ID IDENTITY\n"
 //	  00/ to ff/        the first two digits of a name
-//	    NAME            mode 0444, so that a program can reopen a descriptor that it was given
+//	    NAME            mode 0444, so that a program can open it if it has learned the name from a descriptor
 type Dir struct {
 	path    string
 	id      wire.FrameDBID
@@ -170,7 +170,7 @@ func (d *Dir) explain(err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return d.diskFull()
 	}
-	return wire.Errorf(wire.CodeUnavailable, "the disk of bucket %s on node %s fails: %v", d.id, d.node, err)
+	return wire.Errorf(wire.CodeUnavailable, "the disk of bucket %s on node %s fails: %v", d.id, d.node, withoutName(err))
 }
 
 func (d *Dir) diskFull() error {

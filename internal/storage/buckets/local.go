@@ -174,6 +174,7 @@ func (c *localCall) openBody(ctx context.Context) (*os.File, error) {
 		return nil, err
 	}
 
+	c.dir.makeReachable(c.key.Name)
 	return c.verifiedOrClosed(ctx, file, markDamage)
 }
 

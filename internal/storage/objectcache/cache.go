@@ -5,6 +5,7 @@ package objectcache
 
 import (
 	"container/list"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -43,18 +44,30 @@ type Key struct {
 	Name  bodies.Name
 }
 
-func (k Key) fileName() string { return k.Scope + "@" + k.Name.String() }
-
-// parseKey is the inverse of Key.fileName.
-func parseKey(fileName string) (key Key, valid bool) {
-	scope, text, _ := strings.Cut(fileName, "@")
-	name, err := bodies.ParseName(text)
-	return Key{scope, name}, err == nil
-}
-
 type entry struct {
 	key  Key
 	size int64
+	// secret ends the file's name. Each user can open a file whose name it knows, and a Key may be guessable.
+	secret bodies.Name
+}
+
+func newSecret() (secret bodies.Name) {
+	rand.Read(secret[:]) // never fails
+	return secret
+}
+
+func (e entry) fileName() string {
+	return e.key.Scope + "@" + e.key.Name.String() + "." + e.secret.String()
+}
+
+// parseEntry is the inverse of entry.fileName. A file from before format 7 has no secret.
+func parseEntry(fileName string) (e entry, hasSecret, valid bool) {
+	scope, rest, _ := strings.Cut(fileName, "@")
+	nameText, secretText, hasSecret := strings.Cut(rest, ".")
+
+	name, nameErr := bodies.ParseName(nameText)
+	secret, secretErr := bodies.ParseName(secretText)
+	return entry{key: Key{scope, name}, secret: secret}, hasSecret, nameErr == nil && (secretErr == nil || !hasSecret)
 }
 
 // Cache is safe for concurrent use. A nil Cache is always empty.
@@ -78,16 +91,16 @@ func Load(cfg Config) (*Cache, error) {
 	c := &Cache{cfg: cfg, entries: map[Key]*list.Element{}, scopes: map[string]int{}, fills: map[*Fill]struct{}{}}
 	c.metrics = newMetrics(c)
 
-	// Only the agent may open an entry by its path.
 	err := os.MkdirAll(cfg.Dir, 0o700)
-	if err == nil {
-		err = os.Chmod(cfg.Dir, 0o700)
-	}
 	if err == nil {
 		err = c.fitToDisk()
 	}
 	if err == nil {
 		err = c.index()
+	}
+	if err == nil {
+		// Each name has a secret now. Others may open a file by its name, but not list the names.
+		err = os.Chmod(cfg.Dir, 0o711)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load the object cache: %w", err)
@@ -111,11 +124,18 @@ func (c *Cache) index() error {
 	var all []found
 	for _, file := range files {
 		path := filepath.Join(c.cfg.Dir, file.Name())
-		key, valid := parseKey(file.Name())
+		e, hasSecret, valid := parseEntry(file.Name())
 		size, used, err := sizeAndUse(path)
+		e.size = size
 
-		if valid && err == nil && file.Type().IsRegular() {
-			all = append(all, found{entry{key, size}, used})
+		isEntry := valid && err == nil && file.Type().IsRegular()
+		if isEntry && !hasSecret {
+			e.secret = newSecret()
+			isEntry = os.Rename(path, c.pathOf(e)) == nil
+		}
+
+		if isEntry {
+			all = append(all, found{e, used})
 		} else {
 			os.Remove(path)
 		}
@@ -123,20 +143,27 @@ func (c *Cache) index() error {
 
 	slices.SortFunc(all, func(a, b found) int { return a.used.Compare(b.used) })
 	for _, f := range all {
-		c.addLocked(f.entry)
+		if former, replaced := c.addLocked(f.entry); replaced {
+			os.Remove(c.pathOf(former))
+		}
 	}
 	return nil
 }
 
-func (c *Cache) pathOf(key Key) string { return filepath.Join(c.cfg.Dir, key.fileName()) }
+func (c *Cache) pathOf(e entry) string { return filepath.Join(c.cfg.Dir, e.fileName()) }
 
 // Open returns the file of an entry, or nil. Its bytes are not verified.
 func (c *Cache) Open(key Key, size int64) *os.File {
-	if c == nil || !c.touch(key) {
+	if c == nil {
 		return nil
 	}
 
-	file, err := os.Open(c.pathOf(key))
+	e, found := c.touch(key)
+	if !found {
+		return nil
+	}
+
+	file, err := os.Open(c.pathOf(e))
 	if err != nil {
 		c.Drop(key)
 		return nil
@@ -150,16 +177,18 @@ func (c *Cache) Open(key Key, size int64) *os.File {
 	return file
 }
 
-// touch marks an entry as used, and reports whether it exists.
-func (c *Cache) touch(key Key) bool {
+// touch marks an entry as used, and returns it.
+func (c *Cache) touch(key Key) (e entry, found bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	element, found := c.entries[key]
-	if found {
-		c.order.MoveToBack(element)
+	if !found {
+		return entry{}, false
 	}
-	return found
+
+	c.order.MoveToBack(element)
+	return element.Value.(entry), true
 }
 
 // Drop deletes an entry, if it exists. Those who have opened it keep its bytes.
@@ -169,11 +198,11 @@ func (c *Cache) Drop(key Key) {
 	}
 
 	c.mu.Lock()
-	found := c.forgetLocked(key)
+	e, found := c.forgetLocked(key)
 	c.mu.Unlock()
 
 	if found {
-		os.Remove(c.pathOf(key)) // outside of the lock, because it takes long for a large file
+		os.Remove(c.pathOf(e)) // outside of the lock, because it takes long for a large file
 	}
 }
 
@@ -221,28 +250,31 @@ func (c *Cache) Bytes() int64 {
 	return c.stored
 }
 
-func (c *Cache) addLocked(e entry) {
-	c.forgetLocked(e.key)
+// addLocked returns the entry that e replaces, whose file the caller must delete.
+func (c *Cache) addLocked(e entry) (former entry, replaced bool) {
+	former, replaced = c.forgetLocked(e.key)
 
 	c.entries[e.key] = c.order.PushBack(e)
 	c.scopes[e.key.Scope]++
 	c.stored += e.size
+	return former, replaced
 }
 
-func (c *Cache) forgetLocked(key Key) (found bool) {
+func (c *Cache) forgetLocked(key Key) (e entry, found bool) {
 	element, found := c.entries[key]
 	if !found {
-		return false
+		return entry{}, false
 	}
 
-	c.stored -= c.order.Remove(element).(entry).size
+	e = c.order.Remove(element).(entry)
+	c.stored -= e.size
 	delete(c.entries, key)
 
 	c.scopes[key.Scope]--
 	if c.scopes[key.Scope] == 0 {
 		delete(c.scopes, key.Scope)
 	}
-	return true
+	return e, true
 }
 
 // shrink evicts entries until the cache is within its limits.

@@ -145,7 +145,7 @@ func TestCacheSurvivesARestartWithoutItsHalfWrittenFiles(t *testing.T) {
 	defer fill.Abandon()
 	fill.Write(make([]byte, 50))
 
-	cut := c.pathOf(keyOf(1)) // as after a power failure
+	cut := c.fileOf(keyOf(1)) // as after a power failure
 	os.Remove(cut)
 	os.WriteFile(cut, make([]byte, 10), 0o444)
 
@@ -166,16 +166,47 @@ func TestCacheForgetsRemovedInstances(t *testing.T) {
 	c.wantEntries(0)
 }
 
-func TestCacheFilesAreOpenOnlyThroughADescriptor(t *testing.T) {
+func (c testCache) fileOf(key Key) string {
+	c.t.Helper()
+	file := c.Open(key, 100)
+	if file == nil {
+		c.t.Fatalf("got no file of %v", key)
+	}
+
+	file.Close()
+	return file.Name()
+}
+
+func TestCacheFilesAreOpenOnlyToThoseWhoKnowTheirNames(t *testing.T) {
 	t.Parallel()
 	c := loadCache(t, filepath.Join(t.TempDir(), "cache"), 5000)
 	c.put(keyOf(0), 100)
+	first := c.fileOf(keyOf(0))
 
-	for path, want := range map[string]os.FileMode{c.cfg.Dir: 0o700, c.pathOf(keyOf(0)): 0o444} {
+	for path, want := range map[string]os.FileMode{c.cfg.Dir: 0o711, first: 0o444} {
 		if info, err := os.Stat(path); err != nil || info.Mode().Perm() != want {
 			t.Errorf("%s: got %v and %v, want the mode %v", path, info, err, want)
 		}
 	}
+
+	c.put(keyOf(0), 100)
+	if c.fileOf(keyOf(0)) == first {
+		t.Errorf("got the name %s twice, want one that does not follow from the key", first)
+	}
+	c.wantEntries(0)
+}
+
+func TestCacheRenamesTheFilesOfAnEarlierRelease(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	guessable := filepath.Join(dir, "corpus@"+keyOf(0).Name.String())
+	os.WriteFile(guessable, make([]byte, 100), 0o444)
+
+	c := loadCache(t, dir, 5000)
+	if c.fileOf(keyOf(0)) == guessable {
+		t.Errorf("got the name %s, want one that does not follow from the key", guessable)
+	}
+	c.wantEntries(0)
 }
 
 func TestCacheKeepsItsLimitsUnderRandomUse(t *testing.T) {
@@ -200,13 +231,13 @@ func TestCacheKeepsItsLimitsUnderRandomUse(t *testing.T) {
 }
 
 func FuzzKeyFileName(f *testing.F) {
-	for _, seed := range []string{keyOf(1).fileName(), "part-123", "@", "a@b@" + bodies.Name{}.String()} {
+	for _, seed := range []string{entry{key: keyOf(1)}.fileName(), "part-123", "@", "a@b@" + bodies.Name{}.String()} {
 		f.Add(seed)
 	}
 
 	f.Fuzz(func(t *testing.T, name string) {
-		if key, valid := parseKey(name); valid && key.fileName() != name {
-			t.Errorf("got the name %q back, want %q", key.fileName(), name)
+		if e, hasSecret, valid := parseEntry(name); valid && hasSecret && e.fileName() != name {
+			t.Errorf("got the name %q back, want %q", e.fileName(), name)
 		}
 	})
 }

@@ -29,7 +29,7 @@ func (c *Cache) Begin(key Key, size int64) *Fill {
 		return nil
 	}
 
-	file, err := os.CreateTemp(c.cfg.Dir, "part-")
+	file, err := os.CreateTemp(c.cfg.Dir, "part-"+newSecret().String())
 	if err != nil {
 		c.metrics.failures.Inc()
 		return nil
@@ -112,8 +112,10 @@ func (f *Fill) hasRoom(n int64) bool {
 
 // Commit makes the entry visible, unless the fill has been abandoned or the disk fails.
 func (f *Fill) Commit() {
-	// The mode lets a program of another user reopen a descriptor that it was given.
-	if errors.Join(f.file.Chmod(0o444), f.file.Close()) != nil || os.Rename(f.file.Name(), f.cache.pathOf(f.key)) != nil {
+	e := entry{key: f.key, size: f.written, secret: newSecret()}
+
+	// The mode lets a program of another user open the file that it was given.
+	if errors.Join(f.file.Chmod(0o444), f.file.Close()) != nil || os.Rename(f.file.Name(), f.cache.pathOf(e)) != nil {
 		f.fail()
 		return
 	}
@@ -121,9 +123,12 @@ func (f *Fill) Commit() {
 	c := f.cache
 	c.mu.Lock()
 	f.endLocked()
-	c.addLocked(entry{f.key, f.written})
+	former, replaced := c.addLocked(e)
 	c.mu.Unlock()
 
+	if replaced {
+		os.Remove(c.pathOf(former))
+	}
 	c.shrink()
 }
 

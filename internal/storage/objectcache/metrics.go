@@ -40,7 +40,11 @@ func (c *Cache) CountFetch() { c.metrics.fetches.Inc() }
 
 // DropDamaged is like Drop, and counts a failure if the entry exists.
 func (c *Cache) DropDamaged(key Key) {
-	if c != nil && c.touch(key) {
+	if c == nil {
+		return
+	}
+
+	if _, found := c.touch(key); found {
 		c.metrics.failures.Inc()
 		c.Drop(key)
 	}

@@ -70,7 +70,7 @@ func TestCacheHasTheObjectsOfAnotherNode(t *testing.T) {
 	wantCacheCounts(other, "1", "0")
 
 	buckettest.FlipBit(t, cached)
-	checkLocal(other, "a")
+	cached = checkLocal(other, "a")
 	buckettest.FlipBit(t, cached)
 	agenttest.Must(t, checkCorpus(other, "a", noiseSize))
 
