@@ -21,6 +21,7 @@ type Client struct {
 	locations *locationCache
 	opened    *pool.Pool // connections of Objects
 	leftovers sync.Once  // removes the temporary folders of LocalObject that killed programs have left
+	firstCopy sync.Once  // logs why the paths of LocalObject are copies
 	// authority verifies Redis and Sentinel.
 	authority *redisdial.Authority
 	// maxSilence is maxSilence, except in tests.

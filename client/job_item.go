@@ -102,11 +102,21 @@ func (it *JobItem) open(ctx context.Context) (io.ReadCloser, error) {
 }
 
 // Local returns the object as a file with a path; see [Client.LocalObject].
-func (it *JobItem) Local(ctx context.Context) (o *LocalObject, err error) {
+func (it *JobItem) Local(ctx context.Context) (*LocalObject, error) {
+	return it.local(ctx, LocalOptions{})
+}
+
+// UnguardedLocal is like Local with [LocalOptions.Unguarded]. A write to its path can destroy the object.
+func (it *JobItem) UnguardedLocal(ctx context.Context) (*LocalObject, error) {
+	return it.local(ctx, LocalOptions{Unguarded: true})
+}
+
+func (it *JobItem) local(ctx context.Context, opts LocalOptions) (o *LocalObject, err error) {
+	opts.IfMatch = []objects.Sum{it.sum}
 	if it.isInline {
 		o, err = it.writeInline()
 	} else {
-		o, err = it.client.LocalObject(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: []objects.Sum{it.sum}})
+		o, err = it.client.LocalObject(ctx, it.Bucket, it.stored, opts)
 	}
 
 	it.noteRead(ctx, err)
@@ -126,7 +136,7 @@ func (it *JobItem) writeInline() (*LocalObject, error) {
 
 	o := &LocalObject{Path: path.Name, path: path}
 	o.Info = objects.Info{Key: it.stored, Size: it.Size, Sum: it.sum, ContentType: it.ContentType, User: it.User}
-	if err = path.Write(bytes.NewReader(it.data)); err == nil {
+	if err = path.Write(bytes.NewReader(it.data), it.Size); err == nil {
 		o.File, err = os.Open(o.Path)
 	}
 	if err != nil {

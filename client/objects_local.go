@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 
@@ -12,13 +13,17 @@ import (
 	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
-// LocalObject is one version of an object as a file on this machine. Do not write to it.
+// LocalObject is one version of an object as a file on this machine.
 type LocalObject struct {
 	Info objects.Info
 	// File is open for reading, and can be mapped.
 	File *os.File
 	// Path leads to the same bytes until Close, also in a child process. It has the key's extension.
+	// A write to it fails or changes a private copy, unless LocalOptions.Unguarded is set.
 	Path string
+	// WhyCopied says why Path is a copy of a large file that the agent has passed, and what would
+	// avoid that. It is empty for a link, a reflink, a small object and a download.
+	WhyCopied string
 
 	path *localfile.Path
 }
@@ -32,11 +37,15 @@ type LocalOptions struct {
 	IfMatch []objects.Sum
 	// NoFetch returns ErrUnavailable unless the agent passes the file of a bucket on this node.
 	NoFetch bool
+	// Unguarded avoids the copy for a caller that only reads, and does not resolve links. A write
+	// to such a path can destroy the stored object.
+	Unguarded bool
 }
 
-// LocalObject returns an object of any instance as a verified file, which the caller must close. On
-// the node of the object's bucket, nothing is copied. Other nodes fetch it into their cache. Without
-// the agent's unix socket, it is a temporary file.
+// LocalObject returns an object of any instance as a verified file, which the caller must close.
+// Other nodes than that of the object's bucket fetch it into their cache. The path is a link to the
+// agent's file if this program can reach that file and cannot change it. Otherwise it is a temporary
+// copy: for root, for the agent's user, in most containers, and without the agent's unix socket.
 //
 // Errors: those of objects.Store.Get, and those of the temporary folder.
 func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*LocalObject, error) {
@@ -64,7 +73,7 @@ func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects
 	o.Path = o.path.Name
 
 	if o.File != nil {
-		err = o.path.Place(o.File, o.Info.Size)
+		err = c.place(ctx, o, opts)
 	} else {
 		err = c.download(ctx, o, id, key, opts)
 	}
@@ -73,6 +82,22 @@ func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects
 		return nil, err
 	}
 	return o, nil
+}
+
+// place gives the file of o its path. The first copy that could be avoided is logged.
+func (c *Client) place(ctx context.Context, o *LocalObject, opts LocalOptions) (err error) {
+	o.WhyCopied, err = o.path.Place(ctx, localfile.Source{File: o.File, Size: o.Info.Size, Unguarded: opts.Unguarded})
+	if o.WhyCopied == "" {
+		return err
+	}
+	if err != nil {
+		return fmt.Errorf("%w. The path is a copy because %s", err, o.WhyCopied)
+	}
+
+	c.firstCopy.Do(func() {
+		c.log.Warn("the paths of objects are copies; LocalOptions.Unguarded avoids that", "why", o.WhyCopied)
+	})
+	return nil
 }
 
 // receiveFile asks this node's agent for an object's descriptor. It leaves most errors to the get
@@ -123,7 +148,7 @@ func (c *Client) download(ctx context.Context, o *LocalObject, id wire.FrameDBID
 	defer r.Close()
 
 	o.Info = r.Info()
-	if err := o.path.Write(r); err != nil {
+	if err := o.path.Write(r, o.Info.Size); err != nil {
 		return err
 	}
 

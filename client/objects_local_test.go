@@ -91,9 +91,26 @@ func TestLocalObject(t *testing.T) {
 		}
 	})
 
-	t.Run("is the body itself, until a bit of that changes", func(t *testing.T) {
+	t.Run("has a path that changes neither the body nor the cache", func(t *testing.T) {
+		for _, id := range []wire.FrameDBID{"corpus", "archive"} {
+			a.put(id, "written", data)
+			o, err := c.LocalObject(t.Context(), id, "written", client.LocalOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer o.Close()
+
+			os.Chmod(o.Path, 0o600)
+			os.WriteFile(o.Path, []byte("other"), 0o600)
+			if got, err := io.ReadAll(o.File); !bytes.Equal(got, data) {
+				t.Errorf("%s: got %d bytes and %v in the agent's file, want the object", id, len(got), err)
+			}
+		}
+	})
+
+	t.Run("is the body itself if unguarded, until a bit of that changes", func(t *testing.T) {
 		a.put("corpus", "body", data)
-		o, err := c.LocalObject(t.Context(), "corpus", "body", client.LocalOptions{NoFetch: true})
+		o, err := c.LocalObject(t.Context(), "corpus", "body", client.LocalOptions{NoFetch: true, Unguarded: true})
 		if err != nil {
 			t.Fatal(err)
 		}

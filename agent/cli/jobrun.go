@@ -26,6 +26,9 @@ object is tried three times, and the end of stderr is kept as the cause. No shel
 involved. An argument {} or NAME={} gets the path of the object's file; without one,
 the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object.
 
+The path is a temporary copy if the command could change the stored file, as root and
+the agent's user can, or cannot reach it, as in most containers.
+
 Start it as often, and on as many nodes, as you like. It ends when no object is left
 for any worker, with the exit code 1 if some have failed. Ctrl-C, SIGTERM and --timeout
 end the commands and blame no object; the next run goes on from there.`
@@ -34,6 +37,7 @@ end the commands and blame no object; the next run goes on from there.`
 type jobRunFlags struct {
 	client.JobOptions
 	contentType string
+	unguarded   bool
 }
 
 func (a *app) jobRun() *cobra.Command {
@@ -72,6 +76,8 @@ func (a *app) jobRun() *cobra.Command {
 	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
 	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
 	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
+	f.BoolVar(&fl.unguarded, "unguarded", false,
+		"make no copy for {}; a command that writes to it can then destroy the stored object")
 	return cmd
 }
 
@@ -96,7 +102,12 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 	fl.Folder = folder.AsPrefix()
 
 	command, err := jobexec.New(args[2:], fl.contentType)
-	return folder.ID, command, err
+	if err != nil {
+		return "", nil, err
+	}
+
+	command.Unguarded = fl.unguarded
+	return folder.ID, command, nil
 }
 
 func isContentType(text string) bool {
@@ -111,6 +122,10 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
+	}
+
+	command.FirstCopy = func(why string) {
+		s.note("each {} is a copy, because %s. If the command only reads, give --unguarded", printable(why))
 	}
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}

@@ -31,7 +31,7 @@ def main(address: str, instance: str, key: str, plain: str, rounds: str) -> None
     size = objects.stat(key).size
 
     def read_local() -> int:
-        with objects.local(key) as path:
+        with objects.local(key, unguarded=True) as path:
             return read_path(path)
 
     ways = {"open": lambda: read(objects.open(key)), "file": lambda: read_path(plain), "local": read_local}

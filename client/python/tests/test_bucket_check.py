@@ -21,7 +21,7 @@ def test_check_names_damage_and_the_listing_shows_it(agent: Agent) -> None:
             bucket.put("small", b"12345")
             assert db.check_bucket("checked") == [framedb.BucketCheck("checked", objects=2, bytes=200_005)]
 
-            with bucket.local("large") as path:
+            with bucket.local("large", unguarded=True) as path:
                 Path(path).resolve().unlink()
             (report,) = db.check_bucket("checked")
 

@@ -132,7 +132,7 @@ def test_unreachable_item_pauses_the_job_and_says_so_once(db: framedb.FrameDB, f
 
 def test_damaged_item_fails(folder: Folder) -> None:
     folder.put({"a": LARGE})
-    with folder.objects.local(f"{folder.name}/a") as path:
+    with folder.objects.local(f"{folder.name}/a", unguarded=True) as path:
         flip_bit(str(Path(path).resolve()))
 
     def function(item: JobItem) -> Any:

@@ -75,18 +75,21 @@ def test_open_gives_a_real_file_that_keeps_its_version(corpus: framedb.Objects, 
             os.write(file.fileno(), b"x")
 
 
+@pytest.mark.parametrize("unguarded", [False, True])
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("instance", ["files", "alpha"])
 @pytest.mark.parametrize("client", ["db", "remote"])
 @pytest.mark.usefixtures("bucket")
-def test_local_path_works_in_a_child(request: Any, temporary: Path, client: str, instance: str, size: int) -> None:
+def test_local_path_works_in_a_child(
+    request: Any, temporary: Path, client: str, instance: str, size: int, unguarded: bool
+) -> None:
     objects = request.getfixturevalue(client).objects(instance)
     objects.put("local/a b%d.tar.gz", DATA[:size])
 
-    with objects.local("local/a b%d.tar.gz") as path:
+    with objects.local("local/a b%d.tar.gz", unguarded=unguarded) as path:
         objects.delete("local/a b%d.tar.gz")
         assert Path(path).name == "a_b_d.tar.gz"
-        assert Path(path).is_symlink() == (client == "db" and size == len(DATA))
+        assert Path(path).is_symlink() == (unguarded and client == "db" and size == len(DATA))
         assert read_in_child(path) == DATA[:size]
     assert not list(temporary.iterdir())
 
@@ -118,7 +121,7 @@ def test_local_never_gives_a_changed_bit(db: framedb.FrameDB, corpus: framedb.Ob
     cluster = db.objects("alpha")
     for objects in (corpus, cluster):
         objects.put("local/damaged", DATA)
-        with objects.local("local/damaged") as path:
+        with objects.local("local/damaged", unguarded=True) as path:
             flip_bit(path)
 
     with cluster.local("local/damaged") as path:  # only the cache had the change
@@ -153,7 +156,7 @@ OTHER_USER = """
 import ctypes, os, subprocess, sys, framedb
 
 def read(key):
-    with framedb.connect(sys.argv[1]).objects(sys.argv[2]).local(key) as path:
+    with framedb.connect(sys.argv[1]).objects(sys.argv[2]).local(key, unguarded=True) as path:
         sys.stdout.buffer.write(b"link" if os.path.islink(path) else b"copy")
         sys.stdout.flush()
         subprocess.run(["cat", path], close_fds=True, check=True)
@@ -170,7 +173,7 @@ read("local/shared")
 
 @pytest.mark.parametrize(("instance", "dumpable"), [("files", 1), ("alpha", 1), ("files", 0)])
 @pytest.mark.usefixtures("bucket")
-def test_local_serves_another_user(db: framedb.FrameDB, agent: Agent, instance: str, dumpable: int) -> None:
+def test_local_unguarded_serves_another_user(db: framedb.FrameDB, agent: Agent, instance: str, dumpable: int) -> None:
     """As in a container, the program can reach nothing of the agent but its socket. Only root can change the user."""
     db.objects(instance).put("local/empty", b"")
     db.objects(instance).put("local/shared", DATA)

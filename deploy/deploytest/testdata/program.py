@@ -11,9 +11,12 @@ import framedb
 
 def measure(item: framedb.JobItem) -> int:
     """Return the size of an object, which must be the bucket's own file if it is the large one."""
-    path = Path(item.path)
-    assert path.is_symlink() or item.key != "inbox/large", "the object is a copy"
-    return path.stat().st_size
+    if item.key == "inbox/large":
+        assert Path(item.unguarded_path).is_symlink(), "the object is a copy"
+
+        # The containers do not see the agent's files. On a server, another user does.
+        assert Path(item.path).is_symlink() == (name == "as-nobody"), "the path is of the wrong kind"
+    return Path(item.path).resolve().stat().st_size
 
 
 name = sys.argv[1]

@@ -138,7 +138,8 @@ func (o *objectInput) open(ctx context.Context) (*objectReader, error) {
 
 // openFile returns the object's own file if its bucket is on this node, and otherwise nil.
 func (o *objectInput) openFile(ctx context.Context) *client.LocalObject {
-	file, _ := o.client.LocalObject(ctx, o.id, o.key, client.LocalOptions{IfMatch: []objects.Sum{o.sum}, NoFetch: true})
+	opts := client.LocalOptions{IfMatch: []objects.Sum{o.sum}, NoFetch: true, Unguarded: true} // ffmpeg only reads
+	file, _ := o.client.LocalObject(ctx, o.id, o.key, opts)
 	return file
 }
 

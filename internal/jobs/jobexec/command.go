@@ -32,9 +32,15 @@ var fileArgument = regexp.MustCompile(`^([-\w]+=)?\{\}$`)
 
 // Command is a program with its arguments. It is safe for concurrent use.
 type Command struct {
+	// Unguarded gives the program the path of client.JobItem.UnguardedLocal.
+	Unguarded bool
+	// FirstCopy, if not nil, is told why the object's file is a copy, the first time that it is one.
+	FirstCopy func(why string)
+
 	path        string
 	args        []string // with the program's name
 	contentType string
+	firstCopy   sync.Once
 }
 
 // New looks the program args[0] up, and fails if it cannot be run. An argument {} stands for the object's
@@ -91,11 +97,12 @@ func (c *Command) Start(ctx context.Context, item *client.JobItem) (result clien
 func (c *Command) passObject(ctx context.Context, cmd *exec.Cmd, item *client.JobItem) (err error) {
 	cmd.Args = slices.Clone(c.args)
 	if !slices.ContainsFunc(c.args[1:], fileArgument.MatchString) {
+		// The program gets a pipe. It could reopen the file's descriptor for writing, as /dev/stdin.
 		cmd.Stdin, err = item.Open(ctx)
 		return err
 	}
 
-	file, err := item.Local(ctx)
+	file, err := c.fileOf(ctx, item)
 	if err != nil {
 		return err
 	}
@@ -105,6 +112,18 @@ func (c *Command) passObject(ctx context.Context, cmd *exec.Cmd, item *client.Jo
 		}
 	}
 	return nil
+}
+
+func (c *Command) fileOf(ctx context.Context, item *client.JobItem) (*client.LocalObject, error) {
+	if c.Unguarded {
+		return item.UnguardedLocal(ctx)
+	}
+
+	file, err := item.Local(ctx)
+	if err == nil && file.WhyCopied != "" && c.FirstCopy != nil {
+		c.firstCopy.Do(func() { c.FirstCopy(file.WhyCopied) })
+	}
+	return file, err
 }
 
 // process is a running program, as the reader of its stdout.

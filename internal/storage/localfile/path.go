@@ -2,19 +2,13 @@ package localfile
 
 import (
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 )
 
-const (
-	folderPrefix = "framedb-local-"
-	// mostCopied is the size up to which an object has no file on the node, so that a link to it
-	// could not be resolved.
-	mostCopied = 128 << 10
-)
+const folderPrefix = "framedb-local-"
 
 // errInUse is returned when another Path holds a folder's lock.
 var errInUse = errors.New("the folder is in use")
@@ -24,6 +18,8 @@ var errInUse = errors.New("the folder is in use")
 type Path struct {
 	Name string
 	lock *os.File // shows that the folder is in use; nil if the system has no locks
+
+	linked *os.File // the descriptor that the link leads to, if the Path has opened it
 }
 
 // NewPath returns a path that does not exist yet. The caller must call Remove.
@@ -31,7 +27,7 @@ func NewPath(key string) (*Path, error) {
 	for {
 		folder, err := os.MkdirTemp("", folderPrefix)
 		if err != nil {
-			return nil, err
+			return nil, explain(err)
 		}
 
 		held, err := lock(folder)
@@ -57,30 +53,10 @@ func fileName(key string) string {
 	return name
 }
 
-// Place makes the path lead to the bytes of file, for as long as that is open.
-func (p *Path) Place(file *os.File, size int64) error {
-	if size > mostCopied {
-		if target := sharedPath(file); target != "" {
-			return os.Symlink(target, p.Name)
-		}
-	}
-	return p.Write(io.NewSectionReader(file, 0, size))
-}
-
-// Write creates the path as a file with the bytes of r.
-func (p *Path) Write(r io.Reader) error {
-	file, err := os.OpenFile(p.Name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return err
-	}
-
-	_, err = io.Copy(file, r)
-	return errors.Join(err, file.Close())
-}
-
 // Remove removes the path with its folder.
 func (p *Path) Remove() error {
 	defer p.lock.Close()
+	defer p.linked.Close()
 	return os.RemoveAll(filepath.Dir(p.Name))
 }
 

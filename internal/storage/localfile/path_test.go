@@ -22,7 +22,7 @@ func TestLeftoversAreOnlyFoldersThatNobodyHolds(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer paths[i].Remove()
-		paths[i].Write(strings.NewReader("bytes"))
+		paths[i].Write(strings.NewReader("bytes"), 5)
 	}
 	paths[1].lock.Close() // as the death of its process does
 

@@ -13,6 +13,4 @@ func readWithFile(conn *net.UnixConn, p []byte) (int, *os.File, error) {
 	return n, nil, err
 }
 
-func sharedPath(*os.File) string { return "" }
-
 func lock(string) (*os.File, error) { return nil, errors.ErrUnsupported }

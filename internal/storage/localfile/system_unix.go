@@ -3,7 +3,6 @@
 package localfile
 
 import (
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
@@ -32,29 +31,6 @@ func readWithFile(conn *net.UnixConn, p []byte) (int, *os.File, error) {
 		unix.Close(extra)
 	}
 	return n, os.NewFile(uintptr(descriptors[0]), "object"), nil
-}
-
-// sharedPath returns the path by which this user's other processes can open file, or "".
-func sharedPath(file *os.File) string {
-	pid, err := os.Readlink("/proc/self")
-	if err != nil {
-		return ""
-	}
-
-	// The folder is closed to them if this process has changed its user.
-	folder := "/proc/" + pid + "/fd"
-	var info unix.Stat_t
-	if unix.Stat(folder, &info) != nil || int(info.Uid) != os.Geteuid() {
-		return ""
-	}
-
-	path := fmt.Sprintf("%s/%d", folder, file.Fd())
-	again, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	again.Close()
-	return path
 }
 
 // lock locks a folder of this user until the result is closed.

@@ -4,14 +4,12 @@ docker compose up -d app
 docker compose logs -f app
 """
 
-from pathlib import Path
-
 import framedb
 
 
 def measure(item: framedb.JobItem) -> dict[str, int]:
-    """Return the result of one object. Its path leads to the bucket's own file, so nothing is copied."""
-    return {"bytes": Path(item.path).stat().st_size}
+    """Return the result of one object. `open` gives the bucket's own file, so nothing is copied."""
+    return {"lines": sum(1 for _ in item.open())}
 
 
 with framedb.connect() as db:

@@ -8,7 +8,7 @@ from transformers import pipeline
 import framedb
 
 def describe(slide):
-    with tifffile.TiffFile(slide.path) as tiff:  # only a few tiles are in memory at a time
+    with tifffile.TiffFile(slide.open()) as tiff:  # only a few tiles are in memory at a time
         tiles = tiff.pages[0].segments(maxworkers=1, buffersize=1 << 24)
         rows = [{"x": x, "y": y, "vector": model([Image.fromarray(pixels[0])])[0][0]}
                 for pixels, (_, _, y, x, _), _ in tiles if pixels is not None]

@@ -7,7 +7,8 @@ from transformers import pipeline
 import framedb
 
 def transcribe(video):
-    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", video.path, "-ac", "1", "-ar", "16000", "-f", "f32le", "-"]
+    path = video.unguarded_path  # ffmpeg only reads, so it needs no copy
+    command = ["ffmpeg", "-nostdin", "-v", "error", "-i", path, "-ac", "1", "-ar", "16000", "-f", "f32le", "-"]
     sound = np.frombuffer(subprocess.check_output(command), np.float32)
     return model(sound, return_timestamps=True)  # the text, and its chunks with their times
 

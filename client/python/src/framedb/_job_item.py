@@ -64,7 +64,7 @@ class JobItem:
         self._data = data if fields.get("inline") else None
         self._objects: _WatchedObjects | None = None
         self._resources: contextlib.ExitStack | None = None
-        self._path = ""
+        self._paths: dict[bool, str] = {}  # by whether the path is unguarded
         self._is_released = False
 
     def read(self) -> bytes:
@@ -105,26 +105,38 @@ class JobItem:
 
     @property
     def path(self) -> str:
-        """The name of a read-only file with the key's extension, also for child processes.
+        """The name of a file with the key's extension, also for child processes. No write to it changes the object.
 
-        A large object is not copied on the node of its bucket.
+        It may be a temporary copy; see `Objects.local`.
         """
+        return self._path(unguarded=False)
+
+    @property
+    def unguarded_path(self) -> str:
+        """Like `path` without the copy, for a caller that only reads, and does not resolve links.
+
+        A write to it can destroy the stored object.
+        """
+        return self._path(unguarded=True)
+
+    def _path(self, unguarded: bool) -> str:
         stack = self._stack()
         try:
-            self._path = self._path or self._make_path(stack)
+            if unguarded not in self._paths:
+                self._paths[unguarded] = self._make_path(stack, unguarded)
         except OSError as e:  # such as a full disk, which is not the object's fault
             error = self._bucket().error = Error(f"it cannot be written to a temporary file: {e}", code="unavailable")
             raise error from e
-        return self._path
+        return self._paths[unguarded]
 
-    def _make_path(self, stack: contextlib.ExitStack) -> str:
-        from ._local import temporary_path
+    def _make_path(self, stack: contextlib.ExitStack, unguarded: bool) -> str:
+        from ._local import temporary_path, write
 
         if self._data is None:
-            return stack.enter_context(self._bucket().local(self.key, checksum=self.checksum))
+            return stack.enter_context(self._bucket().local(self.key, checksum=self.checksum, unguarded=unguarded))
 
         path = stack.enter_context(temporary_path(self.key))
-        path.write_bytes(self._data)
+        write(path, [self._data], self.size)
         return str(path)
 
     def _bucket(self) -> _WatchedObjects:
@@ -151,7 +163,7 @@ class JobItem:
 
     def __getstate__(self) -> dict[str, Any]:
         """Return the state for pickling. The copy opens its own files."""
-        return {**self.__dict__, "_objects": None, "_resources": None}
+        return {**self.__dict__, "_objects": None, "_resources": None, "_paths": dict(self._paths)}
 
     def __repr__(self) -> str:
         return f"<JobItem {self.key!r}, {self.size} bytes>"

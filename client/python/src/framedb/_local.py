@@ -1,32 +1,42 @@
 """Paths for objects. Go's internal/storage/localfile does the same, and each removes the other's leftovers.
 
 Each path lies in a temporary folder of its own, and ends as its key does, because many libraries choose the format by
-the extension. It is a link to the descriptor that the agent has passed, or else a copy.
+the extension. It is a link to the agent's file if _link.py allows that, or else a copy.
 """
 
 from __future__ import annotations
 
 import contextlib
+import errno
 import functools
+import logging
 import os
 import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO
 
+from ._link import NoLinkError, link_target
+
 _PREFIX = "framedb-local-"
 _MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to it could not be resolved
+_FICLONE = 0x40049409  # fcntl has it from Python 3.12 on
+
+_log = logging.getLogger("framedb")
+_has_advised = False
 
 
 @contextlib.contextmanager
 def temporary_path(key: str) -> Iterator[Path]:
     """Yield a path that does not exist yet, and remove it afterwards."""
-    _remove_leftovers(tempfile.gettempdir())
-    folder, lock = _make_folder()
     pid = os.getpid()
+    _remove_leftovers_once(tempfile.gettempdir(), pid)
+    with _explained():
+        folder, lock = _make_folder()
+
     try:
         yield Path(folder, file_name(key))
     finally:
@@ -42,26 +52,85 @@ def file_name(key: str) -> str:
     return name if name.strip(".") else "object"
 
 
-def place(file: IO[bytes], path: Path) -> None:
-    """Make the path lead to the file's bytes, for as long as the file is open."""
-    if os.fstat(file.fileno()).st_size > _MOST_COPIED and (target := _shared_path(file.fileno())):
-        path.symlink_to(target)
-        return
+@contextlib.contextmanager
+def placed(file: IO[bytes], path: Path, unguarded: bool) -> Iterator[None]:
+    """Make the path lead to the bytes of a file, which must stay open. It becomes a link, a reflink or a copy."""
+    size = os.fstat(file.fileno()).st_size
 
-    with path.open("xb") as copy:
+    with contextlib.ExitStack() as resources:
+        try:
+            if size <= _MOST_COPIED:
+                raise NoLinkError
+            target = link_target(file.fileno(), unguarded, resources)
+        except NoLinkError as why:
+            _copy(file, path, size, str(why))
+        else:
+            with _explained():
+                path.symlink_to(target)
+        yield
+
+
+def write(path: Path, chunks: Iterable[bytes], size: int) -> None:
+    """Create the path as a file of that size."""
+    with _explained(), path.open("xb") as copy:
+        _make_room(path, size)
+        copy.writelines(chunks)
+
+
+def _copy(file: IO[bytes], path: Path, size: int, why: str) -> None:
+    global _has_advised
+
+    with _explained(why), path.open("xb") as copy:
+        if _clone(file, copy):
+            return
+        _make_room(path, size)
         shutil.copyfileobj(file, copy, 1 << 20)
 
+    if why and not _has_advised:
+        _has_advised = True
+        _log.warning("the paths of objects are copies, because %s. open() and unguarded paths make no copy", why)
 
-def _shared_path(descriptor: int) -> str | None:
-    """Return the path by which this user's other processes can open a descriptor, if there is one."""
+
+def _clone(file: IO[bytes], copy: IO[bytes]) -> bool:
+    """Make a reflink, if both files lie on one file system that has those."""
+    if sys.platform != "linux":
+        return False
+    import fcntl
+
     try:
-        folder = f"/proc/{Path('/proc/self').readlink()}/fd"
-        if Path(folder).stat().st_uid != os.geteuid():  # the process has changed its user, which closes the folder
-            return None
-        os.close(os.open(f"{folder}/{descriptor}", os.O_RDONLY))
+        fcntl.ioctl(copy, _FICLONE, file.fileno())
     except OSError:
-        return None
-    return f"{folder}/{descriptor}"
+        return False
+    return True
+
+
+def _make_room(path: Path, size: int) -> None:
+    """Refuse a copy that would only fill the disk, which the agent may need too."""
+    if _has_room(path.parent, size):
+        return
+
+    _remove_leftovers(tempfile.gettempdir())  # another worker may have been killed since this one's start
+    if not _has_room(path.parent, size):
+        raise OSError(errno.ENOSPC, f"{path.name} needs {size} bytes: {os.strerror(errno.ENOSPC)}")
+
+
+def _has_room(folder: Path, size: int) -> bool:
+    disk = shutil.disk_usage(folder)
+    return disk.free >= size or not disk.total  # some file systems do not tell their size
+
+
+@contextlib.contextmanager
+def _explained(why_copied: str = "") -> Iterator[None]:
+    """Add the remedy to the error of a full temporary folder."""
+    try:
+        yield
+    except OSError as e:
+        if e.errno not in (errno.ENOSPC, errno.EDQUOT):
+            raise
+
+        text = f"cannot write to the temporary folder {tempfile.gettempdir()}: {e.strerror}"
+        text += "; free some space, or set TMPDIR to another folder"
+        raise OSError(e.errno, f"{text}. The path is a copy because {why_copied}" if why_copied else text) from None
 
 
 def _make_folder() -> tuple[str, int | None]:
@@ -98,8 +167,13 @@ def _lock(folder: str) -> int:
 
 
 @functools.cache
+def _remove_leftovers_once(parent: str, _pid: int) -> None:
+    """Look once for each process. A forked worker may take the place of one that was killed."""
+    _remove_leftovers(parent)
+
+
 def _remove_leftovers(parent: str) -> None:
-    """Remove the folders of processes that were killed. One look for each process is enough."""
+    """Remove the folders of processes that were killed."""
     with contextlib.suppress(OSError), os.scandir(parent) as entries:
         for folder in [entry.path for entry in entries if entry.name.startswith(_PREFIX)]:
             with contextlib.suppress(OSError):

@@ -172,25 +172,31 @@ class Objects:
         return io.BufferedReader(file, _FILE_BUFFER)
 
     @contextlib.contextmanager
-    def local(self, key: str, *, checksum: str = "") -> Iterator[str]:
+    def local(self, key: str, *, checksum: str = "", unguarded: bool = False) -> Iterator[str]:
         """Give an object a path, for libraries and child processes that read files. Use it in a `with` statement.
 
-        The path has the key's extension, keeps its version, and is valid until the block ends. Only read it. On the
-        node of the object's bucket, nothing is copied. Other nodes fetch it into their cache. Without the agent's
-        socket, it is a temporary file.
+        The path has the key's extension, keeps its version, and is valid until the block ends. Other nodes than that
+        of the object's bucket fetch it into their cache. The path is a link to the agent's file if this program can
+        reach that file and cannot change it. Otherwise it is a temporary copy: for root, for the agent's user, in
+        most containers, and without the agent's socket. So no write to it changes the object.
 
-        Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
+        `unguarded` avoids the copy for a caller that only reads, and does not resolve links. A write to such a path
+        can destroy the stored object.
+
+        Raises NotFoundError, ConflictError if `checksum` is given and the object has another, and OSError if the
+        temporary folder is full.
         """
-        from ._local import place, temporary_path  # it imports tempfile, which few programs need
+        from ._local import placed, temporary_path, write  # it imports tempfile, which few programs need
 
         found = self._find_file(key, checksum, "fetch")
         with found.file or contextlib.nullcontext(), temporary_path(key) as local_path:
             if found.file is not None:
-                place(found.file, local_path)
+                with placed(found.file, local_path, unguarded):
+                    yield str(local_path)
             else:
-                with local_path.open("xb") as copy:
-                    copy.writelines(self._stream(key, found.headers["ETag"] if checksum else "", 0, None))
-            yield str(local_path)
+                chunks = self._stream(key, found.headers["ETag"] if checksum else "", 0, None)
+                write(local_path, chunks, int(found.headers["Content-Length"]))
+                yield str(local_path)
 
     def _head(self, target: str, headers: Mapping[str, str]) -> Response:
         """Send a HEAD request. An older agent's refusal has no message, so a listing explains a bad instance."""
