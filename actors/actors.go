@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -94,6 +95,9 @@ type Config struct {
 	Timing instance.Timing
 	// Restarts is the policy for crashed actors. The zero value means DefaultRestarts.
 	Restarts Restarts
+
+	// Agent has the parts that only FrameDB's agent can give. Other programs leave it empty.
+	Agent agentparts.Actors
 }
 
 // Storage holds the dependencies for managing persistent instances.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -18,6 +17,14 @@ import (
 // Errors: ErrConflict (the node responds, owns a persistent instance, or has a cluster or a
 // source that no other node can take; nothing was changed), and those of the store.
 func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
+	return a.GiveUpNodeAfter(ctx, name, func(...wire.ClusterName) error { return nil })
+}
+
+// GiveUpNodeAfter is like GiveUpNode. Before it changes anything, it calls clearing with the clusters
+// that it is going to remove, so that their sources can move first.
+//
+// Errors: those of GiveUpNode, and that of clearing.
+func (a *Actors) GiveUpNodeAfter(ctx context.Context, name wire.NodeName, clearing func(...wire.ClusterName) error) error {
 	if err := a.cfg.Store.CatchUp(ctx); err != nil {
 		return err
 	}
@@ -38,7 +45,7 @@ func (a *Actors) GiveUpNode(ctx context.Context, name wire.NodeName) error {
 			removed = append(removed, row.Name)
 		}
 	}
-	if err := placement.ClearIn(ctx, removed...); err != nil {
+	if err := clearing(removed...); err != nil {
 		return err
 	}
 

@@ -138,7 +138,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 		Store: n.a.cfg.Store, Driver: n.a.driverOf(&kid.item), Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
 		AllKeepAddress: n.a.cfg.AllKeepAddress, AllKeepLoss: n.a.allSupportDataLoss, SettleSocket: n.a.syncTagSocket,
 		Tags: n.a.tags, Record: record, Observer: observer, RestrictFailover: n.a.cfg.RestrictFailover,
-		Logger: n.a.log, Timing: n.a.cfg.Timing,
+		Logger: n.a.log, Timing: n.a.cfg.Timing, Outages: n.a.cfg.Agent.Outages,
 	}
 	return func() actor.Actor { return instance.New(cfg) }
 }
@@ -151,7 +151,7 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(kid.epoch), Lease: n.a.lease,
 		Password: n.a.cfg.Driver.Password(),
 		Store:    n.a.cfg.Store, Driver: n.a.cfg.Storage.driver(row), Database: n.a.cfg.Storage.Database,
-		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects,
+		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Agent.Buckets,
 		Record: record, Observer: observer, Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}
 	return func() actor.Actor { return storage.New(cfg) }

@@ -7,8 +7,8 @@ import (
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/deploy/external"
+	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/fleet/placement"
 )
 
 // startActors runs the actors once the log is replayed. Until then the store shows
@@ -21,13 +21,14 @@ func (a *agent) startActors(context.Context) error {
 	}
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
-		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: bucketDatabase{database{a.space}, a.buckets}, Backups: a.backups},
+		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
 		Objects: sweeper{a.objects, a.clocks}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
 		AllKeepAddress:   func() bool { return a.features().Allows(feature.Address) },
 		RestrictFailover: func() bool { return a.features().Allows(feature.FailoverUser) },
 		Logger:           a.log, Registerer: a.metrics, Crashes: a.crashes, Timing: config.ExtraOf(&a.cfg).Timing,
+		Agent: agentparts.Actors{Buckets: a.buckets, Outages: &a.outages},
 	})
 	if err != nil {
 		return err
@@ -38,7 +39,7 @@ func (a *agent) startActors(context.Context) error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down
 		}
-		return a.actors.Run(placement.WithOutages(ctx, &a.outages))
+		return a.actors.Run(ctx)
 	})
 	a.lifecycle.started("actors", func(stop context.Context) error {
 		cancel()

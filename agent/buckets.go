@@ -5,10 +5,9 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 func (a *agent) openBuckets(context.Context) error {
@@ -26,6 +25,9 @@ func (a *agent) openBuckets(context.Context) error {
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores,
+		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
+			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
+		},
 	})
 
 	a.lifecycle.started("buckets", func(context.Context) error {
@@ -33,24 +35,6 @@ func (a *agent) openBuckets(context.Context) error {
 		return nil
 	})
 	return nil
-}
-
-func (a *agent) locator() buckets.Locator {
-	return buckets.Locator{Locator: httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}, Service: a.buckets}
-}
-
-// bucketDatabase adds to database what the actor of a bucket needs.
-type bucketDatabase struct {
-	database
-	*buckets.Service
-}
-
-// PrepareBucket also limits a local database, as Prepare does.
-func (d bucketDatabase) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
-	if err := d.Service.PrepareBucket(ctx, p, at); err != nil {
-		return err
-	}
-	return d.Prepare(ctx, at)
 }
 
 // measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.

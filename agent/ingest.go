@@ -41,9 +41,11 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.node = a.node
 	a.ingest.memoryLimit = a.cfg.IngestMemoryBytes
 	a.ingest.features = a.features()
+	a.host.Holds = &placement.Holds{Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp}
 	a.ingest.intake = intake.New(intake.Config{
 		Node: a.node, Password: a.password, View: a.store.View, Sentinels: a.sentinels, Objects: a.objects.Store, Memory: a.frames, Logger: a.log,
 		FFmpeg: a.cfg.FFmpeg, HWAccel: a.cfg.FFmpegHWAccel, DirectRead: a.cfg.FFmpegDirectRead, Staleness: a.store.Isolation, Recorder: a.recorder, Consumers: &a.demand,
+		Holds: a.host.Holds,
 		Groups: func(to *frames.Cluster, source wire.SourceID) *frames.LaneGroups {
 			return groups.ForLane(a.store.View(), to, source)
 		},
@@ -59,8 +61,7 @@ func (a *agent) openIngest(context.Context) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	a.host.Holds = &placement.Holds{Node: a.node, View: a.store.View, CatchUp: a.store.CatchUp}
-	fetching, stopFetching := context.WithCancel(placement.WithHolds(ctx, a.host.Holds))
+	fetching, stopFetching := context.WithCancel(ctx)
 	ingestDone := a.background("ingest", func() error {
 		if a.store.WaitReady(ctx) != nil {
 			return nil // shutting down

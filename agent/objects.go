@@ -5,22 +5,19 @@ import (
 	"errors"
 
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/storage/pool"
 )
 
-// observingLocator lets the pool tell the agent of damaged objects.
-type observingLocator struct {
-	buckets.Locator
-	*damage.Objects
+func (a *agent) locator() pool.Locator {
+	return httpapi.Locator{Node: a.node, Password: a.password, View: a.store.View}
 }
 
 // openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
 	a.objects = pool.New(pool.Config{
-		Locator:   observingLocator{a.locator(), &a.damaged},
+		Locator: a.locator(), BucketOf: a.buckets.BucketOf, ObserveObject: a.damaged.ObserveObject,
 		Sentinels: a.sentinels, Logger: a.log,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,

@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
-	"github.com/framedb/framedb/raftstore"
 )
 
 // openMover prepares the moves of placed sources. An actor runs them.
@@ -36,9 +35,6 @@ func (a *agent) openMover(context.Context) error {
 	})
 	return nil
 }
-
-// The API finds this by a type assertion, so that its configuration names no internal type.
-var _ placement.Raft = (*raftstore.Store)(nil)
 
 // agentCalls is a placement.Network that reaches this agent without a connection.
 type agentCalls struct{ *agent }

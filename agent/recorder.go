@@ -8,7 +8,6 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -22,7 +21,7 @@ func (a *agent) openRecorder(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.recorder = recorder.New(recorder.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), MinFree: a.cfg.IngestSpoolMinFree, View: a.store.View, Store: a.objects.Store,
-		Alive: a.alive, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes,
+		Alive: a.alive, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Clocks: a.clocks,
 		Cluster: func(name wire.ClusterName) (*frames.Cluster, error) { return pool.Get(a.store.View(), name) },
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {
 			return a.space.usage(ctx, p) // a.space is set before the recorder runs
@@ -49,5 +48,5 @@ func (a *agent) record(ctx context.Context) {
 		})
 		return err
 	}}
-	a.recorder.Run(clocks.WithWatch(ctx, a.clocks), groups, a.ingest.Quota())
+	a.recorder.Run(ctx, groups, a.ingest.Quota())
 }

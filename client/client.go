@@ -41,7 +41,10 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{cfg: cfg, log: cfg.Logger, agents: agents, maxSilence: maxSilence}
 	c.locations = newLocationCache(c)
 	c.authority = redisdial.NewAuthority(authorityTTL, c.fetchAuthority)
-	c.opened = pool.New(pool.Config{Locator: c.locations, Authority: c.authority, Directory: directory{c}, Logger: cfg.Logger})
+	c.opened = pool.New(pool.Config{
+		Locator: c.locations, RefreshAddress: c.locations.RefreshAddress,
+		Authority: c.authority, Directory: directory{c}, Logger: cfg.Logger,
+	})
 	return c, nil
 }
 

@@ -27,19 +27,17 @@ import (
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/peerauth"
-	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // sharedDeps holds what several areas use.
 type sharedDeps struct {
-	web         *web.Server
-	control     *control.Service
-	planner     *placement.Planner
-	clusters    *clusterpool.Pool
-	peerClient  *http.Client     // sends requests to other agents
-	bucketFiles *buckets.Service // nil unless Config.Objects is an agent's
+	web        *web.Server
+	control    *control.Service
+	planner    *placement.Planner
+	clusters   *clusterpool.Pool
+	peerClient *http.Client // sends requests to other agents
 
 	frameMemory  *web.Budget // bytes of frames in transit
 	objectMemory *web.Budget // bytes of memory for object transfers
@@ -61,17 +59,14 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewBudget(web.MaxTransferMemory),
 		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
 	}
-	s.bucketFiles = buckets.ServiceOf(cfg.Objects)
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
-	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
-		s.planner.AskLeader(raft)
-	}
+	s.planner.AskLeader(cfg.Agent.Raft)
 	s.control = control.New(control.Config{
 		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,
 		Nodes: adaptNodes(cfg.Nodes), Consumers: cfg.Consumers, Groups: cfg.Groups, Tokens: cfg.Tokens.inner(), Members: cfg.Members,
-		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(), Buckets: s.bucketFiles,
+		Clusters: s.clusters, Others: s.peerClient, Stopping: s.stopping, Features: cfg.features(), Buckets: cfg.Agent.Buckets,
 	})
 	s.web, err = web.New(web.Config{
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
@@ -91,6 +86,17 @@ func (cfg *Config) features() feature.Gate {
 	return feature.ByLevel(map[feature.Level]func() []wire.NodeName{
 		feature.Video: cfg.Older, feature.Stages: cfg.BelowFormat4, feature.Fleet: cfg.BelowFormat5,
 	})
+}
+
+// giveUpNode prepares the removal of a lost node, if the configuration has a function for that.
+func (cfg *Config) giveUpNode(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error {
+	switch {
+	case cfg.Agent.GiveUpNode != nil:
+		return cfg.Agent.GiveUpNode(ctx, name, clearing)
+	case cfg.GiveUpNode != nil:
+		return cfg.GiveUpNode(ctx, name)
+	}
+	return nil
 }
 
 // passwords returns the passwords of the deployment that this agent accepts.
@@ -153,7 +159,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		resources: resources.New(resources.Config{
 			Node: cfg.Node, Ingest: ingest.Status,
-			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.GiveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
+			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.giveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
 			Planner: s.planner, Usage: usage,
 		}),
 		status: status.New(status.Config{
@@ -161,7 +167,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: s.bucketFiles.StoreNames(),
+			Stores: cfg.Agent.Buckets.StoreNames(),
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs,
@@ -172,9 +178,9 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			JPEGs: jpegs,
 		}),
 		ingest: ingest, buckets: buckets,
-		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: s.bucketFiles}),
+		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Agent.Buckets}),
 		jobs: jobapi.New(jobapi.Config{
-			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: s.bucketFiles, Logger: cfg.Logger,
+			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
 			Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
 		}),
 		recorded: recordingapi.New(recordingapi.Config{
@@ -183,7 +189,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: s.bucketFiles, Node: cfg.Node, Control: s.control,
+			Buckets: cfg.Agent.Buckets, Node: cfg.Node, Control: s.control,
 		}),
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/feature"
 )
 
@@ -119,6 +120,9 @@ type Config struct {
 
 	Gatherer   prometheus.Gatherer   // served at /metrics
 	Registerer prometheus.Registerer // the handlers' own metrics
+
+	// Agent has the parts that only FrameDB's agent can give. Other programs leave it empty.
+	Agent agentparts.API
 }
 
 // Server serves the REST API on any number of listeners.

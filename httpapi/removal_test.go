@@ -26,7 +26,9 @@ func TestEveryRouteThatChoosesAClusterAvoidsOneThatEvicts(t *testing.T) {
 		{"POST", "/routing/createMapping", `{"nodeTag":"node-1","sourceId":"new","metadata":{"groups":true}}`, "new"},
 	} {
 		a := newAPI(t, func(cfg *httpapi.Config) {
-			cfg.GiveUpNode = func(ctx context.Context, _ wire.NodeName) error { return placement.ClearIn(ctx, "from") }
+			cfg.Agent.GiveUpNode = func(_ context.Context, _ wire.NodeName, clearing placement.Clearing) error {
+				return clearing("from")
+			}
 		})
 		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"node-1"}}})
 		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: "n2"}})

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -90,6 +91,9 @@ type Config struct {
 	Observer  Observer
 	Logger    *slog.Logger
 	Timing    Timing
+
+	// Outages is set only by FrameDB's agent. Without it, no restart counts as planned.
+	Outages *placement.Outages
 }
 
 // Timing holds the intervals and time limits of rounds.

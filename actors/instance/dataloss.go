@@ -1,7 +1,7 @@
 package instance
 
 import (
-	"context"
+	"cmp"
 	"slices"
 	"time"
 
@@ -112,7 +112,7 @@ func (w *worker) reportLoss(s *wire.ClusterStatus) {
 	}
 }
 
-func (w *worker) detectDataLoss(ctx context.Context, in *Input) {
+func (w *worker) detectDataLoss(in *Input) {
 	r := w.cfg.Record
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -124,7 +124,7 @@ func (w *worker) detectDataLoss(ctx context.Context, in *Input) {
 	}
 
 	restarted := r.loss.observe(&in.Cluster, &in.Seen)
-	outages := placement.OutagesOf(ctx)
+	outages := cmp.Or(w.cfg.Outages, &placement.Outages{})
 	outages.Observe(w.cfg.Store.View(), placement.Round{
 		Cluster: &in.Cluster, NodeBound: w.cfg.Driver.NodeBound(),
 		HasMaster: workingMaster(&in.Cluster, &in.Seen) != nil, Loss: r.loss.last, Restarted: restarted,

@@ -61,7 +61,7 @@ func (w *worker) round(ctx context.Context) result {
 	if in.Cluster.Status.Phase != wire.PhaseRemoving {
 		in.Seen = w.observe(limited, &in.Cluster.ClusterSpec)
 		w.cfg.Record.setObservation(in.Seen)
-		w.detectDataLoss(ctx, &in)
+		w.detectDataLoss(&in)
 	}
 	in.Now = w.now()
 	request := w.cfg.Record.pendingHandover()

@@ -44,6 +44,8 @@ type Config struct {
 	// Registerer gets the metrics, and Crashes the panics; nil for none.
 	Registerer prometheus.Registerer
 	Crashes    *crashlog.Log
+	// Clocks is set only by FrameDB's agent. Without it, this node's clock is trusted.
+	Clocks *clocks.Watch
 }
 
 // length is that of a segment of frames. A shorter one could be read sooner, but makes more objects.
@@ -57,7 +59,6 @@ type Recorder struct {
 	copies  copies
 
 	mu         sync.Mutex
-	clocks     *clocks.Watch               // guarded by mu; that of Run's context, or nil
 	open       map[*folder]bool            // guarded by mu; still written to
 	waiting    []*segment                  // guarded by mu; oldest first
 	busy       map[wire.FrameDBID]bool     // guarded by mu; has an uploader
@@ -80,10 +81,6 @@ func New(cfg Config) *Recorder {
 // Run uploads segments, records frames and results, and trims instances, until ctx
 // ends. The view must be current. Segments count towards quota. After a panic, it may be called again.
 func (r *Recorder) Run(ctx context.Context, groups Groups, quota Quota) {
-	r.mu.Lock()
-	r.clocks = clocks.WatchOf(ctx)
-	r.mu.Unlock()
-
 	job.Run(ctx, func(ctx context.Context) { r.uploadAll(ctx, quota) }, func(ctx context.Context) { r.followGroups(ctx, groups) }, r.followResults, r.trimAll)
 }
 

@@ -241,6 +241,8 @@ func testExpiry(fx *fixture) {
 }
 
 func testDoubtfulClock(fx *fixture) {
+	watch := clocks.New(time.Time{})
+	fx.cfg.Clocks = watch
 	r := New(fx.cfg)
 	fx.writeSegments(r, wire.IngestRecord{Instance: "gone", Keep: time.Hour.Milliseconds()}, 1).End()
 	fx.writeSegments(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 2).End()
@@ -248,10 +250,9 @@ func testDoubtfulClock(fx *fixture) {
 		s.written = time.Now().Add(-48 * time.Hour)
 	}
 
-	watch := clocks.New(time.Time{})
 	watch.SetPeers([]clocks.Reading{watch.Read(time.Now().Add(-48 * time.Hour))})
 	var running sync.WaitGroup
-	running.Go(func() { r.Run(clocks.WithWatch(fx.Context(), watch), Groups{}, spool.NewQuota(1<<30)) })
+	running.Go(func() { r.Run(fx.Context(), Groups{}, spool.NewQuota(1<<30)) })
 	fx.Cleanup(running.Wait)
 
 	polltest.Until(fx, "the young segment is stored", polltest.Holds(func() bool { return slices.Equal(fx.storedIn("archive"), []int{1}) }))
@@ -264,13 +265,14 @@ func testDoubtfulClock(fx *fixture) {
 }
 
 func testSlowDatabase(fx *fixture) {
+	watch := clocks.New(time.Time{})
+	fx.cfg.Clocks = watch
 	r := New(fx.cfg)
 	fx.writeSegments(r, wire.IngestRecord{Instance: "archive", Keep: time.Hour.Milliseconds()}, 1).End()
 
 	// This node and its database are a day behind two other agents.
-	r.clocks = clocks.New(time.Time{})
-	right := r.clocks.Read(time.Now().Add(24 * time.Hour))
-	r.clocks.SetPeers([]clocks.Reading{right, right})
+	right := watch.Read(time.Now().Add(24 * time.Hour))
+	watch.SetPeers([]clocks.Reading{right, right})
 	r.Flush(fx.Context())
 	fx.awaitStored(0)
 

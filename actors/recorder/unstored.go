@@ -35,7 +35,7 @@ type routes struct {
 
 // routes must be called with r.mu held.
 func (r *Recorder) routes() routes {
-	return routes{r.cfg.View(), map[wire.FrameDBID]bool{}, r.clocks.TrustsOwn()}
+	return routes{r.cfg.View(), map[wire.FrameDBID]bool{}, r.cfg.Clocks.TrustsOwn()}
 }
 
 // isHeld reports whether a segment seems expired by a clock that is in doubt. It stays on the disk until that is settled.

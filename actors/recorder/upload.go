@@ -205,7 +205,7 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 		content.Node, content.Connection, content.Sequence = r.cfg.Node, filepath.Base(s.folder.path), s.sequence
 	}
 	// With a deadline, the store would wait that long for a database that is down.
-	ctx, cancel := context.WithCancel(clocks.WithPresent(ctx, r.present()))
+	ctx, cancel := context.WithCancel(clocks.WithPresent(ctx, r.cfg.Clocks.Present()))
 	defer cancel()
 	defer time.AfterFunc(uploadTimeout, cancel).Stop()
 	if err := recording.Put(ctx, r.cfg.Store(to.target.ID), s.folder.Source, &content, data, ttl); errors.Is(err, context.Canceled) {
@@ -219,13 +219,6 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 		r.recordLoss(s, lostClockJump, recording.ErrClockJump.Error())
 	}
 	return nil
-}
-
-// present returns the time on which most agents agree, or zero.
-func (r *Recorder) present() time.Time {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.clocks.Present()
 }
 
 // scan describes a segment, and returns what is to be stored of its file.

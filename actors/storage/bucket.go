@@ -9,40 +9,26 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// buckets is an optional part of a Database, which the agent's has. Each method may be repeated.
-type buckets interface {
-	// PrepareBucket replaces Prepare for a bucket.
-	PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error
-	// ProbeBucket returns why the bodies cannot be reached, or nil.
-	ProbeBucket(ctx context.Context, p *wire.PersistentInstance) error
-	// RemoveBucket deletes the bodies. It is called before the database is removed, until it succeeds.
-	RemoveBucket(ctx context.Context, p *wire.PersistentInstance, database func(context.Context) (sqlstore.Server, error)) error
-}
-
-// bucketsFor returns nil unless the instance is a bucket.
-func (w *worker) bucketsFor(row *wire.PersistentInstance) buckets {
-	if row.Bodies == nil {
-		return nil
-	}
-
-	b, _ := w.cfg.Database.(buckets)
-	return b
+// isBucket reports whether the instance has bodies that this actor must prepare, probe and remove.
+func (w *worker) isBucket(row *wire.PersistentInstance) bool {
+	return row.Bodies != nil && w.cfg.Buckets != nil
 }
 
 func (w *worker) prepare(ctx context.Context, row *wire.PersistentInstance, at sqlstore.Server) error {
-	if buckets := w.bucketsFor(row); buckets != nil {
-		return buckets.PrepareBucket(ctx, row, at)
+	if w.isBucket(row) {
+		if err := w.cfg.Buckets.PrepareBucket(ctx, row, at); err != nil {
+			return err
+		}
 	}
 	return w.cfg.Database.Prepare(ctx, at)
 }
 
 func (w *worker) removeBucket(ctx context.Context, in *Input, secret state.Secret) error {
-	buckets := w.bucketsFor(&in.Row)
-	if buckets == nil {
+	if !w.isBucket(&in.Row) {
 		return nil
 	}
 
-	return buckets.RemoveBucket(ctx, &in.Row, func(ctx context.Context) (sqlstore.Server, error) {
+	return w.cfg.Buckets.RemoveBucket(ctx, &in.Row, func(ctx context.Context) (sqlstore.Server, error) {
 		return w.runningDatabase(ctx, in, secret)
 	})
 }

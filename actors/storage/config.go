@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -73,4 +74,7 @@ type Config struct {
 	Observer instance.Observer
 	Logger   *slog.Logger
 	Timing   instance.Timing
+
+	// Buckets is set only by FrameDB's agent. Without it, a bucket is treated as a plain instance.
+	Buckets *buckets.Service
 }

@@ -118,8 +118,8 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 	if engine, version, o.AskErr = w.cfg.Database.Ask(ctx, w.login(row, secret, &o.Storage)); o.AskErr == nil {
 		o.Engine, o.Version = engine, version
 	}
-	if buckets := w.bucketsFor(row); buckets != nil && o.Reason == "" {
-		if err := buckets.ProbeBucket(ctx, row); err != nil {
+	if w.isBucket(row) && o.Reason == "" {
+		if err := w.cfg.Buckets.ProbeBucket(ctx, row); err != nil {
 			o.Reason = wire.AsError(err).Message
 		}
 	}

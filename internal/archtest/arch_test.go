@@ -17,85 +17,6 @@ import (
 
 const module = "github.com/framedb/framedb/"
 
-// anywhere lists what every package may import, because it imports none of ours.
-var anywhere = []string{"internal/retry", "internal/units"}
-
-// layers lists the FrameDB packages that each directory tree may import. The first match
-// applies. A directory may always import itself and its subdirectories.
-var layers = []struct {
-	folder  string
-	allowed []string
-	reason  string
-}{
-	{"client/wire", nil, "everyone imports it"},
-	{"client", []string{"internal/storage/bodies", "internal/clocks", "internal/jobs/jobwire", "internal/buffers", "internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/storage/leanread", "internal/storage/localfile", "internal/frames/metadata", "internal/storage/prefetch", "internal/frames/redismaster", "internal/frames/resp", "internal/storage/sqlconn", "internal/textfile", "internal/storage/tikv", "internal/reach", "internal/storage"}, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/atomicfile", "internal/storage/tikv", "internal/storage"}, "drivers know nothing of who decides"},
-	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
-	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
-	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
-	{"actors", []string{"client", "deploy", "internal/clocks", "internal/atomicfile", "internal/buffers", "internal/catchup", "internal/frames/clusterpool", "internal/crashlog", "internal/video/demand", "internal/feature", "internal/findings", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/locality", "internal/frames/metadata", "internal/fleet/placement", "internal/video/recording", "internal/frames/redismaster", "internal/video", "raftstore/state", "internal/storage"}, "they get the store as an interface"},
-	{"httpapi", []string{"client", "internal/storage/backup", "internal/storage/bodies", "internal/storage/buckets", "internal/buffers", "internal/catchup", "internal/frames/clusterpool", "internal/fleet/eachnode", "internal/feature", "internal/findings", "internal/frames/framewrite", "internal/frames/groupstore", "internal/jobs", "internal/jobs/jobwire", "internal/jobs/keysource", "internal/storage/leanread", "internal/storage/localfile", "internal/frames/locality", "internal/frames/metadata", "internal/storage/objecttar", "internal/frames/pattern", "internal/peerauth", "internal/fleet/placement", "internal/storage/prefetch", "internal/video/rawjpeg", "internal/video/recording", "internal/frames/redismaster", "internal/frames/runs", "internal/textfile", "internal/video", "internal/yamlfile", "raftstore/state", "internal/fleet/maxmemory", "internal/storage"}, "it gets store and actors as interfaces"},
-	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/storage", "internal/testkit"}, "it runs the framedb command in tests, also in those of package agent"},
-	{"internal/testkit/runtest", []string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames/clusterpool", "internal/frames/groupstore", "internal/testkit", "raftstore/state"}, "it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"internal/jobs/jobwire", "client", "httpapi", "internal/storage/bodies", "internal/storage/buckets", "internal/storage/leanread", "internal/storage/objectcache", "internal/storage/s3client", "raftstore", "internal/storage"}, "only tests import it"},
-	{"internal/atomicfile", nil, "it writes files, whatever they mean"},
-	{"internal/destination", []string{"internal/atomicfile"}, "it writes to what a user has named, whatever the bytes mean"},
-	{"internal/storage/backup", []string{"client", "internal/storage/s3client"}, "it copies objects, whatever keeps them"},
-	{"internal/bench", []string{"client", "internal/testkit/s3test", "internal/testkit/videotest", "internal/video", "internal/storage"}, "it measures what a user's program sees"},
-	{"internal/storage/bodies", []string{"client/objects", "client/wire"}, "it says what a database and a store of bodies expect of each other"},
-	{"internal/storage/buckets", []string{"client/objects", "client/wire", "internal/atomicfile", "internal/storage/bodies", "internal/buffers", "internal/findings", "internal/storage/objectcache", "internal/peerauth", "internal/storage/s3client", "raftstore/state", "internal/storage"}, "it reaches the bodies, and leaves HTTP routes to the API"},
-	{"internal/jobs/jobwire", []string{"client/wire"}, "workers and agents speak the same protocol"},
-	{"internal/jobs/schedule", []string{"client/objects", "client/wire"}, "it only decides, from what it is told"},
-	{"internal/jobs/keysource", []string{"client/objects", "client/wire", "internal/jobs/jobwire", "internal/video/recording"}, "the API and jobs bound keys by the same rules"},
-	{"internal/buffers", []string{"client/wire"}, "it pools bytes, whatever they mean"},
-	{"internal/catchup", nil, "it paces a function, whatever the store is"},
-	{"internal/clocks", nil, "it compares times, whatever keeps them"},
-	{"internal/frames/clusterpool", []string{"client", "internal/frames/groupstore", "internal/frames/redismaster", "raftstore/state"}, "it gives clients the members that the store has"},
-	{"internal/crashlog", nil, "it counts panics, whatever has panicked"},
-	{"internal/feature", []string{"client/wire"}, "it only decides, from what gossip and the store know"},
-	{"internal/frames/filerun", []string{"client", "internal/atomicfile", "internal/destination", "internal/frames/metadata", "internal/storage/objectdir", "internal/video"}, "it is a client that sends files, and leaves flags and printing to the command line"},
-	{"internal/findings", []string{"client/wire"}, "the agent and the command line apply the same rules"},
-	{"internal/jobs/jobexec", []string{"client"}, "it is a job's function like any other, and leaves flags and printing to the command line"},
-	{"internal/storage/localfile", nil, "it receives a file and gives it a path, whatever the file is"},
-	{"internal/storage/objectcache", []string{"internal/storage/bodies"}, "it keeps files by name, and leaves checksums to their readers"},
-	{"internal/fleet/manifest", []string{"client", "deploy/kubernetes", "internal/storage/backup", "internal/fleet/eachnode", "internal/frames/metadata", "internal/frames/pattern", "internal/video/recording", "internal/textfile", "internal/yamlfile"}, "it is a client that checks a whole file by the agent's rules before it changes anything"},
-	{"internal/fleet/maxmemory", []string{"client/wire"}, "new and running clusters get the same default"},
-	{"internal/frames/metadata", []string{"client/wire", "internal/frames/framekeys"}, "programs and agents read metadata by the same rules"},
-	{"internal/storage/objectdir", []string{"client/objects", "client/wire"}, "the object commands and ingest name and list objects by the same rules"},
-	{"internal/fleet/eachnode", []string{"client/wire"}, "the agent, the command line and apply choose the same names"},
-	{"internal/storage/objecttar", []string{"client/objects", "client/wire"}, "the agent writes what the command line reads"},
-	{"internal/storage/prefetch", []string{"client/objects"}, "the API asks for what the object stores do"},
-	{"internal/video/demand", nil, "it only decides, from what cameras and consumers tell it"},
-	{"internal/video/rawjpeg", []string{"client/wire", "internal/video"}, "the API and the command line encode raw frames in the same way"},
-	{"internal/video/recording", []string{"client/ingest", "client/objects", "client/wire", "internal/clocks", "internal/video"}, "agents and the command line read recordings by the same rules"},
-	{"internal/frames/locality", []string{"client/wire", "internal/frames/groupstore", "internal/frames/metadata", "raftstore/state"}, "it only reads states that others have fetched"},
-	{"internal/frames/runs", []string{"client/wire", "internal/frames/clusterpool", "internal/feature", "internal/frames/groupstore", "raftstore/state"}, "it decides about runs, and leaves HTTP to the API"},
-	{"internal/fleet/placement", []string{"client/wire", "internal/frames/clusterpool", "internal/feature", "internal/findings", "internal/frames/metadata", "internal/video/recording", "internal/retry", "internal/video", "raftstore/state"}, "the API and the leader place sources by the same rules"},
-	{"internal/frames/pattern", []string{"client/wire"}, "the agent and apply refuse the same patterns"},
-	{"internal/frames/framekeys", []string{"client/wire"}, "it knows the names of keys, and sends no command"},
-	{"internal/frames/framewrite", []string{"client/ingest/images", "client/sharedmem", "client/wire", "internal/frames/framekeys", "internal/frames/groupstore", "internal/frames/metadata", "internal/frames/redismaster", "internal/frames/resp"}, "programs and agents write a frame by the same rules"},
-	{"internal/frames/groupstore", []string{"client/wire", "internal/frames/framekeys", "internal/frames/redismaster", "internal/frames/resp"}, "it keeps groups in Redis, whoever asks for them"},
-	{"internal/frames/redismaster", []string{"client/redisdial", "client/sentinel", "client/wire", "internal/reach", "internal/frames/resp"}, "it reaches a master, whatever is stored there"},
-	{"internal/reach", []string{"client/wire"}, "it tries addresses, whatever listens there"},
-	{"internal/frames/resp", []string{"client/wire"}, "it speaks the protocol of Redis"},
-	{"internal/storage/leanread", nil, "the API asks for what the object stores do"},
-	{"internal/peerauth", nil, "it signs requests, whatever they mean"},
-	{"internal/retry", nil, "every package may import it"},
-	{"internal/storage/s3client", []string{"client/wire", "internal/textfile"}, "it reaches S3, whatever is stored there"},
-	{"internal/textfile", nil, "it reads files, whatever they mean"},
-	{"internal/units", nil, "every package may import it"},
-	{"internal/storage/sqlconn", nil, "it connects to a database, whatever is stored there"},
-	{"internal/storage/tikv", nil, "it queries TiKV and PD, whatever they store"},
-	{"internal/yamlfile", nil, "it reads YAML, whatever it means"},
-	{"internal/jobs", []string{"client/objects", "client/wire", "internal/storage/bodies", "internal/jobs/jobwire", "internal/jobs/keysource", "internal/storage/objectdir", "raftstore/state"}, "a job uses neither Redis nor the groups, and leaves HTTP to the API"},
-	{"internal/video", []string{"client/ingest/images", "client/wire"}, "it decodes video, wherever the frames go"},
-	{"internal/storage", []string{"client", "internal/storage/bodies", "internal/buffers", "internal/clocks", "internal/storage/leanread", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/tikv"}, "the client carries it"},
-	{"internal", nil, "each folder here has a rule of its own"},
-	{"agent/cli", []string{"agent/demo", "client", "internal/destination", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/fleet/eachnode", "internal/frames/filerun", "internal/findings", "internal/frames/framewrite", "internal/fleet/manifest", "internal/frames/metadata", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video/rawjpeg", "internal/video/recording", "internal/frames/redismaster", "internal/textfile", "internal/video", "internal/yamlfile", "internal/fleet/placement", "internal/reach"}, "it is a client like any other and works from any machine"},
-	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
-	{"agent", []string{"actors", "client", "cluster", "deploy", "httpapi", "internal/clocks", "internal/peerauth", "internal/atomicfile", "internal/destination", "internal/storage/backup", "internal/storage/buckets", "internal/catchup", "internal/frames/clusterpool", "internal/crashlog", "internal/video/demand", "internal/feature", "internal/findings", "internal/frames/metadata", "internal/storage/objectcache", "internal/video/recording", "internal/storage/sqlconn", "internal/textfile", "internal/storage/tikv", "internal/video", "internal/yamlfile", "raftstore", "internal/fleet/placement", "internal/fleet/maxmemory", "internal/storage"}, "the composition root"},
-}
-
 // restrictedImports restricts libraries to the directories that may import them. Test support
 // packages are exempt.
 var restrictedImports = []struct{ library, folder, reason string }{
@@ -125,25 +46,6 @@ func TestImportsPointDownwards(t *testing.T) {
 			}
 			checkAPI(t, file, folder, path)
 		}
-	}
-}
-
-func checkLayer(t *testing.T, file, folder, path string) {
-	to, ours := strings.CutPrefix(path, module)
-	if !ours || slices.Contains(anywhere, to) || strings.HasSuffix(file, "_test.go") {
-		return
-	}
-	for _, l := range layers {
-		if !isBelow(folder, l.folder) {
-			continue
-		}
-		for _, prefix := range append(l.allowed, l.folder) {
-			if isBelow(to, prefix) {
-				return
-			}
-		}
-		t.Errorf("%s imports %s, but %s imports only %v: %s", file, to, l.folder, l.allowed, l.reason)
-		return
 	}
 }
 

@@ -39,6 +39,13 @@ func TestExportedSymbolsAreListed(t *testing.T) {
 	goldentest.Check(t, "testdata/exported.txt", strings.Join(slices.Sorted(maps.Keys(l.lines)), "\n")+"\n")
 }
 
+// opaque lists the internal types of the fields that only the agent sets. A program can neither make
+// nor get such a value, so their members are no promise.
+var opaque = []typeName{
+	{agentParts, "API"}, {agentParts, "Actors"}, {"internal/clocks", "Watch"}, {"internal/storage/buckets", "Service"},
+	{"internal/fleet/placement", "Holds"}, {"internal/fleet/placement", "Outages"},
+}
+
 type sourceFile struct {
 	folder string
 	*ast.File
@@ -144,7 +151,7 @@ func (l *symbolList) addSpec(file sourceFile, kind token.Token, spec ast.Spec) {
 }
 
 func (l *symbolList) addType(name typeName) {
-	if l.seen[name] {
+	if l.seen[name] || slices.Contains(opaque, name) {
 		return
 	}
 	l.seen[name] = true

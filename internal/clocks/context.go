@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// The values of this file travel in contexts, because fields would make them a part of the public API.
+// The values of this file are options of single calls. They travel in contexts, because they pass
+// through the public objects.Backend.
 
 // Limit restricts what the sweep of a database deletes by age.
 type Limit struct {
@@ -28,7 +29,6 @@ type Room struct {
 
 type (
 	limitKey   struct{}
-	watchKey   struct{}
 	presentKey struct{}
 )
 
@@ -53,15 +53,4 @@ func WithPresent(ctx context.Context, present time.Time) context.Context {
 func PresentOf(ctx context.Context) time.Time {
 	present, _ := ctx.Value(presentKey{}).(time.Time)
 	return present
-}
-
-// WithWatch hands w to the recorder that runs in the returned context.
-func WithWatch(ctx context.Context, w *Watch) context.Context {
-	return context.WithValue(ctx, watchKey{}, w)
-}
-
-// WatchOf returns the value of WithWatch, or nil.
-func WatchOf(ctx context.Context) *Watch {
-	w, _ := ctx.Value(watchKey{}).(*Watch)
-	return w
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/raftstore/state"
@@ -75,7 +74,7 @@ func (i *Intake) isConfirmed(source wire.SourceID) bool {
 
 // runMovable runs a camera that is not pinned, except while the leader moves it to another node.
 func (i *Intake) runMovable(ctx context.Context, f *ingest.Fetcher) {
-	placement.HoldsOf(ctx).Run(ctx, f.Source, func(ctx context.Context) {
+	i.cfg.Holds.Run(ctx, f.Source, func(ctx context.Context) {
 		i.runConfirmed(ctx, f)
 		f.Suspended("it is moving to another node")
 	})

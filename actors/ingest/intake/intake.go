@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	// Staleness returns the time since this node last knew that nobody takes its work over; see
 	// raftstore.Store.Isolation. Only cameras need it.
 	Staleness func() time.Duration
+	// Holds stops the cameras that the leader is moving. Only FrameDB's agent sets it.
+	Holds *placement.Holds
 }
 
 // Intake is an ingest.Router over the store. Safe for concurrent use.

@@ -33,7 +33,7 @@ type Objects struct {
 	keys map[wire.FrameDBID][]objects.Key // guarded by mu; no list is empty
 }
 
-// ObserveObject records the result of a call for an object. A pool calls it on its Locator.
+// ObserveObject records the result of a call for an object. It is a pool's ObserveObject.
 func (o *Objects) ObserveObject(id wire.FrameDBID, key objects.Key, err error) {
 	damaged := errors.Is(err, wire.ErrCorrupt)
 	if err != nil && !damaged && !errors.Is(err, wire.ErrNotFound) {

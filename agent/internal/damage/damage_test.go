@@ -16,10 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )
 
-type locator struct {
-	*Objects
-	socket string
-}
+type locator struct{ socket string }
 
 func (l locator) Locate(_ context.Context, id wire.FrameDBID) (pool.Place, error) {
 	return pool.Place{Kind: wire.KindStorage, ID: id, Socket: l.socket, User: "root", Passwords: []string{""}, Database: "framedb"}, nil
@@ -52,7 +49,7 @@ func TestDamagedObjectIsAFindingUntilItIsMended(t *testing.T) {
 	defer db.Close()
 
 	var damaged Objects
-	instances := pool.New(pool.Config{Locator: locator{&damaged, server.Socket}})
+	instances := pool.New(pool.Config{Locator: locator{server.Socket}, ObserveObject: damaged.ObserveObject})
 	defer instances.Close()
 	store := instances.Store("disk")
 	put := func(key objects.Key) {

@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -63,14 +62,12 @@ func (s *Service) RemoveNode(c *gin.Context) (web.Reply, error) {
 	if err := s.checkCurrent(c, func(v *state.View) error { return s.checkHasNoData(v, name) }); err != nil {
 		return web.Reply{}, err
 	}
-	if release := s.cfg.GiveUpNode; release != nil {
-		ctx := placement.WithClearing(c.Request.Context(), func(names ...wire.ClusterName) error {
-			_, err := s.cfg.Control.ClearClusters(c, names...)
-			return err
-		})
-		if err := release(ctx, name); err != nil {
-			return web.Reply{}, err
-		}
+	clearing := func(names ...wire.ClusterName) error {
+		_, err := s.cfg.Control.ClearClusters(c, names...)
+		return err
+	}
+	if err := s.cfg.GiveUpNode(c.Request.Context(), name, clearing); err != nil {
+		return web.Reply{}, err
 	}
 	node := *row
 	if _, _, err := control.Propose[struct{}](s.cfg.Control, c, state.RemoveNode{Name: name}); err != nil {

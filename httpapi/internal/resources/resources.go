@@ -26,7 +26,7 @@ type Config struct {
 
 	// Ingest returns the state of ingestion on this agent.
 	Ingest     func(wire.SourceID) wire.IngestStatus
-	GiveUpNode func(context.Context, wire.NodeName) error
+	GiveUpNode func(context.Context, wire.NodeName, placement.Clearing) error
 }
 
 // Service has the handlers, which the table of routes in package httpapi names.

@@ -177,16 +177,3 @@ func (h *Holds) prune(v *state.View) map[wire.SourceID]bool {
 	}
 	return held
 }
-
-type holdsKey struct{}
-
-// WithHolds hands h to the cameras that run in the returned context, for the reason of [WithOutages].
-func WithHolds(ctx context.Context, h *Holds) context.Context {
-	return context.WithValue(ctx, holdsKey{}, h)
-}
-
-// HoldsOf returns the value of WithHolds, or nil.
-func HoldsOf(ctx context.Context) *Holds {
-	h, _ := ctx.Value(holdsKey{}).(*Holds)
-	return h
-}

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"context"
 	"sync"
 	"time"
 
@@ -75,20 +74,4 @@ func (o *Outages) Planned(name wire.ClusterName, loss wire.DataLoss) bool {
 	defer o.mu.Unlock()
 	c := o.clusters[name]
 	return c.planned && c.loss.Equal(loss.At)
-}
-
-type outagesKey struct{}
-
-// WithOutages hands o to the actors that run in the returned context. A field of their
-// configuration would make this type a part of the public API.
-func WithOutages(ctx context.Context, o *Outages) context.Context {
-	return context.WithValue(ctx, outagesKey{}, o)
-}
-
-// OutagesOf returns the value of WithOutages. Without one, it returns a value that nobody else reads.
-func OutagesOf(ctx context.Context) *Outages {
-	if o, found := ctx.Value(outagesKey{}).(*Outages); found {
-		return o
-	}
-	return &Outages{}
 }

@@ -1,7 +1,6 @@
 package placement
 
 import (
-	"context"
 	"errors"
 	"slices"
 
@@ -188,18 +187,5 @@ func unsuitable(m *wire.Mapping, others layout, k kind) error {
 		m.Source, m.Cluster, reason, m.NodeTag)
 }
 
-type clearingKey struct{}
-
-// WithClearing hands a call of Clear to the code that learns which clusters a node's removal takes along.
-// A parameter would change the public API.
-func WithClearing(ctx context.Context, clearAll func(...wire.ClusterName) error) context.Context {
-	return context.WithValue(ctx, clearingKey{}, clearAll)
-}
-
-// ClearIn calls the function of WithClearing, if there is one.
-func ClearIn(ctx context.Context, names ...wire.ClusterName) error {
-	if clearAll, found := ctx.Value(clearingKey{}).(func(...wire.ClusterName) error); found {
-		return clearAll(names...)
-	}
-	return nil
-}
+// Clearing is a call of Clear, for the code that learns which clusters a node's removal takes along.
+type Clearing = func(names ...wire.ClusterName) error

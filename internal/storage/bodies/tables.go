@@ -34,4 +34,6 @@ type Tables interface {
 	RemoveBodies(ctx context.Context, store Store) (int, error)
 	// Drop drops the bucket's tables, the stamp last. Call it only for the claim Removing.
 	Drop(ctx context.Context) error
+	// Close closes the connection.
+	Close() error
 }

@@ -94,7 +94,7 @@ func checkHalves(ctx context.Context, p *wire.PersistentInstance, home home, at 
 
 // openOnce checks or writes the stamp, and creates the missing tables.
 func openOnce(ctx context.Context, bucket *bodies.Bucket, at sqlstore.Server) error {
-	database, err := sqlstore.OpenServer(bodies.Attach(ctx, &bodies.Attachment{Bucket: *bucket}), at, sqlstore.Config{PoolSize: 1})
+	database, err := sqlstore.OpenServer(ctx, at, sqlstore.Config{PoolSize: 1, Bucket: bucket})
 	if err != nil {
 		return err
 	}
@@ -104,20 +104,20 @@ func openOnce(ctx context.Context, bucket *bodies.Bucket, at sqlstore.Server) er
 // withTables calls f with the database as it is, and creates nothing. If the server lacks the
 // database, that is unclaimed, and the tables are nil.
 func withTables(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server, f func(bodies.Tables, bodies.Contents) error) error {
-	attachment := &bodies.Attachment{Bucket: bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity}, Bare: true}
-	database, err := sqlstore.OpenServer(bodies.Attach(ctx, attachment), at, sqlstore.Config{PoolSize: 1, Patience: time.Second})
+	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity}
+	tables, err := sqlstore.OpenTables(ctx, at, sqlstore.Config{PoolSize: 1, Patience: time.Second, Bucket: bucket})
 	if errors.Is(err, wire.ErrNotFound) {
 		return f(nil, bodies.Contents{Claim: bodies.Unclaimed})
 	} else if err != nil {
 		return err
 	}
-	defer database.Close()
+	defer tables.Close()
 
-	found, err := attachment.Tables.Inspect(ctx)
+	found, err := tables.Inspect(ctx)
 	if err != nil {
 		return err
 	}
-	return f(attachment.Tables, found)
+	return f(tables, found)
 }
 
 // ProbeBucket returns why the bodies of a bucket cannot be reached, or nil.

@@ -36,6 +36,8 @@ type Config struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 	// Cache has objects whose bytes lie elsewhere. It may be nil.
 	Cache *objectcache.Cache
+	// Catalogs opens the databases of buckets. It comes from the pool that asks BucketOf.
+	Catalogs bodies.Catalogs
 }
 
 // Service is safe for concurrent use.
@@ -43,7 +45,6 @@ type Service struct {
 	cfg      Config
 	peers    *http.Transport
 	buffers  buffers.Pool
-	catalogs bodies.Catalogs // set when the pool is created, before any call
 	flights  *flights
 	verified verified
 }
@@ -92,6 +93,22 @@ func (s *Service) Passwords(id wire.FrameDBID) peerauth.Passwords {
 		}
 		return passwords
 	}
+}
+
+// Catalog calls f while the database of a bucket is open.
+//
+// Errors: those of bodies.Catalogs.
+func (s *Service) Catalog(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
+	return s.cfg.Catalogs(ctx, id, f)
+}
+
+// BucketOf is like Bucket, for the instance with this ID.
+func (s *Service) BucketOf(id wire.FrameDBID) (*bodies.Bucket, error) {
+	p, found := s.cfg.View().Persistent(id)
+	if !found {
+		return nil, transient("instance %q has just been removed", id)
+	}
+	return s.Bucket(p)
 }
 
 // Bucket returns what the database of an instance needs to serve as a bucket. It returns nil for

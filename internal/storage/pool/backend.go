@@ -88,16 +88,9 @@ func (b *backend) invalidate(err error) {
 	}
 }
 
-// objectObserver is an optional part of a Locator, with which the agent learns of damaged objects.
-type objectObserver interface {
-	// ObserveObject gets the result of each Open, Stat and Delete of a visible object, and of each
-	// successful Put. It is called concurrently, and must not block.
-	ObserveObject(id wire.FrameDBID, key objects.Key, err error)
-}
-
 func (b *backend) observe(key objects.Key, err error) {
-	if observer, ok := b.pool.cfg.Locator.(objectObserver); ok && !b.hidden {
-		observer.ObserveObject(b.id, key, err)
+	if b.pool.cfg.ObserveObject != nil && !b.hidden {
+		b.pool.cfg.ObserveObject(b.id, key, err)
 	}
 }
 

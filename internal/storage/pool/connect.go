@@ -9,22 +9,19 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/sqlconn"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // connect opens an instance and wakes its waiters. On failure it removes the entry from
 // the pool, so that the next call retries.
 func (p *Pool) connect(o *instance, place Place) {
-	ctx, cancel := context.WithTimeout(sqlconn.WithRoute(p.ctx, o.route), p.openTimeout)
+	ctx, cancel := context.WithTimeout(p.ctx, p.openTimeout)
 	defer cancel()
 	var err error
 	if place.Kind == wire.KindMemory {
 		p.openMemory(o, place)
 	} else {
-		o.attachment = place.attachment()
-		err = p.openStorage(bodies.Attach(ctx, o.attachment), o, place)
+		err = p.openStorage(ctx, o, place)
 	}
 
 	switch {
@@ -85,7 +82,7 @@ func (p *Pool) openStorage(ctx context.Context, o *instance, place Place) error 
 	}
 	var err error
 	for _, server.Password = range place.Passwords {
-		err = p.login(ctx, o, server, place.Exclusive)
+		err = p.login(ctx, o, server, place)
 		if !errors.Is(err, wire.ErrForbidden) {
 			return err
 		}
@@ -96,8 +93,11 @@ func (p *Pool) openStorage(ctx context.Context, o *instance, place Place) error 
 	return err
 }
 
-func (p *Pool) login(ctx context.Context, o *instance, server sqlstore.Server, exclusive bool) error {
-	cfg := sqlstore.Config{PoolSize: p.cfg.MaxConns, Exclusive: exclusive, Patience: p.cfg.Patience, Logger: p.cfg.Logger}
+func (p *Pool) login(ctx context.Context, o *instance, server sqlstore.Server, place Place) error {
+	cfg := sqlstore.Config{
+		PoolSize: p.cfg.MaxConns, Exclusive: place.Exclusive, Patience: p.cfg.Patience, Logger: p.cfg.Logger,
+		Route: o.route, Bucket: place.bucket,
+	}
 	b, err := sqlstore.OpenServer(ctx, server, cfg)
 	if err != nil && server.Socket != "" && !errors.Is(err, wire.ErrForbidden) && ctx.Err() == nil {
 		p.cfg.Logger.Info("cannot use the unix socket; falling back to TCP", "socket", server.Socket, "err", err)
@@ -107,6 +107,6 @@ func (p *Pool) login(ctx context.Context, o *instance, server sqlstore.Server, e
 	if err != nil {
 		return err
 	}
-	o.backend, o.close = b, b.Close
+	o.backend, o.catalog, o.close = b, sqlstore.CatalogOf(b), b.Close
 	return nil
 }

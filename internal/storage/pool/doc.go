@@ -10,6 +10,5 @@
 // A Store asks the Locator on every call, so it follows changes of address and password.
 // It holds the instance open until the call returns or its reader is closed.
 //
-// The package serves package client and the agent; programs get a store from
-// client.Client.Objects.
+// The package serves package client and the agent. client/objects/pool is its public facade.
 package pool

@@ -16,13 +16,6 @@ const (
 	followTimeout = 5 * time.Second
 )
 
-// addressRefresher is an optional part of a Locator with a cache.
-type addressRefresher interface {
-	// RefreshAddress fetches an instance's active address, which the next Locate returns. Unlike
-	// Doubt, it does not make concurrent calls of Locate wait.
-	RefreshAddress(ctx context.Context, id wire.FrameDBID)
-}
-
 // followLocked keeps the connections of an instance with several addresses on the active one, until
 // the instance is closed. Calls do not move the route themselves: one that has asked the Locator a
 // moment earlier would move it back.
@@ -45,8 +38,8 @@ func (p *Pool) followLocked(o *instance) {
 func (p *Pool) followOnce(ctx context.Context, id wire.FrameDBID, route *sqlconn.Route) {
 	ctx, cancel := context.WithTimeout(ctx, followTimeout)
 	defer cancel()
-	if refresher, ok := p.cfg.Locator.(addressRefresher); ok {
-		refresher.RefreshAddress(ctx, id)
+	if p.cfg.RefreshAddress != nil {
+		p.cfg.RefreshAddress(ctx, id)
 	}
 
 	place, err := p.cfg.Locator.Locate(ctx, id)

@@ -37,6 +37,16 @@ type Config struct {
 	// instance. Other calls wait until their deadline. Default 15 s.
 	Patience time.Duration
 	Logger   *slog.Logger // nil is silent
+
+	// BucketOf returns nil for an instance that is not a bucket. It is asked on every call. Only an
+	// agent sets it, because only agents open the database of a bucket.
+	BucketOf func(wire.FrameDBID) (*bodies.Bucket, error)
+	// ObserveObject gets the result of each Open, Stat and Delete of a visible object, and of each
+	// successful Put. It is called concurrently, and must not block. It may be nil.
+	ObserveObject func(id wire.FrameDBID, key objects.Key, err error)
+	// RefreshAddress is set for a Locator with a cache. It fetches an instance's active address, which
+	// the next Locate returns. Unlike Doubt, it does not make concurrent calls of Locate wait.
+	RefreshAddress func(ctx context.Context, id wire.FrameDBID)
 }
 
 // defaultOpenTimeout limits the time to open an instance, including retries.
@@ -72,7 +82,7 @@ type instance struct {
 	close   func() error
 	err     error
 
-	attachment *bodies.Attachment // nil unless the instance is a bucket; also set before ready is closed
+	catalog bodies.Catalog // nil unless the instance is a bucket; also set before ready is closed
 
 	// The remaining fields are guarded by Pool.mu.
 
@@ -102,9 +112,6 @@ func New(cfg Config) *Pool {
 	}
 	p := &Pool{cfg: cfg, openTimeout: defaultOpenTimeout, open: map[string]*instance{}, refused: map[wire.FrameDBID]time.Time{}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
-	if buckets, ok := cfg.Locator.(bucketLocator); ok {
-		buckets.UseCatalogs(p.withCatalog)
-	}
 	return p
 }
 

@@ -47,17 +47,8 @@ func (r *Route) target() (address string, current context.Context) {
 	return r.address, r.current
 }
 
-type routeKey struct{}
-
-// WithRoute returns a context under which a database is opened by r instead of by its address. It
-// is no field of sqlstore.Config, because that would be a promise to programs.
-func WithRoute(ctx context.Context, r *Route) context.Context {
-	return context.WithValue(ctx, routeKey{}, r)
-}
-
-// Routed makes cfg follow ctx's route, if there is one, and returns cfg.
-func Routed(ctx context.Context, cfg *mysql.Config) *mysql.Config {
-	r, _ := ctx.Value(routeKey{}).(*Route)
+// Lead makes cfg follow the route instead of its address, and returns cfg. A nil route changes nothing.
+func (r *Route) Lead(cfg *mysql.Config) *mysql.Config {
 	if r == nil || cfg.Net != "tcp" {
 		return cfg
 	}

@@ -26,7 +26,7 @@ func TestRouteBreaksConnectionsAndVerifiesEachName(t *testing.T) {
 
 	route := NewRoute(server.Address())
 	login := Login{Address: byName, User: "root", TLS: true, CA: authority.PEM()}
-	cfg := Routed(WithRoute(t.Context(), route), login.Config())
+	cfg := route.Lead(login.Config())
 	cfg.Logger = &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {

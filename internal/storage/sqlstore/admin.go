@@ -28,7 +28,7 @@ type About struct {
 func (s Server) Ask(ctx context.Context) (About, error) {
 	s.Database = ""
 	var info About
-	err := s.do(ctx, func(db *sql.DB) error {
+	err := onOwnConnection(ctx, s.config(), func(db *sql.DB) error {
 		if err := db.QueryRowContext(ctx, "SELECT VERSION()").Scan(&info.Version); err != nil || engineOf(info.Version) == wire.EngineTiDB {
 			return err
 		}
@@ -84,7 +84,7 @@ func (s Server) SetPassword(ctx context.Context, to Passwords) error {
 		return err
 	}
 	s.Database = ""
-	return s.do(ctx, func(db *sql.DB) error {
+	return onOwnConnection(ctx, s.config(), func(db *sql.DB) error {
 		_, err := db.ExecContext(ctx, "ALTER USER "+account(s.User)+identifiedClause(info.Engine, to))
 		return err
 	})
@@ -128,9 +128,8 @@ func nativePasswordHash(password string) string {
 	return fmt.Sprintf("*%X", sha1.Sum(once[:]))
 }
 
-// do runs f on a connection of its own.
-func (s Server) do(ctx context.Context, f func(*sql.DB) error) error {
-	cfg := sqlconn.Routed(ctx, s.config())
+// onOwnConnection runs f on a connection of its own.
+func onOwnConnection(ctx context.Context, cfg *mysql.Config, f func(*sql.DB) error) error {
 	cfg.Timeout, cfg.ReadTimeout, cfg.WriteTimeout, cfg.Logger = dialTimeout, answerTimeout, answerTimeout, &mysql.NopLogger{}
 	connector, err := mysql.NewConnector(cfg)
 	if err != nil {

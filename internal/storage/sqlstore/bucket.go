@@ -23,28 +23,6 @@ var bucketTables = [...]string{
 	"CREATE TABLE IF NOT EXISTS framedb_bucket (id TINYINT NOT NULL PRIMARY KEY, name VARCHAR(255) NOT NULL, identity CHAR(16) NOT NULL)",
 }
 
-// attach makes the database that of a bucket, unless a is nil. It returns what is left to open it.
-func (b *Backend) attach(a *bodies.Attachment) (prepare func(context.Context) error) {
-	if a == nil {
-		return b.prepare
-	}
-
-	b.bucket, b.exclusive = &a.Bucket, true
-	if a.Bare {
-		a.Tables = bareTables{b}
-		never := func() bool { return false }
-		return func(ctx context.Context) error { return b.retry(ctx, never, "connect", b.db.PingContext) }
-	}
-
-	a.Catalog = catalog{b}
-	return b.prepare
-}
-
-func isBare(ctx context.Context) bool {
-	a := bodies.AttachmentOf(ctx)
-	return a != nil && a.Bare
-}
-
 // checkStamp makes sure that the database belongs to the bucket. It stamps that of a new bucket.
 //
 // Errors: ErrConflict (it belongs to another bucket or instance), ErrUnavailable (it has no stamp).
@@ -90,6 +68,15 @@ func (b *Backend) stamp(ctx context.Context) error {
 	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
 	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (?, ?, ?)", stampInUse, string(b.bucket.ID), b.bucket.Identity)
 	return err
+}
+
+// CatalogOf returns nil unless the database is that of a bucket. It is not a method, because a public
+// package exposes those of Backend.
+func CatalogOf(b *Backend) bodies.Catalog {
+	if b.bucket == nil {
+		return nil
+	}
+	return catalog{b}
 }
 
 // catalog implements bodies.Catalog.

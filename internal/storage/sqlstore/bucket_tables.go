@@ -57,8 +57,29 @@ func (b *Backend) hasRows(ctx context.Context, tables ...string) (bool, error) {
 	return false, nil
 }
 
+// OpenTables connects to the database of cfg.Bucket as it is: nothing is checked or created.
+//
+// Errors: those of OpenServer, ErrNotFound (the server lacks the database).
+func OpenTables(ctx context.Context, s Server, cfg Config) (bodies.Tables, error) {
+	connector, err := connectorOf(cfg.Route.Lead(s.config()))
+	if err != nil {
+		return nil, err
+	}
+	cfg.Connector = connector
+
+	b := newBackend(cfg)
+	never := func() bool { return false }
+	if err := b.retry(ctx, never, "connect", b.db.PingContext); err != nil {
+		b.db.Close()
+		return nil, err
+	}
+	return bareTables{b}, nil
+}
+
 // bareTables implements bodies.Tables. Its Backend has no prepared statements.
 type bareTables struct{ b *Backend }
+
+func (t bareTables) Close() error { return t.b.Close() }
 
 // versionTables have a row for each version that may have a body. The uploads come first, because a
 // commit moves a version from there to the other.

@@ -38,6 +38,11 @@ type Config struct {
 	Patience time.Duration
 	// Logger receives retries and warnings. If it is nil, nothing is logged.
 	Logger *slog.Logger
+
+	// Route, if not nil, leads the connections of OpenServer in place of the server's address.
+	Route *sqlconn.Route
+	// Bucket, if not nil, makes the database that of a bucket, which is always Exclusive.
+	Bucket *bodies.Bucket
 }
 
 // Timeouts and defaults of connections.
@@ -152,6 +157,16 @@ var (
 // Errors: those of objects.Backend; ErrConflict when there is a data_table
 // whose keys the database does not compare by bytes.
 func Open(ctx context.Context, cfg Config) (*Backend, error) {
+	b := newBackend(cfg)
+	if err := b.prepare(ctx); err != nil {
+		b.db.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+// newBackend returns a Backend that has not connected yet.
+func newBackend(cfg Config) *Backend {
 	if cfg.PoolSize == 0 {
 		cfg.PoolSize = defaultPoolSize
 	}
@@ -168,12 +183,10 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
 	b.answerLimit = answerTimeout
-	prepare := b.attach(bodies.AttachmentOf(ctx))
-	if err := prepare(ctx); err != nil {
-		db.Close()
-		return nil, err
+	if cfg.Bucket != nil {
+		b.bucket, b.exclusive = cfg.Bucket, true
 	}
-	return b, nil
+	return b
 }
 
 func (b *Backend) prepare(ctx context.Context) error {

@@ -1,6 +1,6 @@
 // Package sqlstore keeps objects in a database that speaks MySQL's protocol:
-// TiDB, or MariaDB and MySQL for development. It is the only place that knows
-// SQL. The layout and the reasons are in DESIGN.md of the folder above.
+// TiDB, MariaDB or MySQL. It is the only place that knows SQL. DESIGN.md has the
+// layout and the reasons.
 //
-// It serves package client and the agent; programs get a store from client.Client.Objects.
+// It serves package client and the agent. client/objects/sqlstore is its public facade.
 package sqlstore

@@ -35,26 +35,26 @@ func (s Server) config() *mysql.Config { return sqlconn.Login(s).Config() }
 //
 // Errors: those of Open, ErrInvalidArgument, ErrForbidden.
 func OpenServer(ctx context.Context, s Server, cfg Config) (*Backend, error) {
-	connector, err := connectorOf(sqlconn.Routed(ctx, s.config()))
+	connector, err := connectorOf(cfg.Route.Lead(s.config()))
 	if err != nil {
 		return nil, err
 	}
 	cfg.Connector = connector
 	b, err := Open(ctx, cfg)
-	if !errors.Is(err, wire.ErrNotFound) || isBare(ctx) {
+	if !errors.Is(err, wire.ErrNotFound) {
 		return b, err
 	}
-	if err := s.createDatabase(ctx); err != nil {
+	if err := s.createDatabase(ctx, cfg.Route); err != nil {
 		return nil, err
 	}
 	return Open(ctx, cfg)
 }
 
 // createDatabase makes the database.
-func (s Server) createDatabase(ctx context.Context) error {
+func (s Server) createDatabase(ctx context.Context, route *sqlconn.Route) error {
 	create := createDatabase(s.Database)
 	s.Database = ""
-	return s.do(ctx, func(db *sql.DB) error {
+	return onOwnConnection(ctx, route.Lead(s.config()), func(db *sql.DB) error {
 		_, err := db.ExecContext(ctx, create)
 		return err
 	})

@@ -28,6 +28,8 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/pool"
@@ -102,17 +104,25 @@ func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpa
 	if stores != nil {
 		cache = nil
 	}
-	a.Buckets = buckets.New(buckets.Config{Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores})
-	objects := pool.New(pool.Config{
-		Locator:   buckets.Locator{Locator: httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View}, Service: a.Buckets},
+	var objects *pool.Pool
+	a.Buckets = buckets.New(buckets.Config{
+		Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores,
+		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
+			return objects.WithCatalog(ctx, id, f)
+		},
+	})
+	objects = pool.New(pool.Config{
+		Locator:   httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View},
+		BucketOf:  a.Buckets.BucketOf,
 		Sentinels: sentinels,
 	})
 	metrics := prometheus.NewRegistry()
 	cfg := httpapi.Config{
 		Node: "n1", Socket: a.Socket, StartedAt: time.Unix(1_700_000_000, 0), Password: redistest.Password,
-		Store: a.store, Raft: noopAgent{}, Sync: noopAgent{}, Sentinels: sentinels, Objects: buckets.Pool{Pool: objects, Service: a.Buckets},
+		Store: a.store, Raft: noopAgent{}, Sync: noopAgent{}, Sentinels: sentinels, Objects: objects,
 		Members: func() []wire.Member { return nil }, Ready: func() error { return nil },
 		Logger: slog.New(slog.DiscardHandler), Gatherer: metrics, Registerer: metrics,
+		Agent: agentparts.API{Buckets: a.Buckets},
 	}
 	configure(&cfg)
 	server, err := httpapi.New(cfg)

@@ -43,11 +43,10 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 		change(&b.Config)
 	}
 
-	attachment := &bodies.Attachment{Bucket: b.Config}
-	backend, err := open(t, b.DSN, attachment)
+	backend, err := Open(t, b.DSN, b.Config)
 	must(t, err)
 
-	b.Backend, b.Store, b.Catalog = backend, objects.New(backend), attachment.Catalog
+	b.Backend, b.Store, b.Catalog = backend, objects.New(backend), sqlstore.CatalogOf(backend)
 	b.Files = FilesOf(t, b.DSN, dir)
 	return b
 }
@@ -55,15 +54,10 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 // Open opens a database as a bucket, as another agent would, until the test ends.
 func Open(t testing.TB, dsn string, bucket bodies.Bucket) (*sqlstore.Backend, error) {
 	t.Helper()
-	return open(t, dsn, &bodies.Attachment{Bucket: bucket})
-}
-
-func open(t testing.TB, dsn string, attachment *bodies.Attachment) (*sqlstore.Backend, error) {
-	t.Helper()
 	connector, err := sqlstore.Connector(dsn)
 	must(t, err)
 
-	backend, err := sqlstore.Open(bodies.Attach(t.Context(), attachment), sqlstore.Config{Connector: connector})
+	backend, err := sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector, Bucket: &bucket})
 	if err == nil {
 		t.Cleanup(func() { backend.Close() })
 	}

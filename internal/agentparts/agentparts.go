@@ -1,0 +1,27 @@
+// Package agentparts has the parts that the agent gives to public packages, and that programs cannot
+// give them. A public Config has at most one field for them. Each part may be nil.
+package agentparts
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/storage/buckets"
+)
+
+// API is the field Agent of httpapi.Config.
+type API struct {
+	Buckets *buckets.Service
+	// Raft lets the placement of sources ask the leader which clusters are unhealthy.
+	Raft placement.Raft
+	// GiveUpNode replaces httpapi.Config.GiveUpNode. It calls clearing before it changes anything.
+	GiveUpNode func(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error
+}
+
+// Actors is the field Agent of actors.Config.
+type Actors struct {
+	Buckets *buckets.Service
+	// Outages learns which restarts of this agent's clusters were planned.
+	Outages *placement.Outages
+}

@@ -1,0 +1,156 @@
+//go:build !race
+
+package archtest
+
+import (
+	"go/parser"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The entries of internal/. docs/developing.md has their picture.
+var (
+	subjects = []string{"internal/storage", "internal/video", "internal/jobs", "internal/frames", "internal/fleet"}
+	// basics belong to no subject.
+	basics = []string{
+		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
+		"internal/destination", "internal/feature", "internal/findings", "internal/peerauth", "internal/reach",
+		"internal/retry", "internal/textfile", "internal/units", "internal/yamlfile",
+	}
+	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
+)
+
+const agentParts = "internal/agentparts"
+
+// anywhere lists what every package may import, because it imports none of ours.
+var anywhere = []string{"internal/retry", "internal/units"}
+
+// carried lists the internal packages that are compiled into users' programs, where their older
+// versions stay in use.
+var carried = []string{
+	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
+	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
+	"internal/storage/tikv",
+	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
+	"internal/frames/redismaster", "internal/frames/resp",
+	"internal/jobs/jobwire",
+	"internal/buffers", "internal/clocks", "internal/reach", "internal/retry", "internal/textfile", "internal/units",
+}
+
+// layer lists the FrameDB packages that a directory tree may import, besides itself.
+type layer struct {
+	folder  string
+	allowed []string
+	reason  string
+}
+
+func basicsAnd(folders ...string) []string { return slices.Concat(basics, folders) }
+
+// layers has a rule for each directory tree. The first match applies.
+var layers = []layer{
+	{"client/wire", nil, "everyone imports it"},
+	{"client", carried, "a program that uses FrameDB must not carry the agent"},
+	{"deploy", []string{"client", "internal/atomicfile", "internal/storage/sqlstore", "internal/storage/tikv"},
+		"drivers know nothing of who decides"},
+	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
+	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
+	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
+
+	{"internal/storage", basicsAnd("client", "raftstore/state"), "it keeps objects, whatever they mean"},
+	{"internal/video", basicsAnd("client"), "it decodes and records video, wherever the frames go"},
+	{"internal/jobs/schedule", []string{"client/objects", "client/wire"}, "it only decides, from what it is told"},
+	{"internal/jobs", basicsAnd("client", "internal/storage", "internal/video", "raftstore/state"),
+		"a job uses neither Redis nor the groups"},
+	{"internal/frames", basicsAnd("client", "internal/storage/objectdir", "internal/video", "raftstore/state"),
+		"frames live in Redis, and know objects only as the input of a run"},
+	{"internal/fleet",
+		basicsAnd("client", "deploy/kubernetes", "internal/storage", "internal/video", "internal/frames", "raftstore/state"),
+		"it decides where the others run, so none of them imports it"},
+	{agentParts, slices.Concat(subjects, []string{"client/wire"}), "it only names what the agent hands over"},
+
+	{"internal/testkit/agenttest", []string{"agent/cli", "client", "internal/storage/sqlstore", "internal/testkit"},
+		"it runs the framedb command in tests, also in those of package agent"},
+	{"internal/testkit/runtest",
+		[]string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames", "internal/testkit", "raftstore/state"},
+		"it serves runs in the tests of the client, which must not carry the drivers"},
+	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/storage", "raftstore"},
+		"only tests import it"},
+	{"internal/bench",
+		[]string{"client", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
+			"internal/testkit/videotest", "internal/video"},
+		"it measures what a user's program sees"},
+
+	{"actors",
+		basicsAnd("client", "deploy", agentParts, "internal/storage", "internal/video", "internal/frames", "internal/fleet",
+			"raftstore/state"),
+		"they get the store as an interface"},
+	{"httpapi", slices.Concat(subjects, basicsAnd("client", agentParts, "raftstore/state")),
+		"it gets store and actors as interfaces"},
+	{"agent/cli",
+		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
+			"internal/jobs/jobexec", "internal/jobs/jobwire", "internal/frames", "internal/fleet"),
+		"it is a client like any other and works from any machine"},
+	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
+	{"agent", slices.Concat(subjects, basicsAnd("actors", "client", "cluster", "deploy", "httpapi", agentParts, "raftstore")),
+		"the composition root"},
+}
+
+// layerOf returns the rule of a directory.
+func layerOf(folder string) layer {
+	for _, l := range layers {
+		if isBelow(folder, l.folder) {
+			return l
+		}
+	}
+	return layer{folder, basicsAnd("client/wire"), "it belongs to no subject, so all of them may import it"}
+}
+
+func isBelowAny(path string, folders []string) bool {
+	return slices.ContainsFunc(folders, func(folder string) bool { return isBelow(path, folder) })
+}
+
+func checkLayer(t *testing.T, file, folder, path string) {
+	to, ours := strings.CutPrefix(path, module)
+	if !ours || slices.Contains(anywhere, to) || strings.HasSuffix(file, "_test.go") {
+		return
+	}
+
+	l := layerOf(folder)
+	if !isBelow(to, l.folder) && !isBelowAny(to, l.allowed) {
+		t.Errorf("%s imports %s, but %s imports only %v: %s", file, to, l.folder, l.allowed, l.reason)
+	}
+}
+
+// A subject has packages on both sides of the client, so its own rule cannot keep the agent out of programs.
+func TestClientCarriesNothingOfTheAgent(t *testing.T) {
+	for file, tree := range sources(t, parser.ImportsOnly) {
+		folder := filepath.ToSlash(filepath.Dir(file))
+		if !slices.Contains(carried, folder) || strings.HasSuffix(file, "_test.go") {
+			continue
+		}
+
+		for _, spec := range tree.Imports {
+			to, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module)
+			if ours && !isBelow(to, "client") && !slices.Contains(carried, to) {
+				t.Errorf("%s imports %s, which programs do not carry: move that code above the client", file, to)
+			}
+		}
+	}
+}
+
+func TestInternalHasOnlyKnownEntries(t *testing.T) {
+	entries, err := os.ReadDir("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	known := slices.Concat(subjects, basics, testFolders, []string{agentParts})
+	for _, entry := range entries {
+		if folder := "internal/" + entry.Name(); !slices.Contains(known, folder) {
+			t.Errorf("%s belongs to no subject: put it below one of %v", folder, subjects)
+		}
+	}
+}
