@@ -25,7 +25,8 @@ type released struct {
 
 // releases begins with the latest.
 var releases = []released{
-	{"Latest", 5, agenttest.Release},
+	{"Latest", 6, agenttest.Release},
+	{"Format5", 5, agenttest.Format5Release},
 	{"Format4", 4, agenttest.Format4Release},
 	{"Format3", 3, agenttest.Format3Release},
 	{"Format1", 1, agenttest.Format1Release},

@@ -117,7 +117,7 @@ func main() {
 
 func TestBucketServesOrRefusesReleasedClients(t *testing.T) {
 	t.Parallel()
-	tree, command := agenttest.Release(t)
+	tree, command := agenttest.Format5Release(t)
 	a := startWithCorpus(t)
 	data := noisetest.Bytes("a", noiseSize)
 	file := filepath.Join(t.TempDir(), "a")

@@ -2,6 +2,7 @@ package buckets
 
 import (
 	"bytes"
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -12,7 +13,7 @@ import (
 
 func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format5Release(t)
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	first, last := d.Agents[0], d.Add("last")
 	first.Binary, last.Binary = released, released
@@ -51,4 +52,42 @@ func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
 	})
 	last.Framedb("object cp old/a corpus/a", 0)
 	agenttest.Must(t, checkCorpus(last, "a", noiseSize))
+}
+
+func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
+	owner, other := d.Agents[0], d.Add("other")
+	owner.Binary, other.Binary = released, released
+	d.StartReady()
+	owner.AwaitOutput("bucket create corpus --node n1", 0, "ready")
+
+	// Each agent writes a small and a large object, and reads all that there are.
+	sizes := map[string]int{}
+	exchange := func(step string) {
+		for _, a := range d.Agents {
+			for _, size := range []int{100, noiseSize} {
+				key := fmt.Sprintf("%s-%s-%d", step, a.Name, size)
+				polltest.Eventually(t, func() error { return putCorpus(a, key, size) })
+				sizes[key] = size
+			}
+		}
+		for _, a := range d.Agents {
+			for key, size := range sizes {
+				agenttest.Must(t, checkCorpus(a, key, size))
+			}
+		}
+	}
+
+	exchange("released")
+	for _, a := range d.Agents {
+		a.MustStop()
+		a.Binary = agenttest.Binary()
+		d.StartReady()
+		exchange("after-" + string(a.Name))
+	}
+
+	other.Framedb("bucket remove corpus --yes", 0)
+	owner.AwaitStorageGone("corpus")
 }

@@ -10,7 +10,8 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "75797e62"
+	latestRelease  = "2fc0204c"
+	format5Release = "75797e62" // the last one without buckets
 	format4Release = "e7f8fc0e" // the last one without named data and placed mappings
 	format3Release = "f0b1a576" // the last one without stages
 	format1Release = "97f293b"  // the last one without recorded groups, runs and local sources
@@ -28,6 +29,12 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
+}
+
+// Format5Release is like [Release], for the last release of data format 5.
+func Format5Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format5Release)
 }
 
 // Format4Release is like [Release], for the last release of data format 4.
