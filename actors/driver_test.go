@@ -2,6 +2,7 @@ package actors_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,6 +26,7 @@ type faultyDriver struct {
 	calls         map[wire.ClusterName]int
 	awaitObserved map[wire.ClusterName][]time.Time
 	served        map[wire.NodeTag]wire.FrameDBID
+	data          deploy.StorageData // of each persistent instance
 }
 
 var _ deploy.Driver = (*faultyDriver)(nil)
@@ -167,6 +169,9 @@ func (f *faultyDriver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (d
 	seen := deploy.Storage{Exists: d.Exists, Running: d.Exists}
 	if d.Exists {
 		seen.Host, seen.Port, seen.Ready.TiDB = "192.0.2.1", 4000, 1
+		f.mu.Lock()
+		seen.Data = f.data
+		f.mu.Unlock()
 	}
 	return seen, err
 }
@@ -177,4 +182,15 @@ func (f *faultyDriver) ApplyStorage(ctx context.Context, id wire.FrameDBID, _ wi
 
 func (f *faultyDriver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	return f.Remove(ctx, disk(id))
+}
+
+func (f *faultyDriver) SetAsideStorage(ctx context.Context, id wire.FrameDBID) (string, error) {
+	kept := "aside/" + wire.ClusterName(id)
+	return string(kept), errors.Join(f.Apply(ctx, kept, wire.ClusterSpec{}), f.RemoveStorage(ctx, id))
+}
+
+func (f *faultyDriver) setData(data deploy.StorageData) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.data = data
 }

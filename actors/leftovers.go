@@ -67,12 +67,33 @@ func (a *Actors) remove(ctx context.Context, l state.Leftover) error {
 		if *now == l {
 			a.log.Info("cleaning up an item that this node no longer owns", "item", l.Item.String(), "epoch", l.Epoch)
 			if l.Storage != "" {
-				return a.cfg.Storage.Driver.RemoveStorage(held, l.Storage)
+				return a.removeStorage(held, l.Storage)
 			}
 			return a.removeCluster(held, l.Cluster)
 		}
 	}
 	return nil // already cleaned up, or the node was removed
+}
+
+// removeStorage deletes the local data of a removed instance. It sets the database of a bucket aside
+// instead, because a leftover has no identity that could show whose database this is.
+func (a *Actors) removeStorage(ctx context.Context, id wire.FrameDBID) error {
+	driver := a.cfg.Storage.Driver
+	seen, err := driver.ObserveStorage(ctx, id)
+	if err != nil {
+		return err
+	}
+
+	keeper, isKeeper := driver.(deploy.StorageKeeper)
+	if seen.Data.Bucket == "" || !isKeeper {
+		return driver.RemoveStorage(ctx, id)
+	}
+
+	dir, err := keeper.SetAsideStorage(ctx, id)
+	if err == nil && dir != "" {
+		a.log.Warn("a bucket was removed while this node was down; its database stays until you delete the directory", "framedb_id", id, "dir", dir)
+	}
+	return err
 }
 
 // removeCluster deletes the local data of a removed cluster. After a takeover it saves the

@@ -117,6 +117,33 @@ func TestPinnedInstanceStaysOnItsNode(t *testing.T) {
 	})
 }
 
+func TestLeftoverOfABucketIsSetAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b1, b2, d1, _ := twoAgents(t)
+		b1.start()
+		b2.start()
+		b1.store.must(t, state.CreateStorage{ID: "corpus", Spec: onDisk()})
+		<-time.After(10 * time.Second)
+
+		b1.replica.Cut(true)
+		b1.gossip.elect(secondNode)
+		b1.gossip.set(node, false)
+		d1.setData(deploy.StorageData{Place: "disk", Bucket: "0123456789abcdef"})
+		<-time.After(time.Minute)
+		b1.store.must(t, state.RemoveStorage{ID: "corpus"})
+		<-time.After(2 * time.Minute)
+
+		b1.gossip.set(node, true)
+		b1.replica.Cut(false)
+		<-time.After(time.Minute)
+		if left := b1.store.View().LeftoversOn(node); d1.deployedNames() != "[aside/corpus]" || len(left) > 0 {
+			t.Errorf("got %s and %d leftovers, want only the database that is set aside", d1.deployedNames(), len(left))
+		}
+		b1.stop()
+		b2.stop()
+	})
+}
+
 // A draining node keeps pinned instances and hands over external ones.
 func TestDrainingNodeKeepsPinnedInstances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

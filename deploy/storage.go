@@ -29,6 +29,13 @@ type StorageDriver interface {
 	StorageNodeBound() bool
 }
 
+// StorageKeeper is a StorageDriver that can remove an instance and keep its data.
+type StorageKeeper interface {
+	// SetAsideStorage is like RemoveStorage, but moves the data to a directory on this machine,
+	// which only an operator deletes. It returns that directory, or "" if there was nothing.
+	SetAsideStorage(ctx context.Context, id wire.FrameDBID) (dir string, err error)
+}
+
 // StoragePassword is the desired password of a database. An empty password stands for the
 // deployment's.
 type StoragePassword struct {
@@ -59,4 +66,20 @@ type Storage struct {
 	NeedsApply bool
 	// Reason explains in one sentence why the instance is not ready. It is empty otherwise.
 	Reason string
+	// Data is zero while the instance has no data.
+	Data StorageData
 }
+
+// StorageData describes the data that a driver has under an instance's name. After the loss of the
+// Raft log, that may be the data of an earlier instance.
+type StorageData struct {
+	// Place says where the data is, for messages.
+	Place string
+	// Bucket is the identity of the bucket for which the data was created. It never changes. It is
+	// empty for an instance that is not a bucket. For a bucket of data format 6, it is empty or
+	// UnknownBucket.
+	Bucket string
+}
+
+// UnknownBucket is the StorageData.Bucket of a bucket whose identity only its database knows.
+const UnknownBucket = "unknown"

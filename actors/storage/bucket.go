@@ -40,7 +40,7 @@ func (w *worker) removeBucket(ctx context.Context, in *Input, secret state.Secre
 func (w *worker) runningDatabase(ctx context.Context, in *Input, secret state.Secret) (sqlstore.Server, error) {
 	row := &in.Row
 	seen := w.observe(ctx, row, secret)
-	if seen.Err == nil && !seen.Exists && row.External == nil {
+	if seen.Err == nil && row.External == nil && (!seen.Exists || isForeign(row, seen.Data)) {
 		return sqlstore.Server{}, wire.Errorf(wire.CodeNotFound, "nothing is left of its database")
 	}
 

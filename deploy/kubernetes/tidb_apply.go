@@ -103,6 +103,14 @@ func (d *TiDBDesign) build(s *tidbView) (objects []*unstructured.Unstructured, p
 	for _, k := range groupKinds {
 		d.Versions[k] = text(s.objects[k], "spec", "template", "spec", "version")
 	}
+
+	// Existing data keeps its identity, whoever applies a spec to it.
+	if cluster := s.objects[kindCluster]; cluster != nil {
+		d.bucket = cluster.GetAnnotations()[bucketAnnotation]
+	} else if d.Spec.Bodies != nil {
+		d.bucket = d.Spec.Bodies.Identity
+	}
+
 	if objects, err = d.Objects(); err != nil {
 		return nil, "", err
 	}

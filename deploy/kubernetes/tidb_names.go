@@ -67,6 +67,9 @@ const (
 // storageLabel holds the instance's ID on each of its objects, pods and volumes.
 const storageLabel = "framedb/storage"
 
+// bucketAnnotation holds the identity of the bucket for which a Cluster was created.
+const bucketAnnotation = "framedb/bucket"
+
 // sqlPort is where applications reach TiDB.
 const sqlPort = 4000
 

@@ -20,6 +20,8 @@ type TiDBDesign struct {
 	Password string
 	// Versions holds the version of each existing group.
 	Versions map[kind]string
+
+	bucket string // the value of bucketAnnotation, if any
 }
 
 // pdStorage is the size of each PD volume. It is fixed, because PD stores no frames.
@@ -110,7 +112,11 @@ func (d *TiDBDesign) configMap() *unstructured.Unstructured {
 }
 
 func (d *TiDBDesign) cluster() *unstructured.Unstructured {
-	return d.object(kindCluster, content{"spec": content{"bootstrapSQL": content{"name": string(d.ID)}}})
+	o := d.object(kindCluster, content{"spec": content{"bootstrapSQL": content{"name": string(d.ID)}}})
+	if d.bucket != "" {
+		o.SetAnnotations(map[string]string{bucketAnnotation: d.bucket})
+	}
+	return o
 }
 
 // group returns the group of one kind of server. storage is the size of each server's

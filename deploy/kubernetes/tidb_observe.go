@@ -101,6 +101,12 @@ func (v *tidbView) storage(host string) deploy.Storage {
 	out.Version = cmp.Or(text(v.objects[kindTiDB], "status", "version"), text(v.objects[kindTiDB], "spec", "template", "spec", "version"))
 	out.Running = out.Ready.TiDB > 0
 	out.Reason = v.reason()
+	if cluster := v.objects[kindCluster]; cluster != nil {
+		out.Data = deploy.StorageData{
+			Place:  fmt.Sprintf("the TiDB cluster %s/%s", cluster.GetNamespace(), cluster.GetName()),
+			Bucket: cluster.GetAnnotations()[bucketAnnotation],
+		}
+	}
 	return out
 }
 

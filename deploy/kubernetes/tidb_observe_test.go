@@ -43,6 +43,7 @@ func TestTiDBHealthyStatusIsReported(t *testing.T) {
 		Exists: true, Running: true, Host: "disk.framedb-storage.svc.cluster.local", Port: 4000,
 		Engine: wire.EngineTiDB, Version: "v8.5.2",
 		Wanted: wire.StorageReplicas{PD: 3, TiKV: 3, TiDB: 2}, Ready: wire.StorageReplicas{PD: 3, TiKV: 3, TiDB: 2},
+		Data: deploy.StorageData{Place: "the TiDB cluster framedb-storage/disk"},
 	}
 	if got != want {
 		t.Errorf("%+v, want\n%+v", got, want)

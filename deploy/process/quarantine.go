@@ -38,8 +38,13 @@ func (d *Driver) SetAside(ctx context.Context, name wire.ClusterName) (string, e
 	if !kept {
 		return "", d.Remove(ctx, name)
 	}
-	quarantined := filepath.Join(d.cfg.Dir, quarantinePrefix+string(name)+"-"+time.Now().UTC().Format("20060102T150405.000"))
+	quarantined := quarantinePath(d.cfg.Dir, string(name))
 	return quarantined, d.remove(ctx, name, func(dir string) error { return os.Rename(dir, quarantined) })
+}
+
+// quarantinePath returns a new name for the directory of a cluster or a persistent instance.
+func quarantinePath(parent, name string) string {
+	return filepath.Join(parent, quarantinePrefix+name+"-"+time.Now().UTC().Format("20060102T150405.000"))
 }
 
 // save writes a cluster's data to its directory and reports whether there was any.

@@ -7,13 +7,17 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/sockets"
 )
 
-var _ deploy.StorageDriver = (*Driver)(nil)
+var (
+	_ deploy.StorageDriver = (*Driver)(nil)
+	_ deploy.StorageKeeper = (*Driver)(nil)
+)
 
 // StorageNodeBound is true: the data is on a disk of this machine.
 func (d *Driver) StorageNodeBound() bool { return true }
@@ -39,6 +43,9 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 		Wanted: wire.StorageReplicas{TiDB: 1}, NeedsApply: !running || !s.filesComplete() || !stamped(s.dir, d.accepted()),
 		Reason: t.reasons[srv.conf()],
 	}
+	if seen.Data, err = s.observeData(); err != nil {
+		return deploy.Storage{}, err
+	}
 	switch {
 	case running:
 		seen.Ready.TiDB = 1
@@ -54,6 +61,28 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 // RemoveStorage implements deploy.StorageDriver. Like Remove, it renames the directory
 // before deleting it.
 func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
+	return d.removeStorage(ctx, id, stopGrace, func(dir string) error {
+		return discard(dir, filepath.Join(d.cfg.StorageDir, removedPrefix+string(id)))
+	})
+}
+
+// SetAsideStorage implements deploy.StorageKeeper.
+func (d *Driver) SetAsideStorage(ctx context.Context, id wire.FrameDBID) (kept string, err error) {
+	err = d.removeStorage(ctx, id, restartGrace, func(dir string) error {
+		target := quarantinePath(d.cfg.StorageDir, string(id))
+		switch err := os.Rename(dir, target); {
+		case err == nil:
+			kept = target
+		case !errors.Is(err, fs.ErrNotExist):
+			return err
+		}
+		return nil
+	})
+	return kept, err
+}
+
+// removeStorage ends an instance's server, and then lets dispose take its directory away.
+func (d *Driver) removeStorage(ctx context.Context, id wire.FrameDBID, grace time.Duration, dispose func(dir string) error) error {
 	t, err := d.takeStorage(ctx, id)
 	if err != nil {
 		return err
@@ -68,7 +97,7 @@ func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 		return err
 	}
 	if s.exists() {
-		if err := d.end(ctx, s.server(), stopGrace); err != nil {
+		if err := d.end(ctx, s.server(), grace); err != nil {
 			return fmt.Errorf("remove persistent instance %s: %w", id, err)
 		}
 	}
@@ -77,7 +106,7 @@ func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 			return fmt.Errorf("remove persistent instance %s: %w", id, err)
 		}
 	}
-	if err := discard(s.dir, filepath.Join(d.cfg.StorageDir, removedPrefix+string(id))); err != nil {
+	if err := dispose(s.dir); err != nil {
 		return fmt.Errorf("remove persistent instance %s: %w", id, err)
 	}
 	d.ports.release(s.file.Port)

@@ -232,6 +232,9 @@ func (a *storageApply) create(ctx context.Context, conf []byte) error {
 		os.RemoveAll(fresh)
 		return err
 	}
+	if err := writeIdentity(fresh, &a.spec); err != nil {
+		return err
+	}
 	if err := syncAll(fresh); err != nil {
 		return fileError(fresh, err)
 	}

@@ -15,11 +15,13 @@ import (
 //
 //	<id>/storage.json                 storageFile
 //	<id>/data/                        the database's data files
+//	<id>/data/framedb-bucket          the identity of the bucket for which they were created, if any
 //	<id>/data.new/                    a database that is being made
 //	<id>/tmp/                         temporary tables; not shared, because a starting server deletes all of them
 //	<id>/setup.sql                    SQL that the server runs at startup; holds only a hash of the password
 //	<id>/{mariadbd,tidb-server}.conf  written before each start, with .log and .pid beside it
 //	.removed-*                        directories that RemoveStorage is deleting
+//	.set-aside-*                      directories that SetAsideStorage has kept
 const (
 	storageName   = "storage.json"
 	dataName      = "data"

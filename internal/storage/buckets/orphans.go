@@ -18,7 +18,7 @@ import (
 const remeasureAfter = time.Hour
 
 // orphan is a folder of bodies without a bucket, as after a bucket was removed while its node was
-// down. It is never deleted: the agent may have been started with the wrong data directory.
+// down, or the Raft log was lost. It is never deleted: the agent may have been started with the wrong data directory.
 type orphan struct {
 	path     string
 	bytes    int64
@@ -75,7 +75,8 @@ func bytesBelow(ctx context.Context, folder string) (bytes int64) {
 
 func (o orphan) finding(node wire.NodeName) wire.Finding {
 	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: node,
-		What:    fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to no bucket", o.path, node, float64(o.bytes)/(1<<20)),
-		Remedy:  "Its bucket was probably removed while the node was down. Delete the folder if you no longer need its files.",
+		What: fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to no bucket", o.path, node, float64(o.bytes)/(1<<20)),
+		Remedy: "Its bucket was removed while the node was down, or the Raft log was lost. Unless you are sure that nobody needs its objects, " +
+			"keep the folder, and the bucket's database below storage/ in the data directory.",
 		Command: "framedb bucket list"}
 }

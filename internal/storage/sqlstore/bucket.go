@@ -38,9 +38,9 @@ func (b *Backend) checkStamp(ctx context.Context) error {
 		return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s is not prepared. If the bucket has been ready before, "+
 			"its database was lost or replaced: restore that, or remove the bucket", b.bucket.ID)
 	case found.claim == bodies.Foreign:
-		return wire.Errorf(wire.CodeConflict, "the database of bucket %s belongs to another bucket, %.100q with the identity %.100q: "+
-			"give each bucket a database of its own. If that bucket's deployment is lost, remove this one, "+
-			"and create it under that name with --identity", b.bucket.ID, found.name, found.identity)
+		return wire.Errorf(wire.CodeConflict, "the database of bucket %s belongs to another bucket, %.100q with the identity %.100q. "+
+			"Remove this one, which deletes none of that data, and choose another name or another external database. "+
+			"If that bucket's deployment is lost and its database is external, --identity creates it again", b.bucket.ID, found.name, found.identity)
 	case found.claim == bodies.Removing:
 		return wire.Errorf(wire.CodeConflict, "the removal of bucket %s has begun to delete its data: remove it to delete the rest", b.bucket.ID)
 	}
@@ -51,7 +51,8 @@ func (b *Backend) stamp(ctx context.Context) error {
 	if hasObjects, err := b.hasRows(ctx, visibleTables.rows, visibleTables.metadata); err != nil {
 		return err
 	} else if hasObjects {
-		return wire.Errorf(wire.CodeConflict, "the database of bucket %s already has objects: give each bucket a database of its own", b.bucket.ID)
+		return wire.Errorf(wire.CodeConflict, "the database of bucket %s already has objects. "+
+			"Remove this bucket, which deletes none of them, and choose another name or another external database", b.bucket.ID)
 	}
 
 	for _, create := range bucketTables {

@@ -1,0 +1,115 @@
+package buckets
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// swapLog stops the agent, moves its Raft log to the name away, and starts it with the log that has
+// the name back. Without one it begins empty, as its advice for a damaged log says.
+func swapLog(a *agenttest.Agent, away, back string) {
+	a.T.Helper()
+	a.MustStop()
+
+	log := filepath.Join(a.Dir, "raft")
+	agenttest.Must(a.T, os.Rename(log, log+"."+away))
+	if back != "" {
+		agenttest.Must(a.T, os.Rename(log+"."+back, log))
+	}
+
+	a.Binary = agenttest.Binary()
+	a.StartReady()
+}
+
+func fillCorpus(a *agenttest.Agent) {
+	a.T.Helper()
+	a.Framedb("bucket create corpus", 0, "ready")
+	agenttest.Must(a.T, putCorpus(a, "small", 100))
+	agenttest.Must(a.T, putCorpus(a, "large", noiseSize))
+}
+
+func awaitCorpus(a *agenttest.Agent) {
+	a.T.Helper()
+	polltest.Eventually(a.T, func() error { return checkCorpus(a, "small", 100) })
+	agenttest.Must(a.T, checkCorpus(a, "large", noiseSize))
+}
+
+func TestRemovalAfterALostLogKeepsTheFormerBucket(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+
+	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := agenttest.New(t)
+			a.Binary = writer
+			a.StartReady()
+			fillCorpus(a)
+			swapLog(a, "intact", "")
+
+			for _, noun := range []string{"bucket", "storage"} {
+				a.Execute(t.Context(), noun, "create", "corpus", "--wait", "0")
+				a.AwaitOutput("storage info corpus", 0, "another bucket", "deletes none of")
+				a.Framedb(noun+" remove corpus", 0)
+			}
+
+			// A removal that does not wait for the database keeps it too.
+			a.KillServers()
+			a.StartReady()
+			a.Execute(t.Context(), "bucket", "create", "corpus", "--wait", "0")
+			a.Framedb("bucket remove corpus", 0)
+
+			swapLog(a, "empty", "intact")
+			awaitCorpus(a)
+		})
+	}
+}
+
+func TestRemovalAfterALostLogKeepsTheFormerInstance(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t)
+	a.Framedb("storage create corpus", 0)
+	agenttest.Must(t, putCorpus(a, "small", 100))
+	swapLog(a, "lost", "")
+
+	a.Execute(t.Context(), "bucket", "create", "corpus", "--wait", "0")
+	a.AwaitOutput("storage info corpus", 0, "already has objects", "deletes none of")
+	a.Framedb("bucket remove corpus", 0)
+
+	a.Framedb("storage create corpus", 0)
+	agenttest.Must(t, checkCorpus(a, "small", 100))
+}
+
+// An old copy of the log has an earlier bucket of the same name, which has been ready.
+func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+
+	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			a := agenttest.New(t)
+			a.Binary = writer
+			a.StartReady()
+			a.Framedb("bucket create corpus", 0)
+
+			a.MustStop()
+			log := filepath.Join(a.Dir, "raft")
+			agenttest.Must(t, os.CopyFS(log+".copy", os.DirFS(log)))
+			a.StartReady()
+			a.Framedb("bucket remove corpus", 0)
+			fillCorpus(a)
+
+			swapLog(a, "intact", "copy")
+			a.AwaitOutput("storage info corpus", 0, "another bucket")
+			a.Framedb("bucket remove corpus", 0)
+
+			swapLog(a, "outdated", "intact")
+			awaitCorpus(a)
+		})
+	}
+}
