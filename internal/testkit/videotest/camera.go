@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -41,14 +42,17 @@ type Camera struct {
 	Lose atomic.Int64
 	// Stray is the number of pictures that will be stamped an hour late.
 	Stray atomic.Int64
+	// Unstamped is the number of keyframes whose fifth successor will have no timestamp, because it
+	// shares a packet with the fourth.
+	Unstamped atomic.Int64
 
 	t        T
 	quirks   Quirks
 	login    string
 	address  string
 	rate     int
-	pictures [][][]byte                 // the NAL units of each
-	switched atomic.Pointer[[][][]byte] // the next value of pictures
+	pictures []picture                 // in the order in which they are sent
+	switched atomic.Pointer[[]picture] // the next value of pictures
 	stop     func()
 
 	mu       sync.Mutex
@@ -57,9 +61,19 @@ type Camera struct {
 	captured map[int]time.Time        // guarded by mu
 }
 
+// picture is one of a Camera's video.
+type picture struct {
+	units      [][]byte // its NAL units
+	isKeyframe bool
+	lead       int // by how many places it is sent before it is shown; negative for most B-frames
+}
+
 // Quirks are the ways in which a Camera differs from the usual one.
 type Quirks struct {
-	H265 bool
+	H265    bool
+	BFrames BFrames
+	// JoinsAt, if it is not nil, makes each session begin that many pictures after a keyframe. It may be negative.
+	JoinsAt *int
 	// RefuseTCP is the status with which it refuses TCP. It then offers UDP.
 	RefuseTCP  int
 	SHA256     bool // the only digest that it accepts
@@ -118,7 +132,9 @@ func (c *Camera) Reboot(s Spec) {
 		listener = smallListener{listener, c}
 	}
 	listener = drainingListener{listener}
-	server := &gortsplib.Server{Handler: handler{c}, RTSPAddress: c.address, WriteQueueSize: 4096, Listen: func(string, string) (net.Listener, error) { return listener, nil }}
+	done := make(chan struct{})
+	h := handler{Camera: c, joiners: make(chan chan struct{}), stopped: done}
+	server := &gortsplib.Server{Handler: h, RTSPAddress: c.address, WriteQueueSize: 4096, Listen: func(string, string) (net.Listener, error) { return listener, nil }}
 	if c.quirks.SHA256 {
 		server.AuthMethods = []auth.VerifyMethod{auth.VerifyMethodDigestSHA256}
 	}
@@ -131,9 +147,8 @@ func (c *Camera) Reboot(s Spec) {
 	stream := &gortsplib.ServerStream{Server: server, Desc: &description.Session{Medias: []*description.Media{media}}}
 	c.check(stream.Initialize())
 	c.stream = stream
-	done := make(chan struct{})
 	var playing sync.WaitGroup
-	playing.Go(func() { c.play(done, stream, encode, s.First) })
+	playing.Go(func() { c.play(h, stream, encode, s.First) })
 	c.stop = sync.OnceFunc(func() {
 		close(done)
 		playing.Wait()
@@ -148,21 +163,30 @@ func (c *Camera) Switch(s Spec) {
 	c.switched.Store(new(c.encode(s)))
 }
 
-// encode returns the NAL units of each picture of a video.
-func (c *Camera) encode(s Spec) (pictures [][][]byte) {
+// encode returns the pictures of a video.
+func (c *Camera) encode(s Spec) (pictures []picture) {
 	c.t.Helper()
-	s.Name, s.Frames, s.Args = "camera.h264", cmp.Or(s.Frames, 60*s.rate()), append([]string{"-bf", "0"}, s.Args...)
+	s.Name, s.Frames = "camera.h264", cmp.Or(s.Frames, 60*s.rate())
+	s.Args = append(c.quirks.BFrames.args(c.quirks.H265), s.Args...)
 	if c.quirks.H265 {
 		s.Name, s.Args = "camera.hevc", append(H265(), s.Args...)
 	}
-	data, err := os.ReadFile(File(c.t, s))
+	path := File(c.t, s)
+	data, err := os.ReadFile(path)
 	c.check(err)
 
 	var units [][]byte
 	for _, unit := range bytes.Split(data, []byte{0, 0, 1})[1:] {
 		units = append(units, bytes.TrimRight(unit, "\x00"))
 		if kind := unit[0] & 0x1f; c.quirks.H265 && unit[0]>>1 < 32 || !c.quirks.H265 && (kind == 1 || kind == 5) { // the picture's only slice
-			pictures, units = append(pictures, units), nil
+			hasParameterSets := len(units) > 1
+			pictures, units = append(pictures, picture{units: units, isKeyframe: hasParameterSets}), nil
+		}
+	}
+
+	if c.quirks.BFrames.Count > 0 {
+		for sent, shown := range c.shownOrder(path) {
+			pictures[sent].lead = shown - sent
 		}
 	}
 	return pictures
@@ -172,7 +196,7 @@ type encodeFunc func(units [][]byte) ([]*rtp.Packet, error)
 
 // format returns the format of the pictures, whose first has the parameter sets.
 func (c *Camera) format() (format.Format, encodeFunc) {
-	sets := c.pictures[0]
+	sets := c.pictures[0].units
 	if c.quirks.H265 {
 		h265 := &format.H265{PayloadTyp: 96, VPS: sets[0], SPS: sets[1], PPS: sets[2]}
 		encoder, err := h265.CreateEncoder()
@@ -215,13 +239,14 @@ func (c *Camera) check(err error) {
 	}
 }
 
-func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, encode encodeFunc, first int) {
+func (c *Camera) play(h handler, stream *gortsplib.ServerStream, encode encodeFunc, first int) {
 	start, interval := time.Now(), time.Second/time.Duration(c.rate)
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()
+	var held picture // see Unstamped
 	for n := 0; ; {
 		select {
-		case <-done:
+		case <-h.stopped:
 			return
 		case <-tick.C:
 		}
@@ -232,10 +257,24 @@ func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, enco
 			if n%c.rate == 0 && c.switched.Load() != nil {
 				c.pictures = *c.switched.Swap(nil)
 			}
+			h.letJoin(n)
+
+			// A picture can be sent only after its capture, so B-frames delay all others.
+			next := c.pictures[n%len(c.pictures)]
+			shown := n + next.lead
 			c.mu.Lock()
-			c.captured[first+n%len(c.pictures)] = start.Add(time.Duration(n) * interval)
+			c.captured[first+shown%len(c.pictures)] = start.Add(time.Duration(shown-c.quirks.BFrames.Count) * interval)
 			c.mu.Unlock()
-			packets, _ := encode(c.pictures[n%len(c.pictures)]) // fails only without units
+
+			if n%c.rate == 4 && take(&c.Unstamped) {
+				held = next
+				continue
+			}
+			if held.units != nil {
+				shown = n - 1 + held.lead
+			}
+			packets, _ := encode(slices.Concat(held.units, next.units)) // fails only without units
+			held = picture{}
 			if n%c.rate == 3 && take(&c.Lose) {
 				packets = packets[:len(packets)-1]
 			}
@@ -244,14 +283,19 @@ func (c *Camera) play(done <-chan struct{}, stream *gortsplib.ServerStream, enco
 				ahead += 3600
 			}
 			for _, p := range packets {
-				p.Timestamp = uint32(int64(n*90000/cmp.Or(c.quirks.StampedFPS, c.rate)) + ahead*90000)
+				p.Timestamp = uint32(int64(shown*90000/cmp.Or(c.quirks.StampedFPS, c.rate)) + ahead*90000)
 				_ = stream.WritePacketRTP(stream.Desc.Medias[0], p) // a client that is too slow loses it
 			}
 		}
 	}
 }
 
-type handler struct{ *Camera }
+// handler serves a Camera from one start to its stop.
+type handler struct {
+	*Camera
+	joiners chan chan struct{} // a session closes its channel when it receives the stream
+	stopped <-chan struct{}
+}
 
 func (h handler) admit(conn *gortsplib.ServerConn, req *base.Request) (*base.Response, *gortsplib.ServerStream, error) {
 	if user, password, needed := strings.Cut(h.login, ":"); needed && !conn.VerifyCredentials(req, user, password) {
@@ -288,6 +332,7 @@ func (h handler) OnPlay(c *gortsplib.ServerHandlerOnPlayCtx) (*base.Response, er
 		return &base.Response{StatusCode: base.StatusNotEnoughBandwidth}, nil
 	}
 
+	h.awaitTurn(c.Conn)
 	h.Plays.Add(1)
 	return &base.Response{StatusCode: base.StatusOK}, nil
 }

@@ -37,9 +37,11 @@ type Spec struct {
 // and its lower half shows the complement.
 const bits = 16
 
+const x265Params = "log-level=none:pools=none:frame-threads=1:open-gop=0:scenecut=0:bframes=0"
+
 // H265 returns the Args that select H.265.
 func H265() []string {
-	return []string{"-c:v", "libx265", "-x265-params", "log-level=none:pools=none:frame-threads=1:open-gop=0:scenecut=0:bframes=0"}
+	return []string{"-c:v", "libx265", "-x265-params", x265Params}
 }
 
 func (s Spec) rate() int { return cmp.Or(s.FPS, 25) }
