@@ -30,7 +30,7 @@ func (c *cameraFetcher) splitOffRecording(camera *video.Camera) *video.Camera {
 		Record: c.recordWithOffset, Failed: c.recordingFailed,
 		Deliver: func(video.Frame, string) { c.setRecordState(wire.CameraStreaming) },
 	}
-	camera.Record = nil
+	camera.Record, camera.RecordedApart = nil, true
 	if video.SameServer(in.Address, in.RecordAddress) {
 		pairStreams(camera, copier)
 	}

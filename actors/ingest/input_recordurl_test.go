@@ -31,6 +31,14 @@ func TestRecordURLSharesLoginOnlyOnCamerasHost(t *testing.T) {
 	}
 }
 
+func TestRecordURLLetsDecoderTimeFramesLikeItsRecording(t *testing.T) {
+	decoder := new(video.Camera)
+	(&cameraFetcher{Fetcher: new(Fetcher)}).splitOffRecording(decoder)
+	if !decoder.RecordedApart {
+		t.Error("got a decoder that knows of no recording, want RecordedApart")
+	}
+}
+
 func TestRecordURLIsPairedOnlyOnCamerasHost(t *testing.T) {
 	for host, want := range map[string]bool{"a": true, "b": false} {
 		c := &cameraFetcher{Fetcher: new(Fetcher)}

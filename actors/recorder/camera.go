@@ -39,7 +39,10 @@ type connection struct {
 	source   wire.SourceID
 }
 
-var _ video.SharedRecording = connection{}
+var (
+	_ video.SharedRecording  = connection{}
+	_ video.WatchedRecording = connection{}
+)
 
 // Dir returns the directory for ffmpeg's segments.
 func (c connection) Dir() string { return c.folder.path }
@@ -66,6 +69,13 @@ func (c connection) EndBefore(pts int64) {
 			c.recorder.cfg.Logger.Warn("cannot cut a segment", "source", c.source, "err", err)
 		}
 	}
+}
+
+// Fail reports that ffmpeg could not write the segments.
+func (c connection) Fail(reason string) {
+	c.recorder.metrics.lost.WithLabelValues(string(lostUnreadable)).Inc()
+	c.recorder.reportLoss(c.source, "segments", "ffmpeg cannot write them: "+reason,
+		"Check the disk of the data directory, and that the camera sends H.264 or H.265.")
 }
 
 // End takes the last segments, after ffmpeg has exited.

@@ -34,7 +34,15 @@ func numbersIn(t *testing.T, data []byte) (numbers []int) {
 
 func TestRecordingOfSlowDecoderContinuesInSecondConnection(t *testing.T) {
 	t.Parallel()
-	server := videotest.NewCamera(t, videotest.Spec{FPS: 10, Frames: 1800}, "")
+	reordered := videotest.Quirks{BFrames: videotest.BFrames{Count: 2}, JoinsAt: new(0)}
+	for name, quirks := range map[string]videotest.Quirks{"in order": {}, "B-frames": reordered} {
+		t.Run(name, func(t *testing.T) { testSecondConnection(t, quirks) })
+	}
+}
+
+func testSecondConnection(t *testing.T, quirks videotest.Quirks) {
+	t.Parallel()
+	server := videotest.NewCameraWith(t, quirks, videotest.Spec{FPS: 10, Frames: 1800}, "")
 	address, err := (&wire.IngestCamera{URL: server.URL()}).Address()
 	check(t, err)
 

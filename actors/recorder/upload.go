@@ -228,15 +228,21 @@ func (s *segment) scan(file *os.File) (recording.Segment, io.ReaderAt, error) {
 		return content, bytes.NewReader(lines), err
 	}
 
-	content, err := s.scanPictures(file)
-	return content, file, err
+	if s.kind == wire.RecordedFrames {
+		content, err := recording.ScanFrames(file)
+		return content, file, err
+	}
+
+	stamped, err := recording.StampVideo(file)
+	if err != nil {
+		return recording.Segment{}, nil, err
+	}
+	content, err := s.scanVideo(io.NewSectionReader(stamped, 0, math.MaxInt64))
+	return content, stamped, err
 }
 
-func (s *segment) scanPictures(file *os.File) (recording.Segment, error) {
-	switch {
-	case s.kind == wire.RecordedFrames:
-		return recording.ScanFrames(file)
-	case s.zero.IsZero():
+func (s *segment) scanVideo(file io.Reader) (recording.Segment, error) {
+	if s.zero.IsZero() {
 		if _, err := recording.ScanVideo(file, s.written, s.written); errors.Is(err, recording.ErrEmpty) || errors.Is(err, recording.ErrCodec) {
 			return recording.Segment{}, err
 		}

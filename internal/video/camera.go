@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -37,6 +36,8 @@ type Camera struct {
 	Options Options
 	// RecordOnly decodes nothing. Deliver then gets a frame without pictures for each packet.
 	RecordOnly bool
+	// RecordedApart says that another Camera records this one. The times of both then agree.
+	RecordedApart bool
 	// Deliver receives each frame, with the camera's own resolution. It must not block.
 	Deliver func(f Frame, size string)
 	// Failed is called when a connection has ended.
@@ -65,6 +66,7 @@ type Camera struct {
 	second          *secondConnection // records instead, if it is not nil
 	oneSessionUntil time.Time         // the camera has refused a second connection
 	recordsToo      bool              // the latest connection had a recording
+	pause           recordingPause
 
 	// What earlier connections have shown:
 	attempted     bool   // there has been one
@@ -215,11 +217,9 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		in.args = append([]string{"-use_wallclock_as_timestamps", "1"}, in.args...)
 	}
 
-	var recording Recording
-	if c.Record != nil && !in.stills && c.second == nil {
-		if recording = c.Record(); recording != nil {
-			defer recording.End()
-		}
+	recording, began := c.beginRecording(in), time.Now()
+	if recording != nil {
+		defer recording.End()
 	}
 	c.recordsToo = recording != nil
 
@@ -248,7 +248,8 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	}
 
 	var packetLines *os.File
-	if recording != nil || packets.timesFrames {
+	isRecorded := recording != nil || c.second != nil || (c.RecordedApart && !in.stills)
+	if isRecorded || packets.timesFrames {
 		if packetLines, p.packets, err = os.Pipe(); err != nil {
 			closeAll([]*os.File{stdin, p.report})
 			return err
@@ -279,6 +280,10 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		endSupervision()
 		d.close()
 		following.Wait()
+		if err == errUnwritable {
+			err = c.failRecording(p, recording, time.Since(began))
+		}
+
 		_, isOtherTransfer := errors.AsType[otherTransfer](err)
 		wasTrial := c.second == nil && (isOtherTransfer || err == errOtherWay)
 		c.settleHandover(packets)
@@ -293,6 +298,9 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 	if errors.Is(err, errNoDirectRead) {
 		c.fallback = err
 		return errOtherWay
+	}
+	if conn.isUnwritable() {
+		return errUnwritable
 	}
 	if c.triesOtherWay(p, c.delivered > before) {
 		return errOtherWay
@@ -353,12 +361,4 @@ func (c *Camera) triesOtherWay(p *process, worked bool) bool {
 		return c.onlyUDP
 	}
 	return false
-}
-
-// segmentOutput returns the arguments that copy the video into files of about ten seconds.
-func segmentOutput(dir string) []string {
-	// A packet that is stamped later than the next one would hold back the timestamps of all others.
-	const unstray = `if(gt(DTS\,NEXT_DTS)*gt(NEXT_DTS\,PREV_OUTDTS)\,NEXT_DTS-1\,`
-	return append(strings.Fields("-map 0:v:0 -c copy -bsf:v setts=pts="+unstray+"PTS):dts="+unstray+"DTS) -avoid_negative_ts disabled -f segment -segment_time 10 -segment_format mpegts "+
-		"-segment_format_options mpegts_copyts=1:flush_packets=1:avoid_negative_ts=disabled"), "file:"+filepath.Join(strings.ReplaceAll(dir, "%", "%%"), "%06d.ts"))
 }

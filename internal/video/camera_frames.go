@@ -83,7 +83,17 @@ func (c *Camera) count(conn *connection, f Frame) {
 
 // stamp sets a frame's Time and Late. It reports false while the clock is still being set.
 func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
-	age, hasTime := conn.packets.ageOf(*f)
+	if c.copiesOnly() && conn.clock.isReordered(f.PTS) {
+		return c.stampReordered(conn, f), nil
+	}
+
+	// A keyframe without a PTS gets the DTS of the packet that pushes it out of the decoder.
+	if conn.count == 1 && conn.packets.timesFrames && conn.packets.followsFirstKeyframe(f.Ticks) {
+		return false, nil
+	}
+
+	packetAge, isPacketAgeKnown := conn.packets.ageOf(*f)
+	age, hasTime := packetAge, isPacketAgeKnown
 	isStray := age < -strayBy || age > maxHeldBack
 	oldAfter := c.patience.oldAfter
 
@@ -106,6 +116,11 @@ func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
 			oldAfter = min(oldAfter, maxLag)
 		}
 		age += c.threadDelay(conn.frames.process)
+
+		// With B-frames, the camera and the decoder both hold pictures back. Only packets show for how long.
+		if !c.copiesOnly() && !conn.packets.isInOrder() && !conn.clock.isWrong(arrival) {
+			age, hasTime = packetAge, hasTime && isPacketAgeKnown
+		}
 	}
 
 	// A handover may outlast the time after which a slow connection fails. Only late frames then show why no picture comes.
@@ -124,6 +139,16 @@ func (c *Camera) stamp(conn *connection, f *Frame) (hasTime bool, err error) {
 		conn.packets.recordFrame(*f)
 	}
 	return true, nil
+}
+
+// stampReordered is like stamp for the packet of a B-frame. It comes after one that was captured later,
+// so it can set no clock. Times never go back, so it follows that packet closely.
+func (c *Camera) stampReordered(conn *connection, f *Frame) (hasTime bool) {
+	if conn.hasDelivered {
+		since := f.arrival.Sub(c.started)
+		f.Time = c.times.next(f.arrival, since, since-c.times.latest)
+	}
+	return conn.hasDelivered
 }
 
 // applyEffort sets the fields that tell of reduced decoding. It reports false for a packet that

@@ -84,6 +84,13 @@ func (c *Camera) supervise(ctx context.Context, conn *connection) error {
 			return err
 		}
 
+		if conn.isUnwritable() {
+			return errUnwritable
+		}
+		if c.pause.isOver() {
+			return errOtherWay
+		}
+
 		limit := c.patience.oldAfter + c.patience.failAfter
 		isHandingOver := c.recordsToo && c.second != nil
 		if isHandingOver {

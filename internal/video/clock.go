@@ -67,6 +67,9 @@ func (c *clock) age(arrival, pts, idle time.Duration) (time.Duration, error) {
 	return delay - c.minDelays[0].delay, nil
 }
 
+// isReordered reports whether a packet is shown before the latest one that was believed, as a B-frame is.
+func (c *clock) isReordered(pts time.Duration) bool { return pts < c.pts && c.pts-pts < maxSkew }
+
 // isSet reports whether frames can get their times.
 func (c *clock) isSet(arrival time.Duration) bool { return c.anchored && arrival >= warmUp }
 

@@ -22,6 +22,7 @@ const (
 	CauseTooSlow     = "decoding is too slow"
 	CauseClockJump   = "its clock jumped"
 	CauseResolution  = "its resolution has changed"
+	CauseRecording   = "its recording cannot be written"
 	CauseNoFFmpeg    = "ffmpeg is not installed"
 	CauseBadFFmpeg   = "ffmpeg cannot be used"
 )

@@ -48,6 +48,7 @@ type messages struct {
 	framesSince int      // guarded by mu: decoded or copied since the latest error
 	hasWorked   bool     // guarded by mu: see worked
 	health      health   // guarded by mu
+	outputError string   // guarded by mu: see unwritable
 	estimated   bool     // guarded by mu: the input declares no duration
 }
 
@@ -86,6 +87,9 @@ func (m *messages) readLocked(line string) {
 	}
 	m.estimated = m.estimated || strings.HasPrefix(text, estimating)
 	m.health.complained(component, text, isError)
+	if isError && m.outputError == "" && isRecordingError(line, text) {
+		m.outputError = text
+	}
 
 	// No connection that has had pictures ends because of its decoder.
 	endsNothing := m.isLive && m.health.begun && (videoDecoder.MatchString(component) || lostPacket.MatchString(text))
@@ -117,6 +121,13 @@ func (m *messages) worked(isFirst bool) {
 	if m.health.frames == 0 { // nothing is decoded
 		m.outliveLocked()
 	}
+}
+
+// unwritable returns the first error of a camera's recording, or "".
+func (m *messages) unwritable() string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.outputError
 }
 
 // matches reports whether one of the last errors matches.

@@ -33,7 +33,7 @@ type packetClock struct {
 	hasReordered atomic.Bool // a packet has had an earlier PTS than the one before
 
 	firstKeyframe keyframe   // guarded by mu
-	keyframes     []keyframe // guarded by mu: the latest ones, if there is a recording
+	keyframes     []keyframe // guarded by mu: the latest ones
 	cut           *cut       // guarded by mu: set when a second connection has taken over
 	hasExited     bool       // guarded by mu: no more packets come
 }
@@ -68,11 +68,10 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 		ticks = line.pts
 
 		arrival, pts := time.Now(), ticksToDuration(ticks)
-		isReordered := pts < c.pts && c.pts-pts < maxSkew
 		if ticks < 0 { // it may also have no PTS
 			continue
 		}
-		if isReordered {
+		if c.isReordered(pts) {
 			p.hasReordered.Store(true)
 			continue
 		}
@@ -133,13 +132,13 @@ func (p *packetClock) recordFrame(f Frame) {
 	}
 }
 
-// ageOf returns how long before its arrival a frame was captured. It reports false if the frame
-// needs its own clock, or this one is not set yet.
+// ageOf returns how long before its arrival a frame was captured. It reports false if the clock
+// is not set yet.
 func (p *packetClock) ageOf(f Frame) (age time.Duration, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	return f.arrival.Sub(p.captured) + ticksToDuration(p.ticks-f.Ticks), p.timesFrames && p.isWarm
+	return f.arrival.Sub(p.captured) + ticksToDuration(p.ticks-f.Ticks), p.isWarm
 }
 
 // end gives a time to the video of a connection that has ended before its clock was set. If it was

@@ -23,7 +23,7 @@ type cut struct {
 
 // noteLine takes a line of packetOutput, which has the PTS of the following packet.
 func (p *packetClock) noteLine(line packet, previousPTS int64) {
-	if !line.key || p.recording == nil {
+	if !line.key {
 		return
 	}
 
@@ -35,6 +35,14 @@ func (p *packetClock) noteLine(line packet, previousPTS int64) {
 		p.firstKeyframe = k
 	}
 	p.keyframes = append(p.keyframes[max(0, len(p.keyframes)-keptKeyframes):], k)
+}
+
+// followsFirstKeyframe reports whether a PTS is too late for the first keyframe of video with B-frames.
+func (p *packetClock) followsFirstKeyframe(ticks int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+
+	return !p.isInOrder() && ticks > p.firstKeyframe.next
 }
 
 func (p *packetClock) timeOfLocked(ticks int64) time.Time {

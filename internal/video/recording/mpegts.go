@@ -40,11 +40,18 @@ func (p *packet) pid() uint16 { return binary.BigEndian.Uint16(p[1:]) & 0x1fff }
 
 // starts returns the payload if a table or a PES packet begins with it.
 func (p *packet) starts() []byte {
+	if p[1]&0x40 == 0 {
+		return nil
+	}
+	return p.payload()
+}
+
+func (p *packet) payload() []byte {
 	at := 4
 	if p[3]&0x20 != 0 { // an adaptation field
 		at += 1 + int(p[4])
 	}
-	if p[1]&0x40 == 0 || p[3]&0x10 == 0 || at >= packetSize {
+	if p[3]&0x10 == 0 || at >= packetSize {
 		return nil
 	}
 	return p[at:]
@@ -86,6 +93,18 @@ func writeStamp(b []byte, t int64) {
 	b[0] = b[0]&0xf1 | byte(t>>30&7)<<1
 	binary.BigEndian.PutUint16(b[1:], uint16(t>>15)<<1|1)
 	binary.BigEndian.PutUint16(b[3:], uint16(t)<<1|1)
+}
+
+// restamp replaces the timestamps of the frame that begins in p. The program clock, by which players
+// pace themselves, moves with the DTS.
+func (p *packet) restamp(pts, dts int64) {
+	shown, due := p.stamps()
+	if hasClock := p[3]&0x20 != 0 && p[4] >= 7 && p[5]&0x10 != 0; hasClock {
+		// The clock has the first 33 of these 64 bits.
+		binary.BigEndian.PutUint64(p[6:], binary.BigEndian.Uint64(p[6:])+uint64(dts-readStamp(due))<<31)
+	}
+	writeStamp(due, dts)
+	writeStamp(shown, pts)
 }
 
 // errCutOff is returned for a stream that ends in the middle of a packet or has lost its form.
