@@ -67,7 +67,7 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 		p.noteLine(line, ticks)
 		ticks = line.pts
 
-		arrival, pts := time.Now(), ticksToDuration(ticks)
+		arrival, pts := arrivalNow(), ticksToDuration(ticks)
 		if ticks < 0 { // it may also have no PTS
 			continue
 		}

@@ -131,7 +131,7 @@ func (d *pipeline) readTimestamps(f io.ReadCloser) {
 	for err == nil && d.awaitRoom() {
 		var ticks int64
 		if ticks, err = readTicks(r); err == nil {
-			d.add(0, part{ticks: ticks, arrival: time.Now(), unpadded: unpadded})
+			d.add(0, part{ticks: ticks, arrival: arrivalNow(), unpadded: unpadded})
 		}
 	}
 	d.end(0, err)
