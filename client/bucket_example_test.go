@@ -41,8 +41,8 @@ func ExampleClient_CreateBucket() {
 	fmt.Println(info.Key, "has", info.Size, "bytes")
 }
 
-// This example gets an object as a file, for a library that wants a path. On the bucket's node, a
-// large object is not copied.
+// This example gets an object as a file, for a library that wants a path. The path is a link to
+// the agent's file if this program cannot change that, and otherwise a copy.
 func ExampleClient_LocalObject() {
 	c, err := client.New(client.Config{})
 	if err != nil {

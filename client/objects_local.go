@@ -95,7 +95,7 @@ func (c *Client) place(ctx context.Context, o *LocalObject, opts LocalOptions) (
 	}
 
 	c.firstCopy.Do(func() {
-		c.log.Warn("the paths of objects are copies; LocalOptions.Unguarded avoids that", "why", o.WhyCopied)
+		c.log.Warn("the path of an object is a copy; further copies are not logged", "key", o.Info.Key, "why", o.WhyCopied)
 	})
 	return nil
 }

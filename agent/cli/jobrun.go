@@ -125,7 +125,7 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 	}
 
 	command.FirstCopy = func(why string) {
-		s.note("each {} is a copy, because %s. If the command only reads, give --unguarded", printable(why))
+		s.note("{} is a copy, because %s. If the command only reads, give --unguarded", printable(why))
 	}
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}

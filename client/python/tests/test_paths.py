@@ -129,7 +129,7 @@ def test_path_serves_libraries_and_changes_nothing(
     assert (folder.results(), json.loads(done.stdout)) == (want, want)
     assert not list(temporary.iterdir())
 
-    assert done.stderr.count("are copies") == 1
+    assert done.stderr.count("is a copy, because") == 1
     assert (advice or "WAL mode") in done.stderr
 
 

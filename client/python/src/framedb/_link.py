@@ -13,7 +13,8 @@ _WRITABLE = (
 )
 _UNREACHABLE = (
     "this program cannot reach the stored file in {}: "
-    "let it enter that folder, or mount the agent's bodies and cache read-only at the agent's paths"
+    "let it enter the agent's data directory, upgrade an agent of data format 6, "
+    "or mount the agent's bodies and cache read-only at the agent's paths"
 )
 _UNSHARED = "other processes cannot open this program's descriptors: start it as its final user, with /proc"
 _LOGGED = "SQLite writes beside a database in WAL mode: store it with journal_mode=DELETE"

@@ -88,7 +88,7 @@ def _copy(file: IO[bytes], path: Path, size: int, why: str) -> None:
 
     if why and not _has_advised:
         _has_advised = True
-        _log.warning("the paths of objects are copies, because %s. open() and unguarded paths make no copy", why)
+        _log.warning("the path of %s is a copy, because %s. open() makes no copy", path.name, why)
 
 
 def _clone(file: IO[bytes], copy: IO[bytes]) -> bool:
