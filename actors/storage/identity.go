@@ -6,6 +6,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -26,35 +28,60 @@ func isForeign(row *wire.PersistentInstance, data deploy.StorageData) bool {
 }
 
 // whyForeign returns the reason with its remedy.
-func whyForeign(data deploy.StorageData) string {
-	return fmt.Sprintf("%s has the database of another bucket with this name, as after the Raft log was lost or restored. "+
-		"Remove this one, which deletes none of that data, and choose another name", data.Place)
+func whyForeign(row *wire.PersistentInstance, data deploy.StorageData) string {
+	remedy := "Remove this one, which deletes none of that data, and choose another name"
+	if row.Bodies != nil && row.Status.ObservedGeneration > 0 {
+		remedy = bodies.RemedyForReplacedDatabase
+	}
+	return fmt.Sprintf("%s has the database of another bucket with this name, as after the Raft log was lost or restored. %s",
+		data.Place, remedy)
 }
 
-// keptData returns the place of data that the removal of this row must leave as it is, or "".
-func (w *worker) keptData(ctx context.Context, row *wire.PersistentInstance, secret state.Secret) (string, error) {
+// removeData deletes the servers and the data of a row, unless they may be another bucket's.
+func (w *worker) removeData(ctx context.Context, row *wire.PersistentInstance, secret state.Secret) error {
 	if row.External != nil {
-		return "", nil // its driver deletes nothing
+		return w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID) // its driver deletes nothing
 	}
 
 	seen, err := w.cfg.Driver.ObserveStorage(ctx, w.cfg.ID)
-	if err != nil || seen.Data.Place == "" {
-		return "", err
+	if err != nil {
+		return err
+	}
+	fate := w.fateOf(ctx, row, secret, &seen)
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 
-	isOwn := !isForeign(row, seen.Data)
-	if row.Bodies == nil {
-		isOwn = seen.Data.Bucket == ""
-	} else if isOwn && w.isBucket(row) {
-		var running *sqlstore.Server
-		if seen.Running {
-			running = new(w.login(row, secret, &seen))
+	kept := seen.Data.Place
+	keeper, isKeeper := w.cfg.Driver.(deploy.StorageKeeper)
+	switch {
+	case fate == buckets.SetAside && isKeeper:
+		if kept, err = keeper.SetAsideStorage(ctx, w.cfg.ID); err != nil {
+			return err
 		}
-		isOwn = w.cfg.Buckets.OwnsDatabase(ctx, row, seen.Data.Bucket == row.Bodies.Identity, running)
+	case fate != buckets.Keep:
+		return w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID)
 	}
 
-	if isOwn {
-		return "", ctx.Err()
+	w.cfg.Logger.Warn("the removal leaves a database that is not known to be its own", "framedb_id", w.cfg.ID, "place", kept)
+	return nil
+}
+
+func (w *worker) fateOf(ctx context.Context, row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) buckets.Fate {
+	var running *sqlstore.Server
+	if seen.Running {
+		running = new(w.login(row, secret, seen))
 	}
-	return seen.Data.Place, ctx.Err()
+
+	switch {
+	case seen.Data.Place == "":
+		return buckets.Delete
+	case isForeign(row, seen.Data), row.Bodies == nil && seen.Data.Bucket != "":
+		return buckets.Keep
+	case w.cfg.Buckets == nil:
+		return buckets.Delete
+	case row.Bodies == nil:
+		return buckets.FateOfPlainDatabase(ctx, row.ID, running)
+	}
+	return w.cfg.Buckets.FateOfDatabase(ctx, row, seen.Data.Bucket == row.Bodies.Identity, running)
 }

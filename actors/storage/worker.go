@@ -220,18 +220,11 @@ func (w *worker) purge(ctx context.Context, in *Input, secret state.Secret) erro
 	if err := w.removeBucket(ctx, in, secret); err != nil {
 		return err
 	}
-
-	kept, err := w.keptData(ctx, &in.Row, secret)
-	if err != nil {
-		return err
-	}
-	if kept != "" {
-		w.cfg.Logger.Warn("the removal leaves a database that is not known to be its own", "framedb_id", w.cfg.ID, "place", kept)
-	} else if err := w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID); err != nil {
+	if err := w.removeData(ctx, &in.Row, secret); err != nil {
 		return err
 	}
 
-	_, err = w.cfg.Store.Propose(ctx, "", state.PurgeStorage{ID: w.cfg.ID, Epoch: w.cfg.Epoch})
+	_, err := w.cfg.Store.Propose(ctx, "", state.PurgeStorage{ID: w.cfg.ID, Epoch: w.cfg.Epoch})
 	return err
 }
 

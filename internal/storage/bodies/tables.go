@@ -16,6 +16,10 @@ const (
 	Removing
 )
 
+// RemedyForReplacedDatabase is for a bucket that may have objects, and finds another bucket's database.
+const RemedyForReplacedDatabase = "Put its own database back, if it has had one. " +
+	"Removing this bucket deletes its own large objects, and none of the other's data"
+
 // Contents is what Inspect finds. Only a database with the bucket's stamp is searched for data.
 type Contents struct {
 	Claim Claim

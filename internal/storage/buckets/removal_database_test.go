@@ -56,17 +56,17 @@ func TestRemovalOwnsOnlyTheDatabaseOfItsIdentity(t *testing.T) {
 		identity                string
 		wasReady                bool
 		running                 *sqlstore.Server
-		ifLabeled, ifNotLabeled bool
+		ifLabeled, ifNotLabeled buckets.Fate
 	}{
-		{"its own", own, true, &filled.at, true, true},
-		{"its own, never ready", own, false, &empty.at, true, true},
-		{"its own, from before it was created again", own, false, &filled.at, false, false},
-		{"another bucket's", other, true, &filled.at, false, false},
-		{"another bucket's, never ready", other, false, &empty.at, false, false},
-		{"without a stamp", own, false, &unstamped.at, true, false},
-		{"stopped", own, true, nil, true, true},
-		{"stopped, never ready", own, false, nil, true, false},
-		{"with another password", own, true, &refusing, true, false},
+		{"its own", own, true, &filled.at, buckets.Delete, buckets.Delete},
+		{"its own, never ready", own, false, &empty.at, buckets.Delete, buckets.Delete},
+		{"its own, from before it was created again", own, false, &filled.at, buckets.Keep, buckets.Keep},
+		{"another bucket's", other, true, &filled.at, buckets.Keep, buckets.Keep},
+		{"another bucket's, never ready", other, false, &empty.at, buckets.Keep, buckets.Keep},
+		{"without a stamp", own, false, &unstamped.at, buckets.Delete, buckets.Keep},
+		{"stopped", own, true, nil, buckets.Delete, buckets.SetAside},
+		{"stopped, never ready", own, false, nil, buckets.Delete, buckets.Keep},
+		{"with another password", own, true, &refusing, buckets.Delete, buckets.Keep},
 	} {
 		row := &wire.PersistentInstance{ID: "corpus"}
 		row.Bodies = &wire.Bodies{Store: "ceph", Identity: c.identity}
@@ -74,10 +74,25 @@ func TestRemovalOwnsOnlyTheDatabaseOfItsIdentity(t *testing.T) {
 			row.Status.ObservedGeneration = 1
 		}
 
-		for isLabeled, want := range map[bool]bool{true: c.ifLabeled, false: c.ifNotLabeled} {
-			if got := filled.service.OwnsDatabase(t.Context(), row, isLabeled, c.running); got != want {
+		for isLabeled, want := range map[bool]buckets.Fate{true: c.ifLabeled, false: c.ifNotLabeled} {
+			if got := filled.service.FateOfDatabase(t.Context(), row, isLabeled, c.running); got != want {
 				t.Errorf("%s, labeled %v: got %v, want %v", c.name, isLabeled, got, want)
 			}
+		}
+	}
+}
+
+func TestRemovalOfAPlainInstanceKeepsAStampedDatabase(t *testing.T) {
+	t.Parallel()
+	server := startDatabase(t)
+	unstamped, stamped := newInStore(t, server, false), newInStore(t, server, false)
+	stamped.ready()
+
+	for running, want := range map[*sqlstore.Server]buckets.Fate{
+		&stamped.at: buckets.Keep, &unstamped.at: buckets.Delete, nil: buckets.Delete,
+	} {
+		if got := buckets.FateOfPlainDatabase(t.Context(), "corpus", running); got != want {
+			t.Errorf("%+v: got %v, want %v", running, got, want)
 		}
 	}
 }
@@ -91,7 +106,7 @@ func TestRemovalKeepsTheStoppedDatabaseOfBodiesThatItKeeps(t *testing.T) {
 	noError(t, dir.Create())
 	noError(t, os.WriteFile(filepath.Join(dir.Path(), "00", bodies.Name{}.String()), nil, 0o444))
 
-	if service.OwnsDatabase(t.Context(), row, true, nil) {
+	if service.FateOfDatabase(t.Context(), row, true, nil) != buckets.Keep {
 		t.Error("got the database as the removal's own, want it kept with the bodies")
 	}
 }

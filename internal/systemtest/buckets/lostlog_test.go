@@ -84,7 +84,26 @@ func TestRemovalAfterALostLogKeepsTheFormerInstance(t *testing.T) {
 	agenttest.Must(t, checkCorpus(a, "small", 100))
 }
 
-// An old copy of the log has an earlier bucket of the same name, which has been ready.
+// startWithOutdatedLog returns an agent whose log has an earlier bucket corpus, which has been ready. The
+// data is that of a later one, which writer has made. The log "intact" has that one.
+func startWithOutdatedLog(t *testing.T, writer string) *agenttest.Agent {
+	t.Helper()
+	a := agenttest.New(t)
+	a.Binary = writer
+	a.StartReady()
+	a.Framedb("bucket create corpus", 0)
+
+	a.MustStop()
+	log := filepath.Join(a.Dir, "raft")
+	agenttest.Must(t, os.CopyFS(log+".copy", os.DirFS(log)))
+	a.StartReady()
+	a.Framedb("bucket remove corpus", 0)
+	fillCorpus(a)
+
+	swapLog(a, "intact", "copy")
+	return a
+}
+
 func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 	t.Parallel()
 	_, released := agenttest.Release(t)
@@ -92,24 +111,34 @@ func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := agenttest.New(t)
-			a.Binary = writer
-			a.StartReady()
-			a.Framedb("bucket create corpus", 0)
-
-			a.MustStop()
-			log := filepath.Join(a.Dir, "raft")
-			agenttest.Must(t, os.CopyFS(log+".copy", os.DirFS(log)))
-			a.StartReady()
-			a.Framedb("bucket remove corpus", 0)
-			fillCorpus(a)
-
-			swapLog(a, "intact", "copy")
-			a.AwaitOutput("storage info corpus", 0, "another bucket")
+			a := startWithOutdatedLog(t, writer)
+			a.AwaitOutput("storage info corpus", 0, "another bucket", "Put its own database back")
 			a.Framedb("bucket remove corpus", 0)
 
 			swapLog(a, "outdated", "intact")
 			awaitCorpus(a)
 		})
 	}
+}
+
+// The database has no label, and its server does not start, so nothing shows whose it is.
+func TestRemovalSetsADatabaseAsideThatMayBeAnotherBuckets(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	a := startWithOutdatedLog(t, released)
+
+	a.KillServers()
+	a.Env = []string{"FRAMEDB_MARIADBD=/bin/false"}
+	a.StartReady()
+	a.Framedb("bucket remove corpus", 0)
+
+	kept, _ := filepath.Glob(filepath.Join(a.Dir, "storage", ".set-aside-corpus-*"))
+	if len(kept) != 1 {
+		t.Fatalf("got %v, want the database to be set aside", kept)
+	}
+	agenttest.Must(t, os.Rename(kept[0], filepath.Join(a.Dir, "storage", "corpus")))
+
+	a.Env = nil
+	swapLog(a, "outdated", "intact")
+	awaitCorpus(a)
 }
