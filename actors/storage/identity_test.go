@@ -6,6 +6,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestPlanLeavesTheDatabaseOfAnotherBucketAlone(t *testing.T) {
@@ -41,5 +43,27 @@ func TestPlanLeavesTheDatabaseOfAnotherBucketAlone(t *testing.T) {
 				t.Errorf("%+v, new %v: got %q, want it refused: %v", c, isNew, plan.text(), want)
 			}
 		}
+	}
+}
+
+// An earlier version may have started the instance on that database, so it is not refused.
+func TestRemovalOfAReadyInstanceKeepsTheDatabaseOfABucket(t *testing.T) {
+	t.Parallel()
+	in := healthy()
+	seen := deploy.Storage{Data: deploy.StorageData{Place: "/data/storage/disk", Bucket: deploy.UnknownBucket}}
+
+	if got := new(worker).fateOf(t.Context(), &in.Row, state.Secret{}, &seen); got != buckets.Keep {
+		t.Errorf("got %q, want the database kept", got)
+	}
+}
+
+// The removal of a later bucket with its name may have set its database aside.
+func TestPlanNamesWhereTheDatabaseOfABucketMayBe(t *testing.T) {
+	t.Parallel()
+	in := healthy()
+	in.Row.Bodies, in.Bound, in.Seen = &wire.Bodies{}, true, Observation{}
+
+	if got := MakePlan(in).Report.Reason; !strings.Contains(got, ".set-aside-") {
+		t.Errorf("got %q, want the folder to be named", got)
 	}
 }

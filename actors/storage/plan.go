@@ -170,6 +170,10 @@ func (p *planner) vanished() bool {
 // whyVanished returns the reason with its remedy. A node-bound instance may reappear with
 // its disk; any other instance was deleted.
 func (p *planner) whyVanished() string {
+	if p.Bound && p.Row.Bodies != nil {
+		return fmt.Sprintf("nothing is left of it on %s: put its database back, which may be in storage/.set-aside-%s-TIME there. "+
+			"Otherwise remove and recreate it, which deletes its large objects", p.Row.Status.Owner, p.Row.ID)
+	}
 	if p.Bound {
 		return fmt.Sprintf("nothing is left of it on %s: restore its files from a backup, or remove and recreate it", p.Row.Status.Owner)
 	}
