@@ -18,3 +18,11 @@ func (c Config) Addresses() []string { return c.addresses() }
 func (c *Client) Locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
 	return c.locations.Locate(ctx, id)
 }
+
+// KeepLocation keeps the cached location of an instance from expiring.
+func KeepLocation(c *Client, id wire.FrameDBID) {
+	at := c.locations.entry(id)
+	at.mu.Lock()
+	defer at.mu.Unlock()
+	at.fetched = time.Now().Add(24 * time.Hour)
+}

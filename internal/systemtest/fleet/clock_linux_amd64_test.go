@@ -1,15 +1,19 @@
 package fleet
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/certstest"
 	"github.com/framedb/framedb/internal/testkit/clocktest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -75,4 +79,34 @@ func TestCameraLeavesANodeWhoseClockBreaksTLS(t *testing.T) {
 	awaitPicture(leader, "gate", "n1")
 	t.Logf("it delivers on the other node after %v", time.Since(began).Round(time.Second))
 	leader.AwaitOutput("status --all", 0, "source gate left node n2", "the clock of node n2")
+}
+
+// The recorder's node and the bucket's database are two days behind the two other agents.
+func TestRecordingExpiresByTheTimeOfMostAgents(t *testing.T) {
+	t.Parallel()
+	url := videotest.NewCamera(t, videotest.Spec{Frames: 10 * fps, FPS: fps}, "").URL()
+	clock := clocktest.New(t)
+	clock.Set(twoDays)
+
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_MAX_VOTERS=1", "FRAMEDB_NODE_TAG=site")
+	leader := d.Agents[0]
+	d.Add("n2", clock.Env...)
+	d.Add("n3", clock.Env...)
+	d.StartReady()
+
+	leader.Framedb("cluster create c --node-tag site --each-node", 0)
+	leader.Framedb("bucket create archive --node-tag site --node n1", 0)
+	addCamera(leader, "gate", "n1", url)
+	leader.Framedb("recording start gate --to archive --keep 1h", 0)
+
+	isKept := func(o objects.Info) bool { return time.Until(o.Expires) > twoDays }
+	archive, err := leader.Client().Objects(t.Context(), "archive")
+	agenttest.Must(t, err)
+	polltest.Eventually(t, func() error {
+		page, err := archive.List(t.Context(), objects.ListOptions{})
+		if err == nil && !slices.ContainsFunc(page.Objects, isKept) {
+			return fmt.Errorf("got %d segments, want one that has not expired by the others' time", len(page.Objects))
+		}
+		return err
+	})
 }

@@ -87,6 +87,17 @@ func TestJobRunPathServesEachUserAndChangesNothing(t *testing.T) {
 	}
 }
 
+func TestJobRunCopiesADatabaseInWALMode(t *testing.T) {
+	a := startSharedBucket(t)
+	const head = "SQLite format 3\x00\x10\x00\x02\x02"
+	a.Framedb("object put corpus/docs/c "+agenttest.File(t, head+strings.Repeat("x", 200_000)), 0)
+
+	out, err := pathUser{id: nobody}.jobRun(t.Context(), a, "use", "--", "wc", "-c", "{}").CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "WAL mode") {
+		t.Errorf("got %q and %v, want a copy because of the mode", out, err)
+	}
+}
+
 func TestJobRunMakesNoCopyForStdinOrIfUnguarded(t *testing.T) {
 	a := startSharedBucket(t)
 	noRoom := pathUser{mounts: `head -c 900000 /dev/zero >"$TMPDIR/filler"`}
