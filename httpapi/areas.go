@@ -90,13 +90,24 @@ func (cfg *Config) features() feature.Gate {
 
 // giveUpNode prepares the removal of a lost node, if the configuration has a function for that.
 func (cfg *Config) giveUpNode(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error {
-	switch {
-	case cfg.Agent.GiveUpNode != nil:
+	if cfg.Agent.GiveUpNode != nil {
 		return cfg.Agent.GiveUpNode(ctx, name, clearing)
-	case cfg.GiveUpNode != nil:
-		return cfg.GiveUpNode(ctx, name)
 	}
-	return nil
+	if cfg.GiveUpNode == nil {
+		return nil
+	}
+
+	// A program's function cannot ask for the clearing, so that comes first.
+	var onNode []wire.ClusterName
+	for _, c := range cfg.Store.View().Clusters() {
+		if c.Node == name {
+			onNode = append(onNode, c.Name)
+		}
+	}
+	if err := clearing(onNode...); err != nil {
+		return err
+	}
+	return cfg.GiveUpNode(ctx, name)
 }
 
 // passwords returns the passwords of the deployment that this agent accepts.

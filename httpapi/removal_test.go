@@ -49,6 +49,37 @@ func TestEveryRouteThatChoosesAClusterAvoidsOneThatEvicts(t *testing.T) {
 	}
 }
 
+// A program that embeds the API has only the public field, whose function cannot ask for the clearing.
+func TestNodeRemovalClearsItsClustersBeforeAProgramGivesThemUp(t *testing.T) {
+	var a *api
+	var clusterAtGiveUp wire.ClusterName
+	a = newAPI(t, func(cfg *httpapi.Config) {
+		cfg.GiveUpNode = func(context.Context, wire.NodeName) error {
+			m, _ := a.store.View().Mapping("gate", "node-1")
+			clusterAtGiveUp = m.Cluster
+			return wire.ErrConflict
+		}
+	})
+	a.store.must(t, state.RecordFeatureLevel{Level: state.FleetLevel})
+	for _, node := range []wire.NodeName{"n1", "n2"} {
+		a.store.must(t, state.RegisterNode{Node: wire.Node{Name: node, Tags: []wire.NodeTag{"node-1"}}})
+	}
+
+	for name, spec := range map[wire.ClusterName]wire.ClusterSpec{
+		"evicts": {MaxMemoryPolicy: "allkeys-lru"}, "from": {Node: "n2"}, "keeps": {},
+	} {
+		spec.NodeTag, spec.Replicas, spec.Quorum, spec.MaxMemory = "node-1", 1, 1, 1<<30
+		a.store.must(t, state.CreateClusters{Names: []wire.ClusterName{name}, Spec: spec})
+		a.store.report(name)
+	}
+	a.store.must(t, state.CreateMapping{Source: "gate", NodeTag: "node-1", Cluster: "from", Metadata: json.RawMessage(`{"groups":true}`)})
+
+	a.do("DELETE", "/v1/nodes/n2", "").want(t, 409)
+	if clusterAtGiveUp != "keeps" {
+		t.Errorf("got the source on %q, want it on keeps", clusterAtGiveUp)
+	}
+}
+
 func TestDrainOfADeadNodeMarksItsClustersOnceAllAgentsKnowThat(t *testing.T) {
 	for _, c := range []struct {
 		node  wire.NodeName
