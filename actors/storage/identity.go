@@ -27,6 +27,13 @@ func isForeign(row *wire.PersistentInstance, data deploy.StorageData) bool {
 	return row.Bodies == nil || data.Bucket != row.Bodies.Identity
 }
 
+// foreignStatus names no server, so that callers get the reason and do not reach the other database.
+func (p *planner) foreignStatus() wire.StorageStatus {
+	s := p.unobservedStatus(whyForeign(&p.Row, p.Seen.Data))
+	s.URL, s.Socket, s.Ready = "", "", wire.StorageReplicas{}
+	return s
+}
+
 // whyForeign returns the reason with its remedy.
 func whyForeign(row *wire.PersistentInstance, data deploy.StorageData) string {
 	remedy := "Remove this one, which deletes none of that data, and choose another name"

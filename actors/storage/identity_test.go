@@ -39,7 +39,8 @@ func TestPlanLeavesTheDatabaseOfAnotherBucketAlone(t *testing.T) {
 
 			plan := MakePlan(in)
 			isNamed := strings.Contains(plan.Report.Reason, "/data/storage/disk has the database of another bucket")
-			if isNamed != want || (len(plan.Actions) == 0) != want {
+			isHidden := plan.Report.URL == "" && plan.Report.Ready == wire.StorageReplicas{}
+			if isNamed != want || isHidden != want || (len(plan.Actions) == 0) != want {
 				t.Errorf("%+v, new %v: got %q, want it refused: %v", c, isNew, plan.text(), want)
 			}
 		}

@@ -129,7 +129,7 @@ func MakePlan(in Input) Plan {
 	case in.Seen.Err != nil: // never act on a failed observation
 		return Plan{nil, p.unobservedStatus(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
 	case isForeign(&in.Row, in.Seen.Data): // not even its password may change
-		return Plan{nil, p.unobservedStatus(whyForeign(&in.Row, in.Seen.Data))}
+		return Plan{nil, p.foreignStatus()}
 	}
 	if p.wantsApply() && !p.vanished() && p.applyIsDue() {
 		p.do(Apply{})
