@@ -32,7 +32,7 @@ def run_worker(order: Any, address: str) -> tuple[int, float]:
     def process(item: framedb.JobItem) -> Any:
         nonlocal busy
         if item.size > 1 << 20:
-            with Path(item.path).open("rb") as file:
+            with Path(item.unguarded_path).open("rb") as file:
                 return {"bytes": sum(map(len, iter(partial(file.read, 1 << 20), b"")))}
 
         result, seconds = work(item.read())
