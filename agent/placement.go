@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
+	"github.com/framedb/framedb/raftstore"
 )
 
 // openMover prepares the moves of placed sources. An actor runs them.
@@ -35,6 +36,9 @@ func (a *agent) openMover(context.Context) error {
 	})
 	return nil
 }
+
+// The API finds this in its field Raft by a type assertion, because programs give it the store there too.
+var _ placement.Raft = (*raftstore.Store)(nil)
 
 // agentCalls is a placement.Network that reaches this agent without a connection.
 type agentCalls struct{ *agent }

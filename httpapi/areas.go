@@ -61,7 +61,9 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.planner = placement.NewPlanner(cfg.Driver, cfg.Members, s.clusters)
-	s.planner.AskLeader(cfg.Agent.Raft)
+	if raft, reachesAgents := cfg.Raft.(placement.Raft); reachesAgents {
+		s.planner.AskLeader(raft)
+	}
 	s.control = control.New(control.Config{
 		Planner: s.planner, Unstored: cfg.Unstored, DiscardUnstored: cfg.DiscardUnstored,
 		Node: cfg.Node, Store: cfg.Store, Sync: cfg.Sync, Specs: cfg.Specs, CheckStorage: cfg.CheckStorage, Sentinels: cfg.Sentinels, Backups: cfg.Backups,

@@ -13,8 +13,6 @@ import (
 // API is the field Agent of httpapi.Config.
 type API struct {
 	Buckets *buckets.Service
-	// Raft lets the placement of sources ask the leader which clusters are unhealthy.
-	Raft placement.Raft
 	// GiveUpNode replaces httpapi.Config.GiveUpNode. It calls clearing before it changes anything.
 	GiveUpNode func(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error
 }

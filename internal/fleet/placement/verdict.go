@@ -43,7 +43,7 @@ type verdicts struct {
 }
 
 // AskLeader makes the plans avoid the clusters that the leader finds unwell. They may then wait for
-// the leader, for a second at most. Call it before the first plan. With nil, nobody is asked.
+// the leader, for a second at most. Call it before the first plan.
 func (p *Planner) AskLeader(raft Raft) { p.verdicts.raft = raft }
 
 // get returns a verdict that is at most maxAge old. It is empty if the leader does not answer.
