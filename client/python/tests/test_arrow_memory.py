@@ -64,7 +64,7 @@ def test_arrow_writes_to_its_own_memory(monkeypatch: pytest.MonkeyPatch, table: 
 def test_table_keeps_no_array_of_numpy(monkeypatch: pytest.MonkeyPatch, shape: tuple[int, ...]) -> None:
     arrays = [np.ones(shape, np.float32)]
     array = weakref.ref(arrays[0])
-    monkeypatch.setattr(_job_table, "decode_result", lambda *_: {"vector": arrays.pop()})
+    monkeypatch.setattr(_job_table, "decode_result", lambda *_, **__: {"vector": arrays.pop()})
 
     table = _job_table.join([("b", "key", "application/x-npz", b"")], "b")
 

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
+import datetime
+import enum
 import io
 import json
 import random
@@ -15,11 +18,13 @@ import numpy as np
 import pandas as pd
 import polars as pl
 import pyarrow as pa
+import pydantic
 import pytest
 from jobs import BUCKET, Folder
+from PIL import Image
 
 import framedb
-from framedb import _job_connection, _job_results, _job_table, _job_wire
+from framedb import _job_connection, _job_results, _job_table, _job_wire, _npz
 from framedb._job_forms import decode, encode
 
 NAN, VECTOR = float("nan"), np.array([0.1, float("nan")], np.float32)
@@ -65,6 +70,22 @@ class Tensor:
         return {"torch.float32": VECTOR}[self.dtype]
 
 
+class Kind(enum.Enum):
+    CAT = "cat"
+
+
+@dataclasses.dataclass
+class Found:
+    kind: Kind
+    seen: datetime.datetime
+    vector: Any
+
+
+class Page(pydantic.BaseModel):
+    day: datetime.date
+    extra: Any
+
+
 def test_results_come_back_as_they_were_returned(folder: Folder) -> None:
     folder.fill(len(FORMS))
     folder.job.run(lambda item: FORMS[int(item.text())][0])
@@ -80,6 +101,13 @@ def test_results_come_back_as_they_were_returned(folder: Folder) -> None:
         (np.float32(0.1), float(np.float32(0.1))),
         ({"n": np.uint64(2**64 - 1), "b": (np.True_, np.str_("x"))}, {"n": 2**64 - 1, "b": [True, "x"]}),
         (bytearray(b"a"), b"a"),
+        (datetime.date(2026, 1, 2), "2026-01-02"),
+        (
+            [Found(Kind.CAT, datetime.datetime(2026, 1, 2, tzinfo=datetime.timezone.utc), VECTOR)],
+            [{"kind": "cat", "seen": "2026-01-02T00:00:00+00:00", "vector": VECTOR}],
+        ),
+        (Page(day=datetime.date(2026, 1, 2), extra=VECTOR), {"day": "2026-01-02", "extra": VECTOR}),
+        (Page(day=datetime.date(2026, 1, 2), extra={3}), {"day": "2026-01-02", "extra": [3]}),
         (Tensor(), VECTOR),
         ({"t": Tensor()}, {"t": VECTOR}),
     ],
@@ -93,6 +121,62 @@ def test_npz_opens_in_numpy_and_is_the_same_each_time() -> None:
     with np.load(io.BytesIO(data), allow_pickle=False) as archive:
         assert (archive["vector"].tolist(), json.loads(archive["framedb.json"])["value"]["n"]) == ([0, 1], 1)
         assert {entry.date_time[0] for entry in archive.zip.infolist()} == {1980}
+
+
+@pytest.mark.parametrize("mode", ["1", "P", "RGBA", "I;16", "F", "CMYK"])
+def test_picture_comes_back_with_its_pixels(mode: str) -> None:
+    picture = Image.linear_gradient("L").resize((4, 3)).convert(mode)
+    for got in decode(*encode(picture)), decode(*encode({"mask": picture}))["mask"]:
+        assert (got.mode, got.size, got.tobytes()) == (mode, (4, 3), picture.tobytes())
+    assert decode("image/png", b"another program's") == b"another program's"
+
+
+def test_npz_has_the_bytes_of_numpy_and_zipfile() -> None:
+    arrays = [VECTOR, np.array(3), np.zeros((0, 4)), np.eye(3, 2, dtype=">i2"), np.eye(3, 2).T, np.array([True])]
+    for array in arrays:
+        np.save(file := io.BytesIO(), array)
+        assert _npz.to_npy(array) == file.getvalue()
+        got = _npz.from_npy(file.getvalue())
+        assert (repr(got), got.flags.writeable) == (repr(array), True)
+
+    for entries in {"a/b.npy": b"one", "c": b""}, {"ü": b"two"}:
+        assert _npz.to_zip(entries) == _npz._with_zipfile(entries)
+        assert _npz.from_zip(_npz.to_zip(entries)) == entries
+
+    np.savez_compressed(file := io.BytesIO(), vector=VECTOR)
+    assert repr(decode("application/x-npz", file.getvalue())) == repr({"vector": VECTOR})
+    with pytest.raises(ValueError):
+        _npz.from_npy(_npz.to_npy(VECTOR)[:-1])
+
+
+def test_generator_gives_a_row_for_each_dict(folder: Folder) -> None:
+    def sentences(item: framedb.JobItem) -> Iterator[Any]:
+        row: dict[str, Any] = {}
+        for word in item.text().split():
+            row.update(word=word, vector=np.int8([len(word)]))
+            yield {"bytes": b"", "text": word}.get(word, row)
+
+    folder.put({"a": b"one three", "b": b"", "c": b"one text", "d": b"bytes"})
+    with pytest.raises(framedb.JobFailedError, match=r"c: result\[1\] cannot be stored: it has the type str"):
+        folder.job.run(sentences)
+
+    rows = [{"word": "one", "vector": [3]}, {"word": "three", "vector": [5]}]
+    assert folder.results() == {"a": rows, "b": []}
+    assert folder.job.table().to_pylist() == [{"key": f"{folder.name}/a", **row} for row in rows]
+
+
+def test_item_gives_text_without_its_mark_and_an_upright_image(folder: Folder) -> None:
+    exif = Image.Exif()
+    exif[0x112] = 6  # turned by a quarter
+    Image.new("RGB", (4, 2), "red").save(photo := io.BytesIO(), "png", exif=exif)
+    texts = {name: "\ufeffü".encode(name) for name in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le")}
+    folder.put({"photo": photo.getvalue(), **texts})
+
+    folder.job.run(lambda item: item.image() if item.key.endswith("photo") else item.text())
+    results = folder.results()
+    image = results.pop("photo")
+    assert (image.mode, image.size, image.getpixel((0, 0))) == ("RGB", (2, 4), (255, 0, 0))
+    assert results == dict.fromkeys(texts, "ü")
 
 
 def test_pickle_is_never_loaded() -> None:
@@ -193,7 +277,7 @@ def test_table_has_a_column_for_each_field(folder: Folder) -> None:
 
 def test_table_of_nothing_and_of_mixed_types() -> None:
     assert _job_table.join([], BUCKET).to_pydict() == {"key": []}
-    with pytest.raises(framedb.InvalidArgumentError, match=r"field 'n'.*results\(\)"):
+    with pytest.raises(framedb.InvalidArgumentError, match=r"field 'n' of the result for 'b'.*results\(\)"):
         _job_table.join([(BUCKET, "a", *encode({"n": 1})), (BUCKET, "b", *encode({"n": "x"}))], BUCKET)
 
 

@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import io
 import os
 import pty
+import re
 import signal
+import sys
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 from agents import eventually
 from jobs import Folder
 
+from framedb import _job_bar
 from framedb._job_bar import describe
 
 WAITS_AT_THE_THIRD = """
@@ -173,3 +178,21 @@ def test_job_needs_no_other_package(folder: Folder) -> None:
     """)
     out, said = worker.communicate(timeout=120)
     assert (out, "pip install pyarrow" in said) == ("{'n': inf, 'b': b'000'}\n", True), said
+
+
+@pytest.mark.parametrize("module", ["ipykernel.iostream", "io"])
+def test_progress_shows_in_a_notebook_and_in_a_log(module: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    out, clock = type("Stream", (io.StringIO,), {"__module__": module})(), SimpleNamespace(monotonic=lambda: 0)
+    monkeypatch.setattr(sys, "stderr", out)
+    monkeypatch.setattr(_job_bar, "time", clock)
+
+    bar = _job_bar.Bar("embed")
+    for second in range(0, 121, 30):
+        clock.monotonic = lambda now=second: now
+        bar.update({"done": second, "left": 120 - second})
+    bar.close()
+
+    counts = [int(done) for done in re.findall(r"(\d+) of 120", out.getvalue())]
+    assert counts == ([60, 120] if module == "io" else [0, 30, 60, 90, 120, 120])
+    assert out.getvalue().count("\n") == (2 if module == "io" else 1)
+    assert "\x1b" not in out.getvalue()

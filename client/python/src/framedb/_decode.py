@@ -39,6 +39,16 @@ def decode(data: memoryview, format: str, width: int, height: int, copy: bool, n
     return np.require(picture, picture.dtype.newbyteorder("="), "C" if is_view else "CW")
 
 
+def to_image(picture: Any) -> Any:
+    """Return a picture of `decode` as an RGB picture of PIL."""
+    if picture.dtype != "u1" or picture.ndim != 3 or picture.shape[2] != 3:
+        message = f"it is an array of {picture.dtype} with the shape {picture.shape}, and not a picture"
+        raise InvalidArgumentError(message, remedy="use numpy()")
+
+    pixels = required("numpy").ascontiguousarray(picture)
+    return required("PIL.Image").frombytes("RGB", picture.shape[1::-1], pixels, "raw", "BGR")
+
+
 def _undecodable(data: memoryview, format: str, reason: str) -> InvalidArgumentError:
     return InvalidArgumentError(
         f"cannot decode the frame (format {format or 'unknown'}, {len(data)} bytes): {reason}",

@@ -72,6 +72,12 @@ class FrameData:
         picture: NDArray[Any] = decode(self.data, self.format, self.width, self.height, copy, native)
         return picture
 
+    def image(self) -> Any:
+        """Return the picture as a `PIL.Image.Image`: upright and RGB. Raises InvalidArgumentError as `numpy` does."""
+        from ._decode import to_image
+
+        return to_image(self.numpy(copy=False))
+
     def jpeg(self) -> bytes:
         """Return the picture as a JPEG file. A stored JPEG keeps its bytes, and any other picture is encoded.
 

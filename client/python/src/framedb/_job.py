@@ -144,7 +144,8 @@ class Job:
 
         The function runs in this thread, and gets a `JobItem`. With `batch`, it gets a list of up to that many, and
         returns a list of the same length. It may return None, bytes, a string, a file or `Path`, what JSON can hold,
-        arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars.
+        arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars. Dataclasses and
+        pydantic's models count as dicts. Without `batch`, it may be a generator of dicts, each of which is a row.
 
         Any number of programs may call this at the same time. It returns when no object is left for any of them.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
@@ -211,17 +212,23 @@ class Job:
             result = decode_result(key, content_type, data)
             yield (bucket, key, result) if with_bucket else (key, result)
 
-    def table(self) -> Any:
+    def table(self, columns: Sequence[str] | None = None) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
-        A dict gives one row, with a column for each field. Arrays become lists. A table gives all its rows. Any other
-        result is in the column `value`. A result's own field `key` is named `result_key`.
+        A dict gives one row, with a column for each field. Arrays become lists. A table and a generator give all their
+        rows. Any other result is in the column `value`. A result's own field `key` is named `result_key`.
+        `columns` selects fields. Numbers widen, and empty results take the type of the others.
+
+        A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
         """
         from ._job_table import join
 
-        return join(self._read_results(), self.bucket)
+        names = [columns] if isinstance(columns, str) else columns
+        if names is not None and not (isinstance(names, (list, tuple)) and all(isinstance(n, str) for n in names)):
+            raise invalid("columns", f'{columns!r:.100} is not a list of fields: give one such as ["vector"]')
+        return join(self._read_results(), self.bucket, names)
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""

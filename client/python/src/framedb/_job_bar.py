@@ -1,4 +1,4 @@
-"""Shows a job's progress on a terminal, and says why it pauses."""
+"""Shows a job's progress on a terminal, in a notebook or in a log, and says why it pauses."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ _log = logging.getLogger("framedb")
 
 _WIDTH = 20  # of the bar itself
 _INTERVAL = 0.2  # seconds between two drawings
+_LOG_INTERVAL = 60.0  # seconds between two lines in a log
 _WINDOW = 60.0  # seconds over which the rate is taken
 
 
@@ -50,11 +51,13 @@ def _duration(seconds: float) -> str:
 
 
 class Bar:
-    """One line on stderr. Only one thread at a time may use it."""
+    """One line on stderr, or a new one each minute if that is a log. Only one thread at a time may use it."""
 
     def __init__(self, name: str) -> None:
         self._name, self._out = name, sys.stderr
         self._is_terminal = self._out is not None and self._out.isatty() and os.environ.get("TERM") != "dumb"
+        self._is_notebook = type(self._out).__module__.startswith("ipykernel")
+        self._logged_at, self._width = time.monotonic(), 0  # the width is that of the longest line in a notebook
         self._progress: Mapping[str, Any] = {}
         self._samples: collections.deque[tuple[float, int]] = collections.deque()  # times, and the finished objects
         self._drawn_at = -_INTERVAL
@@ -69,21 +72,35 @@ class Bar:
 
         if reason and reason != self._pause:
             self._pause = reason
-            self._write("\r\x1b[K")
+            self._show("")
             _log.warning("job %s is paused: %s", printable(self._name), printable(reason))
         self.draw()
 
     def draw(self) -> None:
         """Draw the line, unless that has just been done."""
         now = time.monotonic()
-        if self._is_terminal and self._progress and now - self._drawn_at >= _INTERVAL:
-            self._drawn_at = now
-            self._write(f"\r{self._line(self._rate(now))}\x1b[K\r")  # what the function prints covers it
+        if not self._progress or now - self._drawn_at < _INTERVAL:
+            return
+
+        self._drawn_at, rate = now, self._rate(now)
+        if self._is_terminal or self._is_notebook:
+            self._show(self._line(rate))
+        elif now - self._logged_at >= _LOG_INTERVAL:
+            self._logged_at = now
+            self._write(describe(self._name, self._progress, rate) + "\n")
 
     def close(self) -> None:
         """Leave the last counts on the screen."""
-        if self._is_terminal and self._progress:
-            self._write(f"\r{self._line(0)}\x1b[K\n")
+        if self._progress:
+            self._show(self._line(0), end="\n")
+
+    def _show(self, line: str, end: str = "\r") -> None:
+        """Replace the line. On a terminal, what the function prints covers it."""
+        if self._is_notebook:  # it knows no escape sequence that erases
+            self._width = max(self._width, len(line))
+            self._write(f"\r{line:{self._width}}{end}")
+        elif self._is_terminal:
+            self._write(f"\r{line}\x1b[K{end}")
 
     def _rate(self, now: float) -> float:
         finished = self._progress.get("done", 0) + self._progress.get("failed", 0)
@@ -100,12 +117,12 @@ class Bar:
 
     def _line(self, rate: float) -> str:
         columns = 0
-        with contextlib.suppress(OSError, ValueError):
+        with contextlib.suppress(OSError, ValueError, AttributeError):
             columns = os.get_terminal_size(self._out.fileno()).columns
         return describe(self._name, self._progress, rate)[: (columns or 80) - 1]
 
     def _write(self, text: str) -> None:
-        if self._is_terminal:
+        if self._out is not None:
             with contextlib.suppress(OSError, ValueError):
                 self._out.write(text)
                 self._out.flush()

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import dataclasses
+import datetime
+import enum
 import io
 import json
 import os
@@ -12,6 +15,7 @@ from collections.abc import Mapping
 from typing import Any, TypeAlias
 
 from ._errors import InvalidArgumentError
+from ._npz import Bytes, from_npy, from_zip, to_npy, to_zip
 from ._optional import installed, required
 
 NOTHING = "application/x-empty"
@@ -22,16 +26,20 @@ JSON5 = "application/json5"  # JSON with NaN or Infinity
 NPY = "application/x-npy"
 NPZ = "application/x-npz"
 PARQUET = "application/vnd.apache.parquet"  # its parameter `library` names the kind of table
+ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
+_PILLOW = "; library=pillow"  # after the type of a picture
 
 # This entry of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
-# other entries to their places in that value.
+# other entries to their places in that value. `pictures` names those of `bytes` that were pictures of PIL.
 _INDEX = "framedb.json"
 _MAX_DEPTH = 100
 _SCALARS = frozenset((str, int, float, bool, type(None)))
-_REMEDY = "return bytes, a string, a file, numbers, lists, dicts, arrays or a table"
+_PNG_MODES = ("1", "L", "LA", "I;16", "P", "RGB", "RGBA")
+_REMEDY = "return bytes, a string, a file, numbers, lists, dicts, dataclasses, arrays, pictures or a table"
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode
 _to_json5 = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
+_from_json = json.JSONDecoder().decode
 
 Place: TypeAlias = tuple[str | int, ...]  # the keys and indexes that lead to a part of a value
 
@@ -61,11 +69,14 @@ def _encode(value: Any) -> tuple[str, bytes]:
         return TEXT, value.encode()
     if library := table_library(value):
         return f"{PARQUET}; library={library}", _to_parquet(value, library)
+    if _is_picture(value):
+        content_type, data = _to_picture_file(value, ())
+        return content_type + _PILLOW, data
 
     parts = _Parts()
     plain = parts.split(value, ())
     if () in parts.arrays:
-        return NPY, _to_npy(parts.arrays[()])
+        return NPY, to_npy(parts.arrays[()])
     if parts.arrays or parts.bytes:
         return NPZ, _to_npz(plain, parts)
 
@@ -73,6 +84,28 @@ def _encode(value: Any) -> tuple[str, bytes]:
         return JSON, _to_json(plain).encode()
     except ValueError:
         return JSON5, _to_json5(plain).encode()
+
+
+def encode_row(row: Any, number: int) -> bytes:
+    """Return the line for a dict that a generator has yielded. Raises InvalidArgumentError."""
+    plain = with_lists(row, (number,))
+    if not isinstance(plain, dict):
+        remedy = "yield a dict for each row, or return a list"
+        raise _unstorable((number,), f"has the type {type(row).__name__}", remedy)
+
+    try:
+        return _to_json5(plain).encode() + b"\n"
+    except UnicodeEncodeError as e:
+        raise _unstorable((number,), "has a text that is not valid Unicode", "replace its surrogates") from e
+
+
+def with_lists(value: Any, place: Place = ()) -> Any:
+    """Return a value as JSON holds it, with lists for its arrays. Raises InvalidArgumentError."""
+    parts = _Parts(lists=True)
+    plain = parts.split(value, place)
+    for found in parts.bytes:
+        raise _unstorable(found, "has bytes or a picture, which a row cannot hold", "store them in a job of their own")
+    return plain
 
 
 def table_library(value: Any) -> str:
@@ -91,7 +124,9 @@ def table_library(value: Any) -> str:
 class _Parts:
     """Separates a value's arrays and bytes from what JSON can hold."""
 
-    def __init__(self) -> None:
+    def __init__(self, lists: bool = False) -> None:
+        self._lists = lists  # arrays become lists
+        self.pictures: set[Place] = set()  # among the bytes
         self.arrays: dict[Place, Any] = {}
         self.bytes: dict[Place, bytes] = {}
 
@@ -125,10 +160,56 @@ class _Parts:
         if table_library(value):
             raise _unstorable(place, "is a table", "return the table alone, with the other values as columns")
         if not hasattr(value, "__array__"):
+            return self._split_object(value, place)
+
+        array = _to_array(value, place)
+        if not self._lists:
+            self.arrays[place] = array
+            return None
+        return array.tolist() if array.dtype.kind in "biufU" else self.split(array.tolist(), place)
+
+    def _split_object(self, value: Any, place: Place) -> Any:
+        if isinstance(value, (datetime.date, datetime.time)):
+            return value.isoformat()
+        if isinstance(value, enum.Enum):
+            return self.split(value.value, place)
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            return self.split({field.name: getattr(value, field.name) for field in dataclasses.fields(value)}, place)
+        if isinstance(value, getattr(sys.modules.get("pydantic"), "BaseModel", ())):
+            return self._split_model(value, place)
+        if not _is_picture(value):
             raise _unstorable(place, f"has the type {type(value).__name__}", _REMEDY)
 
-        self.arrays[place] = _to_array(value, place)
+        self.bytes[place] = _to_picture_file(value, place)[1]
+        self.pictures.add(place)
         return None
+
+    def _split_model(self, model: Any, place: Place) -> Any:
+        """Keep a model's arrays and bytes. If it has types such as a URL or a set, pydantic converts them."""
+        if not hasattr(model, "model_dump"):  # pydantic 1
+            return self.split(model.dict(), place)
+
+        try:
+            return self.split(model.model_dump(), place)
+        except InvalidArgumentError as e:
+            try:
+                return self.split(model.model_dump(mode="json"), place)
+            except ValueError:
+                raise e from None
+
+
+def _is_picture(value: Any) -> bool:
+    return isinstance(value, getattr(sys.modules.get("PIL.Image"), "Image", ()))
+
+
+def _to_picture_file(picture: Any, place: Place) -> tuple[str, bytes]:
+    """Return the content type and the bytes of a file that has all pixels."""
+    format = "png" if picture.mode in _PNG_MODES else "tiff"
+    try:
+        picture.save(out := io.BytesIO(), format)
+    except (OSError, ValueError, SystemError) as e:  # the last is Pillow's error for a picture without pixels
+        raise _unstorable(place, f"is a picture that Pillow cannot save ({e})", 'use convert("RGB")') from e
+    return f"image/{format}", out.getvalue()
 
 
 def _is_numpy_scalar(value: Any) -> bool:
@@ -164,28 +245,22 @@ def _unstorable(place: Place, reason: str, remedy: str) -> InvalidArgumentError:
     return InvalidArgumentError(f"{name} cannot be stored: it {reason}", field="result", remedy=remedy)
 
 
-def _to_npy(array: Any) -> bytes:
-    out = io.BytesIO()
-    required("numpy").save(out, array, allow_pickle=False)
-    return out.getvalue()
-
-
 def _to_npz(plain: Any, parts: _Parts) -> bytes:
-    """Return an archive for `numpy.load`. It has no times, so that the same value has the same checksum."""
+    """Return an archive for `numpy.load`."""
     index: dict[str, Any] = {"value": plain, "arrays": {}, "bytes": {}}
-    out = io.BytesIO()
+    entries = {}
 
-    with zipfile.ZipFile(out, "w") as archive:
-        for kind, found in (("arrays", parts.arrays), ("bytes", parts.bytes)):
-            for number, (place, part) in enumerate(found.items()):
-                is_readable = all(re.fullmatch(r"[\w-]{1,100}", str(step)) for step in place)
-                name = "/".join(map(str, place)) if is_readable else f"{kind}.{number}"
-                name += ".npy" if kind == "arrays" else ".bin"
+    for kind, found in (("arrays", parts.arrays), ("bytes", parts.bytes)):
+        for number, (place, part) in enumerate(found.items()):
+            is_readable = all(re.fullmatch(r"[\w-]{1,100}", str(step)) for step in place)
+            name = "/".join(map(str, place)) if is_readable else f"{kind}.{number}"
+            name += ".npy" if kind == "arrays" else ".bin"
 
-                index[kind][name] = place
-                archive.writestr(zipfile.ZipInfo(name), _to_npy(part) if kind == "arrays" else part)
-        archive.writestr(zipfile.ZipInfo(_INDEX), _to_json5(index).encode())
-    return out.getvalue()
+            index[kind][name] = place
+            entries[name] = to_npy(part) if kind == "arrays" else part
+            if place in parts.pictures:
+                index.setdefault("pictures", []).append(name)
+    return to_zip({**entries, _INDEX: _to_json5(index).encode()})
 
 
 def _to_parquet(table: Any, library: str) -> bytes:
@@ -209,50 +284,64 @@ def form_of(content_type: str) -> str:
     return content_type.partition(";")[0].strip().lower()
 
 
-def decode(content_type: str, data: bytes) -> Any:
-    """Return the value that was stored. An unknown content type gives the bytes."""
+def decode(content_type: str, data: bytes, for_table: bool = False) -> Any:
+    """Return the value that was stored. An unknown content type gives the bytes.
+
+    `for_table` leaves pictures as bytes, and does not copy arrays.
+    """
     form = form_of(content_type)
+    if form == NPZ:
+        return _from_npz(data, for_table)
+    if form == NPY:
+        return from_npy(data, copy=not for_table)
+    if form in (JSON, JSON5):
+        return json.loads(data)
     if form == NOTHING and not data:
         return None
     if form == form_of(TEXT):
         return data.decode()
-    if form in (JSON, JSON5):
-        return json.loads(data)
-    if form == NPY:
-        return _from_npy(data)
-    if form == NPZ:
-        return _from_npz(data)
+    if form == ROWS:
+        return [json.loads(line) for line in io.BytesIO(data)]
     if form == PARQUET:
         return _from_parquet(data, content_type.partition("library=")[2])
+    if content_type.endswith(_PILLOW) and not for_table:
+        return _from_picture_file(data)
     return data
 
 
-def decode_result(key: str, content_type: str, data: bytes) -> Any:
+def decode_result(key: str, content_type: str, data: bytes, for_table: bool = False) -> Any:
     """Like `decode`, but an error names the input's key."""
     try:
-        return decode(content_type, data)
-    except (ValueError, EOFError, zipfile.BadZipFile) as e:
+        return decode(content_type, data, for_table)
+    except (ValueError, EOFError, OSError, zipfile.BadZipFile) as e:
         message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
         raise InvalidArgumentError(message, remedy="mend the job's program, and run it with a new version") from e
 
 
-def _from_npy(data: bytes) -> Any:
-    return required("numpy").load(io.BytesIO(data), allow_pickle=False)
+def _from_picture_file(data: Bytes) -> Any:
+    pillow = installed("PIL.Image")
+    return pillow.open(io.BytesIO(data)) if pillow else bytes(data)
 
 
-def _from_npz(data: bytes) -> Any:
-    with zipfile.ZipFile(io.BytesIO(data)) as archive:
-        if _INDEX not in archive.namelist():  # another program has written it
-            return {name.removesuffix(".npy"): _from_npy(archive.read(name)) for name in archive.namelist()}
+def _from_npz(data: bytes, for_table: bool) -> Any:
+    entries = from_zip(data)
+    if _INDEX not in entries:  # another program has written it
+        return {name.removesuffix(".npy"): from_npy(entry) for name, entry in entries.items()}
 
-        index = json.loads(archive.read(_INDEX))
-        for kind, convert in (("arrays", _from_npy), ("bytes", bytes)):
-            for name, place in index[kind].items():
-                parent = index["value"]
-                for step in place[:-1]:
-                    parent = parent[step]
-                parent[place[-1]] = convert(archive.read(name))
+    index = _from_json(str(entries[_INDEX], "utf-8"))
+    for name, place in index["arrays"].items():
+        _insert(index["value"], place, from_npy(entries[name], copy=not for_table))
+
+    pictures = () if for_table else index.get("pictures", ())
+    for name, place in index["bytes"].items():
+        _insert(index["value"], place, _from_picture_file(entries[name]) if name in pictures else bytes(entries[name]))
     return index["value"]
+
+
+def _insert(parent: Any, place: Place, part: Any) -> None:
+    for step in place[:-1]:
+        parent = parent[step]
+    parent[place[-1]] = part
 
 
 def _from_parquet(data: bytes, library: str) -> Any:

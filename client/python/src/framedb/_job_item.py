@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import io
 from collections.abc import Generator, Mapping
@@ -15,6 +16,15 @@ from ._objects import Objects, Progress
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
+
+# The mark of UTF-32 begins with that of UTF-16.
+_MARKS = (
+    (codecs.BOM_UTF8, "utf-8-sig"),
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
 
 
 class _WatchedObjects(Objects):
@@ -74,9 +84,15 @@ class JobItem:
         with self._bucket().open(self.key, checksum=self.checksum) as file:
             return file.read()
 
-    def text(self, encoding: str = "utf-8", errors: str = "strict") -> str:
-        """Return the object as a text. The arguments are those of `bytes.decode`."""
-        return self.read().decode(encoding, errors)
+    def text(self, encoding: str | None = None, errors: str = "strict") -> str:
+        """Return the object as a text. The arguments are those of `bytes.decode`.
+
+        Without an encoding, it is UTF-8, or what its byte-order mark says. That mark is dropped.
+        """
+        data = self.read()
+        if encoding is None:
+            encoding = next((name for mark, name in _MARKS if data.startswith(mark)), "utf-8")
+        return data.decode(encoding, errors)
 
     def numpy(self, *, native: bool = False) -> NDArray[Any]:
         """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array."""
@@ -90,6 +106,12 @@ class JobItem:
             e.message = e.message.replace("the frame", "the object", 1)
             raise
         return picture
+
+    def image(self) -> Any:
+        """Return a picture as a `PIL.Image.Image`: upright and RGB."""
+        from ._decode import to_image
+
+        return to_image(self.numpy())
 
     def value(self) -> Any:
         """Return what the function of an earlier job has returned. An unknown content type gives the bytes."""

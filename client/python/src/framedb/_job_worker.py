@@ -16,6 +16,7 @@ from ._job_bar import Bar
 from ._job_connection import Bell, Connection, Lease, upgrade
 from ._job_forms import BYTES, encode, is_file, table_library
 from ._job_item import JobItem
+from ._job_rows import Rows, collect
 from ._job_signals import Signals, TimedOut
 from ._job_wire import MAX_DATA, Message
 
@@ -110,7 +111,7 @@ class _Worker:
     def _apply(self, items: list[JobItem]) -> list[Any]:
         """Return the function's value for each item."""
         if self._batch is None:
-            return [self._function(items[0])]
+            return [collect(self._function(items[0]))]
 
         returned = self._function(list(items))
         remedy = "with batch=, return a list with one result for each item, in their order"
@@ -119,7 +120,7 @@ class _Worker:
             message = f"the function has returned a value of the type {type(returned).__name__}"
             raise InvalidArgumentError(message, remedy=remedy)
 
-        values = list(returned)
+        values = list(map(collect, returned))
         if len(values) != len(items):
             message = f"the function has returned {len(values)} results for {len(items)} items"
             raise InvalidArgumentError(message, remedy=remedy)
@@ -166,11 +167,12 @@ class _Worker:
             if getattr(file, "seekable", bool)():
                 file.seek(0)  # a file that has just been written stands at its end
 
+            content_type = file.content_type if isinstance(file, Rows) else BYTES
             part = self._read_part(lease, file)
             while part and (following := self._read_part(lease, file)) and not self._connection.has_ended:
-                self._send_part(lease, BYTES, part, more=True)
+                self._send_part(lease, content_type, part, more=True)
                 part = following
-            self._send_part(lease, BYTES, part, more=False)
+            self._send_part(lease, content_type, part, more=False)
 
     def _read_part(self, lease: Lease, file: Any) -> bytes:
         part = self._call(file.read, MAX_DATA, leases=[lease])
