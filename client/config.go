@@ -77,6 +77,9 @@ type Config struct {
 	// elections and agent restarts; a low one reports failures sooner. The default is 10 s. A
 	// negative value disables retries, except for immediate failover to another agent.
 	RetryFor time.Duration
+	// AwaitApplied makes a change of a mapping return only when the agent that took it shows it to
+	// all its callers. Without it, other clients may read the former mapping there for a moment.
+	AwaitApplied bool
 }
 
 func (c Config) withDefaults() Config {

@@ -112,7 +112,9 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 		req.Header.Set(wire.HeaderRequestID, string(id))
 	}
 	req.Header.Set(wire.HeaderRedisTLS, "true")
-	c.written.setMinIndex(req)
+	if !r.changes() || !c.cfg.AwaitApplied {
+		c.written.setMinIndex(req)
+	}
 	res, err := a.do(req)
 	if err != nil {
 		return nil, newTransportError(a.addr, cause(ctx, err))

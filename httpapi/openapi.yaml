@@ -1268,6 +1268,7 @@ paths:
       description: It changes nothing. Make each move with updateMapping.
       parameters:
       - {name: node_tag, in: query, description: "default: all tags", schema: {$ref: '#/components/schemas/NodeTag'}}
+      - {name: complete, in: query, description: "answer 409 if a tag would stay uneven, because a cluster of a node that is not drained takes no sources now", schema: {type: boolean}}
       responses:
         '200': {description: the moves, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Move'}}}}}
         default: *failure

@@ -53,7 +53,7 @@ func isTerminal(stream any) bool {
 }
 
 func (a *app) config() client.Config {
-	var cfg client.Config
+	cfg := client.Config{AwaitApplied: true} // the next command must see what this one has changed
 	if a.addr != "" {
 		cfg.Addrs = strings.Split(a.addr, ",")
 	}

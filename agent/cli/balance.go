@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,9 +14,17 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
+const (
+	// balanceWait exceeds the time that all probes need to notice that a node has returned.
+	balanceWait = 30 * time.Second
+	// balancePause is the polling interval meanwhile.
+	balancePause = 500 * time.Millisecond
+)
+
 func (a *app) sourceBalance() *cobra.Command {
 	var tag string
 	var dryRun bool
+	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "balance",
 		Short: "Move the fewest placed sources that make the nodes of a tag even",
@@ -22,25 +32,62 @@ func (a *app) sourceBalance() *cobra.Command {
 or returned node. Cameras and other sources are counted apart. Each camera that moves
 pauses while its new node connects, so FrameDB never balances by itself.
 
-Sources that are not placed, pinned cameras and sources with a run count, but stay.`,
+Sources that are not placed, pinned cameras and sources with a run count, but stay.
+
+The command waits for a cluster that takes no sources yet, unless its node is drained or
+has its share. If --wait expires, it balances the others, and the exit code is 5.`,
 		Example: "  framedb source balance --node-tag site --dry-run",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			moves, err := s.client.PlanBalance(ctx, wire.NodeTag(tag))
-			if err != nil {
-				return err
-			}
-			if dryRun {
-				return s.print(moves, func() { s.printMoves(moves, "would move") })
-			}
-
-			err = s.makeMoves(ctx, moves)
-			return s.result(moves, err, func() { s.printMoves(moves, "moved") })
+			return s.balance(ctx, wire.NodeTag(tag), wait, dryRun)
 		}),
 	}
 	cmd.Flags().StringVar(&tag, "node-tag", "", "only this node tag (default: all)")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "list the moves, and change nothing")
+	cmd.Flags().DurationVar(&wait, "wait", balanceWait, "how long to wait for clusters that take no sources")
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 	return cmd
+}
+
+// balance succeeds only if its moves make the tag even.
+func (s *session) balance(ctx context.Context, tag wire.NodeTag, wait time.Duration, dryRun bool) error {
+	moves, err := s.awaitCompletePlan(ctx, tag, wait)
+
+	var uneven error
+	if errors.Is(err, wire.ErrConflict) {
+		uneven = wire.Errorf(wire.CodeTimeout, "%v; see framedb status, and balance again after the repair", err)
+		moves, err = s.client.PlanBalance(ctx, tag)
+	}
+	if err != nil {
+		return err
+	}
+	if uneven != nil && len(moves) == 0 {
+		return uneven
+	}
+
+	verb := "would move"
+	if !dryRun {
+		verb = "moved"
+		err = s.makeMoves(ctx, moves)
+	}
+	return cmp.Or(s.result(moves, err, func() { s.printMoves(moves, verb) }), uneven)
+}
+
+// awaitCompletePlan returns ErrConflict if the plan still leaves out a cluster when wait expires.
+func (s *session) awaitCompletePlan(ctx context.Context, tag wire.NodeTag, wait time.Duration) ([]wire.Move, error) {
+	deadline := time.Now().Add(wait)
+	for attempt := 0; ; attempt++ {
+		moves, err := s.client.PlanCompleteBalance(ctx, tag)
+		if !errors.Is(err, wire.ErrConflict) || !time.Now().Before(deadline) {
+			return moves, err
+		}
+
+		if attempt == 0 {
+			s.note("waiting up to %v: %v", wait, err)
+		}
+		if !retry.Sleep(ctx, balancePause) {
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // makeMoves stops at the first failure, because the rest of the plan may then be outdated.

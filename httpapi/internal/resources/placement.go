@@ -55,8 +55,16 @@ func (s *Service) PlanBalance(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	moves, err := s.cfg.Planner.Balance(c.Request.Context(), s.currentView(c), tag)
-	return web.Reply{Body: moves}, err
+	complete, err := web.ParseFlag(q, "complete")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	plan, err := s.cfg.Planner.Balance(c.Request.Context(), s.currentView(c), tag)
+	if err == nil && complete {
+		err = plan.CheckComplete()
+	}
+	return web.Reply{Body: plan.Moves}, err
 }
 
 // DrainStatus lists the sources that still use a node, and the data that only it has.

@@ -98,37 +98,6 @@ func (l layout) whyNoRoom(tag wire.NodeTag, k kind) string {
 	return "the available nodes of " + string(tag) + " have reached their max_cameras"
 }
 
-// Balance returns the fewest moves that make a tag even, or all tags if tag is empty. It leaves
-// out sources with runs, and clusters that do not answer.
-//
-// Errors: ErrNoCluster, with Field "node_tag".
-func (p *Planner) Balance(ctx context.Context, v *state.View, tag wire.NodeTag) ([]wire.Move, error) {
-	tags := placedTags(v)
-	if tag != "" {
-		if len(v.ClustersOnTag(tag)) == 0 {
-			return nil, wire.InField("node_tag", wire.Errorf(wire.CodeNoCluster, "no cluster is on %q: framedb cluster list shows the tags", tag))
-		}
-		tags = slices.DeleteFunc(tags, func(other wire.NodeTag) bool { return other != tag })
-	}
-
-	f := p.fleet(v)
-	open := slices.DeleteFunc(clustersOn(v, tags), func(c *wire.Cluster) bool { return !f.isOpen(c) })
-	running := p.runsOn(ctx, v, open, queryTimeout)
-
-	moves := []wire.Move{}
-	for _, tag := range tags {
-		l := f.layout(tag, running)
-		for _, c := range l {
-			c.open = running.answered(c.name)
-		}
-
-		for _, m := range l.balance() {
-			moves = append(moves, wire.Move{Source: m.Source, NodeTag: tag, From: m.Cluster, To: m.to.name, Camera: m.kind.isCamera()})
-		}
-	}
-	return moves, nil
-}
-
 func clustersOn(v *state.View, tags []wire.NodeTag) (all []*wire.Cluster) {
 	for _, tag := range tags {
 		all = append(all, v.ClustersOnTag(tag)...)

@@ -247,9 +247,10 @@ func TestRecordedCameraLeavesAFullDisk(t *testing.T) {
 	awaitPicture(leader, "live", "n2")
 	addCamera(leader, "third", "n1", "rtsp://127.0.0.1:9/main")
 	addCamera(leader, "fourth", "n1", "rtsp://127.0.0.1:9/main")
-	leader.Framedb("source balance", 0, "no placed source needs to move")
+	leader.Framedb("source balance --wait 0", 5, "leaves out cluster c-n2, because its node's disk is full")
 	leader.Framedb("source map new --node-tag site --placed", 0, "c-n1")
 
+	// The leader learns of the repair only later, and the balance waits for that.
 	agenttest.Must(t, os.Remove(filler))
-	polltest.Eventually(t, func() error { return leader.TryFramedb(t.Context(), "source balance --dry-run", 0, "c-n2") })
+	leader.Framedb("source balance --wait "+polltest.Timeout.String(), 0, "site c-n1 c-n2", "moved")
 }
