@@ -3661,7 +3661,7 @@ components:
         fit: {enum: [stretch, pad]}
         record: {$ref: '#/components/schemas/FrameDBID'}
         record_keep_ms: {type: integer, minimum: 0}
-        record_only: {type: boolean, description: true also resets how the camera is decoded}
+        record_only: {type: boolean, description: 'true also resets how the camera is decoded, except rotate'}
         record_url: {type: string, maxLength: 1000, description: 'the stream to record, such as the main stream; the empty one also resets the offset'}
         record_offset_ms: {type: integer, minimum: -4000, maximum: 4000}
     AddCamera:
@@ -3755,6 +3755,7 @@ components:
               node: {type: string, description: the node that has recorded a video}
               connection: {type: string, description: names its connection to the camera}
               sequence: {type: integer, description: counts the segments of that connection}
+              rotate: {enum: [0, 90, 180, 270], description: "the clockwise turn that makes a video upright; for one without that metadata, the camera's present setting"}
     Status:
       type: object
       description: clusters, storage and degraded are omitted only with ?brief

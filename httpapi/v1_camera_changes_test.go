@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -247,4 +248,34 @@ func TestCameraWithoutRoomLeavesNoMapping(t *testing.T) {
 
 	requestFrom(a, "127.0.0.1:4000", "POST", "/v1/cameras/yard?wait=0", inAlpha).refused(t, wire.CodeConflict, "camera")
 	a.get("/v1/sources/yard").want(t, 404)
+}
+
+func TestCameraThatIsOnlyRecordedKeepsItsRotationFromFormat7On(t *testing.T) {
+	t.Parallel()
+	for level, want := range map[feature.Level]int{feature.Buckets: 0, feature.Links: 90} {
+		a := newAPI(t).populate()
+		a.store.must(t, state.RecordFeatureLevel{Level: int(level)})
+		changeGate(a, "POST", `{"url":"rtsp://127.0.0.1:9","record":"disk-1","rotate":90}`).want(t, 201)
+
+		changeGate(a, "PATCH", `{"record_only":true}`).want(t, 200)
+		if got := settingsOfGate(a).Rotate; got != want {
+			t.Errorf("at level %d: got %d degrees, want %d", level, got, want)
+		}
+	}
+}
+
+func TestRotationOfACameraThatIsOnlyRecordedNeedsUpgradedAgents(t *testing.T) {
+	t.Parallel()
+	a := newAPI(t, func(c *httpapi.Config) {
+		c.Features = func(level feature.Level) []wire.NodeName {
+			if level < feature.Links {
+				return nil
+			}
+			return []wire.NodeName{"n2"}
+		}
+	}).populate()
+
+	const camera = `{"url":"rtsp://127.0.0.1:9","record":"disk-1","record_only":true`
+	changeGate(a, "POST", camera+`,"rotate":90}`).refused(t, wire.CodeConflict, "rotate")
+	changeGate(a, "POST", camera+`}`).want(t, 201)
 }

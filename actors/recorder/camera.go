@@ -14,7 +14,7 @@ import (
 // and counts the time until a call succeeds as lost. So call it every few seconds until then.
 func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (video.Recording, error) {
 	key := findingKey{"camera", string(source)}
-	f, err := r.begin(folderInfo{source, to})
+	f, err := r.begin(folderInfo{Source: source, Record: to, Rotate: r.rotationOf(source)})
 	if err == nil && r.freeBytes() < recording.MinFree {
 		r.end(f)
 		err = fmt.Errorf("the disk of %s is full", r.cfg.Dir)
@@ -30,6 +30,19 @@ func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (video.Reco
 		r.reportLoss(source, "segments", "the data directory could not be written", "Keep some space free in the data directory.")
 	}
 	return connection{r, f, source}, nil
+}
+
+// rotationOf returns a camera's setting, or nil if it has none. The camera connects again when that changes.
+func (r *Recorder) rotationOf(source wire.SourceID) *int {
+	if r.cfg.View == nil {
+		return nil
+	}
+
+	row, found := r.cfg.View().Ingestion(source)
+	if !found {
+		return nil
+	}
+	return new(row.Rotate)
 }
 
 // connection records one connection to a camera.

@@ -57,6 +57,8 @@ func (c *clockReading) now() time.Time { return c.wall.Add(time.Since(c.taken)) 
 type folderInfo struct {
 	Source wire.SourceID     `json:"source_id"`
 	Record wire.IngestRecord `json:"record"`
+	// Rotate is the camera's setting. It is nil for frames and results, and in a folder of data format 6.
+	Rotate *int `json:"rotate,omitempty"`
 }
 
 const (

@@ -45,7 +45,7 @@ func (r *Recorder) followGroups(ctx context.Context, g Groups) {
 		wanted := map[folderInfo]bool{}
 		for _, row := range v.Ingestions() {
 			if recording.ByGroup(&row.IngestionSpec) && cmp.Or(v.CameraNode(row), ownerOf(v, row.Source)) == r.cfg.Node {
-				wanted[folderInfo{row.Source, *row.Record}] = true
+				wanted[folderInfo{Source: row.Source, Record: *row.Record}] = true
 			}
 		}
 		return wanted

@@ -103,7 +103,7 @@ func (l *resultsLog) drain(ctx context.Context) {
 func (l *resultsLog) save(list []groupstore.Finished) error {
 	bySource := map[folderInfo][]groupstore.Finished{}
 	for _, f := range list {
-		a := folderInfo{f.Source, f.Record}
+		a := folderInfo{Source: f.Source, Record: f.Record}
 		bySource[a] = append(bySource[a], f)
 	}
 

@@ -203,6 +203,7 @@ func (r *Recorder) upload(ctx context.Context, s *segment, to destination) error
 	}
 	if content.AfterLoss = s.afterLoss; s.kind == wire.RecordedVideo {
 		content.Node, content.Connection, content.Sequence = r.cfg.Node, filepath.Base(s.folder.path), s.sequence
+		content.Rotate = s.folder.Rotate
 	}
 	// With a deadline, the store would wait that long for a database that is down.
 	ctx, cancel := context.WithCancel(clocks.WithPresent(ctx, r.cfg.Clocks.Present()))

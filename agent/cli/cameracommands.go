@@ -62,7 +62,8 @@ func (a *app) cameraUpdate() *cobra.Command {
 		Use:   "update SOURCE",
 		Short: "Change the named settings of a camera, and keep the others",
 		Long: `Change the named settings of a camera, and keep the others. An empty value, 0 or false restores
-a default, as in --login-file "" or --fps 0. --record-only also resets how the camera is decoded.
+a default, as in --login-file "" or --fps 0. --record-only also resets how the camera is decoded,
+except --rotate.
 
 The agent reconnects, and the command waits for a picture like framedb camera add.`,
 		Example:           "  framedb camera update gate --fps 10\n  framedb camera update gate --login-file login.txt",

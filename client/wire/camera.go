@@ -258,6 +258,8 @@ func (s *IngestionSpec) validateCamera() error {
 
 	decoding := s.decodingField()
 	switch only := s.Record != nil && s.Record.Only; {
+	case s.Camera == nil && decoding == "" && s.Rotate != 0:
+		return InField("rotate", Errorf(CodeInvalidArgument, "it applies only to a camera: give one"))
 	case s.Camera == nil && decoding != "":
 		return InField(decoding, Errorf(CodeInvalidArgument, "it applies only to a camera: give one"))
 	case s.Camera == nil && only:
@@ -295,8 +297,6 @@ func (s *IngestionSpec) decodingField() string {
 		return "pixels"
 	case s.Keyframes:
 		return "keyframes"
-	case s.Rotate != 0:
-		return "rotate"
 	case s.Fit != "":
 		return "fit"
 	case s.OnDemand:

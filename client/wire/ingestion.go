@@ -76,6 +76,7 @@ type IngestionSpec struct {
 	// Keyframes keeps only the camera's keyframes, and decodes no others.
 	Keyframes bool `json:"keyframes,omitempty"`
 	// Rotate turns the camera's pictures clockwise before they are scaled: 90, 180 or 270 degrees.
+	// Its recorded video stays as it is, and notes the value for its readers.
 	Rotate int `json:"rotate,omitempty"`
 	// Fit says how the camera's pictures get a size with another aspect ratio.
 	Fit Fit `json:"fit,omitempty"`

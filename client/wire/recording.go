@@ -94,4 +94,7 @@ type RecordedSegment struct {
 	Node       NodeName `json:"node,omitempty"`
 	Connection string   `json:"connection,omitempty"`
 	Sequence   int      `json:"sequence,omitempty"`
+	// Rotate is by how many degrees a video must be turned clockwise to be upright. Video from before data
+	// format 7 does not say that, and gets its camera's present setting. An older agent leaves it nil.
+	Rotate *int `json:"rotate,omitempty"`
 }

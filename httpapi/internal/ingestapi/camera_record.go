@@ -11,8 +11,12 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// checkRecordURL refuses the URL of a recording while an agent would drop it, or store it unmasked.
-func (s *Service) checkRecordURL(spec *wire.IngestionSpec) error {
+// checkRecord refuses the URL of a recording while an agent would drop it, or store it unmasked.
+// It refuses the rotation of a camera that is only recorded while an agent would not apply that.
+func (s *Service) checkRecord(spec *wire.IngestionSpec) error {
+	if isOnlyRecorded(spec) && spec.Rotate != 0 {
+		return s.cfg.Control.Require(feature.Links, "rotate")
+	}
 	if spec.Record == nil || spec.Record.URL == "" {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -36,7 +37,11 @@ func applySettings(v *state.View, source wire.SourceID, spec *wire.IngestionSpec
 		}
 	}
 	if isOnlyRecorded(spec) {
+		rotate := spec.Rotate
 		clearDecoding(spec)
+		if v.FeatureLevel() >= int(feature.Links) { // older agents refuse it
+			spec.Rotate = rotate
+		}
 	}
 
 	setIfNamed(&spec.FPS, in.FPS)
@@ -61,7 +66,7 @@ func isSet[T comparable](named *T) bool {
 	return named != nil && *named != zero
 }
 
-// clearDecoding resets the settings that only a decoded camera may have.
+// clearDecoding resets the settings of a camera's pictures.
 func clearDecoding(spec *wire.IngestionSpec) {
 	spec.FPS, spec.Keyframes, spec.OnDemand = 0, false, false
 	spec.Pixels, spec.Rotate, spec.Fit = "", 0, ""

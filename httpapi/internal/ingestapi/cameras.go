@@ -75,7 +75,7 @@ func (r *cameraChange) add(in *wire.AddCamera) (wire.Camera, error) {
 	if err := addTo(v, &trial.IngestionSpec); err != nil {
 		return wire.Camera{}, err
 	}
-	if err := r.checkRecordURL(&trial.IngestionSpec); err != nil {
+	if err := r.checkRecord(&trial.IngestionSpec); err != nil {
 		return wire.Camera{}, err
 	}
 	if err := r.mapSource(v, in, &trial.IngestionSpec); err != nil {

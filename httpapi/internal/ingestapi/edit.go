@@ -46,7 +46,7 @@ func (s *Service) storeEdited(c *gin.Context, v *state.View, row wire.Ingestion)
 		return wire.Ingestion{Source: row.Source}, err
 	}
 
-	if err := web.FirstError(row.Validate(), s.checkRecordURL(&row.IngestionSpec), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
+	if err := web.FirstError(row.Validate(), s.checkRecord(&row.IngestionSpec), checkTarget(v, row.Target), placement.CheckRoom(v, row.Source, &row.IngestionSpec)); err != nil {
 		return wire.Ingestion{}, err
 	}
 	stored, _, err := control.Propose[wire.Ingestion](s.cfg.Control, c, state.PutIngestion{Source: row.Source, Spec: row.IngestionSpec, ModifyIndex: &row.ModifyIndex})

@@ -108,7 +108,7 @@ func (s *Service) checkVideo(c *gin.Context, in *wire.IngestionSpec) error {
 	if err := s.checkMaySetCamera(c); err != nil && in.Camera != nil {
 		return err
 	}
-	if err := web.FirstError(in.Validate(), s.checkRecordURL(in)); err != nil {
+	if err := web.FirstError(in.Validate(), s.checkRecord(in)); err != nil {
 		return err
 	}
 	if in.Camera == nil {

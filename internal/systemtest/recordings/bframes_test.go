@@ -22,7 +22,7 @@ func TestCameraWithBFramesIsRecordedInEachWayOfConnecting(t *testing.T) {
 	for _, way := range []string{"decoded", "only", "url"} {
 		url := videotest.NewCameraWith(t, quirks, videotest.Spec{FPS: rate, Frames: loop}, "").URL()
 		flag := map[string]string{"only": " --record-only", "url": " --record-url " + url}[way]
-		fx.must("camera add " + way + " " + url + " --wait 2m --record archive" + flag)
+		fx.must("camera add " + way + " " + url + " --wait 2m --rotate 270 --record archive" + flag)
 		if way != "only" {
 			fx.take(fx.consume(way, false), 3)
 		}
@@ -30,9 +30,15 @@ func TestCameraWithBFramesIsRecordedInEachWayOfConnecting(t *testing.T) {
 
 		var found wire.Recording
 		polltest.Eventually(t, func() (err error) {
-			found, err = fx.client.Recording(t.Context(), wire.SourceID(way), wire.Period{}, false)
+			found, err = fx.client.Recording(t.Context(), wire.SourceID(way), wire.Period{}, true)
 			return err
 		})
+
+		// The camera is removed, so only the segment itself can know this.
+		if got := found.Segments[0].Rotate; got == nil || *got != 270 {
+			t.Errorf("%s: got the segment %+v, want one that is to be turned by 270 degrees", way, found.Segments[0])
+		}
+
 		clip, from := filepath.Join(t.TempDir(), "clip.mp4"), found.Ranges[0].From
 		fx.must("recording get " + way + " " + clip + between(from, from.Add(time.Second)))
 

@@ -37,6 +37,7 @@ const (
 	metaNode       = "node"
 	metaConnection = "connection"
 	metaSequence   = "sequence"
+	metaRotate     = "rotate"
 )
 
 // Extension returns the end of the keys and file names of a kind of segment.
@@ -97,6 +98,9 @@ func segmentOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
 		s.PTS, errs[3] = strconv.ParseInt(o.User[metaPTS], 10, 64)
 		s.Node, s.Connection = wire.NodeName(o.User[metaNode]), o.User[metaConnection]
 		s.Sequence, _ = strconv.Atoi(o.User[metaSequence])
+		if degrees, err := strconv.Atoi(o.User[metaRotate]); err == nil && wire.CheckLayout(degrees, "") == nil {
+			s.Rotate = &degrees
+		}
 	}
 	s.AfterLoss = o.User[metaAfterLoss] != ""
 	return s, named && errors.Join(errs[:]...) == nil && s.To.After(s.From) && s.Frames > 0
@@ -112,6 +116,9 @@ func metadataOf(s *Segment) map[string]string {
 	}
 	if s.Connection != "" {
 		user[metaNode], user[metaConnection], user[metaSequence] = string(s.Node), s.Connection, strconv.Itoa(s.Sequence)
+	}
+	if s.Rotate != nil {
+		user[metaRotate] = strconv.Itoa(*s.Rotate)
 	}
 	if s.AfterLoss {
 		user[metaAfterLoss] = "true"
