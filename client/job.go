@@ -64,12 +64,13 @@ func (j *Job) Status(ctx context.Context) (wire.Job, error) {
 }
 
 // Retry lets all failed objects be tried again, also those that have killed their workers. A version that
-// is not empty makes the job go back to that version, which it must have had.
+// is not empty makes the job go back to that version, which it must have had. Workers of any other
+// store nothing once Retry has returned.
 func (j *Job) Retry(ctx context.Context, version string) (wire.ChangedJob, error) {
 	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("retry").json(wire.RetryJob{Version: version}))
 }
 
-// Prune deletes the results and the failures whose inputs are gone.
+// Prune deletes the results and the failures whose inputs are gone, and the outdated results of failed inputs.
 func (j *Job) Prune(ctx context.Context) (wire.ChangedJob, error) {
 	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("prune"))
 }
@@ -85,13 +86,20 @@ func (j *Job) Remove(ctx context.Context) (wire.ChangedJob, error) {
 // keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
 // and files are closed when the loop goes on. An error is the last thing that is yielded.
 func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
+	return j.SelectedResults(ctx, wire.JobSelection{})
+}
+
+// SelectedResults is like [Job.Results], for the inputs of a selection.
+//
+// Errors: ErrConflict (the agent is too old).
+func (j *Job) SelectedResults(ctx context.Context, selection wire.JobSelection) iter.Seq2[*JobItem, error] {
 	return func(yield func(*JobItem, error) bool) {
 		position := ""
 		pauses := newBackoff(j.client.cfg.RetryFor, maxPause)
 
 		for {
 			before := position
-			err := j.readResults(ctx, position, func(item *JobItem) bool {
+			err := j.readResults(ctx, selection, position, func(item *JobItem) bool {
 				defer item.release()
 				position = string(item.Bucket) + "/" + string(item.stored)
 				return yield(item, nil)
@@ -114,8 +122,8 @@ func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
 var errResultsCut = wire.Errorf(wire.CodeUnavailable, "the connection has ended before the last result")
 
 // readResults makes one request. It returns nil after the last result, or when f returns false.
-func (j *Job) readResults(ctx context.Context, after string, f func(*JobItem) bool) error {
-	body, err := j.openResults(ctx, after)
+func (j *Job) readResults(ctx context.Context, selection wire.JobSelection, after string, f func(*JobItem) bool) error {
+	body, err := j.openResults(ctx, selection, after)
 	if err != nil {
 		return err
 	}
@@ -145,7 +153,7 @@ func (j *Job) readResults(ctx context.Context, after string, f func(*JobItem) bo
 	}
 }
 
-func (j *Job) openResults(ctx context.Context, after string) (io.ReadCloser, error) {
+func (j *Job) openResults(ctx context.Context, selection wire.JobSelection, after string) (io.ReadCloser, error) {
 	r := j.request(http.MethodGet).sub("results").with("after", after)
 	if r.err != nil {
 		return nil, r.err
@@ -155,6 +163,10 @@ func (j *Job) openResults(ctx context.Context, after string) (io.ReadCloser, err
 	if err != nil {
 		return nil, err
 	}
+	query := req.URL.Query()
+	query["include"], query["exclude"] = selection.Include, selection.Exclude
+	req.URL.RawQuery = query.Encode()
+
 	res, err := j.client.Transport().RoundTrip(req)
 	if err != nil {
 		return nil, err
@@ -164,6 +176,12 @@ func (j *Job) openResults(ctx context.Context, after string) (io.ReadCloser, err
 		defer res.Body.Close()
 		refusal, _ := responseError(res)
 		return nil, refusal
+	}
+
+	isSelective := len(selection.Include)+len(selection.Exclude) > 0
+	if isSelective && !jobwire.HasFeature(res.Header, jobwire.FeatureSelection) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("selection")
 	}
 	return res.Body, nil
 }

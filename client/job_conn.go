@@ -66,6 +66,10 @@ func dialJob(ctx context.Context, r *jobRun, a *agent) (*jobConn, error) {
 
 	conn, isUpgraded := res.Body.(io.ReadWriteCloser)
 	if res.StatusCode == http.StatusSwitchingProtocols && isUpgraded {
+		if err := r.hello().Hello.Confirm(res.Header); err != nil {
+			conn.Close()
+			return nil, err
+		}
 		return &jobConn{run: r, agent: a, conn: conn, items: newJobQueue(), out: bufio.NewWriterSize(conn, 64<<10)}, nil
 	}
 

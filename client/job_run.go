@@ -23,6 +23,8 @@ type JobOptions struct {
 	Folder string
 	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
 	Include []string
+	// Exclude leaves out the objects whose names match one of these patterns. Both apply only to this run.
+	Exclude []string
 	// Version names the function. A new one processes all objects again, and stops the workers of the
 	// former one. The default is "1".
 	Version string
@@ -55,6 +57,10 @@ type JobSummary struct {
 	Stored int64 `json:"stored"`
 }
 
+// ErrWorkerBroken matches the *JobFailedError of a run that was stopped because its function fails for
+// every object. Those objects count as left, and a new process may succeed.
+var ErrWorkerBroken = errors.New("the worker seems to be broken")
+
 // JobFailedError is returned when a job ends with failed objects, or when the agent has stopped a worker
 // because its function fails for every object.
 type JobFailedError struct {
@@ -80,6 +86,9 @@ func (e *JobFailedError) Error() string {
 	}
 	return text.String()
 }
+
+// Is reports whether target is [ErrWorkerBroken], and the worker was stopped.
+func (e *JobFailedError) Is(target error) bool { return target == ErrWorkerBroken && e.Stopped != "" }
 
 // Run calls f for each object that has no result, and stores what it returns. It returns when no object
 // is left for any worker, in this program or another. An error or a panic of f fails that object, which
@@ -152,7 +161,8 @@ func (r *jobRun) check() error {
 
 func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
-	hello := &jobwire.Hello{Folder: o.Folder, Include: o.Include, Version: o.Version, Batch: r.batch, Follow: o.Follow}
+	hello := &jobwire.Hello{Folder: o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
+	hello.JobSelection = wire.JobSelection{Include: o.Include, Exclude: o.Exclude}
 	if o.Timeout > 0 {
 		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)
 	}

@@ -195,6 +195,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		jobs: jobapi.New(jobapi.Config{
 			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
 			Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
+			Features: cfg.features(),
 		}),
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,

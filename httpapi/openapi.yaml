@@ -1909,7 +1909,10 @@ paths:
       tags: [jobs]
       summary: Stream the results of the present inputs and version
       description: The body has messages as in docs/job-protocol.md. The last is `end` or `error`; a body without either was truncated.
-      parameters: [{name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}]
+      parameters:
+      - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
+      - {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
+      - {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       responses:
         '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
         default: *failure
@@ -1946,7 +1949,7 @@ paths:
     post:
       operationId: pruneJob
       tags: [jobs]
-      summary: Delete the results and failures of deleted inputs
+      summary: Delete the results and failures of deleted inputs, and outdated results of failed ones
       responses:
         '200': *changedJob
         default: *failure
@@ -3381,8 +3384,10 @@ components:
         bucket: {$ref: '#/components/schemas/FrameDBID'}
         name: {type: string}
         folder: {type: string, description: the prefix of the inputs' keys}
-        include: {type: array, items: {type: string}}
+        include: {type: array, description: of the last run; the counts cover what it and exclude select, items: {type: string}}
+        exclude: {type: array, items: {type: string}}
         version: {type: string}
+        other_case: {type: integer, description: objects that include leaves out only because of letter case}
         done: {type: integer}
         left: {type: integer}
         failed: {type: integer}

@@ -12,7 +12,7 @@ import (
 )
 
 func (a *app) jobCommand() *cobra.Command {
-	return group("job", "Process the objects of a bucket's folder, and keep a result for each", a.jobRun(), a.jobRetry(), a.jobRemove())
+	return group("job", "Process the objects of a bucket's folder, and keep a result for each", a.jobRun(), a.jobResults(), a.jobRetry(), a.jobRemove())
 }
 
 // job returns the job of the arguments BUCKET NAME.
@@ -50,7 +50,7 @@ func (s *session) jobTable(all ...wire.Job) {
 	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
-		t.row(j.Bucket, j.Name, joinSet(" ", j.Folder, join(j.Include)), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
+		t.row(j.Bucket, j.Name, joinSet(" ", j.Folder, join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude))), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
 	}
 	t.flush()
 }

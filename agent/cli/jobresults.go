@@ -11,6 +11,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/spf13/cobra"
+
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -36,8 +38,26 @@ type jobResultLine struct {
 	ContentType string `json:"content_type,omitempty"`
 }
 
-func printJobResults(ctx context.Context, s *session, args []string) error {
-	for result, err := range s.job(args).Results(ctx) {
+func (a *app) jobResults() *cobra.Command {
+	var selection wire.JobSelection
+	cmd := &cobra.Command{
+		Use:               "results BUCKET NAME",
+		Short:             "Print a job's results as JSON lines",
+		Long:              "Print a job's results as JSON lines.\n\n" + jobResultsHelp,
+		ValidArgsFunction: a.completeJob,
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			return printJobResults(ctx, s, args, selection)
+		}),
+	}
+
+	f := cmd.Flags()
+	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
+	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
+	return cmd
+}
+
+func printJobResults(ctx context.Context, s *session, args []string, selection wire.JobSelection) error {
+	for result, err := range s.job(args).SelectedResults(ctx, selection) {
 		if err != nil {
 			return err
 		}

@@ -73,6 +73,7 @@ func (a *app) jobRun() *cobra.Command {
 	f.IntVarP(&fl.Workers, "workers", "j", 1, "how many commands run at the same time")
 	f.StringVar(&fl.Version, "version", "", `names the command; a new version processes all objects again (default "1")`)
 	f.StringArrayVar(&fl.Include, "include", nil, "process only the objects whose names match this pattern, such as '*.txt'; may be repeated")
+	f.StringArrayVar(&fl.Exclude, "exclude", nil, "leave out the objects whose names match this pattern; may be repeated")
 	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
 	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
 	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
@@ -163,6 +164,8 @@ type jobDisplay struct {
 	s      *session
 	bar    *progress
 	paused string
+	// hasNotedCase is true once the objects in another letter case have been mentioned.
+	hasNotedCase bool
 
 	// began is when all objects were counted, and finishedBefore how many were done or failed by then.
 	began          time.Time
@@ -179,6 +182,13 @@ func (d *jobDisplay) show(p wire.JobProgress) {
 		} else {
 			d.s.note("the job is paused: %s", printable(p.Paused))
 		}
+	}
+
+	if p.OtherCase > 0 && !p.Counting && !d.hasNotedCase {
+		d.bar.finish()
+		d.hasNotedCase = true
+		d.s.note("--include leaves out %s only because of letter case; a pattern such as '*.[jJ][pP][gG]' takes both",
+			plural(int(p.OtherCase), "object"))
 	}
 
 	finished := p.Done + p.Failed

@@ -67,9 +67,9 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "job", use: "list [BUCKET]", aliases: "ls", short: "List the jobs with their counts",
 			long: "A job that is not running costs a listing of its inputs and results.", complete: a.completeFrom(1, bucketNames, nil), run: listJobs},
 		{group: "job", use: "status BUCKET NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
-		{group: "job", use: "results BUCKET NAME", short: "Print a job's results as JSON lines", long: jobResultsHelp, complete: a.completeJob, run: printJobResults},
 		{group: "job", use: "prune BUCKET NAME", short: "Delete the results and failures of inputs that are gone",
-			long: "A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?", run: pruneJob},
+			long: "It also deletes what an older version or content has left for an input that fails now.\n" +
+				"A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?", run: pruneJob},
 
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",

@@ -26,9 +26,11 @@ type Job struct {
 	Bucket FrameDBID `json:"bucket"`
 	Name   JobName   `json:"name"`
 	// Folder is the prefix of the inputs' keys. It is empty or ends with a slash.
-	Folder  string   `json:"folder"`
+	Folder  string `json:"folder"`
+	Version string `json:"version"`
+	// Include and Exclude are those of the last run. The counts cover the objects that they select.
 	Include []string `json:"include,omitempty"`
-	Version string   `json:"version"`
+	Exclude []string `json:"exclude,omitempty"`
 	JobProgress
 	// ReadLocally and ReadRemotely count the done objects whose worker ran on their node, or on
 	// another one. Objects in a store count as neither.
@@ -43,6 +45,14 @@ type Job struct {
 	Unreachable []FrameDBID `json:"unreachable,omitempty"`
 }
 
+// JobSelection chooses among the objects of a job's folder. The zero value chooses all.
+type JobSelection struct {
+	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
+	Include []string `json:"include,omitempty"`
+	// Exclude leaves out the objects whose names match one of these patterns.
+	Exclude []string `json:"exclude,omitempty"`
+}
+
 // Jobs is the answer of GET /v1/jobs.
 type Jobs struct {
 	Jobs []Job `json:"jobs"`
@@ -55,6 +65,8 @@ type JobProgress struct {
 	Done   int64 `json:"done"`
 	Left   int64 `json:"left"`
 	Failed int64 `json:"failed"`
+	// OtherCase counts the objects that Include leaves out only because of letter case, such as IMG.JPG.
+	OtherCase int64 `json:"other_case,omitempty"`
 	// Counting is true while not all objects have been counted.
 	Counting bool `json:"counting,omitempty"`
 	// Paused says what holds the job up, such as a full disk. No object is blamed for that.

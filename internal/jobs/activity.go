@@ -48,7 +48,8 @@ func (c *coordinator) inspect(ask note, all *activity) {
 		summary.Paused = "workers with another token cannot go on; a token for all sources shows why"
 	}
 
-	if isSameScope && !summary.Counting {
+	isSameSelection := ask.Selection == nil || selectionKey(*ask.Selection) == c.key.selection
+	if isSameScope && isSameSelection && !summary.Counting {
 		all.Job, all.HasCounts = summary, true
 	}
 	all.Job.Workers = before.Workers + len(c.workers)
@@ -100,8 +101,12 @@ func (s *Service) askCoordinator(ctx context.Context, ask note) (*activity, erro
 	if err != nil {
 		return nil, err
 	}
+	return s.askOwner(ctx, home, ask, memberTimeout)
+}
 
-	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
+// askOwner sends a note to the owner of a bucket, and returns the answer.
+func (s *Service) askOwner(ctx context.Context, home *wire.PersistentInstance, ask note, limit time.Duration) (*activity, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	l, err := s.dial(ctx, home)
 	if err != nil {

@@ -2,10 +2,12 @@ package jobs
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -18,10 +20,10 @@ import (
 // memberTimeout is how long a bucket of a set may take to answer before the others are asked.
 const memberTimeout = 5 * time.Second
 
-// activeKey names a coordinator. Workers whose tokens allow different objects of the folder have one each.
+// activeKey names a coordinator. Workers whose tokens or selections allow different objects have one each.
 type activeKey struct {
 	ID
-	scope string
+	scope, selection, version string
 }
 
 // ServeLink serves a connection that another Service has dialed for a bucket, and closes it.
@@ -50,6 +52,9 @@ func (s *Service) ServeLink(bucket wire.FrameDBID, conn io.ReadWriteCloser) {
 		err = wire.Errorf(wire.CodeUnavailable, "%s", wire.AsError(err).Message) // the other agent knows better, or soon will
 	case first.Kind == noteJoin && first.Join != nil:
 		err = s.serveJoin(l, first, members)
+	case first.Kind == noteFence:
+		s.serveFence(familyID(first.Job.Name, members), first.Version)
+		l.send(note{Kind: noteActivity})
 	default:
 		l.send(note{Kind: noteActivity, Activity: s.inspect(first)})
 	}
@@ -78,34 +83,75 @@ func (s *Service) serveJoin(l *link, first note, members []*wire.PersistentInsta
 // admit adds a worker to the job's coordinator, which it starts if there is none.
 func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance) (*coordinator, *worker, error) {
 	id, join := first.Job, first.Join
-	admission := &s.admissions[xxh3.HashString(id.String())%uint64(len(s.admissions))]
+	family := familyID(id.Name, members)
+	admission := s.admissionOf(family)
 	admission.Lock()
 	defer admission.Unlock()
 
 	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
-	key := activeKey{id, scope.String()}
-	others := s.coordinatorsOf(id)
-	for _, c := range others {
-		if c.key == key && c.definition.isSameWork(&join.Definition) {
-			if w := c.join(l, join); w != nil {
-				return c, w, nil
+	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version}
+	live := s.withLiveOwners(members)
+
+	for _, c := range s.coordinatorsOf(id) {
+		if c.key != key || !c.definition.isSameWork(&join.Definition) {
+			continue
+		}
+
+		if w := c.join(l, join); w != nil {
+			if c.hasHadRelatives() && !join.Resumed {
+				s.claimInAny(id, c.definition, live) // only for the status, which counts by the last run's selection
 			}
+			return c, w, nil
 		}
 	}
 
-	if err := s.checkNewRun(id, join, scope, members, others); err != nil {
+	if err := s.checkNewRun(id, join, scope, members); err != nil {
 		return nil, nil, err
 	}
-	if err := s.claimInAny(id, join.Definition, members); err != nil {
+	if err := s.inherit(id, &join.Definition, first.Scope, live); err != nil {
 		return nil, nil, err
 	}
-	for _, c := range others {
-		if c.definition.Version != join.Definition.Version {
-			c.end(errSuperseded(id, c.definition.Version, join.Definition.Version))
-		}
+	if err := s.claimInAny(id, join.Definition, live); err != nil {
+		return nil, nil, err
 	}
 
+	s.supersedeOthers(family, join.Definition.Version)
 	return s.startCoordinator(key, scope, members, l, join)
+}
+
+func (s *Service) admissionOf(family ID) *sync.Mutex {
+	return &s.admissions[xxh3.HashString(family.String())%uint64(len(s.admissions))]
+}
+
+// withLiveOwners leaves out the buckets of a set whose nodes are down.
+func (s *Service) withLiveOwners(members []*wire.PersistentInstance) []*wire.PersistentInstance {
+	return slices.DeleteFunc(slices.Clone(members), func(member *wire.PersistentInstance) bool {
+		owner := member.Status.Owner
+		return len(members) > 1 && owner != s.cfg.Node && !s.cfg.Alive(owner)
+	})
+}
+
+// inherit checks a worker's definition against those of all buckets, and gives it their superseded
+// versions. A bucket that has just joined the set knows none, and would accept any.
+func (s *Service) inherit(id ID, wanted *definition, scope Scope, members []*wire.PersistentInstance) error {
+	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+	defer cancel()
+
+	job, err := s.loadFrom(ctx, id, members)
+	switch {
+	case isUnknownJob(err):
+		return nil
+	case isVerdict(err):
+		return err
+	case err != nil:
+		return nil // claimInAny finds out whether any bucket answers
+	}
+
+	if err := job.definition.refuses(id, wanted); err != nil {
+		return err
+	}
+	wanted.Former = job.definition.withVersion(wanted.Version).Former
+	return s.checkNewVersion(s.ctx, job, scope, wanted.Version)
 }
 
 // scopeOfFolder returns the scope that a coordinator applies. Only a folder with recordings needs one,
@@ -138,21 +184,15 @@ func (s *Service) coordinators() []*coordinator {
 }
 
 // checkNewRun refuses a worker before anything is stored for it.
-func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*wire.PersistentInstance, others []*coordinator) error {
+func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*wire.PersistentInstance) error {
 	wanted := &join.Definition
-	for _, c := range others {
-		differs := c.definition.Version == wanted.Version && c.definition.Folder == wanted.Folder && !c.definition.isSameWork(wanted)
-		if differs && c.workerCount() > 0 {
-			return wire.InField("include", wire.Errorf(wire.CodeConflict,
-				"workers of job %s are running with the patterns %q: give the same ones, or stop those workers first", id.Name, []string(c.definition.Include)))
-		}
-	}
 	if join.Follow || join.Resumed {
 		return nil
 	}
 
+	var otherCase int64
 	for _, member := range members {
-		if s.mayHaveInputs(selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope}) {
+		if s.mayHaveInputs(selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope, otherCase: &otherCase}) {
 			return nil
 		}
 	}
@@ -160,7 +200,7 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
 			"%q is an object, not a folder: give its folder, and select it with the option include", string(id.Bucket)+"/"+string(key)))
 	}
-	return errEmptyFolder(id, wanted)
+	return errEmptyFolder(id, wanted, otherCase)
 }
 
 func (s *Service) hasObject(members []*wire.PersistentInstance, key objects.Key) bool {
@@ -184,12 +224,15 @@ func (s *Service) mayHaveInputs(sel selection) bool {
 	return false
 }
 
-func errEmptyFolder(id ID, d *definition) error {
+func errEmptyFolder(id ID, d *definition, otherCase int64) error {
 	folder := string(id.Bucket) + "/" + d.Folder
 
-	if len(d.Include) > 0 {
+	if words := describeSelection(d.JobSelection); words != "" {
+		if otherCase > 0 {
+			words += fmt.Sprintf(", but %d would in another letter case", otherCase)
+		}
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-			"no object in %q matches %q: framedb object list shows the keys. With the option follow, the job waits for objects", folder, []string(d.Include)))
+			"no object in %q %s: framedb object list shows the keys. With the option follow, the job waits for objects", folder, words))
 	}
 	if parent, _, isChained := jobwire.SplitResult(d.Folder); isChained {
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
@@ -203,10 +246,6 @@ func errEmptyFolder(id ID, d *definition) error {
 // in each bucket before it lists that.
 func (s *Service) claimInAny(id ID, wanted definition, members []*wire.PersistentInstance) (err error) {
 	for _, member := range members {
-		if owner := member.Status.Owner; len(members) > 1 && owner != s.cfg.Node && !s.cfg.Alive(owner) {
-			continue
-		}
-
 		ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
 		_, err = s.bucket(member.ID).claim(ctx, id, wanted)
 		cancel()

@@ -3,7 +3,6 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"slices"
 	"sync"
@@ -37,16 +36,17 @@ type coordinator struct {
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
 
-	mu sync.Mutex
-	// The remaining fields are guarded by mu.
+	*family
+	// The remaining fields are guarded by family.mu.
+	isShared  bool // the coordinator has had a relative
 	scheduler *schedule.Scheduler
 	scanners  []*scanner
 	workers   map[schedule.WorkerID]*worker
 	// isFollowed is true if a worker follows the folder, and lastJoin is the latest join among the others.
 	isFollowed bool
 	lastJoin   uint64
-	// run marks the failures that are not tried again for now.
-	run string
+	// superseded is the error for the workers, once the job has another version.
+	superseded error
 	// clock orders the joins of workers and the beginnings of passes.
 	clock      uint64
 	unwritten  int       // failures that are not stored yet
@@ -83,6 +83,7 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 		c.scheduler.AddBucket(member.ID, member.Bodies.Node)
 		c.scanners = append(c.scanners, newScanner(c, member, len(members)))
 	}
+	c.enterFamily(familyID(key.Name, members))
 	w := c.join(l, join)
 
 	s.mu.Lock()
@@ -125,6 +126,7 @@ func (c *coordinator) supervise(isResumed bool) {
 	<-c.ctx.Done()
 	c.end(errStopping())
 	c.goroutines.Wait()
+	c.leaveFamily()
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,6 +150,17 @@ func (c *coordinator) end(cause error) {
 	c.cancel()
 	for _, w := range c.workers {
 		c.dismissLocked(w, note{Kind: noteError, Error: wire.AsError(cause)})
+	}
+}
+
+// replace ends a coordinator whose buckets have changed. A superseded one goes on waiting for its workers.
+func (c *coordinator) replace() {
+	c.mu.Lock()
+	isSuperseded := c.superseded != nil
+	c.mu.Unlock()
+
+	if !isSuperseded {
+		c.end(errReplaced())
 	}
 }
 
@@ -182,7 +195,7 @@ func (c *coordinator) surveyWorkersLocked() {
 func (c *coordinator) join(l *link, join *joinRequest) *worker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.ctx.Err() != nil {
+	if c.ctx.Err() != nil || c.superseded != nil {
 		return nil
 	}
 
@@ -204,14 +217,6 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 	c.tellLocked(w, c.summaryLocked().JobProgress)
 	c.settleLocked()
 	return w
-}
-
-// beginRunLocked makes the stored failures due again.
-func (c *coordinator) beginRunLocked() {
-	c.run = rand.Text()
-	for _, sc := range c.scanners {
-		sc.isOutdated = true
-	}
 }
 
 func (c *coordinator) leave(w *worker) {
@@ -272,16 +277,32 @@ func (c *coordinator) scannerOf(bucket wire.FrameDBID) *scanner {
 
 // settleLocked does all that follows from a change. It never blocks.
 func (c *coordinator) settleLocked() {
-	if c.ctx.Err() != nil {
+	if c.superseded != nil && len(c.workers) == 0 {
+		c.cancel()
+	}
+	if c.ctx.Err() != nil || c.superseded != nil {
 		return
 	}
 
-	plan := c.scheduler.Plan()
+	for c.carryOutLocked(c.scheduler.Plan()) {
+	}
+
+	c.releaseFinishedLocked()
+	for _, sc := range c.scanners {
+		sc.nudgeLocked()
+	}
+	if len(c.workers) == 0 && c.unwritten == 0 {
+		c.cancel()
+	}
+}
+
+// carryOutLocked reports whether it has dropped tasks, so that workers have room for others.
+func (c *coordinator) carryOutLocked(plan schedule.Plan) (hasDropped bool) {
 	for _, lease := range plan.Revoke {
 		c.workers[lease.Worker].link.send(note{Kind: noteRevoke, Ref: lease.Ref})
 	}
 	for _, a := range plan.Assign {
-		c.workers[a.Worker].link.send(note{Kind: noteAssign, Tasks: a.Tasks})
+		hasDropped = c.assignLocked(a) || hasDropped
 	}
 	for _, lease := range plan.Recall {
 		c.workers[lease.Worker].link.send(note{Kind: noteRecall, Ref: lease.Ref})
@@ -294,14 +315,7 @@ func (c *coordinator) settleLocked() {
 		run := c.run
 		c.spawn(func() { c.writeRecord(record, run) })
 	}
-
-	c.releaseFinishedLocked()
-	for _, sc := range c.scanners {
-		sc.nudgeLocked()
-	}
-	if len(c.workers) == 0 && c.unwritten == 0 {
-		c.cancel()
-	}
+	return hasDropped
 }
 
 // releaseFinishedLocked ends each worker since whose join all buckets were found without work.
@@ -355,7 +369,7 @@ func (c *coordinator) tick() {
 		return p.Bodies.Identity == sc.member.Bodies.Identity
 	}
 	if err != nil || !slices.EqualFunc(members, c.scanners, isSame) {
-		c.end(errReplaced())
+		c.replace()
 		return
 	}
 

@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 const (
@@ -22,17 +21,16 @@ const (
 	definitionFormat = "framedb-job-1"
 	// maxFormer is how many superseded versions a definition remembers.
 	maxFormer = 500
-	// maxInclude bounds the patterns of a job.
-	maxInclude = 100
 )
 
 // definition is the content of results/NAME.json.
 type definition struct {
-	Format  string             `json:"format"`
-	Name    wire.JobName       `json:"name"`
-	Folder  string             `json:"folder"`
-	Include objectdir.Patterns `json:"include,omitempty"`
-	Version string             `json:"version"`
+	Format string       `json:"format"`
+	Name   wire.JobName `json:"name"`
+	Folder string       `json:"folder"`
+	// JobSelection is that of the last run. Of what is stored, only the status applies it.
+	wire.JobSelection
+	Version string `json:"version"`
 	// Former has the superseded versions, the oldest first.
 	Former []string `json:"former,omitempty"`
 }
@@ -50,7 +48,8 @@ func checkVersion(version string) error {
 
 // definitionOf checks what a worker asks for.
 func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
-	d := definition{Format: definitionFormat, Name: name, Folder: hello.Folder, Include: hello.Include, Version: cmp.Or(hello.Version, jobwire.DefaultVersion)}
+	d := definition{Format: definitionFormat, Name: name, Folder: hello.Folder, JobSelection: hello.JobSelection}
+	d.Version = cmp.Or(hello.Version, jobwire.DefaultVersion)
 	if d.Folder != "" && !strings.HasSuffix(d.Folder, "/") {
 		d.Folder += "/"
 	}
@@ -63,18 +62,21 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 			"%q is where jobs store their results: give a folder outside it, or the results of another job, such as results/NAME/", d.Folder))
 	}
 
-	if len(d.Include) > maxInclude || slices.ContainsFunc(d.Include, func(pattern string) bool { return len(pattern) > objects.MaxKey }) {
-		return d, wire.InField("include", wire.Errorf(wire.CodeInvalidArgument, "give at most %d patterns of up to %d bytes", maxInclude, objects.MaxKey))
-	}
-	if err := d.Include.Check(); err != nil {
-		return d, wire.InField("include", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
+	if err := checkSelection(d.JobSelection); err != nil {
+		return d, err
 	}
 	return d, checkVersion(d.Version)
 }
 
 // isSameWork reports whether the workers of both definitions do the same.
 func (d *definition) isSameWork(other *definition) bool {
-	return d.Folder == other.Folder && d.Version == other.Version && slices.Equal(d.Include, other.Include)
+	return d.Folder == other.Folder && d.Version == other.Version && selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
+}
+
+// selecting returns a copy with another selection.
+func (d definition) selecting(s wire.JobSelection) *definition {
+	d.JobSelection = s
+	return &d
 }
 
 // withVersion returns the definition after a change of its version.
@@ -154,7 +156,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 	for {
 		stored, err := b.definition(ctx, id.Name)
 		next := stored.withVersion(wanted.Version)
-		next.Include = wanted.Include
+		next.JobSelection = wanted.JobSelection
 
 		switch {
 		case isUnknownJob(err):

@@ -93,8 +93,9 @@ func ignore(err, harmless error) error {
 // storedFailure is a failure with the object that it concerns.
 type storedFailure struct {
 	wire.JobFailure
-	entry *bodies.Entry
-	input *bodies.Entry // nil if it is gone
+	entry  *bodies.Entry
+	input  *bodies.Entry // nil if it is gone
+	result bodies.Entry  // the zero value if there is none
 	// isCurrent is true if the failure is why the input has no result.
 	isCurrent bool
 }
@@ -156,7 +157,7 @@ func (s selection) readFailures(ctx context.Context, page []bodies.Entry) ([]*st
 	for _, failure := range failures {
 		if input, exists := found[objects.Key(failure.Key)]; exists {
 			result := found[results+input.Key]
-			failure.input = &input
+			failure.input, failure.result = &input, result
 			failure.isCurrent = s.selects(&input) && s.definition.isCurrent(failure.entry, &input) && !s.definition.isCurrent(&result, &input)
 		}
 	}

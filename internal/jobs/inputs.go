@@ -30,20 +30,30 @@ type selection struct {
 	// within is a prefix of the inputs' keys, and from is the lowest of them.
 	within, from string
 	depth        int
+	// otherCase, if not nil, counts the objects that inputs leaves out only because of letter case.
+	otherCase *int64
 }
 
 // selects reports whether an object of the folder is an input.
 func (s selection) selects(input *bodies.Entry) bool {
+	return s.matches(input, isSelected)
+}
+
+func (s selection) matches(input *bodies.Entry, match func(wire.JobSelection, string) bool) bool {
 	name, isInFolder := strings.CutPrefix(string(input.Key), s.definition.Folder)
-	return isInFolder && !objectdir.IsFolder(input.Info) && s.definition.Include.Match(name) && s.scope.Allows(input.Key)
+	return isInFolder && !objectdir.IsFolder(input.Info) && match(s.definition.JobSelection, name) && s.scope.Allows(input.Key)
 }
 
 // inputs yields the job's inputs.
 func (s selection) inputs(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
 		for input, err := range s.folder(ctx) {
-			if (err != nil || s.selects(input)) && !yield(input, err) {
-				return
+			if err != nil || s.selects(input) {
+				if !yield(input, err) {
+					return
+				}
+			} else if s.otherCase != nil && s.matches(input, isOtherCase) {
+				*s.otherCase++
 			}
 		}
 	}
@@ -86,7 +96,8 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 		}
 
 		folder := jobwire.ResultsFolder(name)
-		inner := selection{bucket: s.bucket, definition: &parent.definition, scope: s.scope, within: strings.TrimPrefix(prefix, folder), depth: s.depth + 1}
+		all := parent.selecting(wire.JobSelection{})
+		inner := selection{bucket: s.bucket, definition: all, scope: s.scope, within: strings.TrimPrefix(prefix, folder), depth: s.depth + 1}
 		if from, isInFolder := strings.CutPrefix(s.from, folder); isInFolder {
 			inner.from = from
 		}

@@ -87,8 +87,8 @@ func testWrongRequestStoresNothing(fx *fixture) {
 	}{
 		{jobwire.Hello{Folder: "dcos/"}, "folder", "has no objects"},
 		{jobwire.Hello{Folder: "docs/a"}, "folder", "is an object"},
-		{jobwire.Hello{Folder: "docs/", Include: []string{"*.txt"}}, "folder", "matches"},
-		{jobwire.Hello{Folder: "docs/", Include: []string{"["}}, "include", "not a pattern"},
+		{jobwire.Hello{Folder: "docs/", JobSelection: including("*.txt")}, "folder", "matches"},
+		{jobwire.Hello{Folder: "docs/", JobSelection: including("[")}, "include", "not a pattern"},
 		{jobwire.Hello{Folder: "../"}, "folder", "cannot begin a key"},
 		{jobwire.Hello{Folder: "results/"}, "folder", "where jobs store"},
 		{jobwire.Hello{Folder: "results/new/"}, "folder", "where jobs store"},
@@ -117,7 +117,7 @@ func testWholeBucketSkipsResults(fx *fixture) {
 		fx.put("corpus/"+key, "x")
 	}
 
-	hello := jobwire.Hello{Include: []string{"*.txt", "*.json"}}
+	hello := jobwire.Hello{JobSelection: including("*.txt", "*.json")}
 	fx.connect("corpus/upper", hello).finish(3, 0, "a.txt", "results.txt", "sub/c.txt")
 	fx.connect("corpus/upper", hello).finish(3, 0)
 }

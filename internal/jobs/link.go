@@ -22,11 +22,13 @@ const (
 // noteKind is the kind of a note. Each side ignores kinds that it does not know.
 type noteKind string
 
-// The first note of a link. All three have Job.
+// The first note of a link. All have Job.
 const (
 	noteJoin    noteKind = "join"    // Join; the link then lasts as long as the worker
-	noteInspect noteKind = "inspect" // Scope; one note with Activity answers
-	noteRefresh noteKind = "refresh" // as noteInspect, after the stored definition or failures have changed
+	noteInspect noteKind = "inspect" // Scope, Selection; one note with Activity answers
+	noteRefresh noteKind = "refresh" // as noteInspect, after the stored failures have changed
+	// noteFence has the Version that the job has got. The answer comes when no other version is stored any more.
+	noteFence noteKind = "fence"
 )
 
 // What a worker's agent reports. Each calls the method of schedule.Scheduler that has its name.
@@ -46,7 +48,7 @@ const (
 
 // What a coordinator sends.
 const (
-	noteAssign   noteKind = "assign"   // Tasks
+	noteAssign   noteKind = "assign"   // Tasks, IsShared
 	noteRecall   noteKind = "recall"   // Ref
 	noteRevoke   noteKind = "revoke"   // Ref
 	noteProgress noteKind = "progress" // Progress
@@ -65,11 +67,17 @@ type note struct {
 	Scope Scope        `json:"scope,omitzero"`
 	Join  *joinRequest `json:"join,omitempty"`
 
-	Ref    schedule.Ref    `json:"ref,omitzero"`
-	Refs   []schedule.Ref  `json:"refs,omitempty"`
-	Tasks  []schedule.Task `json:"tasks,omitempty"`
-	Cause  schedule.Cause  `json:"cause,omitzero"`
-	Reason string          `json:"reason,omitempty"`
+	// Selection is the one for which counts are wanted. An older agent sends none.
+	Selection *wire.JobSelection `json:"selection,omitempty"`
+	Version   string             `json:"version,omitempty"`
+
+	Ref   schedule.Ref    `json:"ref,omitzero"`
+	Refs  []schedule.Ref  `json:"refs,omitempty"`
+	Tasks []schedule.Task `json:"tasks,omitempty"`
+	// IsShared says that another coordinator may have finished the Tasks since they were listed.
+	IsShared bool           `json:"is_shared,omitempty"`
+	Cause    schedule.Cause `json:"cause,omitzero"`
+	Reason   string         `json:"reason,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *activity        `json:"activity,omitempty"`

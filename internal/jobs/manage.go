@@ -18,20 +18,22 @@ import (
 // deleters is how many objects are deleted at the same time.
 const deleters = 8
 
-// loadAll is like load, but changes nothing unless all buckets answer.
+// loadAll is like load, but changes nothing unless all buckets answer. It selects all objects.
 func (s *Service) loadAll(ctx context.Context, id ID) (*storedJob, error) {
 	job, err := s.load(ctx, id)
 	if err != nil {
 		return nil, err
 	}
+	job.lastRun, job.definition.JobSelection = job.definition.JobSelection, wire.JobSelection{}
 	return job, job.incomplete("nothing was changed")
 }
 
 // Retry makes all failed objects of a job count as left, also those that have killed their workers.
 // Running workers try them now, and otherwise the next run does. A version that is not empty must be
-// one that the job has had, and becomes its version again.
+// one that the job has had, and becomes its version again. Workers of any other store nothing once
+// Retry has returned.
 //
-// Errors: those of Status; ErrInvalidArgument with Field "version".
+// Errors: those of Status; ErrInvalidArgument with Field "version"; ErrForbidden.
 func (s *Service) Retry(ctx context.Context, id ID, scope Scope, version string) (changed wire.ChangedJob, err error) {
 	job, err := s.loadAll(ctx, id)
 	if err != nil {
@@ -42,7 +44,10 @@ func (s *Service) Retry(ctx context.Context, id ID, scope Scope, version string)
 	defer s.askCoordinator(ctx, note{Kind: noteRefresh, Job: id})
 
 	if version != "" {
-		if err := s.goBack(ctx, job, version); err != nil {
+		if err := s.goBack(ctx, job, scope, version); err != nil {
+			return changed, err
+		}
+		if err := s.fence(ctx, job); err != nil {
 			return changed, err
 		}
 	}
@@ -63,11 +68,15 @@ func (s *Service) Retry(ctx context.Context, id ID, scope Scope, version string)
 	return changed, nil
 }
 
-func (s *Service) goBack(ctx context.Context, job *storedJob, version string) error {
+func (s *Service) goBack(ctx context.Context, job *storedJob, scope Scope, version string) error {
 	d := job.definition
 	if version != d.Version && !slices.Contains(d.Former, version) {
 		return wire.InField("version", wire.Errorf(wire.CodeInvalidArgument,
 			"job %s has never had the version %.120q: give one of %v, or start a worker with the new version", job.Name, version, append(d.Former, d.Version)))
+	}
+
+	if err := s.checkNewVersion(ctx, job, scope, version); err != nil {
+		return err
 	}
 
 	job.definition = d.withVersion(version)
@@ -80,7 +89,7 @@ func (s *Service) goBack(ctx context.Context, job *storedJob, version string) er
 			return err
 		}
 
-		if err := b.swapDefinition(ctx, job.definition, stored.name); errors.Is(err, wire.ErrPrecondition) {
+		if err := b.swapDefinition(ctx, *job.definition.selecting(job.lastRun), stored.name); errors.Is(err, wire.ErrPrecondition) {
 			return wire.Errorf(wire.CodeConflict, "a worker has just changed the version of job %s: look at it, and retry", job.Name)
 		} else if err != nil {
 			return err
@@ -89,7 +98,8 @@ func (s *Service) goBack(ctx context.Context, job *storedJob, version string) er
 	return nil
 }
 
-// Prune deletes the results and the failures whose inputs are gone.
+// Prune deletes the results and the failures whose inputs are gone, and the outdated results of the
+// inputs that have failed.
 //
 // Errors: those of Status.
 func (s *Service) Prune(ctx context.Context, id ID, scope Scope) (changed wire.ChangedJob, err error) {
@@ -101,10 +111,12 @@ func (s *Service) Prune(ctx context.Context, id ID, scope Scope) (changed wire.C
 	for _, member := range job.members {
 		sel := s.selectionOf(job, member, scope)
 
-		results, err := sel.bucket.deleteAll(ctx, sel.orphans(ctx))
-		changed.Results += results
-		if err != nil {
-			return changed, err
+		for _, doomed := range []entries{sel.orphans(ctx), sel.resultsOfFailed(ctx)} {
+			results, err := sel.bucket.deleteAll(ctx, doomed)
+			changed.Results += results
+			if err != nil {
+				return changed, err
+			}
 		}
 
 		failures, err := sel.bucket.deleteAll(ctx, sel.orphanedFailures(ctx))
@@ -146,10 +158,30 @@ func (s selection) orphans(ctx context.Context) entries {
 	}
 }
 
+// resultsOfFailed yields the results that an older version or content has left for inputs that now fail.
+func (s selection) resultsOfFailed(ctx context.Context) entries {
+	return s.pickFromFailures(ctx, func(failure *storedFailure) *bodies.Entry {
+		if !failure.isFinal() || failure.result.User[metaInput] == "" {
+			return nil
+		}
+		return &failure.result
+	})
+}
+
 func (s selection) orphanedFailures(ctx context.Context) entries {
+	return s.pickFromFailures(ctx, func(failure *storedFailure) *bodies.Entry {
+		if failure.input != nil {
+			return nil
+		}
+		return failure.entry
+	})
+}
+
+// pickFromFailures yields the object that pick returns for each failure, unless that is nil.
+func (s selection) pickFromFailures(ctx context.Context, pick func(*storedFailure) *bodies.Entry) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
 		err := s.failures(ctx, func(failure *storedFailure) error {
-			if failure.input == nil && !yield(failure.entry, nil) {
+			if picked := pick(failure); picked != nil && !yield(picked, nil) {
 				return errEnough
 			}
 			return nil
@@ -238,6 +270,19 @@ func (s *Service) checkRemovable(ctx context.Context, job *storedJob, scope Scop
 	if workers := active.Job.Workers; workers > 0 {
 		return wire.Errorf(wire.CodeConflict, "job %s has %d workers: stop them first", job.Name, workers)
 	}
+	return s.checkOwnsAll(ctx, job, scope, "remove it")
+}
+
+// checkNewVersion refuses a version that would hide the results of sources beyond the scope.
+func (s *Service) checkNewVersion(ctx context.Context, job *storedJob, scope Scope, version string) error {
+	if version == job.definition.Version {
+		return nil
+	}
+	return s.checkOwnsAll(ctx, job, scope, "change its version")
+}
+
+// checkOwnsAll returns an ErrForbidden unless the scope allows all results and failures of a job.
+func (s *Service) checkOwnsAll(ctx context.Context, job *storedJob, scope Scope, what string) error {
 	if !scope.Narrow {
 		return nil
 	}
@@ -249,7 +294,7 @@ func (s *Service) checkRemovable(ctx context.Context, job *storedJob, scope Scop
 					return err
 				}
 				if !scope.Allows(entry.Key) {
-					return wire.Errorf(wire.CodeForbidden, "job %s has results for sources that the token does not allow: remove it with another token", job.Name)
+					return wire.Errorf(wire.CodeForbidden, "job %s has results for sources that the token does not allow: %s with another token", job.Name, what)
 				}
 			}
 		}

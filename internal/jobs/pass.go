@@ -49,8 +49,11 @@ func (p *pass) run() (err error) {
 	return err
 }
 
-func (p *pass) walk(from string, f func(candidate, verdict) error) error {
-	sel := selection{bucket: p.c.service.bucket(p.member.ID), definition: &p.definition, scope: p.c.scope, from: from}
+func (p *pass) selection() selection {
+	return selection{bucket: p.c.service.bucket(p.member.ID), definition: &p.definition, scope: p.c.scope}
+}
+
+func (p *pass) walk(sel selection, f func(candidate, verdict) error) error {
 	known := map[string]bool{}
 
 	return sel.walk(p.ctx, func(c candidate) error {
@@ -93,7 +96,10 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	var n counts
 	seen := 0
 
-	err = p.walk("", func(c candidate, v verdict) error {
+	sel := p.selection()
+	sel.otherCase = &n.otherCase
+
+	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
 		hasLast = hasLast || v == verdictLast
 
@@ -130,7 +136,10 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 // offerAll offers the objects with this verdict, and waits whenever the window is full.
 func (p *pass) offerAll(wanted verdict, from string) error {
 	seen := 0
-	err := p.walk(from, func(c candidate, v verdict) error {
+	sel := p.selection()
+	sel.from = from
+
+	err := p.walk(sel, func(c candidate, v verdict) error {
 		if v == wanted {
 			p.pending = append(p.pending, c)
 		}

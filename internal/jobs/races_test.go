@@ -64,12 +64,16 @@ func (fx *fixture) secondService(afterPage func(prefix string)) *jobs.Service {
 
 // join connects a worker to the job upper of a Service. next skips the progress.
 func (fx *fixture) join(s *jobs.Service, hello jobwire.Hello) (send func(jobwire.Message), next func() *jobwire.Message) {
+	return fx.joinWithin(s, jobs.Scope{}, hello)
+}
+
+func (fx *fixture) joinWithin(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello) (send func(jobwire.Message), next func() *jobwire.Message) {
 	ours, theirs := net.Pipe()
 	ours.SetDeadline(time.Now().Add(polltest.Timeout))
 	fx.t.Cleanup(func() { ours.Close() })
 
 	go s.Serve(fx.t.Context(), jobs.Worker{
-		Job: upper, Conn: theirs, In: bufio.NewReader(theirs), AllowsBucket: func(wire.FrameDBID) error { return nil },
+		Job: upper, Scope: scope, Conn: theirs, In: bufio.NewReader(theirs), AllowsBucket: func(wire.FrameDBID) error { return nil },
 		Admit: func(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (io.Reader, func(), error) {
 			return result, func() {}, nil
 		},

@@ -14,17 +14,22 @@ import (
 // resultsPageBytes bounds the small results that are read together.
 const resultsPageBytes = 2 << 20
 
-// Results calls f for each result of the present inputs and version, bucket by bucket and in the order
+// Results calls f for each result of the chosen inputs and the present version, bucket by bucket and in the order
 // of the keys. Each message is an item, whose key is that of the result. position is empty, or
 // "BUCKET/KEY" of the last item that the caller has.
 //
 // Errors: those of Status, and f's. If a bucket of a set does not answer, the results end there with
 // an error. Otherwise a caller that goes on after its last item would skip that bucket.
-func (s *Service) Results(ctx context.Context, id ID, scope Scope, position string, f func(*jobwire.Message) error) error {
+func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, f func(*jobwire.Message) error) error {
+	if err := checkSelection(chosen); err != nil {
+		return err
+	}
+
 	job, err := s.load(ctx, id)
 	if err != nil {
 		return err
 	}
+	job.definition.JobSelection = chosen
 
 	lastBucket, lastKey, _ := strings.Cut(position, "/")
 	name, lastInput, _ := jobwire.SplitResult(lastKey)

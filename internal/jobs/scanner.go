@@ -73,7 +73,10 @@ func (sc *scanner) run() {
 	for sc.await(sc.c.ctx, sc.isDueLocked) == nil {
 		p := sc.begin()
 		err := p.run()
-		if isVerdict(err) {
+		if isSuperseded(err) {
+			sc.c.supersede(err)
+			return
+		} else if isVerdict(err) {
 			sc.c.end(err)
 			return
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestScannerRestsAfterPassesThatFinishNothing(t *testing.T) {
-	c := &coordinator{ctx: t.Context(), scheduler: schedule.New(), lastJoin: 1, clock: 1}
+	c := &coordinator{ctx: t.Context(), family: &family{}, scheduler: schedule.New(), lastJoin: 1, clock: 1}
 	c.workers = map[schedule.WorkerID]*worker{1: {id: 1, follow: true}}
 	c.scheduler.AddBucket("corpus", "n1")
 	sc := newScanner(c, &wire.PersistentInstance{ID: "corpus"}, 1)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/raftstore/state"
@@ -35,6 +36,7 @@ type Config struct {
 	Dial func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error)
 	// Prefetch verifies a large object of this node, or brings any other into this node's cache.
 	Prefetch func(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum)
+	Features feature.Gate
 	Logger   *slog.Logger
 }
 

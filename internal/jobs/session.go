@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
@@ -70,18 +71,19 @@ type session struct {
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
-	link     *link // nil while there is no coordinator
-	isEnding bool
-	isJoined bool // a coordinator has accepted the worker
-	isProven bool // the worker has returned a result
-	leases   map[uint64]*lease
-	byRef    map[schedule.Ref]*lease
-	lastID   uint64
-	inline   int64 // bytes of the leases
-	stored   int64
-	paused   string
-	progress wire.JobProgress
-	watch    watch
+	link       *link // nil while there is no coordinator
+	isEnding   bool
+	isJoined   bool // a coordinator has accepted the worker
+	isAdmitted bool // the coordinator of link has
+	isProven   bool // the worker has returned a result
+	leases     map[uint64]*lease
+	byRef      map[schedule.Ref]*lease
+	lastID     uint64
+	inline     int64 // bytes of the leases
+	stored     int64
+	paused     string
+	progress   wire.JobProgress
+	watch      watch
 
 	isProgressQueued bool
 }
@@ -91,6 +93,7 @@ type lease struct {
 	id       uint64
 	task     schedule.Task
 	isInline bool
+	isShared bool // see note.IsShared
 	// The remaining fields are guarded by session.mu.
 	isRunning bool
 	// isAnswered is true from the first part of the result, and isComplete from the last.
@@ -187,6 +190,9 @@ func (se *session) greet() error {
 	se.hello = m.Hello
 	se.hello.Batch = max(se.hello.Batch, 1)
 	se.definition, err = definitionOf(se.Job.Name, se.hello)
+	if err == nil && len(se.hello.Exclude) > 0 {
+		err = se.service.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
+	}
 	return err
 }
 
@@ -258,7 +264,7 @@ func (se *session) leave(hasCrashed bool) (stored int64, progress wire.JobProgre
 	if hasCrashed {
 		se.reportLocked(note{Kind: noteCrash})
 	}
-	se.link = nil
+	se.link, se.isAdmitted = nil, false
 	stored, progress = se.stored, se.progress
 	se.mu.Unlock()
 

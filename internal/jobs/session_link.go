@@ -92,6 +92,9 @@ func (se *session) followCoordinator() error {
 			return err
 		}
 		if n.Kind == noteError && n.Error != nil {
+			if isSuperseded(n.Error) {
+				se.abandonResults(n.Error) // before the link closes, for which the coordinator waits
+			}
 			return n.Error
 		}
 		se.obey(n)
@@ -165,7 +168,7 @@ func (se *session) detach(l *link) {
 	defer se.mu.Unlock()
 
 	if se.link == l {
-		se.link = nil
+		se.link, se.isAdmitted = nil, false
 	}
 }
 
@@ -177,14 +180,14 @@ func (se *session) obey(n note) {
 
 	se.mu.Lock()
 	defer se.mu.Unlock()
-	se.isJoined = true
+	se.isJoined, se.isAdmitted = true, se.link != nil
 
 	held := se.byRef[n.Ref]
 	switch {
 	case n.Kind == noteProgress, n.Kind == noteEnd:
 		se.tellLocked(n.Progress)
 	case n.Kind == noteAssign && !se.isEnding:
-		se.assignLocked(n.Tasks)
+		se.assignLocked(n.Tasks, n.IsShared)
 	case n.Kind == noteRecall && held != nil:
 		se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
 	case n.Kind == noteRevoke && held != nil:
@@ -207,7 +210,7 @@ func (se *session) revokeLocked(l *lease) {
 	se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRevoke, ID: l.id}})
 }
 
-func (se *session) assignLocked(tasks []schedule.Task) {
+func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 	var items []*lease
 	for _, task := range tasks {
 		switch {
@@ -223,6 +226,7 @@ func (se *session) assignLocked(tasks []schedule.Task) {
 
 		se.lastID++
 		l := &lease{id: se.lastID, task: task, isInline: task.Size <= bodies.MaxInline && se.inline+task.Size <= maxInlineBytes}
+		l.isShared = isShared
 		se.leases[l.id], se.byRef[task.Ref] = l, l
 		items = append(items, l)
 

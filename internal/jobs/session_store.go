@@ -177,14 +177,20 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 		opts.Size = &size
 	}
 	opts.ChecksumAtEnd = func() (*objects.Sum, error) {
+		if err := se.checkVersion(t.Bucket); err != nil {
+			return nil, err
+		}
 		if !se.holds(l) {
 			return nil, errLeaseLost
 		}
 		return nil, nil
 	}
 
-	key := objects.Key(jobwire.ResultsFolder(se.Job.Name)) + t.Key
-	return se.service.bucket(t.Bucket).swap(se.storing, key, result, opts)
+	return se.service.bucket(t.Bucket).swap(se.storing, se.resultKey(l), result, opts)
+}
+
+func (se *session) resultKey(l *lease) objects.Key {
+	return objects.Key(jobwire.ResultsFolder(se.Job.Name)) + l.task.Key
 }
 
 // finishStore reports what has become of a result.

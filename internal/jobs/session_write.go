@@ -2,10 +2,12 @@ package jobs
 
 import (
 	"bufio"
+	"slices"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
 // outgoing is something for the worker. One of its fields is set.
@@ -67,6 +69,7 @@ func (se *session) writeProgress(w *bufio.Writer, told *wire.JobProgress) *wire.
 }
 
 func (se *session) writeItems(w *bufio.Writer, items []*lease) {
+	items = se.dropFinished(items)
 	data := se.readInline(items)
 
 	for i, l := range items {
@@ -78,6 +81,35 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		}
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}
+}
+
+// dropFinished returns the items for which no other coordinator's worker has stored a result.
+func (se *session) dropFinished(items []*lease) []*lease {
+	keys := map[wire.FrameDBID][]objects.Key{}
+	for _, l := range items {
+		if l.isShared {
+			keys[l.task.Bucket] = append(keys[l.task.Bucket], se.resultKey(l))
+		}
+	}
+
+	results := map[schedule.Ref]string{}
+	for id, all := range keys {
+		for page := range slices.Chunk(all, pageSize) {
+			found, _ := se.service.bucket(id).findAll(se.storing, page) // an error costs a call, but no result
+			for key, result := range found {
+				results[schedule.Ref{Bucket: id, Key: key}] = result.Name.String()
+			}
+		}
+	}
+
+	return slices.DeleteFunc(items, func(l *lease) bool {
+		name, exists := results[schedule.Ref{Bucket: l.task.Bucket, Key: se.resultKey(l)}]
+		isFinished := exists && name != l.task.OldResult
+		if isFinished {
+			se.settle(l, note{Kind: noteDrop})
+		}
+		return isFinished
+	})
 }
 
 // readInline reads the small objects. It leaves out those that have changed or cannot be read: the

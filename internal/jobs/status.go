@@ -15,7 +15,9 @@ import (
 type storedJob struct {
 	ID
 	// definition is the newest of those in the buckets.
-	definition  definition
+	definition definition
+	// lastRun is the stored selection, which loadAll takes out of the definition.
+	lastRun     wire.JobSelection
 	members     []*wire.PersistentInstance // those that answer
 	unreachable []wire.FrameDBID
 	// cause is why the first of those does not answer.
@@ -30,7 +32,10 @@ func (s *Service) load(ctx context.Context, id ID) (*storedJob, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.loadFrom(ctx, id, members)
+}
 
+func (s *Service) loadFrom(ctx context.Context, id ID, members []*wire.PersistentInstance) (*storedJob, error) {
 	found, errs := make([]storedDefinition, len(members)), make([]error, len(members))
 	eachMember(ctx, members, func(ctx context.Context, i int) {
 		found[i], errs[i] = s.bucket(members[i].ID).definition(ctx, id.Name)
@@ -123,12 +128,14 @@ func (s *Service) Status(ctx context.Context, id ID, scope Scope) (wire.Job, err
 
 func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope) (wire.Job, error) {
 	// If the coordinator's agent does not answer, no worker is at work either.
-	active, _ := s.askCoordinator(ctx, note{Kind: noteInspect, Job: stored.ID, Scope: scope})
+	ask := note{Kind: noteInspect, Job: stored.ID, Scope: scope, Selection: &stored.definition.JobSelection}
+	active, _ := s.askCoordinator(ctx, ask)
 	active = cmp.Or(active, &activity{})
 
 	d, job := &stored.definition, active.Job
 	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
+	job.Exclude = d.Exclude
 	if isCounted {
 		return job, nil
 	}
@@ -137,7 +144,10 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	job.Unreachable = stored.unreachable
 	for _, member := range stored.members {
 		var n counts
-		err := s.selectionOf(stored, member, scope).walk(ctx, func(c candidate) error {
+		sel := s.selectionOf(stored, member, scope)
+		sel.otherCase = &n.otherCase
+
+		err := sel.walk(ctx, func(c candidate) error {
 			n.count(c, d.judge(c, noRun))
 			return nil
 		})

@@ -111,7 +111,7 @@ func (d *definition) judge(c candidate, run string) verdict {
 // counts is the result of a walk over a bucket.
 type counts struct {
 	schedule.Tally
-	left int64
+	left, otherCase int64
 }
 
 func (n *counts) count(c candidate, v verdict) {
@@ -137,6 +137,7 @@ const readLocally, readRemotely = "local", "remote"
 func (n *counts) addTo(job *wire.Job) {
 	job.Done += n.Done
 	job.Left += n.left
+	job.OtherCase += n.otherCase
 	job.Failed += n.Failed
 	job.ReadLocally += n.ReadLocally
 	job.ReadRemotely += n.ReadRemotely

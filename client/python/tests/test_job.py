@@ -161,3 +161,14 @@ def test_job_refuses_a_bad_argument(folder: Folder, field: str, arguments: Any, 
 def test_job_names_a_wrong_folder(folder: Folder, path: str) -> None:
     with pytest.raises(framedb.NotFoundError, match=r"nowhere|nothing"):
         framedb.job(path, folder.name).run(print)
+
+
+def test_selection_belongs_to_its_handle(db: framedb.FrameDB, folder: Folder, caplog: Any) -> None:
+    folder.put({name: b"" for name in ("a.txt", "b.jpg", "c.jpg", "D.JPG")})
+    db.job(folder.path, folder.name, include="*.txt").run(lambda item: 1)
+
+    pictures = db.job(folder.path, folder.name, include="*.jpg", exclude="c*")
+    assert pictures.run(lambda item: 2).done == 1
+    assert caplog.text.count("leaves out 1 objects only because of letter case") == 1
+    assert [value for _, value in pictures.results()] == [2]
+    assert folder.results() == {"a.txt": 1, "b.jpg": 2}

@@ -51,7 +51,7 @@ def test_exception_fails_only_its_object_and_a_later_run_mends_it(folder: Folder
 
 def test_broken_worker_stops_with_the_traceback(folder: Folder) -> None:
     folder.fill(30)
-    with pytest.raises(framedb.JobFailedError, match=r"(?s)first 20 objects.*Traceback.*ZeroDivisionError") as caught:
+    with pytest.raises(framedb.WorkerBroken, match=r"(?s)first 20 objects.*Traceback.*ZeroDivisionError") as caught:
         folder.job.run(lambda item: 1 / 0)
     assert "1 / 0" in caught.value.traceback
 

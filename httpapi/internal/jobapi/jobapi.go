@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -172,6 +173,11 @@ func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error)
 	})
 }
 
+// selectionOf returns the selection in a query.
+func selectionOf(query url.Values) wire.JobSelection {
+	return wire.JobSelection{Include: query["include"], Exclude: query["exclude"]}
+}
+
 // Results streams a job's results as items. The last message is an end or an error.
 func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 	query, err := web.QueryOf(c)
@@ -181,9 +187,10 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		out := bufio.NewWriterSize(web.NewSender(c.Writer, func() { c.Header("Content-Type", "application/octet-stream") }), 64<<10)
+		c.Header(jobwire.HeaderFeatures, jobwire.Features)
 		hasItems := false
 
-		err := s.jobs.Results(ctx, id, scope, query.Get("after"), func(m *jobwire.Message) error {
+		err := s.jobs.Results(ctx, id, scope, selectionOf(query), query.Get("after"), func(m *jobwire.Message) error {
 			hasItems = true
 			return jobwire.Write(out, m)
 		})

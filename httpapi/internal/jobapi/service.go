@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
@@ -22,12 +23,13 @@ const maxScans = 64
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
 type Config struct {
-	Node    wire.NodeName
-	View    func() *state.View
-	Alive   func(wire.NodeName) bool
-	Store   func(wire.FrameDBID) *objects.Store
-	Buckets *buckets.Service // nil where there are no buckets
-	Logger  *slog.Logger
+	Node     wire.NodeName
+	View     func() *state.View
+	Alive    func(wire.NodeName) bool
+	Store    func(wire.FrameDBID) *objects.Store
+	Buckets  *buckets.Service // nil where there are no buckets
+	Features feature.Gate
+	Logger   *slog.Logger
 
 	Web      *web.Server
 	Guard    *objectguard.Guard
@@ -46,7 +48,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, scans: web.NewBudget(maxScans)}
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
-		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch,
+		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Features: cfg.Features,
 	})
 	return s
 }

@@ -74,8 +74,8 @@ type Message struct {
 
 // Hello says what a worker wants to do.
 type Hello struct {
-	Folder  string   `json:"folder"`
-	Include []string `json:"include,omitempty"`
+	Folder string `json:"folder"`
+	wire.JobSelection
 	// Version defaults to DefaultVersion.
 	Version string `json:"version,omitempty"`
 	// Batch is how many items the worker processes together. It defaults to 1.

@@ -276,6 +276,17 @@ func (s *Scheduler) Keys(id wire.FrameDBID) map[objects.Key]bool {
 // Tally returns what has become of a bucket's tasks so far.
 func (s *Scheduler) Tally(id wire.FrameDBID) Tally { return s.buckets[id].tally }
 
+// HasBegun reports whether an unfinished task is with a worker, or has failed on one.
+func (s *Scheduler) HasBegun(ref Ref) bool {
+	b := s.buckets[ref.Bucket]
+	if b == nil {
+		return false
+	}
+
+	t := b.tasks[ref.Key]
+	return t != nil && (t.phase != queued || len(t.failedOn) > 0)
+}
+
 // Holds returns how many tasks a worker holds.
 func (s *Scheduler) Holds(id WorkerID) int {
 	if w := s.byID[id]; w != nil {

@@ -26,7 +26,7 @@ from ._errors import (
     UnavailableError,
 )
 from ._frame import Frame, FrameData
-from ._job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork
+from ._job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
 from ._job_item import JobItem
 from ._objects import ObjectInfo, Objects
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
@@ -73,6 +73,7 @@ __all__ = [
     "StoredFrame",
     "TooLargeError",
     "UnavailableError",
+    "WorkerBroken",
     "connect",
     "consume",
     "job",

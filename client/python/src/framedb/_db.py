@@ -227,7 +227,15 @@ class FrameDB(BucketCalls, CameraCalls):
         """Return the objects of a bucket, of another persistent instance or of a cluster."""
         return Objects(self._client, framedb_id)
 
-    def job(self, folder: str, name: str, *, version: str | int = "1", include: str | Sequence[str] = ()) -> Job:
+    def job(
+        self,
+        folder: str,
+        name: str,
+        *,
+        version: str | int = "1",
+        include: str | Sequence[str] = (),
+        exclude: str | Sequence[str] = (),
+    ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
 
             job = db.job("corpus/docs/", "embed", version="minilm")
@@ -235,9 +243,10 @@ class FrameDB(BucketCalls, CameraCalls):
 
         `folder` begins with a bucket, or with the name of a set of buckets. The results lie in that bucket, below
         "results/NAME/". A new `version` processes everything again. `include` selects objects by one or more
-        patterns, such as "*.txt". Nothing is stored before `Job.run`.
+        patterns, such as "*.txt", and `exclude` leaves some out. Both apply to what this handle processes and reads.
+        Nothing is stored before `Job.run`.
         """
-        return Job(self._client, folder, name, version, include)
+        return Job(self._client, folder, name, version, include, exclude)
 
     def recording(self, source: str) -> Recording:
         """Return the recording of a source: its ranges, an MP4 or the frames of a period."""
@@ -507,6 +516,13 @@ def consume(
     )
 
 
-def job(folder: str, name: str, *, version: str | int = "1", include: str | Sequence[str] = ()) -> Job:
+def job(
+    folder: str,
+    name: str,
+    *,
+    version: str | int = "1",
+    include: str | Sequence[str] = (),
+    exclude: str | Sequence[str] = (),
+) -> Job:
     """Connect to the agent of this machine and return a job; see `FrameDB.job`."""
-    return connect().job(folder, name, version=version, include=include)
+    return connect().job(folder, name, version=version, include=include, exclude=exclude)

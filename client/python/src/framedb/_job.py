@@ -12,7 +12,7 @@ from ._errors import Error, invalid
 from ._job_bar import printable
 from ._job_item import JobItem
 from ._job_results import SCAN_WAIT, read_results
-from ._job_wire import MAX_BATCH, Message
+from ._job_wire import MAX_BATCH, Message, older_agent
 from ._values import whole_number
 
 T = TypeVar("T")
@@ -96,11 +96,26 @@ class JobFailedError(Error):
         return *super().__reduce__(), self.__dict__
 
 
+class WorkerBroken(JobFailedError):  # noqa: N818
+    """This worker was stopped, because its function fails for every object. A new process may succeed.
+
+    The objects that it has failed count as left.
+    """
+
+    __module__ = "framedb"
+
+
 class Job:
     """The processing of a folder, returned by `framedb.job`. It can be pickled."""
 
     def __init__(
-        self, client: Client, folder: str, name: str, version: str | int, include: str | Sequence[str]
+        self,
+        client: Client,
+        folder: str,
+        name: str,
+        version: str | int,
+        include: str | Sequence[str],
+        exclude: str | Sequence[str] = (),
     ) -> None:
         if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
             raise invalid("folder", f'{folder!r:.100} names no bucket: give BUCKET/FOLDER/, such as "corpus/docs/"')
@@ -109,12 +124,9 @@ class Job:
         if not isinstance(version, (str, int)) or version == "":
             raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
 
-        patterns = list(include) if isinstance(include, (list, tuple)) else [include]
-        if not all(isinstance(pattern, str) for pattern in patterns):
-            raise invalid("include", f'{include!r:.100} is not a pattern: give one such as "*.txt", or a list of them')
-
         self.bucket, _, self.folder = folder.partition("/")
-        self.name, self.version, self.include = name, str(version), tuple(patterns)
+        self.name, self.version = name, str(version)
+        self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
         self._client, self._path = client, path("jobs", self.bucket, name)
 
     @overload
@@ -160,7 +172,7 @@ class Job:
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
 
-        hello: Message = {"folder": self.folder, "include": self.include, "version": self.version}
+        hello: Message = {"folder": self.folder, "version": self.version, **self._selection()}
         hello["follow"] = bool(follow)
         if batch is not None:
             hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
@@ -188,7 +200,8 @@ class Job:
             lines.append(f"The next run tries them again. For the causes: framedb job status {self.bucket} {self.name}")
             trace = ""
 
-        error = JobFailedError("\n".join([*lines, *map(printable, trace.splitlines())]))
+        kind = WorkerBroken if reason else JobFailedError
+        error = kind("\n".join([*lines, *map(printable, trace.splitlines())]))
         error.counts, error.failures, error.traceback = counts, failures, trace
         return error
 
@@ -201,8 +214,9 @@ class Job:
     def results(self, *, with_bucket: bool = False) -> Iterator[tuple[Any, ...]]:
         """Yield the key of each input that has a result, and what the function has returned for it.
 
-        Only results of the present inputs and of the job's present version count. They come in the order of the
-        keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if the job has never run.
+        Only results of the present inputs that this handle selects, and of the job's present version count. They
+        come in the order of the keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if
+        the job has never run.
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         """
@@ -251,7 +265,7 @@ class Job:
         return int(self._request("POST", "/retry", body)["failures"])
 
     def prune(self) -> int:
-        """Delete the results of deleted inputs, and return their number."""
+        """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number."""
         return int(self._request("POST", "/prune")["results"])
 
     def remove(self) -> int:
@@ -259,7 +273,19 @@ class Job:
         return int(self._request("DELETE", "")["results"])
 
     def _read_results(self) -> Iterator[tuple[str, str, str, bytes]]:
-        return read_results(self._client, f"{self._path}/results", self.folder)
+        query = {"folder": self.folder, **self._selection()}
+        return read_results(self._client, f"{self._path}/results", query, self._check_older_agent)
+
+    def _selection(self) -> Message:
+        """Return the fields that choose this handle's objects, for a hello or a query."""
+        return {"include": self.include, "exclude": self.exclude}
+
+    def _check_older_agent(self) -> None:
+        """Refuse an agent that ignores a reader's selection, unless the last run's is the same."""
+        if self.exclude:
+            raise older_agent("exclude")
+        if self.include and tuple(self._request("GET", "").get("include") or ()) != self.include:
+            raise older_agent("include")
 
     def _request(self, method: str, route: str, body: Any = None) -> Any:
         query = {"folder": self.folder}
@@ -267,6 +293,13 @@ class Job:
 
     def __repr__(self) -> str:
         return f"<Job {self.name} on {self.bucket + '/' + self.folder!r}, version {self.version}>"
+
+
+def _patterns(field: str, given: Any) -> tuple[str, ...]:
+    patterns = tuple(given) if isinstance(given, (list, tuple)) else (given,)
+    if not all(isinstance(pattern, str) for pattern in patterns):
+        raise invalid(field, f'{given!r:.100} is not a pattern: give one such as "*.txt", or a list of them')
+    return patterns
 
 
 def _milliseconds(timeout: Any) -> int:

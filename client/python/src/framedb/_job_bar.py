@@ -62,6 +62,7 @@ class Bar:
         self._samples: collections.deque[tuple[float, int]] = collections.deque()  # times, and the finished objects
         self._drawn_at = -_INTERVAL
         self._pause = ""  # the reason that has been said
+        self._has_noted_case = False
 
     def update(self, progress: Mapping[str, Any]) -> None:
         """Take the counts of the whole job."""
@@ -74,6 +75,12 @@ class Bar:
             self._pause = reason
             self._show("")
             _log.warning("job %s is paused: %s", printable(self._name), printable(reason))
+
+        if (count := progress.get("other_case")) and not progress.get("counting") and not self._has_noted_case:
+            self._has_noted_case = True
+            self._show("")
+            note = "job %s: include leaves out %d objects only because of letter case; %s takes both"
+            _log.warning(note, printable(self._name), count, 'a pattern such as "*.[jJ][pP][gG]"')
         self.draw()
 
     def draw(self) -> None:

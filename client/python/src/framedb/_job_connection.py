@@ -18,7 +18,7 @@ from ._fork import register
 from ._http import Agent
 from ._job_bar import Bar
 from ._job_signals import STOP_SIGNALS, Signals
-from ._job_wire import MAX_DATA, PROTOCOL, Message, Parser, encode
+from ._job_wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode
 
 MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
 
@@ -60,14 +60,19 @@ class Bell:
         self.writer.close()
 
 
-def upgrade(agent: Agent, target: str, timeout: float) -> socket.socket:
+def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket.socket:
     """Return a new connection for a worker. Raises NoResponseError, and Error for a refusal."""
     headers = {"Connection": "Upgrade", "Upgrade": PROTOCOL}
     connection, response = agent.open("GET", target, None, headers, timeout, once=True)
     response.close()
-    if response.status != 101:
+    try:
+        if response.status != 101:
+            remedy = "is the address right?"
+            raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: {remedy}")
+        confirm(hello, response)
+    except Error:
         connection.close()
-        raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: is the address right?")
+        raise
 
     s: socket.socket = connection.sock
     if not agent.address.socket:  # an idle worker would never notice that its agent's machine has died

@@ -4,26 +4,31 @@ from __future__ import annotations
 
 import contextlib
 import http.client
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from urllib.parse import urlencode
 
 from ._client import Backoff, Client, final_error, is_transient
 from ._errors import ConflictError, Error, NotFoundError, error_from_json
 from ._http import NoResponseError
 from ._job_item import JobItem
-from ._job_wire import Message, Parser
+from ._job_wire import Message, Parser, has_feature
 
 SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
 _PIECE = 256 << 10
 
 
-def read_results(client: Client, target: str, folder: str) -> Iterator[tuple[str, str, str, bytes]]:
-    """Yield the bucket, the input's key, the content type and the bytes of each result."""
+def read_results(
+    client: Client, target: str, fields: Message, if_older: Callable[[], None]
+) -> Iterator[tuple[str, str, str, bytes]]:
+    """Yield the bucket, the input's key, the content type and the bytes of each result.
+
+    `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
+    """
     after, backoff = "", Backoff(client.settings.retry_for)
 
     while True:
-        query = urlencode({"after": after, "folder": folder})
-        with contextlib.closing(_items(client, f"{target}?{query}")) as items:
+        query = urlencode({"after": after, **fields}, doseq=True)
+        with contextlib.closing(_items(client, f"{target}?{query}", if_older)) as items:
             try:
                 for item in items:
                     yield item.bucket, item.key.split("/", 2)[2], item.content_type, _read(item)
@@ -53,11 +58,14 @@ def _read(item: JobItem) -> bytes:
         raise
 
 
-def _items(client: Client, target: str) -> Generator[JobItem, None, None]:
+def _items(client: Client, target: str, if_older: Callable[[], None]) -> Generator[JobItem, None, None]:
     timeout = client.settings.timeout + SCAN_WAIT
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
+        if not has_feature(response, "selection"):
+            if_older()
+
         for message, data in _messages(response):
             if message["op"] == "item":
                 yield JobItem(client, message["item"], data)

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import http.client
 import json
 from typing import Any, TypeAlias
+
+from ._errors import ConflictError
 
 Message: TypeAlias = dict[str, Any]
 
@@ -13,6 +16,22 @@ MAX_DATA = 1 << 20
 MAX_LINE = 1 << 20
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
+
+
+def has_feature(response: http.client.HTTPResponse, feature: str) -> bool:
+    """Report whether an agent confirms a feature. An older one ignores the fields that it does not know."""
+    return feature in response.headers.get("Framedb-Job-Features", "").split(",")
+
+
+def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
+    """Raise ConflictError if the agent that has answered an upgrade would ignore a field that the hello needs."""
+    if hello.get("exclude") and not has_feature(response, "selection"):
+        raise older_agent("exclude")
+
+
+def older_agent(field: str) -> ConflictError:
+    """Return the error for a field that an agent has not confirmed."""
+    return ConflictError("this agent is too old for this option", field=field, remedy="upgrade all agents")
 
 
 def encode(message: Message, data: bytes | memoryview = b"") -> bytes:

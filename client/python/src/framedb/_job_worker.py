@@ -34,8 +34,9 @@ def work(client: Client, target: str, name: str, hello: Message, function: Calla
         contextlib.closing(Bar(name)) as bar,
     ):
         backoff = Backoff(client.settings.retry_for)
+        timeout = client.settings.timeout
         while True:
-            agent, s = signals.call(client.run, lambda agent: (agent, upgrade(agent, target, client.settings.timeout)))
+            agent, s = signals.call(client.run, lambda agent: (agent, upgrade(agent, target, hello, timeout)))
             with contextlib.closing(Connection(s, hello, bell, signals, bar)) as connection:
                 _Worker(client, connection, signals, function, hello.get("batch")).run()
 

@@ -1,0 +1,38 @@
+package jobwire
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// HeaderFeatures lists an agent's features, in its responses to a worker's upgrade and to a request
+// for results. An older agent ignores the fields that it does not know. So a worker looks at this header
+// before its hello, which may change the job.
+const HeaderFeatures = "Framedb-Job-Features"
+
+// FeatureSelection means that the agent knows exclude, and applies a reader's own selection.
+const FeatureSelection = "selection"
+
+// Features is the value of HeaderFeatures. Commas separate the features.
+const Features = FeatureSelection
+
+// HasFeature reports whether a response confirms a feature.
+func HasFeature(header http.Header, feature string) bool {
+	return slices.Contains(strings.Split(header.Get(HeaderFeatures), ","), feature)
+}
+
+// Confirm returns an ErrConflict if the agent of a response would ignore a field that the hello needs.
+func (h *Hello) Confirm(header http.Header) error {
+	if len(h.Exclude) > 0 && !HasFeature(header, FeatureSelection) {
+		return ErrOlderAgent("exclude")
+	}
+	return nil
+}
+
+// ErrOlderAgent returns the error for a field that an agent has not confirmed.
+func ErrOlderAgent(field string) error {
+	return wire.InField(field, wire.Errorf(wire.CodeConflict, "this agent is too old for this option: upgrade all agents"))
+}

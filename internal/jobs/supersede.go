@@ -1,0 +1,122 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// fenceTimeout is how long the workers' agents may take to stop storing. By then, one that does not
+// answer has noticed that its link is silent.
+const fenceTimeout = linkSilence + crashGrace
+
+func isSuperseded(err error) bool {
+	return errors.Is(err, wire.ErrConflict) && wire.AsError(err).Field == "version"
+}
+
+// supersede tells the workers that the job has another version. Their agents close the links when they
+// have stopped storing, and the coordinator ends with the last of them.
+func (c *coordinator) supersede(cause error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.superseded != nil {
+		return
+	}
+
+	c.superseded = cause
+	for _, w := range c.workers {
+		w.link.send(note{Kind: noteError, Error: wire.AsError(cause)})
+	}
+	c.settleLocked()
+}
+
+// supersedeOthers supersedes the coordinators of any other version, and returns them. It needs the
+// job's admission lock.
+func (s *Service) supersedeOthers(family ID, version string) []*coordinator {
+	others := slices.DeleteFunc(s.relatives(family), func(c *coordinator) bool { return c.definition.Version == version })
+	for _, c := range others {
+		c.supersede(errSuperseded(c.key.ID, c.definition.Version, version))
+	}
+	return others
+}
+
+// serveFence returns when this agent's coordinators have no workers of another version.
+func (s *Service) serveFence(family ID, version string) {
+	admission := s.admissionOf(family)
+	admission.Lock()
+	others := s.supersedeOthers(family, version)
+	admission.Unlock()
+
+	for _, c := range others {
+		<-c.ctx.Done()
+	}
+}
+
+// fence returns when no worker stores results of a version other than the job's. It asks the owners of all
+// buckets, because another one coordinates after a set has grown.
+func (s *Service) fence(ctx context.Context, job *storedJob) error {
+	family := familyID(job.Name, job.members)
+	members, err := s.Members(family.Bucket)
+	if err != nil {
+		return err
+	}
+
+	waiting, cancel := context.WithTimeout(ctx, fenceTimeout)
+	defer cancel()
+
+	var all sync.WaitGroup
+	isAsked := map[wire.NodeName]bool{}
+	for _, member := range members {
+		if isAsked[member.Status.Owner] {
+			continue
+		}
+
+		isAsked[member.Status.Owner] = true
+		all.Go(func() {
+			ask := note{Kind: noteFence, Job: family, Version: job.definition.Version}
+			if _, err := s.askOwner(waiting, member, ask, fenceTimeout); err != nil {
+				retry.Sleep(waiting, fenceTimeout)
+			}
+		})
+	}
+
+	all.Wait()
+	return ctx.Err()
+}
+
+// abandonResults returns when the session stores nothing any more.
+func (se *session) abandonResults(cause error) {
+	se.fail(cause)
+
+	se.mu.Lock()
+	for _, l := range se.leases {
+		se.releaseLocked(l)
+	}
+	se.mu.Unlock()
+
+	// A store that has passed its last check ends by itself. Canceling it would leave its outcome unknown.
+	patience := time.AfterFunc(crashGrace, se.stopStoring)
+	defer patience.Stop()
+	se.stores.Wait()
+}
+
+// checkVersion reads the job's definition, unless a coordinator would tell of a change.
+func (se *session) checkVersion(bucket wire.FrameDBID) error {
+	se.mu.Lock()
+	isAdmitted := se.isAdmitted
+	se.mu.Unlock()
+	if isAdmitted {
+		return nil
+	}
+
+	_, err := se.service.bucket(bucket).confirm(se.storing, se.Job, se.definition)
+	if isVerdict(err) {
+		return errLeaseLost
+	}
+	return err
+}
