@@ -160,6 +160,11 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Store: cfg.Store, Objects: cfg.Objects, Tokens: cfg.Tokens.inner(), Logger: cfg.Logger, Web: s.web, Control: s.control, Memory: s.objectMemory,
 		URL: cfg.S3URL, Domains: cfg.S3Domains, Origins: cfg.S3Origins, Guard: guard, Stopping: s.stopping,
 	})
+	jobs := jobapi.New(jobapi.Config{
+		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
+		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
+		Features: cfg.features(),
+	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
@@ -180,7 +185,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Password: cfg.Password, OtherPasswords: cfg.OtherPasswords, Authority: cfg.authority(), Store: cfg.Store, Sync: cfg.Sync, Tokens: cfg.Tokens.inner(),
 			Members: cfg.Members, Findings: cfg.Findings, Senders: ingest.Findings, Ingest: ingest.Status, Ready: cfg.Ready, Gatherer: cfg.Gatherer, S3URL: cfg.S3URL,
 			Kubernetes: cfg.Nodes != nil, Objects: cfg.Objects, Control: s.control, Activity: samples, Uploads: buckets.Findings, Others: s.peerClient, Stopping: s.stopping,
-			Stores: cfg.Agent.Buckets.StoreNames(),
+			Stores: cfg.Agent.Buckets.StoreNames(), Jobs: jobs.Findings,
 		}),
 		frames: frameapi.New(frameapi.Config{
 			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs,
@@ -192,11 +197,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		ingest: ingest, buckets: buckets,
 		bodies: bodyapi.New(bodyapi.Config{View: func() *state.View { return cfg.Store.View() }, Buckets: cfg.Agent.Buckets}),
-		jobs: jobapi.New(jobapi.Config{
-			Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
-			Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-			Features: cfg.features(),
-		}),
+		jobs:   jobs,
 		recorded: recordingapi.New(recordingapi.Config{
 			Node: cfg.Node, FFmpeg: cfg.FFmpeg, Store: cfg.Store, Objects: cfg.Objects, Logger: cfg.Logger, Stopping: s.stopping,
 			Control: s.control, Activity: samples,

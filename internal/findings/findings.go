@@ -32,6 +32,7 @@ const (
 	Sources   = "sources"   // a source is silent, or its metadata are unusable
 	Groups    = "groups"    // a consumer group is behind, abandoned, stuck or missing frames
 	Placement = "placement" // a placed source cannot move, or a tag is uneven
+	Jobs      = "jobs"      // a job that follows its folder has failed objects
 	Crashes   = "crashes"   // a part of an agent has panicked
 )
 

@@ -83,7 +83,19 @@ func (c *coordinator) summaryLocked() wire.Job {
 			job.Paused = w.paused
 		}
 	}
+
+	job.Paused = cmp.Or(job.Paused, c.commonPauseLocked())
 	return job
+}
+
+// commonPauseLocked returns the scheduler's reason if it lets all workers pause, or "".
+func (c *coordinator) commonPauseLocked() (reason string) {
+	for id := range c.workers {
+		if reason = c.scheduler.Pause(id); reason == "" {
+			break
+		}
+	}
+	return reason
 }
 
 func (c *coordinator) summary() wire.Job {

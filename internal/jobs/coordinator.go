@@ -45,6 +45,8 @@ type coordinator struct {
 	// isFollowed is true if a worker follows the folder, and lastJoin is the latest join among the others.
 	isFollowed bool
 	lastJoin   uint64
+	// lastStart is the latest join of a worker that does not follow, and has had no coordinator before.
+	lastStart uint64
 	// superseded is the error for the workers, once the job has another version.
 	superseded error
 	// clock orders the joins of workers and the beginnings of passes.
@@ -206,11 +208,17 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 	}
 
 	c.clock++
+	if !join.Follow && !join.Resumed {
+		c.lastStart = c.clock
+	}
+
 	w := &worker{id: schedule.WorkerID(c.clock), link: l, follow: join.Follow, joined: c.clock}
 	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
-	for _, ref := range c.scheduler.Join(w.id, join.Node, join.Batch, join.Proven, join.Holding) {
+
+	joining := schedule.Worker{Node: join.Node, Process: join.Process, Batch: join.Batch, Proven: join.Proven}
+	for _, ref := range c.scheduler.Join(w.id, joining, join.Holding) {
 		l.send(note{Kind: noteRevoke, Ref: ref})
 	}
 
@@ -232,6 +240,7 @@ func (c *coordinator) report(w *worker, n note) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	c.scheduler.SetTime(time.Now())
 	switch n.Kind {
 	case noteStart:
 		c.scheduler.Start(w.id, n.Refs, time.Now())
@@ -240,6 +249,8 @@ func (c *coordinator) report(w *worker, n note) {
 	case noteStored:
 		c.scheduler.Stored(w.id, n.Ref)
 		c.endTroubleLocked(w, n.Ref.Bucket)
+	case noteWait:
+		c.scheduler.Wait(w.id, n.Ref)
 	case noteFail:
 		c.scheduler.Fail(w.id, n.Ref, n.Cause)
 	case noteReturn:
@@ -284,10 +295,16 @@ func (c *coordinator) settleLocked() {
 		return
 	}
 
+	c.scheduler.SetTime(time.Now())
+	finished := c.drainFinishedLocked()
 	for c.carryOutLocked(c.scheduler.Plan()) {
 	}
 
-	c.releaseFinishedLocked()
+	for _, w := range finished {
+		if c.workers[w.id] == w && c.scheduler.Holds(w.id) == 0 {
+			c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
+		}
+	}
 	for _, sc := range c.scanners {
 		sc.nudgeLocked()
 	}
@@ -318,18 +335,22 @@ func (c *coordinator) carryOutLocked(plan schedule.Plan) (hasDropped bool) {
 	return hasDropped
 }
 
-// releaseFinishedLocked ends each worker since whose join all buckets were found without work.
-func (c *coordinator) releaseFinishedLocked() {
+// drainFinishedLocked returns the workers since whose join all buckets were found without work for them.
+// They get no more objects, which may go on arriving for a worker that follows.
+func (c *coordinator) drainFinishedLocked() (finished []*worker) {
 	cleanSince := c.clock
 	for _, sc := range c.scanners {
 		cleanSince = min(cleanSince, sc.cleanSince)
 	}
 
 	for _, w := range c.workers {
-		if !w.follow && w.joined < cleanSince && c.scheduler.Holds(w.id) == 0 {
-			c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
+		isFinished := !w.follow && w.joined < cleanSince
+		c.scheduler.SetDraining(w.id, isFinished)
+		if isFinished {
+			finished = append(finished, w)
 		}
 	}
+	return finished
 }
 
 // writeRecord stores a failure, and keeps trying while the coordinator lasts.
@@ -389,7 +410,7 @@ func (c *coordinator) tick() {
 }
 
 func (c *coordinator) tellLocked(w *worker, progress wire.JobProgress) {
-	progress.Paused = cmp.Or(progress.Paused, w.trouble)
+	progress.Paused = cmp.Or(progress.Paused, w.trouble, c.scheduler.Pause(w.id))
 	if w.told == nil || *w.told != progress {
 		w.told = &progress
 		w.link.send(note{Kind: noteProgress, Progress: progress})

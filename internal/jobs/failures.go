@@ -19,9 +19,19 @@ import (
 
 // The further metadata of a failure. Its content is a wire.JobFailure.
 const (
-	metaState   = "job-state"   // a schedule.State
-	metaCrashes = "job-crashes" // a number
-	metaRun     = "job-run"     // the run that has stored it, and does not try it again
+	metaState    = "job-state"    // a schedule.State
+	metaCrashes  = "job-crashes"  // a number
+	metaRun      = "job-run"      // the run that has stored it, and does not try it again
+	metaUnproven = "job-unproven" // present if schedule.Task.Unproven
+	metaSince    = "job-since"    // when the object has first failed in that run
+	metaDue      = "job-due"      // when that run tries it again after all, if it follows its folder
+)
+
+// A job that follows its folder tries a failed object again after as long as that has been failing,
+// within these bounds, and for retryPeriod.
+const (
+	minRetryPause, maxRetryPause = 30 * time.Second, 4 * time.Hour
+	retryPeriod                  = 24 * time.Hour
 )
 
 // failurePage is how many failures are read together.
@@ -49,6 +59,31 @@ func crashesOf(failure *bodies.Entry) int {
 	return n
 }
 
+// timeOf returns the zero time if the metadata has none.
+func timeOf(failure *bodies.Entry, name string) time.Time {
+	t, _ := time.Parse(time.RFC3339, failure.User[name])
+	return t
+}
+
+func isDueAgain(failure *bodies.Entry, now time.Time) bool {
+	due := timeOf(failure, metaDue)
+	return !due.IsZero() && !now.Before(due)
+}
+
+// planRetry adds the time of the next attempts to the metadata of a failure, if there will be any.
+func planRetry(user map[string]string, r schedule.Record, now time.Time) {
+	since := r.Task.FailingSince
+	if since.IsZero() {
+		since = now
+	}
+
+	age := now.Sub(since)
+	if r.State == schedule.Failed && !r.Cause.IsFinal && age < retryPeriod {
+		user[metaSince] = since.Format(time.RFC3339)
+		user[metaDue] = now.Add(min(max(age, minRetryPause), maxRetryPause)).Format(time.RFC3339)
+	}
+}
+
 // writeRecord stores or deletes the failure of an object.
 func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r schedule.Record) error {
 	key := failureKey(d.Name, r.Task.Key)
@@ -69,6 +104,10 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 		metaInput: r.Task.Sum.String(), metaVersion: d.Version,
 		metaState: string(r.State), metaCrashes: strconv.Itoa(r.Task.Crashes), metaRun: run,
 	}
+	if r.State == schedule.Provisional && r.Task.Unproven {
+		user[metaUnproven] = "true"
+	}
+	planRetry(user, r, failure.Time)
 	return b.swapFailure(ctx, key, failure, user, bodies.SwapOptions{Old: found[key].Name, Expires: r.Task.Expires})
 }
 
@@ -168,6 +207,7 @@ func (s selection) readFailures(ctx context.Context, page []bodies.Entry) ([]*st
 func (b bucket) forgive(ctx context.Context, failure *storedFailure) error {
 	user := maps.Clone(failure.entry.User)
 	user[metaState], user[metaCrashes] = string(schedule.Provisional), "0"
+	delete(user, metaUnproven)
 
 	content := failure.JobFailure
 	content.Crashes = 0

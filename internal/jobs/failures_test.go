@@ -10,7 +10,6 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestJobNamesItsFailures(t *testing.T) {
@@ -140,11 +139,8 @@ func (w worker) awaitPause(words string) {
 }
 
 func testFullBucketPausesWithoutBlame(fx *fixture) {
-	resize := func(size string) {
-		fx.Propose(state.UpdateStorage{ID: "corpus", UpdateStorage: wire.UpdateStorage{Bodies: &wire.UpdateBodies{Size: &size}}})
-	}
 	fx.putDocs("a")
-	resize("1Ki")
+	fx.leaveRoom(1000)
 
 	w := fx.connect("corpus/upper", docs)
 	w.Answer(w.take().ID, strings.Repeat("x", 2000))
@@ -153,7 +149,7 @@ func testFullBucketPausesWithoutBlame(fx *fixture) {
 		fx.t.Errorf("got %+v, want a pause and no failure", job.JobProgress)
 	}
 
-	resize("")
+	fx.resize("")
 	w.finish(1, 0)
 }
 

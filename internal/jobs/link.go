@@ -36,6 +36,7 @@ const (
 	noteStart   noteKind = "start"   // Refs
 	noteAnswer  noteKind = "answer"  // Ref
 	noteStored  noteKind = "stored"  // Ref
+	noteWait    noteKind = "wait"    // Ref
 	noteFail    noteKind = "fail"    // Ref, Cause
 	noteReturn  noteKind = "return"  // Ref
 	noteDrop    noteKind = "drop"    // Ref; Reason if the worker cannot use its bucket
@@ -88,6 +89,7 @@ type note struct {
 type joinRequest struct {
 	Definition definition    `json:"definition"`
 	Node       wire.NodeName `json:"node"`
+	Process    string        `json:"process,omitempty"`
 	Batch      int           `json:"batch"`
 	Follow     bool          `json:"follow,omitempty"`
 

@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -20,6 +21,12 @@ type pass struct {
 	// its listing may be older than their results.
 	carried map[objects.Key]bool
 	tallied schedule.Tally
+
+	// isFollowed is true if the pass also offers the objects beyond its horizon. owed counts the unfinished
+	// ones within.
+	isFollowed bool
+	horizon    horizon
+	owed       int
 
 	definition definition
 	offered    int
@@ -64,7 +71,12 @@ func (p *pass) walk(sel selection, f func(candidate, verdict) error) error {
 		if p.carried[c.input.Key] {
 			return f(c, verdictCarried)
 		}
-		return f(c, p.definition.judge(c, p.runID))
+
+		v := p.definition.judge(c, p.runID)
+		if v == verdictFailed && p.isFollowed && isDueAgain(c.failure, time.Now()) {
+			v = verdictLast
+		}
+		return f(c, v)
 	})
 }
 
@@ -94,16 +106,23 @@ func (p *pass) checkResultVersion(c candidate, known map[string]bool) error {
 func (p *pass) count() (overflow string, hasLast bool, err error) {
 	start := time.Now()
 	var n counts
-	seen := 0
+	seen, isChasing := 0, false
 
 	sel := p.selection()
 	sel.otherCase = &n.otherCase
 
 	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
-		hasLast = hasLast || v == verdictLast
+		if p.horizon.began == 0 {
+			p.horizon.extend(c.input)
+		}
+		if v != verdictDone && v != verdictFailed && p.horizon.covers(c.input) {
+			p.owed++
+			isChasing = isChasing || p.horizon.hasChanged(c.input)
+		}
 
-		if v == verdictFresh && overflow == "" {
+		hasLast = hasLast || (v == verdictLast && p.wants(c))
+		if v == verdictFresh && p.wants(c) && overflow == "" {
 			if len(p.pending) == 0 && !p.hasRoom() {
 				overflow = string(c.input.Key)
 			} else {
@@ -121,9 +140,16 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 		return "", false, err
 	}
 
+	p.horizon.began = cmp.Or(p.horizon.began, p.began)
+
 	p.c.mu.Lock()
+	p.scanner.horizon = p.horizon
+	if isChasing {
+		p.scanner.horizon.chases++
+	}
+
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
-	if n.left > 0 {
+	if p.owed > 0 {
 		p.cleanSince = 0 // the workers that wait for another bucket now wait for this one too
 	}
 	p.c.mu.Unlock()
@@ -133,6 +159,8 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	return overflow, hasLast, nil
 }
 
+func (p *pass) wants(c candidate) bool { return p.isFollowed || p.horizon.covers(c.input) }
+
 // offerAll offers the objects with this verdict, and waits whenever the window is full.
 func (p *pass) offerAll(wanted verdict, from string) error {
 	seen := 0
@@ -140,7 +168,7 @@ func (p *pass) offerAll(wanted verdict, from string) error {
 	sel.from = from
 
 	err := p.walk(sel, func(c candidate, v verdict) error {
-		if v == wanted {
+		if v == wanted && p.wants(c) {
 			p.pending = append(p.pending, c)
 		}
 
@@ -182,8 +210,12 @@ func (p *pass) flush(v verdict) {
 
 	for _, candidate := range pending {
 		task := p.definition.taskOf(p.member, candidate, v)
+		if v == verdictLast && candidate.failure.User[metaRun] == p.runID {
+			task.FailingSince = timeOf(candidate.failure, metaSince)
+		}
+
 		if obstacle := p.definition.obstacle(candidate.input); obstacle != "" {
-			c.scheduler.Refuse(task, schedule.Cause{Message: obstacle})
+			c.scheduler.Refuse(task, schedule.Cause{Message: obstacle, IsFinal: true})
 		} else {
 			c.scheduler.Offer(task)
 		}

@@ -18,7 +18,6 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/polltest"
-	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestJobTrustsNoOldListing(t *testing.T) {
@@ -51,7 +50,7 @@ func (c watchedCatalog) List(ctx context.Context, prefix, from string, limit int
 // secondService returns a Service that knows nothing of the API's, as that of another agent.
 func (fx *fixture) secondService(afterPage func(prefix string)) *jobs.Service {
 	s := jobs.New(jobs.Config{
-		Node: "n1", View: fx.config.Store.View, Logger: slog.New(slog.DiscardHandler),
+		Node: "n1", View: fx.config.Store.View, Spool: fx.Buckets.Spool, Logger: slog.New(slog.DiscardHandler),
 		Store: func(id wire.FrameDBID) *objects.Store { return fx.config.Objects.Store(id) },
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return fx.Buckets.Catalog(ctx, id, func(c bodies.Catalog) error { return f(watchedCatalog{c, afterPage}) })
@@ -121,11 +120,8 @@ func testWorkerEndsOnlyAfterItsOwnPass(fx *fixture) {
 }
 
 func testResultOfALostItemIsNotStored(fx *fixture) {
-	resize := func(size string) {
-		fx.Propose(state.UpdateStorage{ID: "corpus", UpdateStorage: wire.UpdateStorage{Bodies: &wire.UpdateBodies{Size: &size}}})
-	}
 	fx.putDocs("a")
-	resize("1Ki")
+	fx.leaveRoom(1000)
 
 	w := fx.connect("corpus/upper", docs)
 	id := w.take().ID
@@ -134,7 +130,7 @@ func testResultOfALostItemIsNotStored(fx *fixture) {
 	w.Send(jobwire.Message{Op: jobwire.OpReturn, ID: id})
 	w.await(jobwire.OpItem)
 
-	resize("")
+	fx.resize("")
 	w.Send(jobwire.Message{Op: jobwire.OpBye})
 	w.await(jobwire.OpEnd)
 	fx.wantResults("corpus/upper", map[string]string{})

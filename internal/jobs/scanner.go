@@ -42,7 +42,8 @@ type scanner struct {
 	abort context.CancelFunc
 	// isOutdated asks for a pass as soon as possible.
 	isOutdated bool
-	// cleanSince is the beginning of the latest pass that found no work, by coordinator.clock.
+	horizon    horizon
+	// cleanSince is the beginning of the latest pass that found no work within the horizon, by coordinator.clock.
 	// It is 0 if a later one has found some.
 	cleanSince uint64
 	isClean    bool // the latest pass was one
@@ -167,6 +168,11 @@ func (sc *scanner) begin() *pass {
 	p := &pass{scanner: sc, began: c.clock, runID: c.run, carried: c.scheduler.Keys(sc.member.ID), tallied: c.scheduler.Tally(sc.member.ID)}
 	p.ctx, sc.abort = context.WithCancel(c.ctx)
 
+	p.isFollowed = c.isFollowed
+	if sc.horizon.began > c.lastStart {
+		p.horizon = sc.horizon
+	}
+
 	if p.tallied != sc.lastTally {
 		sc.fruitless, sc.lastTally = 0, p.tallied
 	}
@@ -188,8 +194,12 @@ func (sc *scanner) finish(p *pass, err error) {
 	default:
 		sc.isClean = p.offered == 0 && len(p.carried) == 0
 		sc.restsUntil = time.Now().Add(max(restFactor*p.countTook, minRest))
+		if sc.isClean || (p.isFollowed && p.owed == 0) {
+			sc.cleanSince = p.began
+		}
+
 		if sc.isClean {
-			sc.cleanSince, sc.trouble, sc.fruitless = p.began, "", 0
+			sc.trouble, sc.fruitless = "", 0
 		} else if p.offered > 0 {
 			sc.fruitless++
 		}

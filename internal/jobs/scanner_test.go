@@ -26,7 +26,7 @@ func TestScannerRestsAfterPassesThatFinishNothing(t *testing.T) {
 	}
 
 	ref := schedule.Ref{Bucket: "corpus", Key: "a"}
-	c.scheduler.Join(1, "n1", 1, true, []schedule.Task{{Ref: ref}})
+	c.scheduler.Join(1, schedule.Worker{Node: "n1", Batch: 1}, []schedule.Task{{Ref: ref}})
 	c.scheduler.Stored(1, ref)
 	if !sc.isDueLocked() {
 		t.Error("got a rest after a result, want a pass at once")

@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -36,6 +37,8 @@ type Config struct {
 	Dial func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error)
 	// Prefetch verifies a large object of this node, or brings any other into this node's cache.
 	Prefetch func(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum)
+	// Spool returns a file for a result that cannot be stored at once.
+	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate
 	Logger   *slog.Logger
 }

@@ -30,6 +30,10 @@ const (
 	// results that wait to be stored.
 	maxInlineBytes = 16 << 20
 	maxResultBytes = 16 << 20
+	// maxAheadBytes bounds the large objects that are fetched ahead, apart from the first.
+	maxAheadBytes = 256 << 20
+	// maxProcessName bounds Hello.Process.
+	maxProcessName = 100
 
 	maxTimeout = 365 * 24 * time.Hour
 )
@@ -60,8 +64,10 @@ type session struct {
 	cancel, stopStoring context.CancelFunc
 	goroutines, stores  sync.WaitGroup
 
-	out         *queue[outgoing]
-	prefetches  *queue[*lease]
+	out        *queue[outgoing]
+	prefetches *queue[*lease]
+	// advanced has an element if the worker has started or lost an item.
+	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
 	stream      *resultStream // the result of which more will come; only the reader uses it
 	// ended gets the first reason to end the session.
@@ -80,6 +86,7 @@ type session struct {
 	byRef      map[schedule.Ref]*lease
 	lastID     uint64
 	inline     int64 // bytes of the leases
+	waiting    int   // the leases whose results wait for room
 	stored     int64
 	paused     string
 	progress   wire.JobProgress
@@ -98,6 +105,7 @@ type lease struct {
 	isRunning bool
 	// isAnswered is true from the first part of the result, and isComplete from the last.
 	isAnswered, isComplete bool
+	isWaiting              bool // its result waits for room
 }
 
 // ending says why a session ends.
@@ -119,7 +127,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 
 	se := &session{
 		Worker: w, service: s, out: newQueue[outgoing](), prefetches: newQueue[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
-		ended: make(chan ending, 1), unlinked: make(chan struct{}),
+		ended: make(chan ending, 1), unlinked: make(chan struct{}), advanced: make(chan struct{}, 1),
 		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
 	}
 	se.ctx, se.cancel = context.WithCancel(ctx)
@@ -185,6 +193,8 @@ func (se *session) greet() error {
 		return wire.InField("batch", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", m.Hello.Batch, jobwire.MaxBatch))
 	case m.Hello.TimeoutMS < 0 || m.Hello.TimeoutMS > maxTimeout.Milliseconds():
 		return wire.InField("timeout_ms", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give up to a year, or 0 for no limit", m.Hello.TimeoutMS))
+	case len(m.Hello.Process) > maxProcessName:
+		return wire.InField("process", wire.Errorf(wire.CodeInvalidArgument, "it is too long: give up to %d bytes", maxProcessName))
 	}
 
 	se.hello = m.Hello
@@ -306,6 +316,14 @@ func (se *session) releaseLocked(l *lease) bool {
 	if l.isInline {
 		se.inline -= l.task.Size
 	}
+	if l.isWaiting {
+		se.waiting--
+		if se.waiting == 0 {
+			se.setPausedLocked("")
+		}
+	}
+
+	signal(se.advanced)
 	return true
 }
 

@@ -136,7 +136,7 @@ func (se *session) attach(l *link) bool {
 
 	join := &joinRequest{
 		Definition: se.definition, Node: se.service.cfg.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
-		Resumed: se.isJoined, Proven: se.isProven,
+		Resumed: se.isJoined, Proven: se.isProven || se.hello.Proven, Process: se.hello.Process,
 	}
 	var running, answered []schedule.Ref
 	for _, held := range se.leases {
@@ -156,6 +156,9 @@ func (se *session) attach(l *link) bool {
 	l.send(note{Kind: noteStart, Refs: running})
 	for _, ref := range answered {
 		l.send(note{Kind: noteAnswer, Ref: ref})
+		if se.byRef[ref].isWaiting {
+			l.send(note{Kind: noteWait, Ref: ref})
+		}
 	}
 	if se.watch.hanging != nil {
 		l.send(note{Kind: noteTimeOut})

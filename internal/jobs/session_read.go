@@ -78,6 +78,7 @@ func (se *session) start(ids []uint64) {
 		}
 	}
 
+	signal(se.advanced)
 	se.reportLocked(note{Kind: noteStart, Refs: refs})
 	se.restartWatchLocked()
 }
@@ -107,7 +108,8 @@ func (se *session) giveUp(m *jobwire.Message) {
 	case m.Op == jobwire.OpFail:
 		message := cmp.Or(clip(m.Message, maxMessage), "the worker has given no reason")
 		se.service.metrics.count(se.Job, outcomeFailed)
-		se.settleLocked(l, note{Kind: noteFail, Cause: schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback)}})
+		cause := schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback), IsFinal: m.Final}
+		se.settleLocked(l, note{Kind: noteFail, Cause: cause})
 	case m.Changed, m.Message != "":
 		se.settleLocked(l, note{Kind: noteDrop, Reason: clip(m.Message, maxMessage)})
 	default:

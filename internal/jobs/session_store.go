@@ -6,19 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
-
-// storePatience is how long a result waits for its bucket. It is then given up, so that the worker
-// can turn to the other buckets of a set.
-const storePatience = time.Minute
 
 var (
 	errLeaseLost = wire.Errorf(wire.CodePrecondition, "the worker no longer holds the object")
@@ -100,32 +94,16 @@ func (se *session) takeWhole(m *jobwire.Message) {
 		se.unwatched(func() { isReserved = se.resultBytes.Acquire(se.storing, size) == nil })
 	}
 
+	result := &heldResult{contentType: m.ContentType, size: size, bytes: bytes.NewReader(m.Data), inMemory: true}
+	result.release = func() { se.resultBytes.Release(size) }
+
 	se.spawn(func() {
 		defer se.stores.Done()
 		if isReserved {
-			defer se.resultBytes.Release(size)
-			se.finishStore(l, se.storePatiently(l, m))
+			defer func() { result.release() }()
+			se.finishStore(l, se.storePatiently(l, result))
 		}
 	})
-}
-
-// storePatiently waits for a bucket that is full or unreachable.
-func (se *session) storePatiently(l *lease, m *jobwire.Message) error {
-	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
-
-	// A frozen database gives no error for a long time.
-	silence := time.AfterFunc(answerTimeout, func() { se.suspect(l) })
-	defer silence.Stop()
-
-	for start := time.Now(); ; {
-		err := se.store(l, m.ContentType, bytes.NewReader(m.Data), int64(len(m.Data)))
-		if err == nil || !isPassing(err) || time.Since(start) > storePatience || se.storing.Err() != nil {
-			return err
-		}
-
-		se.setPaused(pauseReason(l, err))
-		pause.Sleep(se.storing)
-	}
 }
 
 func (se *session) beginStream(m *jobwire.Message) {
@@ -142,7 +120,7 @@ func (se *session) beginStream(m *jobwire.Message) {
 		defer r.Close()
 		defer context.AfterFunc(se.storing, func() { r.CloseWithError(errAbandoned) })()
 
-		se.finishStore(l, se.store(l, m.ContentType, r, -1))
+		se.finishStore(l, se.storeStream(l, m.ContentType, r))
 	})
 }
 
@@ -197,7 +175,6 @@ func (se *session) resultKey(l *lease) objects.Key {
 func (se *session) finishStore(l *lease, err error) {
 	switch {
 	case err == nil:
-		se.setPaused("")
 		se.noteStored(l)
 	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
 		// The worker says why, or the end of the session returns the object.
@@ -205,7 +182,8 @@ func (se *session) finishStore(l *lease, err error) {
 		se.settle(l, note{Kind: noteDrop})
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
 		se.service.metrics.count(se.Job, outcomeFailed)
-		se.settle(l, note{Kind: noteFail, Cause: schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message}})
+		cause := schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message, IsFinal: true}
+		se.settle(l, note{Kind: noteFail, Cause: cause})
 	default:
 		se.settle(l, note{Kind: noteDrop, Reason: pauseReason(l, err)})
 	}
@@ -218,6 +196,9 @@ func (se *session) noteStored(l *lease) {
 	defer se.mu.Unlock()
 	se.stored++
 	se.settleLocked(l, note{Kind: noteStored})
+	if se.waiting == 0 {
+		se.setPausedLocked("")
+	}
 }
 
 func pauseReason(l *lease, err error) string {

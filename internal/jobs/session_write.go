@@ -136,6 +136,8 @@ func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key
 
 // prefetch makes the large objects ready as files, in the order of their items.
 func (se *session) prefetch() {
+	var fetched []*lease
+
 	for {
 		select {
 		case <-se.prefetches.ready:
@@ -145,9 +147,32 @@ func (se *session) prefetch() {
 
 		queued, _ := se.prefetches.take()
 		for _, l := range queued {
+			fetched = se.awaitTurn(l, fetched)
 			if se.isAhead(l) {
+				fetched = append(fetched, l)
 				se.service.cfg.Prefetch(se.storing, l.task.Bucket, l.task.Key, l.task.Sum)
 			}
+		}
+	}
+}
+
+// awaitTurn waits until an item fits beside those that are fetched and not started, and returns those.
+// Fetching more could push the next items out of the cache.
+func (se *session) awaitTurn(next *lease, fetched []*lease) []*lease {
+	for {
+		fetched = slices.DeleteFunc(fetched, func(l *lease) bool { return !se.isAhead(l) })
+		size := next.task.Size
+		for _, l := range fetched {
+			size += l.task.Size
+		}
+		if len(fetched) == 0 || size <= maxAheadBytes || !se.isAhead(next) {
+			return fetched
+		}
+
+		select {
+		case <-se.advanced:
+		case <-se.storing.Done():
+			return nil
 		}
 	}
 }

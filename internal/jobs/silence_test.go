@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -38,14 +37,14 @@ func TestFrozenDatabaseFailsAListing(t *testing.T) {
 func TestFrozenDatabasePausesAWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &lease{id: 1, task: schedule.Task{Ref: schedule.Ref{Bucket: "corpus", Key: "a"}}}
-		se := &session{service: newFrozenService(), leases: map[uint64]*lease{1: l}}
+		se := &session{service: newFrozenService(), leases: map[uint64]*lease{1: l}, isAdmitted: true}
 		se.Admit = func(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (io.Reader, func(), error) {
 			return result, func() {}, nil
 		}
 
 		se.storing, se.stopStoring = context.WithTimeout(t.Context(), answerTimeout+time.Second)
 		defer se.stopStoring()
-		se.storePatiently(l, &jobwire.Message{})
+		se.storePatiently(l, &heldResult{bytes: strings.NewReader("")})
 
 		se.mu.Lock()
 		defer se.mu.Unlock()

@@ -156,6 +156,7 @@ func (d *definition) taskOf(member *wire.PersistentInstance, c candidate, v verd
 		t.OldResult = c.result.Name.String()
 	}
 	if d.isCurrent(c.failure, in) {
+		t.Unproven = c.failure.User[metaUnproven] != ""
 		t.Crashes = crashesOf(c.failure)
 		t.Alone = t.Crashes > 0 || stateOf(c.failure) == schedule.Crashed
 	}

@@ -49,12 +49,16 @@ func New(cfg Config) *Service {
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Features: cfg.Features,
+		Spool: cfg.Buckets.Spool,
 	})
 	return s
 }
 
 // RegisterMetrics fails if they are registered already.
 func (s *Service) RegisterMetrics(r prometheus.Registerer) error { return r.Register(s.jobs.Metrics()) }
+
+// Findings returns the notices about the jobs that this agent coordinates.
+func (s *Service) Findings() []wire.Finding { return s.jobs.Findings() }
 
 // Close disconnects all workers, whose connections the HTTP server no longer knows.
 func (s *Service) Close() { s.jobs.Close() }

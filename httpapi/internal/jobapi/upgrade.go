@@ -36,7 +36,7 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 		return room.Reader(result), room.Release, err
 	}
 
-	defer web.WatchPeer(c.Request)()
+	defer web.WatchBusyPeer(c.Request)()
 	return s.upgrade(c, jobwire.Protocol, func(conn net.Conn, in *bufio.Reader) {
 		ctx, cancel := context.WithCancel(s.cfg.Stopping)
 		defer cancel()

@@ -31,7 +31,7 @@ const (
 	OpHello  Op = "hello"  // Hello; the first message
 	OpStart  Op = "start"  // IDs; the worker is about to process these items, and no others
 	OpResult Op = "result" // ID, ContentType, Data; More if further data of this result follows
-	OpFail   Op = "fail"   // ID, Message, Traceback
+	OpFail   Op = "fail"   // ID, Message, Traceback; Final if a further call would be wasted
 	OpReturn Op = "return" // ID, without blame; Changed if the object has, or Message if it cannot be reached
 	OpBye    Op = "bye"    // the worker stops, and nothing is blamed
 )
@@ -58,6 +58,7 @@ type Message struct {
 	ContentType string `json:"content_type,omitempty"`
 	More        bool   `json:"more,omitempty"`
 	Changed     bool   `json:"changed,omitempty"`
+	Final       bool   `json:"final,omitempty"`
 	Message     string `json:"message,omitempty"`
 	Traceback   string `json:"traceback,omitempty"`
 
@@ -83,6 +84,11 @@ type Hello struct {
 	Follow bool `json:"follow,omitempty"`
 	// TimeoutMS is how long one item may take, or 0 for no limit. A batch has that much for each item.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+	// Process is the same random text for the workers that share a function, such as the threads of one
+	// program. They pause and stop together.
+	Process string `json:"process,omitempty"`
+	// Proven is true if the function has succeeded before this connection.
+	Proven bool `json:"proven,omitempty"`
 }
 
 // DefaultVersion is the version of a job whose workers name none.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -89,6 +90,7 @@ func (m *model) actions() map[string]func(*rapid.T) {
 				m.process(t, id, isBroken)
 			}
 		},
+		"wait":  func(t *rapid.T) { m.sleep(time.Duration(rapid.IntRange(1, 100).Draw(t, "seconds")) * time.Second) },
 		"crash": func(t *rapid.T) { delete(m.batches, m.interrupt(t, m.Crash)) },
 		"leave": func(t *rapid.T) { delete(m.batches, m.interrupt(t, m.Leave)) },
 		"hang": func(t *rapid.T) {
@@ -127,7 +129,9 @@ func TestSchedulerLosesNoObject(t *testing.T) {
 		for m.Open("n1")+m.Open("n2") > 0 {
 			m.addWorker("n3", 1)
 
-			hasMoved := false
+			m.sleep(time.Minute)
+
+			hasMoved := m.Open("n1")+m.Open("n2") == 0
 			for _, id := range slices.Sorted(maps.Keys(m.batches)) {
 				for m.process(t, id, false) {
 					hasMoved = true

@@ -7,8 +7,14 @@ import (
 
 // Plan gives out what can be given, and returns all that is to be done since the last call.
 func (s *Scheduler) Plan() Plan {
+	s.reviewProcesses()
+	s.reviewParked()
+
 	hungry := slices.DeleteFunc(slices.Clone(s.workers), func(w *worker) bool { return w.room() <= 0 })
-	slices.SortStableFunc(hungry, func(a, b *worker) int { return cmp.Compare(len(a.tasks), len(b.tasks)) })
+	slices.SortStableFunc(hungry, func(a, b *worker) int { return cmp.Compare(a.load(), b.load()) })
+
+	s.sendProbes(hungry)
+	hungry = slices.DeleteFunc(hungry, func(w *worker) bool { return w.process.isHeldBack() })
 
 	given := map[*worker][]Task{}
 	s.share(hungry, given, s.nextAgain)
@@ -25,6 +31,29 @@ func (s *Scheduler) Plan() Plan {
 	plan := s.plan
 	s.plan = Plan{}
 	return plan
+}
+
+// sendProbes gives each doubted process its probe, and recalls what that has fetched ahead.
+func (s *Scheduler) sendProbes(hungry []*worker) {
+	for _, w := range hungry {
+		if t := s.probe(w); t != nil {
+			s.lease(w, t)
+			s.plan.Assign = append(s.plan.Assign, Assignment{Worker: w.id, Tasks: []Task{t.Task}})
+		}
+	}
+
+	for _, w := range s.workers {
+		if w.process.doubt == nil {
+			continue
+		}
+
+		for _, t := range w.tasksIn(held) {
+			if !t.recalled && t != w.process.doubt.probe {
+				t.recalled = true
+				s.plan.Recall = append(s.plan.Recall, Lease{Worker: w.id, Ref: t.Ref})
+			}
+		}
+	}
 }
 
 // share gives the workers a batch each, in turn, until they are full or next has no more for them.
@@ -57,41 +86,20 @@ func (s *Scheduler) nextAgain(w *worker) *task {
 	return t
 }
 
-// mayTry keeps a task from a worker on which it has failed, while another worker can try it.
+// mayTry keeps a task from a process in which it has failed, while another one can try it.
 func (s *Scheduler) mayTry(w *worker, t *task) bool {
 	b := s.buckets[t.Bucket]
 	canTry := func(other *worker) bool {
-		return !other.stuck && !other.barred[b] && !slices.Contains(t.failedOn, other.id)
+		isAvailable := !other.stuck && !other.isDraining && !other.process.isHeldBack()
+		return isAvailable && !other.avoids(b) && !t.hasFailedOn(other.process)
 	}
 
-	switch {
-	case w.barred[b]:
-		return false
-	case !slices.Contains(t.failedOn, w.id):
-		return true
-	case slices.ContainsFunc(s.workers, canTry):
-		return false
-	}
-
-	// A worker that has never succeeded may be broken. It first shows that with other objects.
-	return w.proven || t.Retry || !s.hasUntried(w)
-}
-
-// hasUntried reports whether the worker has, or may get, an object that has not failed yet.
-func (s *Scheduler) hasUntried(w *worker) bool {
-	for _, t := range w.tasks {
-		if len(t.failedOn) == 0 {
-			return true
-		}
-	}
-
-	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.supplying || len(b.fresh) > 0 }) ||
-		slices.ContainsFunc(s.again, func(t *task) bool { return len(t.failedOn) == 0 })
+	return !w.avoids(b) && (!t.hasFailedOn(w.process) || !slices.ContainsFunc(s.workers, canTry))
 }
 
 func (s *Scheduler) nextOwn(w *worker) *task {
 	for _, b := range s.ordered {
-		if b.node == w.node && len(b.fresh) > 0 && !w.barred[b] {
+		if b.node == w.node && len(b.fresh) > 0 && !w.avoids(b) {
 			return b.pop()
 		}
 	}
@@ -106,7 +114,7 @@ func (s *Scheduler) nextForeign(w *worker) *task {
 
 	var longest *bucket
 	for _, b := range s.ordered {
-		if !w.barred[b] && (longest == nil || len(b.fresh) > len(longest.fresh)) {
+		if !w.avoids(b) && (longest == nil || len(b.fresh) > len(longest.fresh)) {
 			longest = b
 		}
 	}
@@ -118,7 +126,7 @@ func (s *Scheduler) nextForeign(w *worker) *task {
 }
 
 func (s *Scheduler) expectsOwn(w *worker) bool {
-	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.node == w.node && b.supplying && !w.barred[b] })
+	return slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.node == w.node && b.supplying && !w.avoids(b) })
 }
 
 func (b *bucket) pop() *task {
@@ -131,7 +139,7 @@ func (b *bucket) pop() *task {
 // recall asks busy workers for what they have fetched ahead, a batch for each idle worker. Otherwise
 // one worker would keep four long videos while three have none.
 func (s *Scheduler) recall(hungry []*worker) {
-	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return len(w.tasks) > 0 || s.expectsOwn(w) })
+	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return w.load() > 0 || s.expectsOwn(w) })
 	if len(idle) == 0 {
 		return
 	}

@@ -20,9 +20,10 @@ func (s *Scheduler) Start(id WorkerID, refs []Ref, now time.Time) {
 		}
 	}
 
+	s.clock++
 	for _, ref := range refs {
 		if t := w.tasks[ref]; t != nil && t.phase == held {
-			t.phase, t.since, t.recalled = running, now, false
+			t.phase, t.since, t.began, t.recalled = running, now, s.clock, false
 		}
 	}
 }
@@ -36,19 +37,8 @@ func (s *Scheduler) Answer(id WorkerID, ref Ref) {
 
 	t := w.tasks[ref]
 	t.phase = answered
-	w.proven, w.failures, w.refuted = true, 0, 0
-	w.streak++
-
-	accuser := t.accuser
-	t.accuser = nil
-	if accuser == nil || accuser.streak != t.streak || s.byID[accuser.id] != accuser {
-		return
-	}
-
-	accuser.refuted++
-	if accuser.refuted >= MaxStreak {
-		s.stop(accuser, fmt.Sprintf("%d objects in a row have failed on this worker, and other workers have finished them", MaxStreak))
-	}
+	s.isFlaky = s.isFlaky || t.latest.by != nil
+	s.noteSuccess(w.process, t.began)
 }
 
 // Stored reports that a task's result is stored.
@@ -73,49 +63,13 @@ func (s *Scheduler) Stored(id WorkerID, ref Ref) {
 	}
 }
 
-// Fail reports that an attempt has failed.
-func (s *Scheduler) Fail(id WorkerID, ref Ref, cause Cause) {
-	w, t := s.release(id, ref)
-	if t == nil {
-		return
+// Wait reports that a result waits for room in its bucket. The worker goes on with other objects.
+func (s *Scheduler) Wait(id WorkerID, ref Ref) {
+	w := s.byID[id]
+	if w != nil && w.tasks[ref] != nil && !w.tasks[ref].isWaiting {
+		w.tasks[ref].isWaiting = true
+		w.waiting[s.buckets[ref.Bucket]]++
 	}
-
-	isFirstAttempt := !t.Retry && len(t.failedOn) == 0
-	cause.Node = w.node
-	t.failedOn, t.cause = append(t.failedOn, id), cause
-	if len(t.failedOn) >= MaxAttempts {
-		s.write(t, Failed)
-	} else {
-		s.requeue(t)
-	}
-
-	// An object that has failed before says nothing about this worker.
-	if !isFirstAttempt {
-		return
-	}
-
-	t.accuser, t.streak = w, w.streak
-	w.last, w.lastCause = ref, cause
-	w.failures++
-	if !w.proven && w.failures >= MaxStreak {
-		s.stop(w, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
-	}
-}
-
-// stop ends a worker that seems to be broken. What it has failed goes last, unless others are at it.
-func (s *Scheduler) stop(w *worker, reason string) {
-	s.plan.Stop = append(s.plan.Stop, Stop{Worker: w.id, Reason: reason, Last: w.last, Cause: w.lastCause})
-
-	s.again = slices.DeleteFunc(s.again, func(t *task) bool {
-		isSuspect := t.accuser == w && t.streak == w.streak
-		if isSuspect {
-			s.buckets[t.Bucket].queued--
-			s.write(t, Provisional)
-		}
-		return isSuspect
-	})
-
-	s.Leave(w.id)
 }
 
 // Return takes a task back without blame.
@@ -201,6 +155,7 @@ func (s *Scheduler) Leave(id WorkerID) {
 	for _, t := range w.tasksIn(held, running, answered) {
 		s.Return(id, t.Ref)
 	}
+	w.process.workers--
 	delete(s.byID, id)
 	s.workers = slices.DeleteFunc(s.workers, func(other *worker) bool { return other == w })
 }

@@ -19,6 +19,7 @@ type world struct {
 	recalled []schedule.Lease
 	stopped  map[schedule.WorkerID]string
 	stored   map[objects.Key]schedule.Record
+	now      time.Time
 }
 
 // newWorld has a bucket on each node, named as the node.
@@ -67,8 +68,14 @@ func (w *world) settle() {
 	}
 }
 
+func (w *world) sleep(d time.Duration) {
+	w.now = w.now.Add(d)
+	w.SetTime(w.now)
+	w.settle()
+}
+
 func (w *world) join(id schedule.WorkerID, node wire.NodeName, batch int) {
-	w.Join(id, node, batch, false, nil)
+	w.Join(id, schedule.Worker{Node: node, Batch: batch}, nil)
 	w.settle()
 }
 
@@ -124,7 +131,7 @@ func TestBarredWorkerGetsOnlyOtherBuckets(t *testing.T) {
 	w.offer("n3", "foreign", 3, false)
 	w.SetSupplying("n1", true)
 
-	w.Join(1, "n1", 1, false, nil)
+	w.Join(1, schedule.Worker{Node: "n1", Batch: 1}, nil)
 	w.SetBarred(1, "n1", true)
 	w.SetBarred(1, "n3", true)
 	w.settle()
@@ -169,40 +176,14 @@ func TestWorkerWhoseFirstObjectsFailIsStoppedAndBlamesNone(t *testing.T) {
 	}
 }
 
-func TestWorkerIsNotStoppedByRetriesOrAfterASuccess(t *testing.T) {
-	for name, offer := range map[string]func(*world){
-		"retries":         func(w *world) { w.offer("n1", "bad", 30, true) },
-		"after a success": func(w *world) { w.offer("n1", "good", 1, false); w.offer("n1", "bad", 30, false) },
-	} {
-		w := newWorld("n1")
-		offer(w)
-		w.join(1, "n1", 1)
-		w.drain(1)
+func TestWorkerIsNotStoppedByObjectsThatHaveFailedBefore(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "bad", 30, true)
+	w.join(1, "n1", 1)
+	w.drain(1)
 
-		if len(w.stopped) > 0 || w.count(schedule.Failed) != 30 {
-			t.Errorf("%s: got the stops %v and %d failures, want none and 30", name, w.stopped, w.count(schedule.Failed))
-		}
-	}
-}
-
-func TestWorkerIsStoppedIfOthersFinishWhatItFails(t *testing.T) {
-	for _, c := range []struct {
-		succeedsEvery int
-		isStopped     bool
-	}{{1000, true}, {schedule.MaxStreak - 5, false}} {
-		w := newWorld("n1")
-		w.offer("n1", "good", 200, false)
-		w.join(1, "n1", 1)
-		w.join(2, "n1", 1)
-
-		for i := 0; w.Open("n1") > 0; i++ {
-			w.step(1, i%c.succeedsEvery != 0)
-			w.step(2, false)
-			w.step(2, false)
-		}
-		if isStopped := w.stopped[1] != ""; isStopped != c.isStopped || w.stopped[2] != "" || w.count(schedule.Failed) > 0 {
-			t.Errorf("a success every %d: got the stops %v and %d failures", c.succeedsEvery, w.stopped, w.count(schedule.Failed))
-		}
+	if len(w.stopped) > 0 || w.count(schedule.Failed) != 30 {
+		t.Errorf("got the stops %v and %d failures, want none and 30", w.stopped, w.count(schedule.Failed))
 	}
 }
 
@@ -267,6 +248,7 @@ func TestTimeOutTakesAllFromAWorkerUntilItResumes(t *testing.T) {
 		for len(w.holds[1]) > 0 && w.holds[1][0].Key != "a0" {
 			w.step(1, false)
 		}
+		w.sleep(4 * time.Second)
 	}
 
 	if got := w.stored["a0"]; got.State != schedule.Failed || got.Cause.Message != "too long" || w.Tally("n1").Done != 2 {
@@ -337,7 +319,7 @@ func TestWorkerKeepsWhatItBringsUnlessThatHasGotFurther(t *testing.T) {
 		w.start(1, 1)
 
 		c.brought.Ref = schedule.Ref{Bucket: "n1", Key: c.key}
-		lost := w.Join(2, "n1", 1, true, []schedule.Task{c.brought})
+		lost := w.Join(2, schedule.Worker{Node: "n1", Batch: 1}, []schedule.Task{c.brought})
 		if isKept := len(lost) == 0; isKept != c.isKept || isKept != (w.Holds(2) == 1) {
 			t.Errorf("%s: got %v lost and %d held, want kept %v", c.name, lost, w.Holds(2), c.isKept)
 		}

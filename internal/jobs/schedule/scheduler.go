@@ -15,6 +15,8 @@ import (
 //	offered ─► queued ─► held ─► running ─► answered ─► finished
 //	             ▲        │         │          │           ▲
 //	             ├────────┴─────────┴──────────┤           │
+//	             ├────────── parked ◄──────────┤           │
+//	             │             ▼               │           │
 //	             └───────── recording ◄────────┘           │
 //	                            └──────────────────────────┘
 type phase int
@@ -24,6 +26,7 @@ const (
 	held                   // a worker has fetched it ahead
 	running                // the worker's function has it
 	answered               // the worker's agent is storing its result
+	parked                 // it has failed, and waits to learn whose fault that was
 	recording              // its failure is being stored or deleted
 )
 
@@ -34,43 +37,55 @@ type task struct {
 
 	worker   *worker // while it is held, running or answered
 	since    time.Time
+	began    uint64 // by Scheduler.clock
 	recalled bool
+	// isWaiting is true while its result waits for room.
+	isWaiting bool
 
-	failedOn []WorkerID // the workers of this run's failed attempts
-	cause    Cause      // of the last of them
-	// accuser is the worker whose streak this task's first failure belongs to, and streak is that streak's number.
-	accuser *worker
-	streak  int
-	record  State // while it is recording
+	// attempts has those of this run's failures that count against the object. latest need not be among them.
+	attempts []attempt
+	latest   attempt
+	cause    Cause // of latest
+	// isWitness is true if its first failure has been part of a streak.
+	isWitness bool
+	record    State // while it is recording
 }
 
 type worker struct {
-	id    WorkerID
-	node  wire.NodeName
-	batch int
-	tasks map[Ref]*task
+	id      WorkerID
+	node    wire.NodeName
+	process *process
+	batch   int
+	tasks   map[Ref]*task
 	// stuck is true from a timeout until the worker's function returns.
 	stuck bool
 	// barred has the buckets of which it gets no tasks for now.
 	barred map[*bucket]bool
-
-	// proven is true once the worker has finished an object.
-	proven bool
-	// streak counts its results. failures counts its failed first attempts since the last result,
-	// and refuted those among them that other workers have finished.
-	streak, failures, refuted int
-	last                      Ref
-	lastCause                 Cause
+	// waiting counts its results that wait for room in each bucket.
+	waiting    map[*bucket]int
+	isDraining bool
 }
 
 // room returns how many more tasks the worker can take. One batch runs, one is fetched ahead, and
 // the results of one are being stored.
 func (w *worker) room() int {
-	if w.stuck {
+	if w.stuck || w.isDraining {
 		return 0
 	}
-	return 3*w.batch + 1 - len(w.tasks)
+	return 3*w.batch + 1 - w.load()
 }
+
+// load counts the worker's tasks, without the results that wait for room.
+func (w *worker) load() int {
+	n := len(w.tasks)
+	for _, waiting := range w.waiting {
+		n -= waiting
+	}
+	return n
+}
+
+// avoids reports whether the worker gets no tasks of a bucket for now.
+func (w *worker) avoids(b *bucket) bool { return w.barred[b] || w.waiting[b] >= MaxWaiting }
 
 // tasksIn returns the worker's tasks of these phases, oldest first.
 func (w *worker) tasksIn(phases ...phase) []*task {
@@ -106,13 +121,32 @@ type Scheduler struct {
 	workers []*worker // as they have joined
 	byID    map[WorkerID]*worker
 	again   []*task // queued tasks that a worker has had; they go first
+	parked  []*task
 	offers  uint64
 	plan    Plan
+
+	now time.Time
+	// clock orders the beginnings of calls and their failures.
+	clock uint64
+	// goodStart is the latest process.goodStart.
+	goodStart uint64
+	// isFlaky is true once an object has succeeded after a failure. Attempts are then spread over time.
+	isFlaky bool
 }
 
 // New returns a Scheduler without buckets and workers.
 func New() *Scheduler {
 	return &Scheduler{buckets: map[wire.FrameDBID]*bucket{}, byID: map[WorkerID]*worker{}}
+}
+
+// SetTime gives the time for the calls that follow. Pauses end in a Plan after it.
+func (s *Scheduler) SetTime(now time.Time) { s.now = now }
+
+// SetDraining says whether a worker is about to leave, and gets no more tasks.
+func (s *Scheduler) SetDraining(id WorkerID, isDraining bool) {
+	if w := s.byID[id]; w != nil {
+		w.isDraining = isDraining
+	}
 }
 
 // AddBucket adds a bucket whose bytes are on a node, or in a store if node is empty. It counts as supplying.
@@ -175,8 +209,15 @@ func (s *Scheduler) Withdraw(id wire.FrameDBID) {
 
 // Join adds a worker, with the tasks that another scheduler has given it. It returns those that the
 // worker must give up, because they have got further here.
-func (s *Scheduler) Join(id WorkerID, node wire.NodeName, batch int, proven bool, holding []Task) (lost []Ref) {
-	w := &worker{id: id, node: node, batch: batch, proven: proven, tasks: map[Ref]*task{}, barred: map[*bucket]bool{}}
+func (s *Scheduler) Join(id WorkerID, joining Worker, holding []Task) (lost []Ref) {
+	p := s.processOf(joining.Process)
+	p.workers++
+	p.proven = p.proven || joining.Proven
+
+	w := &worker{
+		id: id, node: joining.Node, process: p, batch: joining.Batch,
+		tasks: map[Ref]*task{}, barred: map[*bucket]bool{}, waiting: map[*bucket]int{},
+	}
 	s.workers = append(s.workers, w)
 	s.byID[id] = w
 
@@ -204,14 +245,11 @@ func (s *Scheduler) reclaim(brought Task) *task {
 	}
 
 	t := b.tasks[brought.Key]
-	isIt := func(other *task) bool { return other == t }
-
 	switch {
 	case t.Sum != brought.Sum || t.OldResult != brought.OldResult:
 		return nil
 	case t.phase == queued:
-		b.fresh, s.again = slices.DeleteFunc(b.fresh, isIt), slices.DeleteFunc(s.again, isIt)
-		b.queued--
+		s.unqueue(t)
 	case brought.HasBegun && (t.phase == held || t.phase == running):
 		s.plan.Revoke = append(s.plan.Revoke, Lease{Worker: t.worker.id, Ref: t.Ref})
 		s.release(t.worker.id, t.Ref)
@@ -221,7 +259,31 @@ func (s *Scheduler) reclaim(brought Task) *task {
 	return t
 }
 
+// unqueue takes a task that is queued or parked out of its list.
+func (s *Scheduler) unqueue(t *task) {
+	isIt := func(other *task) bool { return other == t }
+	if t.phase == parked {
+		s.parked = slices.DeleteFunc(s.parked, isIt)
+		return
+	}
+
+	b := s.buckets[t.Bucket]
+	b.fresh, s.again = slices.DeleteFunc(b.fresh, isIt), slices.DeleteFunc(s.again, isIt)
+	b.queued--
+}
+
+// queuedTasks returns the queued tasks in the order in which a worker might get them.
+func (s *Scheduler) queuedTasks() []*task {
+	all := slices.Clone(s.again)
+	for _, b := range s.ordered {
+		all = append(all, b.fresh...)
+	}
+	return all
+}
+
 func (s *Scheduler) lease(w *worker, t *task) {
+	s.clock++
+	t.began = s.clock // for a worker that sends no start
 	t.phase, t.worker, t.recalled = held, w, false
 	w.tasks[t.Ref] = t
 }
@@ -235,7 +297,10 @@ func (s *Scheduler) release(id WorkerID, ref Ref) (*worker, *task) {
 
 	t := w.tasks[ref]
 	delete(w.tasks, ref)
-	t.worker = nil
+	if t.isWaiting {
+		w.waiting[s.buckets[t.Bucket]]--
+	}
+	t.worker, t.isWaiting = nil, false
 	return w, t
 }
 
@@ -256,7 +321,8 @@ func (s *Scheduler) write(t *task, state State) {
 // Queued returns how many tasks of a bucket wait for a worker.
 func (s *Scheduler) Queued(id wire.FrameDBID) int { return s.buckets[id].queued }
 
-// Waiting returns how many tasks of a bucket no worker holds. The caller bounds that number.
+// Waiting returns how many tasks of a bucket no worker holds. The caller bounds that number. Parked tasks
+// do not count, because they wait for the outcome of further ones. The length of a streak bounds them.
 func (s *Scheduler) Waiting(id wire.FrameDBID) int {
 	return s.buckets[id].queued + s.buckets[id].recording
 }
@@ -284,7 +350,7 @@ func (s *Scheduler) HasBegun(ref Ref) bool {
 	}
 
 	t := b.tasks[ref.Key]
-	return t != nil && (t.phase != queued || len(t.failedOn) > 0)
+	return t != nil && (t.phase != queued || t.latest.by != nil)
 }
 
 // Holds returns how many tasks a worker holds.

@@ -16,8 +16,14 @@ const (
 	MaxAttempts = 3
 	// MaxCrashes is how many workers an object may kill before it waits for a retry.
 	MaxCrashes = 3
-	// MaxStreak is how many failures in a row show that the worker is at fault.
+	// MinStreak is how many failures in a row make a worker pause.
+	MinStreak = 5
+	// MaxStreak is how many failures in a row are too many for the end of a job, or for its beginning.
 	MaxStreak = 20
+	// Patience is how long an outage may last before the worker is stopped as broken.
+	Patience = 2 * time.Minute
+	// MaxWaiting is how many results of a worker may wait for room in a bucket before it gets no more of that.
+	MaxWaiting = 16
 )
 
 // Ref names an object.
@@ -44,6 +50,10 @@ type Task struct {
 	HasRecord bool `json:"has_record,omitempty"`
 	// Retry is true if the object has failed in an earlier run. It says nothing about its worker then.
 	Retry bool `json:"retry,omitempty"`
+	// Unproven is true if that was on a worker that had worked, and was then stopped as broken.
+	Unproven bool `json:"unproven,omitempty"`
+	// FailingSince is when the object has first failed in this run, if it is tried again within it.
+	FailingSince time.Time `json:"failing_since,omitzero"`
 	// Alone is true once a batch with this object has died or hung.
 	Alone   bool `json:"alone,omitempty"`
 	Crashes int  `json:"crashes,omitempty"`
@@ -57,6 +67,8 @@ type Cause struct {
 	Message   string        `json:"message"`
 	Traceback string        `json:"traceback,omitempty"`
 	Node      wire.NodeName `json:"node,omitempty"`
+	// IsFinal is true if the call has succeeded, and its result can never be stored.
+	IsFinal bool `json:"is_final,omitempty"`
 }
 
 // State is what a stored failure means for later runs. Its values are stored.
@@ -84,6 +96,16 @@ type Record struct {
 
 // WorkerID names a worker within one Scheduler.
 type WorkerID uint64
+
+// Worker describes a worker that joins.
+type Worker struct {
+	Node wire.NodeName
+	// Process is the same for the workers that share a function. It may be empty.
+	Process string
+	Batch   int
+	// Proven is true if the process has finished an object before.
+	Proven bool
+}
 
 // Plan is what the caller must do, in the order of the fields.
 type Plan struct {

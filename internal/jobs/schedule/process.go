@@ -1,0 +1,196 @@
+package schedule
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// process is the workers that share a function and its state, such as the threads of one program. An
+// outage, a broken process and a stretch of bad objects all begin with failures in a row:
+//
+//	            MinStreak failures in a row           probes fail for Patience
+//	trusted ───────────────────────────────► doubted ──────────────────────────► stopped
+//	   ▲                                        │
+//	   └────────────────────────────────────────┘
+//	     a call succeeds, or nothing is left to probe and the streak is short
+//
+// A doubted process gets one object at a time, a probe, and its failures count against no object.
+// One that has never succeeded is not doubted, so that a bug shows at once. It stops after MaxStreak.
+type process struct {
+	name    string
+	workers int
+
+	// proven is true once it has finished an object.
+	proven bool
+	// goodStart is when the latest of its successful calls began, by Scheduler.clock. A call that
+	// began before a failure says nothing about that.
+	goodStart uint64
+
+	// streak has the time of each object's first failure since goodStart, by Scheduler.clock.
+	streak    []uint64
+	last      Ref
+	lastCause Cause
+	// tolerance is the streak that it may have within a stretch of bad objects, or 0.
+	tolerance int
+	doubt     *doubt // nil if it is trusted
+}
+
+// doubt is the state of a doubted process.
+type doubt struct {
+	began uint64 // by Scheduler.clock
+	since time.Time
+
+	probe   *task // the latest
+	probes  int   // how many have failed
+	probeAt time.Time
+}
+
+const (
+	// maxProbePause bounds how long a process idles after an outage has ended.
+	maxProbePause = 15 * time.Second
+	// minProbes is how many probes must have failed before a process is stopped.
+	minProbes = 3
+	// After each probe that is the only success between two streaks, the next streak may be toleranceFactor
+	// times as long. So a long stretch of bad objects uses up few of the good ones as probes.
+	toleranceFactor, maxTolerance = 4, 1280
+)
+
+// processOf returns the process of a worker that joins. An empty name is that worker's alone.
+func (s *Scheduler) processOf(name string) *process {
+	for _, w := range s.workers {
+		if name != "" && w.process.name == name {
+			return w.process
+		}
+	}
+	return &process{name: name}
+}
+
+// longestStreak returns the streak at which the process is doubted. Threads fail adjacent objects together.
+func (p *process) longestStreak() int {
+	return max(p.tolerance, min(MinStreak+p.workers-1, MaxStreak))
+}
+
+// isHeldBack reports whether the process gets no objects other than probes.
+func (p *process) isHeldBack() bool {
+	return p.doubt != nil || (!p.proven && len(p.streak) >= MaxStreak)
+}
+
+// noteSuccess follows the result of a call that began at this time of Scheduler.clock.
+func (s *Scheduler) noteSuccess(p *process, began uint64) {
+	p.proven = true
+	p.goodStart, s.goodStart = max(p.goodStart, began), max(s.goodStart, began)
+
+	switch {
+	case p.doubt == nil:
+		p.streak = slices.DeleteFunc(p.streak, func(at uint64) bool { return at < began })
+		p.tolerance = 0
+	case began > p.doubt.began:
+		limit := maxTolerance
+		if s.isFlaky {
+			limit = MaxStreak // a limit on the rate of calls also lets single ones through
+		}
+		p.streak, p.tolerance, p.doubt = nil, min(toleranceFactor*p.longestStreak(), limit), nil
+	}
+}
+
+// noteFailure follows an attempt that has failed. isNews is true if the object has not failed before.
+func (s *Scheduler) noteFailure(p *process, t *task, isNews bool) {
+	if isNews {
+		p.streak = append(p.streak, t.latest.at)
+	}
+	if isNews || p.doubt != nil {
+		p.last, p.lastCause = t.Ref, t.cause
+	}
+
+	switch d := p.doubt; {
+	case d == nil && isNews && p.proven && len(p.streak) >= p.longestStreak():
+		s.clock++
+		p.doubt = &doubt{began: s.clock, since: s.now}
+		s.forgive(p)
+	case d != nil && d.probe == t:
+		d.probeAt = s.now.Add(min(time.Second<<min(d.probes, 10), maxProbePause))
+		d.probe = nil
+		d.probes++
+
+		if d.probes >= minProbes && s.now.Sub(d.since) >= Patience {
+			s.stop(p, fmt.Sprintf("every object has failed on this worker for %v. If the objects are at fault, the next run names them", Patience))
+		}
+	}
+}
+
+// reviewProcesses ends the doubts that cannot be settled, and the processes that have never worked.
+func (s *Scheduler) reviewProcesses() {
+	for _, w := range slices.Clone(s.workers) {
+		switch p := w.process; {
+		case p.workers == 0 || !p.isHeldBack():
+		case p.proven:
+			if len(p.streak) < MaxStreak && !s.hasUntried() {
+				p.doubt = nil
+			}
+		case !s.isRunning(p): // a slow call may still succeed
+			s.stop(p, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
+		}
+	}
+}
+
+func (s *Scheduler) isRunning(p *process) bool {
+	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.process == p && len(w.tasksIn(running)) > 0 })
+}
+
+// stop ends a process that seems to be broken. What it has failed goes last, unless others are at it.
+func (s *Scheduler) stop(p *process, reason string) {
+	isSuspect := func(t *task) bool { return t.latest.by == p && t.latest.isOpen() && t.isWitness }
+	for _, t := range slices.Concat(s.parked, s.again) {
+		if isSuspect(t) {
+			s.unqueue(t)
+			t.Unproven = p.proven
+			s.write(t, Provisional)
+		}
+	}
+
+	for _, w := range slices.Clone(s.workers) {
+		if w.process == p {
+			s.plan.Stop = append(s.plan.Stop, Stop{Worker: w.id, Reason: reason, Last: p.last, Cause: p.lastCause})
+			s.Leave(w.id)
+		}
+	}
+}
+
+// probe gives a doubted worker one object, if that is due.
+func (s *Scheduler) probe(w *worker) *task {
+	d := w.process.doubt
+	if d == nil || s.now.Before(d.probeAt) {
+		return nil
+	}
+	if d.probe != nil && d.probe.worker != nil && d.probe.worker.process == w.process {
+		return nil
+	}
+
+	usable := slices.DeleteFunc(s.queuedTasks(), func(t *task) bool { return w.avoids(s.buckets[t.Bucket]) })
+	untried := slices.DeleteFunc(slices.Clone(usable), func(t *task) bool { return t.latest.by != nil || t.isKnownBad() })
+
+	switch {
+	case len(untried) > 0:
+		// Bad objects lie together. The golden ratio spreads any number of probes evenly, from the far end on.
+		_, distance := math.Modf(float64(d.probes) * (math.Phi - 1))
+		d.probe = untried[len(untried)-1-int(distance*float64(len(untried)))]
+	case len(usable) > 0:
+		d.probe = usable[0]
+	default:
+		return nil
+	}
+
+	s.unqueue(d.probe)
+	return d.probe
+}
+
+// Pause returns why a worker waits between its objects, or "".
+func (s *Scheduler) Pause(id WorkerID) string {
+	w := s.byID[id]
+	if w == nil || w.process.doubt == nil || w.process.doubt.probes == 0 {
+		return ""
+	}
+	return "the function fails for one object after the other, so it is called only now and then until it works again"
+}

@@ -1,0 +1,183 @@
+package jobs
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/units"
+)
+
+const (
+	// storePatience is how long a result waits for a bucket that is unreachable. It is then given up, so
+	// that the worker can turn to the other buckets of a set. For room it waits as long as it takes.
+	storePatience = time.Minute
+	// maxWaitingInMemory is the size above which a result waits for room in a spool.
+	maxWaitingInMemory = 64 << 10
+)
+
+var errInputChanged = wire.Errorf(wire.CodePrecondition, "the object has changed or is gone")
+
+// heldResult is a complete result. A call may cost money, so it is kept until it is stored.
+type heldResult struct {
+	contentType string
+	size        int64
+	bytes       io.ReaderAt
+	// inMemory is true until the bytes are in a spool.
+	inMemory bool
+	// release frees the memory or the spool.
+	release func()
+}
+
+// storePatiently waits for a bucket that is full or unreachable.
+func (se *session) storePatiently(l *lease, result *heldResult) error {
+	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
+
+	// A frozen database gives no error for a long time. A large result takes long anyway.
+	if result.size <= jobwire.MaxData {
+		silence := time.AfterFunc(answerTimeout, func() { se.suspect(l) })
+		defer silence.Stop()
+	}
+
+	for answered := time.Now(); ; {
+		err := se.store(l, result.contentType, io.NewSectionReader(result.bytes, 0, result.size), result.size)
+		if err == nil || !isPassing(err) || se.storing.Err() != nil {
+			return err
+		}
+
+		if errors.Is(err, wire.ErrDiskFull) {
+			answered = time.Now()
+			if err := se.checkWorthWaiting(l, result.size); err != nil {
+				return err
+			}
+			se.waitForRoom(l, result)
+		} else if time.Since(answered) > storePatience {
+			return err
+		}
+
+		se.setPaused(pauseReason(l, err))
+		pause.Sleep(se.storing)
+	}
+}
+
+// checkWorthWaiting returns why a result will not be stored even if the bucket has room.
+func (se *session) checkWorthWaiting(l *lease, size int64) error {
+	if !se.holds(l) {
+		return errLeaseLost
+	}
+	if err := se.checkFits(l, size); err != nil {
+		return err
+	}
+
+	found, err := se.service.bucket(l.task.Bucket).findAll(se.storing, []objects.Key{l.task.Key})
+	if input, exists := found[l.task.Key]; err == nil && (!exists || sumOf(&input) != l.task.Sum) {
+		return errInputChanged
+	}
+	return nil
+}
+
+// checkFits returns an ErrTooLarge for a result that even an empty bucket has no room for.
+func (se *session) checkFits(l *lease, size int64) error {
+	member, found := se.service.cfg.View().Persistent(l.task.Bucket)
+	if !found {
+		return nil
+	}
+
+	if limit := buckets.Limit(member); limit > 0 && size > limit {
+		return wire.Errorf(wire.CodeTooLarge, "it is larger than the %s of bucket %s: return less, or raise that with framedb bucket update %[2]s --size",
+			units.FormatSize(limit), l.task.Bucket)
+	}
+	return nil
+}
+
+// waitForRoom lets the worker go on with other objects, whose results may be smaller.
+func (se *session) waitForRoom(l *lease, result *heldResult) {
+	se.mu.Lock()
+	isNew := !l.isWaiting && se.leases[l.id] == l
+	if isNew {
+		l.isWaiting = true
+		se.waiting++
+		se.reportLocked(note{Kind: noteWait, Ref: l.task.Ref})
+	}
+	se.mu.Unlock()
+
+	if !isNew || !result.inMemory || result.size <= maxWaitingInMemory {
+		return
+	}
+
+	spool, err := se.service.cfg.Spool()
+	if err != nil {
+		return
+	}
+	if _, rest, err := fillSpool(spool, io.NewSectionReader(result.bytes, 0, result.size), nil); err != nil || rest != nil {
+		spool.Close()
+		return
+	}
+
+	result.release()
+	result.bytes, result.inMemory, result.release = spool, false, func() { spool.Close() }
+}
+
+// storeStream collects a result that arrives in parts, and then stores it. So no upload is open while a
+// slow program writes, and the result can wait for its bucket. If this node's disk is short, the result
+// goes straight to the bucket, and has only that one chance.
+func (se *session) storeStream(l *lease, contentType string, parts io.Reader) error {
+	spool, err := se.service.cfg.Spool()
+	if err != nil {
+		return se.store(l, contentType, parts, -1)
+	}
+	defer spool.Close()
+
+	size, rest, err := fillSpool(spool, parts, func(size int64) error {
+		if size > objects.MaxSize {
+			return wire.Errorf(wire.CodeTooLarge, "it is larger than the %s that an object may have", units.FormatSize(objects.MaxSize))
+		}
+		return se.checkFits(l, size)
+	})
+
+	switch {
+	case err != nil:
+		return err
+	case rest != nil:
+		return se.store(l, contentType, io.MultiReader(io.NewSectionReader(spool, 0, size), rest), -1)
+	}
+	return se.storePatiently(l, &heldResult{contentType: contentType, size: size, bytes: spool})
+}
+
+// fillSpool copies as much as the spool has room for. rest is nil if that was all. check, if not nil, gets
+// each size that the bytes reach.
+func fillSpool(spool *buckets.Spool, from io.Reader, check func(size int64) error) (size int64, rest io.Reader, err error) {
+	buffer := make([]byte, jobwire.MaxData)
+
+	for {
+		n, readErr := from.Read(buffer)
+		if readErr != nil && readErr != io.EOF {
+			return size, nil, readErr
+		}
+		if check != nil {
+			if err := check(size + int64(n)); err != nil {
+				return size, nil, err
+			}
+		}
+
+		isWritten := false
+		if spool.HasRoom(size + int64(n)) {
+			_, err := spool.Write(buffer[:n])
+			isWritten = err == nil
+		}
+		if !isWritten {
+			return size, io.MultiReader(bytes.NewReader(buffer[:n]), from), nil
+		}
+
+		size += int64(n)
+		if readErr == io.EOF {
+			return size, nil, nil
+		}
+	}
+}
