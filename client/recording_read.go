@@ -36,6 +36,27 @@ type RecordingOptions struct {
 	FPS    float64
 	Size   string
 	Pixels wire.Pixels
+	// Upright turns a camera's video as its live frames were turned. An MP4 is still copied, and tells
+	// players to turn it. An agent before data format 7 causes ErrConflict.
+	Upright bool
+}
+
+// turning adds Upright to a request.
+func (o RecordingOptions) turning(r request) request {
+	if !o.Upright {
+		return r
+	}
+	return r.with("upright", "true")
+}
+
+// checkTurned closes an answer if its agent has ignored Upright.
+func (o RecordingOptions) checkTurned(clip *Clip) error {
+	if !o.Upright || clip.Covers.Upright {
+		return nil
+	}
+
+	clip.Close()
+	return wire.InField("upright", wire.Errorf(wire.CodeConflict, "the agent cannot turn a recording: upgrade it"))
 }
 
 // Ranges returns the ranges and gaps of a period. Its errors are those of [Client.Recording].
@@ -60,7 +81,14 @@ func (r *Recording) Await(ctx context.Context, period wire.Period) error {
 //
 // Errors: those of [Recording.Await]; ErrConflict (the period cannot be one video), ErrOverloaded.
 func (r *Recording) MP4(ctx context.Context, period wire.Period, opts RecordingOptions) (*Clip, error) {
-	return r.open(ctx, recordingRequest(r.source, period), opts)
+	clip, err := r.open(ctx, opts.turning(recordingRequest(r.source, period)), opts)
+	if err != nil {
+		return nil, err
+	}
+	if err := opts.checkTurned(clip); err != nil {
+		return nil, err
+	}
+	return clip, nil
 }
 
 // Frames returns the frames of a period. period.From is required. The caller must close the result.
@@ -69,9 +97,12 @@ func (r *Recording) MP4(ctx context.Context, period wire.Period, opts RecordingO
 func (r *Recording) Frames(ctx context.Context, period wire.Period, opts RecordingOptions) (*RecordedFrames, error) {
 	stream, err := r.openResumable(ctx, period, opts.NoWait, func(p wire.Period) request {
 		req := recordingRequest(r.source, p).sub("frames").with("fps", strconv.FormatFloat(opts.FPS, 'f', -1, 64))
-		return req.with("size", opts.Size).with("pixels", string(opts.Pixels))
+		return opts.turning(req.with("size", opts.Size).with("pixels", string(opts.Pixels)))
 	})
 	if err != nil {
+		return nil, err
+	}
+	if err := opts.checkTurned(stream.clip); err != nil {
 		return nil, err
 	}
 	return &RecordedFrames{Covers: stream.clip.Covers, stream: stream}, nil

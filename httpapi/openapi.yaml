@@ -1426,19 +1426,20 @@ paths:
       summary: Get a period of a source's recording as MP4
       description: >-
         Gaps are skipped. A camera's video is copied, from the keyframe before `from`; recorded frames are encoded as H.264.
-        An empty period gets 404, which names the nearest recording. A period in which the encoding changes gets 409 `conflict`,
+        An empty period gets 404, which names the nearest recording. A period in which the encoding changes, or with `upright` the rotation, gets 409 `conflict`,
         as does an agent without ffmpeg. After a later error the agent closes the connection without the last chunk.
         An agent sends four videos at a time.
       parameters:
       - &recordingFrom {name: from, in: query, required: true, description: 'RFC 3339, an age such as -5m, or a time of day in UTC', schema: {type: string}}
       - &recordingTo {name: to, in: query, description: 'the end, in the same forms; default none', schema: {type: string}}
       - &recordingWait {name: wait, in: query, description: 'wait until `to` is recorded, for at most a minute after it; it may be ten minutes ahead', schema: {type: boolean}}
+      - &recordingUpright {name: upright, in: query, description: "turn a camera's video by the `rotate` that it was recorded with", schema: {type: boolean}}
       responses:
         '200':
           description: a fragmented MP4
           headers: &recordingHeaders
             X-Framedb-Answer: {description: 'the ID by which `/cut` says why the answer was cut off', schema: {type: string}}
-            X-Framedb-Covers: {description: 'JSON with the true `from` and `to`, the first 50 `gaps`, the number of `more_gaps`, `pending` and `unreachable`', schema: {type: string}}
+            X-Framedb-Covers: {description: 'JSON with the true `from` and `to`, the first 50 `gaps`, the number of `more_gaps`, `pending`, `unreachable` and `upright`', schema: {type: string}}
             X-Framedb-Unreachable: {description: 'the persistent instances that did not answer, separated by commas', schema: {type: string}}
           content: {video/mp4: {schema: {type: string, contentMediaType: video/mp4}}}
         default: *failure
@@ -1455,6 +1456,7 @@ paths:
       - *recordingFrom
       - *recordingTo
       - *recordingWait
+      - *recordingUpright
       - {name: fps, in: query, description: at most so many frames a second; default all, schema: {type: number}}
       - {name: size, in: query, description: 'such as 640x360; default as recorded', schema: {type: string}}
       - {name: pixels, in: query, description: 'default as recorded, and jpeg for what is decoded', schema: {type: string, enum: [jpeg, bgr24]}}

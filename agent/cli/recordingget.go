@@ -20,6 +20,7 @@ import (
 
 func (a *app) recordingGet() *cobra.Command {
 	var o periodFlags
+	var upright bool
 	cmd := &cobra.Command{
 		Use:   "get SOURCE FILE --from TIME",
 		Short: "Write a period of a recording to an MP4 file, or to stdout (-)",
@@ -37,23 +38,28 @@ other sources are encoded as H.264. The agent's ffmpeg does the work. After an e
 			}
 			switch strings.ToLower(filepath.Ext(file)) {
 			case ".jpg", ".jpeg":
-				return s.getStill(ctx, args[0], file, o)
+				return s.getStill(ctx, args[0], file, o, upright)
 			case ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff":
 				return usagef(s.cmd, "a picture is written as JPEG: give a FILE that ends in .jpg")
 			}
-			return s.getClip(ctx, args[0], file, o)
+			return s.getClip(ctx, args[0], file, o, upright)
 		}),
 	}
 	o.add(cmd)
+	addUprightFlag(cmd, &upright)
 	return cmd
 }
 
-func (s *session) getClip(ctx context.Context, source, file string, o periodFlags) error {
+func addUprightFlag(cmd *cobra.Command, upright *bool) {
+	cmd.Flags().BoolVar(upright, "upright", false, "turn a camera's video by the --rotate that it was recorded with")
+}
+
+func (s *session) getClip(ctx context.Context, source, file string, o periodFlags, upright bool) error {
 	p, found, err := o.findWhole(ctx, s, source, false)
 	if err != nil {
 		return err
 	}
-	clip, err := s.client.OpenRecording(found.Source).MP4(ctx, p, client.RecordingOptions{NoWait: true})
+	clip, err := s.client.OpenRecording(found.Source).MP4(ctx, p, client.RecordingOptions{NoWait: true, Upright: upright})
 	if err != nil {
 		return err
 	}
@@ -83,7 +89,7 @@ func (s *session) getClip(ctx context.Context, source, file string, o periodFlag
 const stillWithin = time.Minute
 
 // getStill writes the first picture of a period.
-func (s *session) getStill(ctx context.Context, source, file string, o periodFlags) error {
+func (s *session) getStill(ctx context.Context, source, file string, o periodFlags, upright bool) error {
 	p, err := o.parse(s, true)
 	if err != nil {
 		return err
@@ -95,7 +101,7 @@ func (s *session) getStill(ctx context.Context, source, file string, o periodFla
 		}
 	}
 	p.To = cmp.Or(p.To, p.From.Add(stillWithin))
-	frames, err := from.Frames(ctx, p, client.RecordingOptions{NoWait: true, Pixels: wire.PixelsJPEG})
+	frames, err := from.Frames(ctx, p, client.RecordingOptions{NoWait: true, Pixels: wire.PixelsJPEG, Upright: upright})
 	if err != nil {
 		return err
 	}

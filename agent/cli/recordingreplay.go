@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ func (a *app) recordingReplay() *cobra.Command {
 	var period periodFlags
 	var run runFlags
 	var dst wire.SourceID
+	var upright bool
 	cmd := &cobra.Command{
 		Use:   "replay SOURCE --source NAME --from TIME",
 		Short: "Write a period of a recording to another source, at the pace of its groups",
@@ -44,7 +46,7 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 			if err != nil {
 				return err
 			}
-			reader, err := s.openRecording(ctx, &rec)
+			reader, err := s.openRecording(ctx, &rec, upright)
 			if err != nil {
 				return err
 			}
@@ -57,13 +59,19 @@ Recorded frames keep their meta, and their bytes unless other sizes or pixels ar
 	}
 	period.add(cmd)
 	run.add(cmd)
+	addUprightFlag(cmd, &upright)
 	cmd.Flags().StringVar((*string)(&dst), "source", "", "the source that gets the frames; it needs consumer groups")
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeFrom(-1, sourceNames, nil)))
 	return cmd
 }
 
 // openRecording fails before a run begins if an instance or ffmpeg is missing.
-func (s *session) openRecording(ctx context.Context, rec *wire.Recording) (*recording.Reader, error) {
+func (s *session) openRecording(ctx context.Context, rec *wire.Recording, upright bool) (*recording.Reader, error) {
+	lacksRotation := func(s wire.RecordedSegment) bool { return s.Kind == wire.RecordedVideo && s.Rotate == nil }
+	if upright && slices.ContainsFunc(rec.Segments, lacksRotation) {
+		return nil, wire.Errorf(wire.CodeConflict, "the agent does not say how to turn the recording: upgrade it, or leave out --upright")
+	}
+
 	stores := map[wire.FrameDBID]*objects.Store{}
 	for _, r := range rec.Ranges {
 		if _, err := video.Find(""); err != nil && r.Kind == wire.RecordedVideo {
@@ -77,5 +85,5 @@ func (s *session) openRecording(ctx context.Context, rec *wire.Recording) (*reco
 			stores[r.Instance] = at.Store
 		}
 	}
-	return &recording.Reader{Store: func(id wire.FrameDBID) *objects.Store { return stores[id] }}, nil
+	return &recording.Reader{Store: func(id wire.FrameDBID) *objects.Store { return stores[id] }, Upright: upright}, nil
 }

@@ -25,6 +25,8 @@ type Coverage struct {
 	Pending Period `json:"pending,omitzero"`
 	// Unreachable lists the persistent instances that did not answer. They may fill the gaps.
 	Unreachable []FrameDBID `json:"unreachable,omitempty"`
+	// Upright confirms that parameter of the request, which agents before data format 7 ignore.
+	Upright bool `json:"upright,omitempty"`
 }
 
 // Period is the time from From up to, but not including, To. In a query, a zero time means

@@ -96,7 +96,7 @@ export async function refresh(ids, signal) {
 	for (let i = 0; i < ids.length; i += 50) {
 		const batch = ids.slice(i, i + 50);
 		const rows = await get(`v1/newest?${sourceQuery(batch)}`, { signal });
-		applyRows(rows.map((row) => ({ stages: [], results: [], rotate: 0, hasBoxes: Boolean(row.meta?.boxes), ...row }))); // refreshAll gets none of these
+		applyRows(rows.map((row) => ({ stages: [], results: [], hasBoxes: Boolean(row.meta?.boxes), ...row }))); // refreshAll gets none of these
 		const listed = new Set(rows.map(keyOf));
 		for (const [key, s] of known) if (batch.includes(s.source_id) && !listed.has(key)) known.delete(key);
 	}

@@ -1,7 +1,6 @@
 // The boxes of a stage's recorded results over a recorded video.
 import { get, path } from './api.js';
 import { drawBoxes } from './boxes.js';
-import { scaleBoxes } from './scale.js';
 import { orMissing, periodQuery } from './timeline.js';
 
 // A result is shown from `early` milliseconds before its time, because the video's times differ slightly, until the next one or for `hold`.
@@ -9,18 +8,8 @@ const early = 20;
 const hold = 1000;
 const maxShortfall = 2500; // milliseconds that a video without pauses may be shorter than its period
 
-// turnedBack returns the boxes of a frame for its camera's own video, which is not rotated as the frames are.
-export function turnedBack(meta, degrees, { videoWidth: width, videoHeight: height }) {
-	const corner = { 90: (x, y) => [y, height - x], 180: (x, y) => [width - x, height - y], 270: (x, y) => [width - y, x] }[degrees];
-	if (!corner) return meta;
-
-	const boxes = scaleBoxes(meta, [], ...(degrees === 180 ? [width, height] : [height, width]));
-	return { boxes: boxes.map(({ box: [x1, y1, x2, y2], ...rest }) => ({ ...rest, box: [...corner(x1, y1), ...corner(x2, y2)] })) };
-}
-
 // Playback follows a <video>, and calls onTime with the capture time of each picture.
 export class Playback {
-	rotation = 0; // of the results' frames against the video, in degrees
 	#period = null;
 	#results = [];
 	#callback = 0;
@@ -54,7 +43,7 @@ export class Playback {
 
 		const now = period.from + position * 1000;
 		const result = this.#results.findLast(({ at }) => at <= now + early && at > now - hold);
-		drawBoxes(this.video, turnedBack(result?.meta, this.rotation, this.video));
+		drawBoxes(this.video, result?.meta);
 		this.onTime(now);
 	}
 }

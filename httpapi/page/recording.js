@@ -2,7 +2,6 @@
 import { command, flat, h, icon, table } from './dom.js';
 import { get, path, send } from './api.js';
 import { button } from './dialog.js';
-import { mappingsOf } from './live.js';
 import { Playback } from './playback.js';
 import { timeline } from './timeline.js';
 import { bytes, count, shell, time } from './format.js';
@@ -91,7 +90,7 @@ export function recording(id, signal, onChange) {
 	async function play(requestSignal, start = from.value, end = to.value) {
 		const period = { from: new Date(start).toISOString(), to: new Date(end).toISOString() };
 		const query = new URLSearchParams(period);
-		const equivalent = command(`framedb recording get ${shell(id)} --from ${period.from} --to ${period.to} clip.mp4`);
+		const equivalent = command(`framedb recording get ${shell(id)} --from ${period.from} --to ${period.to} --upright clip.mp4`);
 		video.pause();
 		about.replaceChildren(h('p.hint', 'Loading the video…'));
 		const found = await get(`${route}/ranges?${query}`, { signal: requestSignal });
@@ -100,12 +99,11 @@ export function recording(id, signal, onChange) {
 			about.replaceChildren(h('p', `This period has ${bytes(found.bytes)}, and the page plays up to ${bytes(maxBytes)}. Choose a shorter one, or get it in a shell.`), equivalent);
 			return;
 		}
-		const { body: clip, headers } = await send(`${route}?${query}`, { as: 'blob', signal: requestSignal }).catch(explainCut);
+		const { body: clip, headers } = await send(`${route}?${query}&upright=true`, { as: 'blob', signal: requestSignal }).catch(explainCut);
 		const covers = JSON.parse(headers.get('X-Framedb-Covers'));
 		await playback.load(line.stage(), covers, requestSignal);
 		URL.revokeObjectURL(video.src);
 		Object.assign(video, { src: URL.createObjectURL(clip), muted: true, hidden: false });
-		playback.rotation = found.ranges[0].kind === 'video' ? mappingsOf(id)[0]?.rotate : 0;
 		playback.follow();
 		onChange();
 		video.play().catch(() => {}); // its controls and its error event remain

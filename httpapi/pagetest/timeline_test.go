@@ -1,9 +1,11 @@
 package pagetest
 
 import (
+	"bytes"
 	"fmt"
 	"image"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,8 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/videotest"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // The camera has two scenes of two seconds. The detector labels each frame with its number in the scene.
@@ -69,12 +73,6 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 		b.waitForText(".player text", fmt.Sprintf("<b>person</b> 0.%d0", frame))
 	}
 
-	// The top left corner of a rotated frame is another corner of the camera's video.
-	b.eval("void import(new URL('page/playback.js', location.href)).then((m) => { window.turnedBack = m.turnedBack; })")
-	for degrees, want := range map[int]string{90: "0,180,20,170", 180: "320,180,310,160", 270: "320,0,300,10"} {
-		b.waitUntil("the box is turned back", fmt.Sprintf("window.turnedBack?.({ boxes: [[0, 0, 10, 20]] }, %d, visible('video')[0]).boxes[0].box.join() === %q", degrees, want))
-	}
-
 	b.checkLayout("timeline-narrow", narrowWidth, narrowHeight)
 	b.checkLayout("timeline-wide", wideWidth, wideHeight)
 
@@ -84,6 +82,28 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 	b.eval("document.querySelector('.recording [name=from]').value = '2020-01-01T10:00'")
 	b.click("Play this period")
 	b.waitUntil("the cause is shown", "visible('.recording .trouble')[0]?.textContent.includes('cannot become a video: segment')")
+
+	n.storeSidewaysVideo("gate", time.Date(2020, 1, 2, 10, 0, 0, 0, time.UTC))
+	b.eval("document.querySelector('.recording [name=to]').value = '2020-01-04T10:00'")
+	b.click("Play this period")
+	b.waitUntil("the video is upright", "visible('video')[0]?.videoWidth === 72 && visible('video')[0].videoHeight === 128")
+}
+
+// storeSidewaysVideo stores a segment of 128x72 from a camera with --rotate 90.
+func (n *node) storeSidewaysVideo(source wire.SourceID, at time.Time) {
+	api, err := client.New(client.Config{Addrs: []string{n.url()}, AddrsOnly: true})
+	n.check(err)
+	defer api.Close()
+	store, err := api.Objects(n.t.Context(), "archive")
+	n.check(err)
+
+	data, err := os.ReadFile(videotest.File(n.t, videotest.Spec{Name: "v.ts", Frames: 5}))
+	n.check(err)
+	segment, err := recording.ScanVideo(bytes.NewReader(data), at, at.Add(time.Minute))
+	n.check(err)
+
+	segment.Rotate = new(90)
+	n.check(recording.Put(n.t.Context(), store, source, &segment, bytes.NewReader(data), time.Hour))
 }
 
 func TestRecordOnAStageRecordsItsResults(t *testing.T) {

@@ -14,13 +14,16 @@ func mp4Output(start time.Time) string {
 }
 
 // CopyMP4 copies the video of an MPEG-TS into an MP4, without decoding it. start becomes its
-// creation time.
+// creation time. Players turn it clockwise by rotate degrees.
 //
 // Errors: those of Run.
-func CopyMP4(ctx context.Context, program string, ts io.Reader, codec string, start time.Time, mp4 io.Writer) error {
+func CopyMP4(ctx context.Context, program string, ts io.Reader, codec string, start time.Time, rotate int, mp4 io.Writer) error {
 	args := "-protocol_whitelist pipe -f mpegts -i pipe:0 -map 0:V:0 -c copy"
 	if codec == "hevc" {
-		mp4 = &hvc1Writer{out: mp4}
+		mp4 = &headerWriter{out: mp4, edit: tagAsHVC1}
+	}
+	if rotate != 0 {
+		mp4 = &headerWriter{out: mp4, edit: func(header []byte) { setRotation(header, rotate) }}
 	}
 	return Run(ctx, program, ts, mp4, strings.Fields(args+mp4Output(start))...)
 }

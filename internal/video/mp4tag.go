@@ -6,16 +6,15 @@ import (
 	"io"
 )
 
-// hvc1Writer changes the tag of H.265 in a fragmented MP4 from hev1, which Apple's players refuse,
-// to hvc1. If a newer ffmpeg writes that tag itself, it removes the parameter sets from the
-// video, and all pictures after a change of the camera's settings are wrong.
-type hvc1Writer struct {
+// headerWriter changes the header of a fragmented MP4 in place, and passes the rest on.
+type headerWriter struct {
 	out    io.Writer
+	edit   func(header []byte)
 	header []byte // held back until it is complete
 	passed bool
 }
 
-func (w *hvc1Writer) Write(p []byte) (int, error) {
+func (w *headerWriter) Write(p []byte) (int, error) {
 	if w.passed {
 		return w.out.Write(p)
 	}
@@ -26,12 +25,16 @@ func (w *hvc1Writer) Write(p []byte) (int, error) {
 	}
 
 	w.passed = true
-	tagAsHVC1(w.header)
+	w.edit(w.header)
 	_, err := w.out.Write(w.header)
 	return len(p), err
 }
 
-// tagAsHVC1 also marks the header's arrays of parameter sets as complete, as that tag demands.
+// tagAsHVC1 changes the tag of H.265 from hev1, which Apple's players refuse, to hvc1. If a newer
+// ffmpeg writes that tag itself, it removes the parameter sets from the video, and all pictures
+// after a change of the camera's settings are wrong.
+//
+// It also marks the header's arrays of parameter sets as complete, as that tag demands.
 func tagAsHVC1(header []byte) {
 	const (
 		fixedFields    = 22 // of the box hvcC, before the number of arrays
@@ -55,5 +58,35 @@ func tagAsHVC1(header []byte) {
 		for at += 3; units > 0 && at+2 <= len(config); units-- {
 			at += 2 + int(binary.BigEndian.Uint16(config[at:]))
 		}
+	}
+}
+
+// setRotation makes players turn the track clockwise by 90, 180 or 270 degrees. ffmpeg has no argument
+// for that which all its versions know.
+func setRotation(header []byte, degrees int) {
+	const (
+		matrixInVersion0, matrixInVersion1 = 40, 52 // offsets in the box tkhd
+		matrixLength, sizeLength           = 36, 8  // the track's width and height follow the matrix
+		one, unitDivisor                   = 1 << 16, 1 << 30
+	)
+	_, box, _ := bytes.Cut(header, []byte("tkhd"))
+	at := matrixInVersion0
+	if len(box) > 0 && box[0] == 1 {
+		at = matrixInVersion1
+	}
+	if len(box) < at+matrixLength+sizeLength {
+		return
+	}
+
+	size := box[at+matrixLength:]
+	width, height := int32(binary.BigEndian.Uint32(size)), int32(binary.BigEndian.Uint32(size[4:]))
+	matrix := map[int][]int32{
+		90:  {0, one, 0, -one, 0, 0, height, 0, unitDivisor},
+		180: {-one, 0, 0, 0, -one, 0, width, height, unitDivisor},
+		270: {0, -one, 0, one, 0, 0, 0, width, unitDivisor},
+	}[degrees]
+
+	for i, value := range matrix {
+		binary.BigEndian.PutUint32(box[at+4*i:], uint32(value))
 	}
 }

@@ -89,7 +89,14 @@ func (s *Service) find(ctx context.Context, r request) (wire.Recording, error) {
 		return wire.Recording{}, err
 	}
 	defer reserved.Release()
-	return recording.Find(ctx, s.instances(), r.source, r.period, time.Now())
+
+	found, err := recording.Find(ctx, s.instances(), r.source, r.period, time.Now())
+	degrees := 0
+	if row, isSet := s.cfg.Store.View().Ingestion(r.source); isSet {
+		degrees = row.Rotate
+	}
+	recording.AssumeRotation(found.Segments, degrees)
+	return found, err
 }
 
 func (s *Service) instances() (instances []recording.Instance) {

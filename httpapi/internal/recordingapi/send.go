@@ -87,6 +87,11 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	if r.period.From.IsZero() {
 		return web.Reply{}, wire.InField("from", wire.Errorf(wire.CodeMissingField, "give the start, such as 2026-12-25T10:00:00Z or -5m"))
 	}
+	upright, err := web.ParseFlag(r.query, "upright")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
 	ctx, cancel := s.contextOf(c)
 	defer cancel()
 	found, err := s.findAfterWait(ctx, c, r)
@@ -106,8 +111,12 @@ func (s *Service) send(c *gin.Context, r request, as answer) (web.Reply, error) 
 	}
 	defer reserved.Release()
 	covers := coverageOf(&found)
+	covers.Upright = upright
 	out := web.NewSender(c.Writer, func() { begin(c, r.source, &covers, as) })
-	reader := recording.Reader{Store: s.cfg.Objects.Store, FFmpeg: s.cfg.FFmpeg, Starts: func(at time.Time) { covers.From = at.UTC() }}
+	reader := recording.Reader{
+		Store: s.cfg.Objects.Store, FFmpeg: s.cfg.FFmpeg, Upright: upright,
+		Starts: func(at time.Time) { covers.From = at.UTC() },
+	}
 	switch err = as.write(ctx, &reader, out, found.Segments, r.period); {
 	case err != nil && out.Begun():
 		s.abort(ctx, c, r, err)

@@ -2,8 +2,12 @@ package recordings
 
 import (
 	"bytes"
+	"fmt"
+	"image/jpeg"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -52,6 +56,44 @@ func TestCameraWithBFramesIsRecordedInEachWayOfConnecting(t *testing.T) {
 		}
 		if want := []int{0, 1, 2, 3, 4}; !slices.Equal(got, want) {
 			t.Errorf("%s: got the pictures %v after a keyframe, want %v", way, got, want)
+		}
+
+		if way == "only" {
+			fx.checkUpright(way, between(from, from.Add(time.Second)))
+		}
+	}
+}
+
+// checkUpright checks that the commands turn a camera of 128x72 on request, and only then.
+func (fx *fixture) checkUpright(source, period string) {
+	for flag, want := range map[string]string{"": "128x72", " --upright": "72x128"} {
+		for _, name := range []string{"clip.mp4", "still.jpg"} {
+			file := filepath.Join(fx.TempDir(), name)
+			fx.must("recording get " + source + " " + file + period + flag)
+
+			var picture bytes.Buffer
+			check(fx.T, video.Run(fx.Context(), "", nil, &picture, "-i", file, "-frames:v", "1", "-f", "mjpeg", "pipe:1"))
+			size, err := jpeg.DecodeConfig(&picture)
+			if got := fmt.Sprintf("%dx%d", size.Width, size.Height); got != want {
+				fx.Errorf("%s%s: got the size %s and %v, want %s", name, flag, got, err, want)
+			}
+		}
+	}
+
+	consumer := fx.consume("again", true)
+	var replaying sync.WaitGroup
+	defer replaying.Wait()
+	replaying.Go(func() {
+		line := "recording replay " + source + " --upright --source again --wait-for again" + period
+		if out, code := fx.framedb(line); code != 0 {
+			fx.Errorf("got the exit code %d, want 0: %s", code, out)
+			consumer.Close()
+		}
+	})
+
+	for f, err := range consumer.All() {
+		if err != nil || !strings.HasSuffix(fmt.Sprint(f.Key), "72x128") {
+			fx.Errorf("got the replayed frame %+v and %v, want one of 72x128", f, err)
 		}
 	}
 }

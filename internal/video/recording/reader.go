@@ -19,6 +19,8 @@ type Reader struct {
 	FFmpeg string
 	// Starts, if not nil, is told the start of an MP4 before its first byte is written.
 	Starts func(time.Time)
+	// Upright turns video by the Rotate of its segments. Recorded frames are turned already.
+	Upright bool
 }
 
 func (r *Reader) read(ctx context.Context, s *Segment, f func(io.Reader) error) error {
@@ -39,7 +41,7 @@ func (r *Reader) read(ctx context.Context, s *Segment, f func(io.Reader) error) 
 // MP4 writes a period as a fragmented MP4 without its gaps. Video is copied, from the keyframe
 // before the period. Frames are encoded as H.264. The MP4's creation time is that of its start.
 //
-// Errors: ErrConflict (the encoding changes, or the frames are no pictures), ErrNotFound (no
+// Errors: ErrConflict (the encoding or the rotation changes, or the frames are no pictures), ErrNotFound (no
 // frame lies in the period, or a segment is gone), those of ffmpeg, the instances and w.
 func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wire.Period) error {
 	first := &segments[0]
@@ -47,6 +49,11 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 		if s.Kind != first.Kind || s.Codec != first.Codec {
 			return wire.Errorf(wire.CodeConflict, "the recording changes from %s %q to %s %q at %s, and one video cannot hold both: get the parts separately",
 				first.Kind, first.Codec, s.Kind, s.Codec, s.From.Format(time.RFC3339Nano))
+		}
+		if from, to := r.rotationOf(first), r.rotationOf(&s); from != to {
+			return wire.Errorf(wire.CodeConflict,
+				"the camera's rotation changes from %d to %d degrees at %s, and one upright video cannot hold both: get the parts separately",
+				from, to, s.From.Format(time.RFC3339Nano))
 		}
 	}
 	if first.Kind == wire.RecordedFrames {
@@ -70,7 +77,7 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 	start := r.starts(keyframe)
 	return pipe(
 		func(ts io.Writer) error { return r.join(ctx, ts, true, spans...) },
-		func(ts io.Reader) error { return video.CopyMP4(ctx, r.FFmpeg, ts, first.Codec, start, w) })
+		func(ts io.Reader) error { return video.CopyMP4(ctx, r.FFmpeg, ts, first.Codec, start, r.rotationOf(first), w) })
 }
 
 func (r *Reader) firstFrameTime(ctx context.Context, segments []Segment, p wire.Period) (time.Time, error) {

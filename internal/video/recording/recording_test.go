@@ -166,6 +166,7 @@ func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
 		"what cannot be one video": testRefusals, "an empty period": testEmpty, "equal starts": testEqualStarts, "trimming": testTrim,
 		"stray timestamps": testStrays, "a clock that is set back": testClockSetBack, "the start and the tag": testStartAndTag, "a short loss": testShortLoss,
 		"frames beside their video": testScraps, "deletion": testDeletion, "a change of the camera's settings": testChangedSettings,
+		"upright": testUpright, "video that does not know its rotation": testAssumedRotation,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

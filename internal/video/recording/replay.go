@@ -51,6 +51,7 @@ func (r *Reader) replayVideo(ctx context.Context, segments []Segment, p wire.Per
 	for _, st := range spansOf(segments, p) {
 		var last time.Time
 		rest := st.segments
+		opts.Rotate = r.rotationOf(&rest[0]) // a change of that setting ends the connection
 		err := pipe(func(ts io.Writer) error { return r.join(ctx, ts, false, st) }, func(ts io.Reader) error {
 			d, err := video.DecodeStream(ctx, ts, "mpegts", opts)
 			if err != nil {

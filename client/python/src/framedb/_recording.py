@@ -40,6 +40,10 @@ def _pending(answer: Mapping[str, Any]) -> tuple[float, float] | None:
     return _span(answer["pending"]) if "pending" in answer else None
 
 
+def _turning(upright: bool) -> dict[str, str]:
+    return {"upright": "true"} if upright else {}
+
+
 @dataclass(frozen=True)
 class Ranges:
     """The recorded parts of a period and its gaps, each with its start and end in seconds since 1970.
@@ -270,19 +274,24 @@ class Recording:
         ranges, gaps = [*map(_span, found["ranges"])], [*map(_span, found["gaps"])]
         return Ranges(ranges, gaps, found.get("unreachable", []), _pending(found))
 
-    def mp4(self, start: When, end: When) -> Clip:
+    def mp4(self, start: When, end: When, *, upright: bool = False) -> Clip:
         """Return a period as MP4, without its gaps.
 
         It waits until `end` is recorded, for at most a minute after it. `end` may be ten minutes ahead.
+        With `upright`, players turn a camera's video as its live frames were turned.
         """
-        return Clip(self._source, *self._open("", period_query(start, end)), self._cause_of_cut)
+        query = {**period_query(start, end), **_turning(upright)}
+        return Clip(self._source, *self._open("", query), self._cause_of_cut)
 
-    def frames(self, start: When, end: When, fps: float | None = None, size: str | None = None) -> RecordedFrames:
+    def frames(
+        self, start: When, end: When, fps: float | None = None, size: str | None = None, *, upright: bool = False
+    ) -> RecordedFrames:
         """Return the frames of a period, at most `fps` a second and scaled to a `size` such as "640x360".
 
         It waits like `mp4`. Recorded frames keep their bytes and meta, and a camera's video is decoded into JPEGs.
+        With `upright`, those are turned as its live frames were, before they are scaled.
         """
-        query = {**period_query(start, end), "fps": str(fps or 0), "size": size or ""}
+        query = {**period_query(start, end), "fps": str(fps or 0), "size": size or "", **_turning(upright)}
         reopen = partial(self._reopen, "/frames", query)
         return RecordedFrames(self._source, *self._open("/frames", query), self._cause_of_cut, reopen)
 
@@ -318,4 +327,9 @@ class Recording:
         def send(agent: Agent) -> _Opened:
             return agent.open("GET", target, None, {}, timeout + _LONGEST_WAIT)
 
-        return self._client.run(send)
+        connection, response = self._client.run(send)
+        if "upright" in query and not json.loads(response.headers.get("X-Framedb-Covers", "{}")).get("upright"):
+            response.close()
+            connection.close()
+            raise ConflictError("the agent cannot turn a recording: upgrade it")
+        return connection, response
