@@ -39,11 +39,11 @@ def recorded(recorder: Agent) -> Iterator[framedb.FrameDB]:
         yield db
 
 
-def test_example_keeps_picture_and_clip_of_an_event(
+def test_example_keeps_one_picture_and_clip_of_a_visit(
     recorder: Agent, recorded: framedb.FrameDB, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     db, archive = recorded, recorded.objects("archive")
-    assert len((EXAMPLES / "keep_events.py").read_text().splitlines()) <= 10
+    assert len((EXAMPLES / "keep_events.py").read_text().splitlines()) <= 15
     monkeypatch.setenv("FRAMEDB_ADDR", recorder.addr)
 
     def write(start: int, numbers: Iterable[int]) -> None:
@@ -60,8 +60,20 @@ def test_example_keeps_picture_and_clip_of_an_event(
         eventually(lambda: list(archive.list("events/alarm")), "the picture is not kept")
         write(start, [*range(21, 35), 60])  # the rest of the clip comes later
         eventually(lambda: len(list(archive.list("events/alarm"))) == 2, "the clip is not kept")
-    still, clip = sorted(o.key for o in archive.list("events/alarm"))
-    assert (still[-5:], archive.stat(still).content_type, archive.stat(clip).expires) == (".jpeg", "image/jpeg", "")
+        still, clip = sorted(o.key for o in archive.list("events/alarm"))
+
+        (same_visit,) = alarm.take(timeout=60)  # at 30 s, the newest frame
+        same_visit.forward()
+        write(start, [130])
+        (next_visit,) = alarm.take(timeout=60)
+        later = next_visit.numpy()
+        next_visit.forward()
+        eventually(lambda: len(list(archive.list("events/alarm"))) > 2, "the next visit is not kept")
+        (third,) = {o.key for o in archive.list("events/alarm") if o.key.endswith(".jpeg")} - {still}
+        assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(third), np.uint8), cv2.IMREAD_COLOR), later)
+
+    assert (still[-5:], archive.stat(still).content_type) == (".jpeg", "image/jpeg")
+    assert archive.stat(still).expires and archive.stat(clip).expires
     assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(still), np.uint8), cv2.IMREAD_COLOR), picture)
     assert archive.stat(clip).content_type == "video/mp4"
     with archive.open(clip) as file:
