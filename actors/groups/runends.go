@@ -2,6 +2,7 @@ package groups
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -135,6 +136,27 @@ func (e *runEnds) updateLocked(key runsKey, answer []groupstore.WitnessedRun, re
 	if e.known[key] = after; len(after) == 0 {
 		delete(e.known, key)
 	}
+}
+
+// abandon gives an error to the open runs on a cluster whose origins have left it. It reports whether there was one.
+func (e *runEnds) abandon(to *frames.Cluster, hasLeft func(origin wire.SourceID) bool) (found bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+
+	reason := fmt.Sprintf("cluster %s does not answer, and the source has left it", to.Name())
+	for key, runs := range e.known {
+		if key.cluster != to || !hasLeft(key.origin) {
+			continue
+		}
+
+		for _, r := range runs {
+			if r.Phase != groupstore.RunEnded {
+				r.Phase, r.Error, found = groupstore.RunEnded, reason, true
+				e.endedLocked(r)
+			}
+		}
+	}
+	return found
 }
 
 func (e *runEnds) endedLocked(r *knownRun) {

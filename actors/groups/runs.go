@@ -92,6 +92,7 @@ func (w *witness) run(ctx context.Context) {
 // pollRuns asks a cluster about the runs of origins. After an error, run asks again.
 func (w *witness) pollRuns(ctx context.Context, to *frames.Cluster, origins map[wire.SourceID]bool) error {
 	if err := w.consumer.skipReason(to.Name()); err != nil {
+		w.abandonRuns(to)
 		w.ends.markChanged(to, slices.Collect(maps.Keys(origins))...)
 		return err
 	}
@@ -112,6 +113,21 @@ func (w *witness) pollRuns(ctx context.Context, to *frames.Cluster, origins map[
 		job.Signal(w.ready)
 	}
 	return nil
+}
+
+// abandonRuns fails the runs on a cluster that does not answer, if their source has left it. Such a
+// run cannot go on, and the cluster may never return to say so.
+func (w *witness) abandonRuns(to *frames.Cluster) {
+	v := w.hub.cfg.View()
+	hasLeft := func(origin wire.SourceID) bool {
+		return !slices.ContainsFunc(v.MappingsOf(origin), func(m *wire.Mapping) bool { return m.Cluster == to.Name() })
+	}
+
+	w.polling.Lock()
+	defer w.polling.Unlock()
+	if w.ends.abandon(to, hasLeft) {
+		job.Signal(w.ready)
+	}
 }
 
 // queryRuns returns no runs for a cluster that was removed.
