@@ -229,7 +229,7 @@ func progressOf(reports []groupstore.RunReport) *wire.RunProgress {
 // describe sums up the reports of a run that has begun, or has ended before that.
 func (r *runCopies) describe(reports []groupstore.RunReport, stored int64) wire.Run {
 	run := wire.Run{State: wire.RunEnded, Clusters: r.clusters, Done: stored}
-	for _, report := range reports {
+	for i, report := range reports {
 		if run.Error = cmp.Or(run.Error, report.Error); !report.Over {
 			run.State = wire.RunRunning
 		}
@@ -239,8 +239,9 @@ func (r *runCopies) describe(reports []groupstore.RunReport, stored int64) wire.
 			}
 		}
 		run.Window = max(run.Window, report.Window)
-		if run.Done = min(run.Done, stored-report.Backlog); report.Share > 0 {
-			run.MaxBytes = min(cmp.Or(run.MaxBytes, report.Share), report.Share)
+		run.Done = min(run.Done, stored-report.Backlog)
+		if share := writerShare(r.view, r.source, r.clusters[i], report); share > 0 {
+			run.MaxBytes = min(cmp.Or(run.MaxBytes, share), share)
 		}
 	}
 	if run.State != wire.RunEnded {
