@@ -23,12 +23,17 @@ const (
 	jobByeTimeout = 35 * time.Second
 	// jobSilence is how long an agent may be silent. Leaving it loses the running work, so this is long.
 	jobSilence = 10 * time.Second
+	// jobHomeInterval is how often a worker at another agent looks for its own.
+	jobHomeInterval = 2 * time.Second
 )
 
-var errJobConnLost = errors.New("the connection was lost")
+var (
+	errJobConnLost = errors.New("the connection was lost")
+	errJobMoves    = errors.New("the worker goes back to its own agent")
+)
 
 // jobConn is the connection of one worker; see docs/job-protocol.md. The goroutine of serve calls the
-// function. It owns one that reads, one that probes the agent, and one that leaves after a cancellation.
+// function. It owns one that reads, two that probe agents, and one that leaves after a cancellation.
 type jobConn struct {
 	run   *jobRun
 	agent *agent
@@ -37,7 +42,10 @@ type jobConn struct {
 	// hasLeft is set before bye is sent.
 	hasLeft atomic.Bool
 	// part is the buffer for results that are streamed.
-	part []byte
+	part        []byte
+	failedBatch failedBatch
+	// moving is closed when the worker should go back to its own agent, after its call.
+	moving chan struct{}
 
 	writing sync.Mutex
 	out     *bufio.Writer // guarded by writing
@@ -70,7 +78,7 @@ func dialJob(ctx context.Context, r *jobRun, a *agent) (*jobConn, error) {
 			conn.Close()
 			return nil, err
 		}
-		return &jobConn{run: r, agent: a, conn: conn, items: newJobQueue(), out: bufio.NewWriterSize(conn, 64<<10)}, nil
+		return &jobConn{run: r, agent: a, conn: conn, items: newJobQueue(), moving: make(chan struct{}), out: bufio.NewWriterSize(conn, 64<<10)}, nil
 	}
 
 	defer res.Body.Close()
@@ -95,6 +103,7 @@ func (jc *jobConn) serve(ctx context.Context) (last *jobwire.Message, err error)
 		last, err = jc.read()
 	})
 	goroutines.Go(func() { jc.watchAgent(open) })
+	goroutines.Go(func() { jc.watchHome(open) })
 	goroutines.Go(func() {
 		<-working.Done()
 		if retry.Sleep(open, jobCancelGrace) {
@@ -103,7 +112,7 @@ func (jc *jobConn) serve(ctx context.Context) (last *jobwire.Message, err error)
 	})
 
 	for {
-		call := jc.items.next(working, jc.run.batch)
+		call := jc.items.next(working, jc.run.size.get(), jc.moving)
 		if call == nil {
 			break
 		}
@@ -131,6 +140,16 @@ func (jc *jobConn) watchAgent(ctx context.Context) {
 	for retry.Sleep(ctx, jobSilence) {
 		if jc.agent.readiness(ctx, jobSilence) == 0 && jc.run.job.client.agents.unresponsive(ctx, jc.agent) {
 			jc.conn.Close()
+		}
+	}
+}
+
+// watchHome waits for an agent that is nearer. Through another node's, objects are copies.
+func (jc *jobConn) watchHome(ctx context.Context) {
+	for jc.agent.socket == "" && retry.Sleep(ctx, jobHomeInterval) {
+		if jc.run.job.client.agents.preferNearer(ctx, jc.agent) {
+			close(jc.moving)
+			return
 		}
 	}
 }

@@ -32,7 +32,9 @@ type JobItem struct {
 	stored   objects.Key // differs from Key for a result
 	sum      objects.Sum
 	isInline bool
-	data     []byte
+	// isSuspect is true if a worker has died or hung while it had the item.
+	isSuspect bool
+	data      []byte
 
 	mu      sync.Mutex
 	opened  []io.Closer // guarded by mu
@@ -51,7 +53,7 @@ func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
 	key := objects.Key(m.Item.Key)
 	return &JobItem{
 		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
-		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, data: m.Data,
+		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, isSuspect: m.Item.Alone, data: m.Data,
 	}, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/internal/jobs/jobwire"
@@ -21,6 +22,9 @@ var (
 	errJobRevoked = errors.New("the object was taken away from this worker, as after a timeout")
 	errJobTimeout = errors.New("it took longer than the timeout")
 )
+
+// errReordered is returned for a call whose results cannot be matched with its items.
+var errReordered = errors.New("the function has reordered its items")
 
 // panicError is a panic of a job's function, or of its result's reader.
 type panicError struct {
@@ -45,6 +49,15 @@ func (jc *jobConn) process(call *jobCall) {
 		start.IDs = append(start.IDs, item.id)
 	}
 	defer call.cancel(nil)
+
+	endTurn, err := jc.takeTurn(call)
+	if err != nil {
+		for _, item := range call.items {
+			jc.giveUp(call, item, err)
+		}
+		return
+	}
+	defer endTurn()
 	jc.send(start)
 
 	began := time.Now()
@@ -53,6 +66,12 @@ func (jc *jobConn) process(call *jobCall) {
 		if closer, isCloser := result.Reader.(io.Closer); isCloser {
 			defer closeResult(closer)
 		}
+	}
+
+	if err == errReordered {
+		jc.run.size.endBatches()
+	} else if err != nil && len(call.items) > 1 {
+		jc.failedBatch = newFailedBatch(call.items, err)
 	}
 
 	if err != nil {
@@ -64,6 +83,7 @@ func (jc *jobConn) process(call *jobCall) {
 		return
 	}
 
+	jc.run.size.noteSuccess(call.items, jc.failedBatch)
 	share := time.Since(began) / time.Duration(len(call.items))
 	for i, item := range call.items {
 		if err := jc.sendResult(call, item, results[i], jc.run.opts.Timeout-share); err != nil {
@@ -72,10 +92,34 @@ func (jc *jobConn) process(call *jobCall) {
 	}
 }
 
+// takeTurn lets the suspect of a crash run while no other call does. If the process dies again, only
+// that is blamed. A turn also ends with its call's context, because a call that has timed out may hang.
+func (jc *jobConn) takeTurn(call *jobCall) (end func(), err error) {
+	turns, weight := jc.run.turns, int64(1)
+	if call.items[0].isSuspect {
+		weight = maxJobWorkers
+	}
+
+	if !turns.TryAcquire(weight) {
+		jc.send(&jobwire.Message{Op: jobwire.OpStart}) // nothing runs meanwhile
+		if err := turns.Acquire(call.ctx, weight); err != nil {
+			return nil, err
+		}
+	}
+
+	end = sync.OnceFunc(func() { turns.Release(weight) })
+	context.AfterFunc(call.ctx, end)
+	return end, nil
+}
+
 func (jc *jobConn) call(call *jobCall) (results []JobResult, err error) {
 	defer catchPanic(&err)
 
-	results, err = jc.run.f(call.ctx, slices.Clone(call.items))
+	given := slices.Clone(call.items)
+	results, err = jc.run.f(call.ctx, given)
+	if err == nil && isReordered(given, call.items) {
+		err = errReordered
+	}
 	if err == nil && len(results) != len(call.items) {
 		err = fmt.Errorf("the function has returned %d results for %d items: return one for each", len(results), len(call.items))
 	}
@@ -106,6 +150,7 @@ func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 		failure.Traceback = clipFailure(string(panicked.stack))
 	}
 	jc.send(failure)
+	jc.run.logFailure(item, failure)
 }
 
 func clipFailure(text string) string {
@@ -145,6 +190,9 @@ func (jc *jobConn) sendResult(call *jobCall, item *JobItem, result JobResult, le
 
 		// After a failed write, the reader ends the connection.
 		isSent := jc.send(&jobwire.Message{Op: jobwire.OpResult, ID: item.id, ContentType: result.ContentType, Data: part, More: hasMore})
+		if !hasMore {
+			jc.run.isProven.Store(true)
+		}
 		if !isSent || !hasMore {
 			return nil
 		}

@@ -45,15 +45,22 @@ func (q *jobQueue) add(item *JobItem, isAlone, hasMore bool) {
 	}
 }
 
-// next waits for up to size items. It returns nil once ctx has ended.
-func (q *jobQueue) next(ctx context.Context, size int) *jobCall {
+// next waits for up to size items. It returns nil once ctx has ended, or leaving is closed.
+func (q *jobQueue) next(ctx context.Context, size int, leaving <-chan struct{}) *jobCall {
 	for ctx.Err() == nil {
+		select {
+		case <-leaving:
+			return nil
+		default:
+		}
+
 		if call := q.take(ctx, size); call != nil {
 			return call
 		}
 
 		select {
 		case <-q.added:
+		case <-leaving:
 		case <-ctx.Done():
 		}
 	}

@@ -2,13 +2,17 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
@@ -37,6 +41,10 @@ type JobOptions struct {
 	Timeout time.Duration
 	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
 	Progress func(wire.JobProgress)
+	// Warn, if not nil, gets what a person should know at once: the first failure with its stack, with Follow
+	// also each further one, and a change of the batches' size. The client's Logger gets the same. Its calls
+	// do not overlap with each other or those of Progress, and must not block.
+	Warn func(text string)
 }
 
 // JobResult is what is stored for an object. The zero value is an empty object.
@@ -90,15 +98,16 @@ func (e *JobFailedError) Error() string {
 // Is reports whether target is [ErrWorkerBroken], and the worker was stopped.
 func (e *JobFailedError) Is(target error) bool { return target == ErrWorkerBroken && e.Stopped != "" }
 
-// Run calls f for each object that has no result, and stores what it returns. It returns when no object
-// is left for any worker, in this program or another. An error or a panic of f fails that object, which
-// is tried three times. If the agent is lost, Run waits for it or for another one.
+// Run calls f for each object that has no result, and stores what it returns. It returns when the
+// objects of its start are done, by this program or another. An error or a panic of f fails that object,
+// which is tried three times. While all calls fail, Run pauses and blames no object. If the agent is lost,
+// Run waits for it or for another one.
 //
 // When ctx ends, Run waits for f, keeps the finished results, blames no object and returns ctx's error.
 // The summary is also valid beside an error.
 //
-// Errors: *JobFailedError; ErrConflict (the name is in use for another folder, or the version is
-// superseded); ErrNotFound (the folder has no objects); ErrInvalidArgument.
+// Errors: *JobFailedError, which may match ErrWorkerBroken; ErrConflict (the name is in use for another
+// folder, or the version is superseded); ErrNotFound (the folder has no objects); ErrInvalidArgument.
 func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, *JobItem) (JobResult, error)) (JobSummary, error) {
 	return j.RunBatches(ctx, opts, 1, func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
 		result, err := f(ctx, items[0])
@@ -107,9 +116,11 @@ func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, 
 }
 
 // RunBatches is like [Job.Run], but f gets up to size items, at most 1,024, and returns a result for each.
-// If it fails for a batch, it gets those items again one by one.
+// If it fails for a batch, it gets those items again one by one. If all of them succeed then, the next 20
+// batches have half the size. If f reorders the slice, its results are dropped, and batches have one item.
 func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(context.Context, []*JobItem) ([]JobResult, error)) (JobSummary, error) {
-	run := &jobRun{job: j, opts: opts, batch: size, f: f}
+	run := &jobRun{job: j, opts: opts, batch: size, f: f, process: rand.Text(), turns: semaphore.NewWeighted(maxJobWorkers)}
+	run.size = &batchSize{size: size, limit: size, warn: run.warn}
 	if err := run.check(); err != nil {
 		return JobSummary{}, err
 	}
@@ -139,6 +150,12 @@ type jobRun struct {
 	batch int
 	f     func(context.Context, []*JobItem) ([]JobResult, error)
 
+	process string // tells the agent which workers belong together
+	size    *batchSize
+	turns   *semaphore.Weighted
+	// isProven is true once f has succeeded, and hasFailed once it has not.
+	isProven, hasFailed atomic.Bool
+
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
 	summary  JobSummary
@@ -163,6 +180,7 @@ func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
 	hello := &jobwire.Hello{Folder: o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
 	hello.JobSelection = wire.JobSelection{Include: o.Include, Exclude: o.Exclude}
+	hello.Process, hello.Proven = r.process, r.isProven.Load()
 	if o.Timeout > 0 {
 		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)
 	}
@@ -182,6 +200,9 @@ func (r *jobRun) work(ctx context.Context) {
 		}
 		if err == nil || ctx.Err() != nil {
 			return
+		}
+		if err == errJobMoves {
+			continue
 		}
 
 		// A job that has begun waits for an agent as long as it takes. If each connection breaks at once,
@@ -210,7 +231,7 @@ func (r *jobRun) work(ctx context.Context) {
 	}
 }
 
-// workAt returns nil if the agent has sent its last message.
+// workAt returns nil if the agent has sent its last message, or errJobMoves.
 func (r *jobRun) workAt(ctx context.Context, a *agent) error {
 	conn, err := dialJob(ctx, r, a)
 	if err != nil {
@@ -230,6 +251,9 @@ func (r *jobRun) workAt(ctx context.Context, a *agent) error {
 	case last.Error != nil:
 		r.end(nil, last.Error)
 	case conn.hasLeft.Load():
+		if ctx.Err() == nil {
+			return errJobMoves
+		}
 		r.reportLast(last.Progress)
 	default:
 		r.end(last.Progress, r.failureOf(last))
@@ -273,6 +297,27 @@ func (r *jobRun) reportLast(progress *wire.JobProgress) {
 
 	r.hasLeft = true
 	r.reportLocked(progress)
+}
+
+// logFailure tells of the first failure. A run that follows has no end to tell of the others.
+func (r *jobRun) logFailure(item *JobItem, failure *jobwire.Message) {
+	text := fmt.Sprintf("%s has failed: %.2000s", item.Key, failure.Message)
+
+	if !r.hasFailed.Swap(true) {
+		r.warn(strings.TrimSpace(text + "\n" + failure.Traceback))
+	} else if r.opts.Follow {
+		r.warn(text)
+	}
+}
+
+func (r *jobRun) warn(text string) {
+	r.job.client.log.Warn("a job's function has trouble", "job", r.job.name, "what", text)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.opts.Warn != nil {
+		r.opts.Warn(text)
+	}
 }
 
 func (r *jobRun) pause(reason error) {

@@ -6,9 +6,11 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -102,14 +104,16 @@ func TestJob(t *testing.T) {
 	}
 
 	for name, test := range map[string]func(jobFixture){
-		"ReadsAndStoresAnySize":   testJobSizes,
-		"NamesEachFailure":        testJobFailures,
-		"TriesABatchOneByOne":     testJobBatch,
-		"ReturnsAChangedObject":   testJobChange,
-		"EndsACallAtItsTimeout":   testJobTimeout,
-		"BlamesNothingIfCanceled": testJobCancel,
-		"SharesWhatItHasFetched":  testJobRecall,
-		"ShowsAStreamAsInWork":    testJobStreamInWork,
+		"ReadsAndStoresAnySize":      testJobSizes,
+		"NamesEachFailure":           testJobFailures,
+		"TriesABatchOneByOne":        testJobBatch,
+		"HalvesABatchThatIsTooLarge": testJobBatchSize,
+		"DropsAReorderedBatch":       testJobReorder,
+		"ReturnsAChangedObject":      testJobChange,
+		"EndsACallAtItsTimeout":      testJobTimeout,
+		"BlamesNothingIfCanceled":    testJobCancel,
+		"SharesWhatItHasFetched":     testJobRecall,
+		"ShowsAStreamAsInWork":       testJobStreamInWork,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -199,6 +203,49 @@ func testJobBatch(fx jobFixture) {
 	if largest != 3 {
 		fx.Errorf("got batches of up to %d, want 3", largest)
 	}
+}
+
+func echoAll(ctx context.Context, items []*client.JobItem) (results []client.JobResult, _ error) {
+	for _, item := range items {
+		result, _ := echo(ctx, item)
+		results = append(results, result)
+	}
+	return results, nil
+}
+
+func testJobBatchSize(fx jobFixture) {
+	for i := range 70 {
+		fx.put(fmt.Sprint(i), "")
+	}
+
+	var warnings []string
+	fx.opts.Warn = func(text string) { warnings = append(warnings, text) }
+	tooLarge := 0
+	_, err := fx.RunBatches(fx.Context(), fx.opts, 4, func(ctx context.Context, items []*client.JobItem) ([]client.JobResult, error) {
+		if len(items) > 2 {
+			tooLarge++
+			return nil, errors.New("out of memory")
+		}
+		return echoAll(ctx, items)
+	})
+
+	if err != nil || tooLarge > 2 || len(warnings) != 1 || !strings.Contains(warnings[0], "halved: out of memory") {
+		fx.Errorf("got %v, %d failed batches and %q, want at most 2 and one warning", err, tooLarge, warnings)
+	}
+}
+
+func testJobReorder(fx jobFixture) {
+	want := map[string]string{"a": "a", "b": "b", "c": "c"}
+	for name := range want {
+		fx.put(name, name)
+	}
+
+	_, err := fx.RunBatches(fx.Context(), fx.opts, 3, func(ctx context.Context, items []*client.JobItem) ([]client.JobResult, error) {
+		slices.Reverse(items)
+		return echoAll(ctx, items)
+	})
+	fx.must(err)
+	fx.wantResults(want)
 }
 
 // The function swallows the error, and the object changes more often than it may fail.

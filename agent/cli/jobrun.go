@@ -29,8 +29,9 @@ the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object.
 The path is a temporary copy if the command could change the stored file, as root and
 the agent's user can, or cannot reach it, as in most containers.
 
-Start it as often, and on as many nodes, as you like. It ends when no object is left
-for any worker, with the exit code 1 if some have failed. Ctrl-C, SIGTERM and --timeout
+Start it as often, and on as many nodes, as you like. It ends when the objects of its
+start are done, with the exit code 1 if some have failed. While the command fails for all
+objects, it pauses and blames none; after two minutes it stops. Ctrl-C, SIGTERM and --timeout
 end the commands and blame no object; the next run goes on from there.`
 
 // jobRunFlags are the flags of job run.
@@ -130,7 +131,7 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 	}
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}
-	opts.Progress = display.show
+	opts.Progress, opts.Warn = display.show, display.warn
 	sum, err := s.client.Job(bucket, name).Run(ctx, opts, command.Start)
 	display.bar.finish()
 
@@ -193,6 +194,11 @@ func (d *jobDisplay) show(p wire.JobProgress) {
 
 	finished := p.Done + p.Failed
 	d.bar.set(int(finished), int(finished+p.Left), joinSet(", ", ifSet(p.Failed, fmt.Sprint(p.Failed, " failed")), d.timeLeft(p)))
+}
+
+func (d *jobDisplay) warn(text string) {
+	d.bar.finish()
+	d.s.note("%s", printable(text))
 }
 
 func (d *jobDisplay) timeLeft(p wire.JobProgress) string {

@@ -203,7 +203,7 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 
 	// A worker that comes after the others have left or finished begins a later run.
 	isIdle := !slices.ContainsFunc(c.scanners, func(sc *scanner) bool { return !sc.isIdleLocked() })
-	if len(c.workers) == 0 || (isIdle && !join.Resumed) {
+	if len(c.workers) == 0 || (isIdle && !join.Resumed && !c.scheduler.HasProcess(join.Process)) {
 		c.beginRunLocked()
 	}
 

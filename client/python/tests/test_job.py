@@ -146,6 +146,8 @@ def test_item_decodes_a_picture(folder: Folder) -> None:
         ("version", {"version": None}, {}),
         ("version", {"version": "a b"}, {}),
         ("include", {"include": [1]}, {}),
+        ("exclude", {"exclude": [1]}, {}),
+        ("workers", {}, {"workers": 0}),
         ("function", {}, {"function": "embed"}),
         ("batch", {}, {"batch": 0}),
         ("timeout", {}, {"timeout": float("nan")}),
@@ -164,7 +166,7 @@ def test_job_names_a_wrong_folder(folder: Folder, path: str) -> None:
 
 
 def test_selection_belongs_to_its_handle(db: framedb.FrameDB, folder: Folder, caplog: Any) -> None:
-    folder.put({name: b"" for name in ("a.txt", "b.jpg", "c.jpg", "D.JPG")})
+    folder.put(dict.fromkeys(("a.txt", "b.jpg", "c.jpg", "D.JPG"), b""))
     db.job(folder.path, folder.name, include="*.txt").run(lambda item: 1)
 
     pictures = db.job(folder.path, folder.name, include="*.jpg", exclude="c*")

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import dataclasses
 import pickle
 import random
 import socket
 import subprocess
 import threading
+import time
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -21,7 +23,7 @@ from jobs import BUCKET, Folder
 from test_local import flip_bit
 
 import framedb
-from framedb import JobCounts, JobItem, _job_results, _job_worker
+from framedb import JobCounts, JobItem, _http, _job_results, _job_worker, _settings
 
 LARGE = random.Random(1).randbytes(300_000)
 
@@ -39,7 +41,7 @@ def test_exception_fails_only_its_object_and_a_later_run_mends_it(folder: Folder
     with pytest.raises(framedb.JobFailedError) as caught:
         folder.job.run(function)
     error = pickle.loads(pickle.dumps(caught.value))
-    assert (error.counts, calls) == (JobCounts(done=1, failed=2, stored=1), {"1": 1, "0": 3, "2": 3})
+    assert (error.counts, calls) == (JobCounts(done=1, failed=2, stored=1), {"1": 1, "0": 3, "2": 1})
     assert f"{folder.name}/bad: OSError: \\x1b[2J" in str(error)
     assert f"{folder.name}/set: result cannot be stored" in str(error)
 
@@ -69,6 +71,49 @@ def test_failed_batch_is_tried_one_by_one(folder: Folder, function: Any, words: 
     with pytest.raises(framedb.JobFailedError, match=words):
         folder.job.run(function, batch=4)
     assert folder.results() == {f"00{n}": 1 / n for n in (1, 2, 3)}
+
+
+def test_panic_fails_its_object_and_shows_its_traceback_at_once(folder: Folder, caplog: Any) -> None:
+    folder.fill(1)
+    logged = []
+
+    class PanicException(BaseException):
+        pass
+
+    def function(item: JobItem) -> None:
+        logged.append(caplog.text.count("in function"))
+        raise PanicException("unwrap")
+
+    with pytest.raises(framedb.JobFailedError, match="PanicException: unwrap"):
+        folder.job.run(function)
+    assert logged == [0, 1, 1]
+
+
+def test_batch_that_is_too_large_is_halved_and_grows_again(folder: Folder, caplog: Any) -> None:
+    folder.fill(70)
+    sizes = []
+
+    def function(items: list[JobItem]) -> list[None]:
+        sizes.append(len(items))
+        if len(items) > 2:
+            raise MemoryError("CUDA")
+        return [None] * len(items)
+
+    assert folder.job.run(function, batch=4).done == 70
+    assert sizes[:6] == [4, 1, 1, 1, 1, 2]
+    assert sum(size > 2 for size in sizes) == 2
+    assert (caplog.text.count("batches are halved"), "MemoryError: CUDA" in caplog.text) == (1, True)
+
+
+def test_reordered_batch_stores_nothing_under_a_wrong_key(folder: Folder, caplog: Any) -> None:
+    texts = folder.fill(9)
+
+    def function(items: list[JobItem]) -> list[str]:
+        items.reverse()
+        return [item.text() for item in items]
+
+    folder.job.run(function, batch=4)
+    assert (folder.results(), caplog.text.count("has reordered its list")) == (texts, 1)
 
 
 @pytest.mark.parametrize("reaction", ["swallows", "wraps", "in a copy"])
@@ -223,6 +268,73 @@ def test_job_over_tls_goes_on_after_its_agent_restarts(tmp_path: Path) -> None:
             assert folder.results() == dict.fromkeys("abc", LARGE[:100_000] * 30)
     finally:
         agent.remove()
+
+
+@pytest.mark.parametrize("is_explicit", [False, True])
+def test_worker_waits_for_its_agent_unless_retry_for_is_given(
+    db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch, caplog: Any, is_explicit: bool
+) -> None:
+    folder.fill(1)
+    sockets, refusals, upgrade = [], [], _job_worker.upgrade
+    limit = 0.0 if is_explicit else _settings._Default(0.0)
+    monkeypatch.setattr(db._client, "settings", dataclasses.replace(db._client.settings, retry_for=limit))
+
+    def flaky_upgrade(agent: Any, *given: Any) -> socket.socket:
+        if sockets and len(refusals) < 3:
+            refusals.append(agent)
+            raise _http.NoResponseError(agent, ConnectionRefusedError(), sent=False)
+        sockets.append(upgrade(agent, *given))
+        return sockets[-1]
+
+    monkeypatch.setattr(_job_worker, "upgrade", flaky_upgrade)
+    with pytest.raises(framedb.UnavailableError) if is_explicit else contextlib.nullcontext():
+        folder.job.run(lambda item: sockets[0].shutdown(socket.SHUT_RDWR) if not refusals else None)
+    assert (len(folder.results()), caplog.text.count("waits for one")) == (not is_explicit, 1)
+
+
+def test_worker_returns_to_its_own_socket(remote: framedb.FrameDB, db: framedb.FrameDB, folder: Folder) -> None:
+    """It begins on TCP, as after a restart of its agent."""
+    folder.fill(1)
+    families, upgrade, job = [], _job_worker.upgrade, remote.job(folder.path, folder.name)
+
+    def watched_upgrade(*given: Any) -> socket.socket:
+        s = upgrade(*given)
+        families.append(s.family)
+        if s.family == socket.AF_UNIX:
+            s.close()
+            raise SystemExit
+        return s
+
+    def function(item: JobItem) -> None:
+        own = _http.Agent(db._client.current().address, remote._client.settings)
+        own.failed_at = time.monotonic()
+        patch.setattr(remote._client, "_local", own)
+        patch.setattr(remote._client, "_active", remote._client._active)  # so that it is restored
+
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(SystemExit):  # noqa: PT012
+        patch.setattr(_job_worker, "upgrade", watched_upgrade)
+        patch.setattr(_job_worker, "_HOME_INTERVAL", 0.01)
+        job.run(function, follow=True)
+    assert (families, len(folder.results())) == ([socket.AF_INET, socket.AF_UNIX], 1)
+
+
+def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, folder: Folder) -> None:
+    """A call that holds the interpreter's lock lets the window close. The agent's limit for a dead peer is 7 s."""
+    folder.put({f"{i:02}": LARGE[:120_000] for i in range(97)})
+    code = """
+        import ctypes
+        from framedb import _job_connection
+        receive, pauses = _job_connection.Connection._receive, [10]
+        def late_receive(connection, parser):
+            if pauses and connection.has_worked:
+                ctypes.PyDLL(None).sleep(pauses.pop())
+            receive(connection, parser)
+        _job_connection.Connection._receive = late_receive
+        db = framedb.connect(sys.stdin.readline().strip())
+        db._client._discover = lambda _: None
+        print(db.job(f"{job.bucket}/{job.folder}", job.name).run(lambda items: [None] * len(items), batch=32).stored)
+    """
+    assert folder.start(code).communicate(f"{remote._client.current().address}\n", timeout=120) == ("97\n", "")
 
 
 def test_result_that_cannot_be_decoded_is_named(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -67,6 +67,9 @@ func (s *Scheduler) processOf(name string) *process {
 	return &process{name: name}
 }
 
+// HasProcess reports whether a worker of this process has joined.
+func (s *Scheduler) HasProcess(name string) bool { return s.processOf(name).workers > 0 }
+
 // longestStreak returns the streak at which the process is doubted. Threads fail adjacent objects together.
 func (p *process) longestStreak() int {
 	return max(p.tolerance, min(MinStreak+p.workers-1, MaxStreak))

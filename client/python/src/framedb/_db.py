@@ -20,7 +20,7 @@ from ._job import Job
 from ._objects import Objects
 from ._recording import Recording
 from ._run import Run
-from ._settings import Settings
+from ._settings import DEFAULT_RETRY_FOR, Settings
 from ._tls import HAS_TLS
 from ._values import Announcement
 
@@ -459,7 +459,7 @@ def connect(
     password: str | None = None,
     node_tags: Sequence[str] = (),
     timeout: float = 30.0,
-    retry_for: float = 10.0,
+    retry_for: float = DEFAULT_RETRY_FOR,
 ) -> FrameDB:
     """Return a client. Without arguments it finds the local agent.
 
@@ -471,6 +471,7 @@ def connect(
     `password` is the Redis password; by default it comes from FRAMEDB_PASSWORD_FILE or from the agent.
 
     `timeout` limits one attempt, and `retry_for` the retries after the first failure. Both are in seconds.
+    A running job waits for its agent as long as it takes, unless you give `retry_for`.
     """
     return FrameDB(
         Settings.make(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar, overload
 
@@ -18,13 +18,14 @@ from ._values import whole_number
 T = TypeVar("T")
 
 _MAX_TIMEOUT = 365 * 24 * 3600  # seconds
+_MAX_WORKERS = 1024  # each is a connection
 
 
 @dataclass(frozen=True)
 class JobCounts:
     """The objects of a job, over all its workers and runs.
 
-    `stored` counts the results of this call of `run`, since it has last connected.
+    `stored` counts the results of this call of `run`, without those of a connection that was lost.
     """
 
     done: int = 0
@@ -131,15 +132,22 @@ class Job:
 
     @overload
     def run(
-        self, function: Callable[[JobItem], Any], *, batch: None = None, follow: bool = ..., timeout: float | None = ...
+        self,
+        function: Callable[[JobItem], Any],
+        *,
+        batch: None = None,
+        workers: int = ...,
+        follow: bool = ...,
+        timeout: float | None = ...,
     ) -> JobCounts: ...
 
     @overload
     def run(
         self,
-        function: Callable[[list[JobItem]], Iterable[Any]],
+        function: Callable[[list[JobItem]], Iterable[Any] | Awaitable[Iterable[Any]] | AsyncIterable[Any]],
         *,
         batch: int,
+        workers: int = ...,
         follow: bool = ...,
         timeout: float | None = ...,
     ) -> JobCounts: ...
@@ -149,6 +157,7 @@ class Job:
         function: Callable[[Any], Any],
         *,
         batch: int | None = None,
+        workers: int = 1,
         follow: bool = False,
         timeout: float | None = None,
     ) -> JobCounts:
@@ -159,15 +168,20 @@ class Job:
         arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars. Dataclasses and
         pydantic's models count as dicts. Without `batch`, it may be a generator of dicts, each of which is a row.
 
-        Any number of programs may call this at the same time. It returns when no object is left for any of them.
+        `workers` calls run at the same time, each in a thread. Those of an `async def` are tasks of one event loop.
+
+        Any number of programs may call this at the same time. It returns when the objects of its start are done.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
 
-        An exception fails its object, after three attempts. Ctrl-C and SIGTERM keep the finished results.
+        An exception fails its object, after three attempts. While all calls fail, the run pauses and blames no object.
+        Ctrl-C and SIGTERM keep the finished results.
 
-        Raises JobFailedError at the end if objects have failed, NotFoundError (there is no such bucket or folder),
-        ConflictError (the name is in use, or the version is superseded) and UnavailableError.
+        Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
+        NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
+        superseded) and UnavailableError.
         """
-        from ._job_worker import work
+        from ._job_run import Run
+        from ._job_threads import work
 
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
@@ -179,7 +193,8 @@ class Job:
         if timeout is not None:
             hello["timeout_ms"] = _milliseconds(timeout)
 
-        end = work(self._client, f"{self._path}/work", self.name, hello, function)
+        workers = whole_number("workers", workers, 1, _MAX_WORKERS)
+        end = work(Run(self._client, f"{self._path}/work", self.name, hello, function), workers)
         counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)

@@ -51,7 +51,7 @@ class Bell:
 
     def ring(self) -> None:
         """Wake the thread."""
-        with contextlib.suppress(BlockingIOError):
+        with contextlib.suppress(OSError):  # it is full, or another thread has closed it
             self.writer.send(b"\0")
 
     def close(self) -> None:
@@ -84,12 +84,12 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket
 
 
 class Connection:
-    """The worker's thread calls the public methods. Once the connection has ended, they do nothing.
+    """Only the worker's thread may take, start and answer. Once the connection has ended, the methods do nothing.
 
     Only the connection's own thread uses the socket. So no signal can cut a message, and TLS needs no lock.
     """
 
-    def __init__(self, s: socket.socket, hello: Message, bell: Bell, signals: Signals, bar: Bar) -> None:
+    def __init__(self, s: socket.socket, hello: Message, bell: Bell, signals: Signals, bar: Bar | None) -> None:
         self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
         self._active_at = time.monotonic()
@@ -97,6 +97,7 @@ class Connection:
         self._changed = threading.Condition()  # guards all below
         self.has_ended = False
         self.has_worked = False  # the agent has sent an item or the progress
+        self.has_left = False  # `bye` is queued
         self.last: Message | None = None  # the agent's `end` or `error`
         self.error: BaseException | None = None  # why the connection has ended without one
         self._waiting: dict[int, Lease] = {}  # in the order in which they are processed
@@ -112,12 +113,16 @@ class Connection:
         register(self)
         self._thread.start()
 
-    def take(self, batch: int) -> list[Lease]:
-        """Wait for the next items. There are none once the connection has ended."""
+    def take(self, batch: int, is_called_off: Callable[[], bool]) -> list[Lease]:
+        """Wait for the next items. There are none once the connection has ended, or the wait is called off."""
+
+        def has_batch() -> bool:
+            return len(self._waiting) >= batch or (bool(self._waiting) and not self._expects_more)
+
         with self._changed:
             self._taken = []
-            self._wait_idle(lambda: len(self._waiting) >= batch or (bool(self._waiting) and not self._expects_more))
-            if self.has_ended:
+            self._wait_idle(lambda: has_batch() or is_called_off())
+            if self.has_ended or not has_batch():
                 return []
 
             first = next(iter(self._waiting.values()))
@@ -130,6 +135,9 @@ class Connection:
     def start(self, leases: list[Lease]) -> bool:
         """Tell the agent which items the function gets, and wait until that is sent. False means that it was not."""
         with self._changed:
+            if self.has_left:
+                return False
+
             self._urgent.append(encode({"op": "start", "ids": [lease.id for lease in leases]}))
             self._starts += 1
             self._is_running = True
@@ -155,14 +163,31 @@ class Connection:
             if message.get("more"):
                 self._bell.ring()
 
-    def leave(self) -> None:
-        """Say goodbye after all answers, and wait until the agent has stored them."""
+    def blame_nothing(self) -> None:
+        """Send the answers, and tell the agent that nothing runs. It does not wait."""
         with self._changed:
             self._blame_nothing()
-            self._queue(encode({"op": "bye"}))
+            self._changed.notify_all()
+            self._bell.ring()
 
-            self._active_at = time.monotonic()
+    def say_bye(self) -> None:
+        """Say goodbye after all answers. It does not wait."""
+        with self._changed:
+            if not self.has_left and not self.has_ended:
+                self.blame_nothing()
+                self._queue(encode({"op": "bye"}))
+                self.has_left, self._active_at = True, time.monotonic()
+
+    def leave(self) -> None:
+        """Say goodbye, and wait until the agent has stored the results."""
+        with self._changed:
+            self.say_bye()
             self._wait(lambda: time.monotonic() - self._active_at > _BYE_TIMEOUT)
+
+    def await_end(self, seconds: float) -> None:
+        """Wait until the connection has ended, or for this long."""
+        with self._changed:
+            self._changed.wait_for(lambda: self.has_ended, max(seconds, 0))
 
     def close(self) -> None:
         """End the connection and its thread."""
@@ -180,7 +205,7 @@ class Connection:
             os.close(self._socket.detach())
 
     def _queue(self, encoded: bytes) -> None:
-        if not self.has_ended:
+        if not self.has_ended and not self.has_left:
             self._answers.append(encoded)
             self._backlog += len(encoded)
 
@@ -215,7 +240,7 @@ class Connection:
         finally:
             with self._changed:
                 self.has_ended = True
-                self._changed.notify()
+                self._changed.notify_all()
 
     def _exchange(self, selector: selectors.BaseSelector) -> None:
         parser, unsent, starts = Parser(), memoryview(b""), 0
@@ -232,7 +257,8 @@ class Connection:
                     self._hear_bell()
                 elif events & selectors.EVENT_READ:
                     self._receive(parser)
-            self._bar.draw()
+            if self._bar:
+                self._bar.draw()
 
     def _next_to_send(self, sent_starts: int) -> tuple[memoryview, int]:
         """Return the next bytes, and the number of starts that will have been sent with them.
@@ -248,7 +274,7 @@ class Connection:
             self._urgent = []
 
             if sent_starts != self._sent_starts or self._backlog >= MAX_BACKLOG:
-                self._changed.notify()
+                self._changed.notify_all()
             self._sent_starts = sent_starts
             self._backlog -= size
             return memoryview(b"".join(parts)), self._starts
@@ -280,13 +306,13 @@ class Connection:
 
         messages = parser.feed(piece)
         for message, _ in messages:
-            if "progress" in message:
+            if self._bar and "progress" in message:
                 self._bar.update(message["progress"])
 
         with self._changed:
             for message, data in messages:
                 self._handle(message, data)
-            self._changed.notify()
+            self._changed.notify_all()
 
     def _handle(self, message: Message, data: bytes) -> None:
         op = message["op"]

@@ -51,6 +51,13 @@ class Address:
         return f"{'https' if self.tls else 'http'}://{host}:{self.port}"
 
 
+class _Default(float):
+    """A number that the program has not given."""
+
+
+DEFAULT_RETRY_FOR: float = _Default(10.0)
+
+
 @dataclass(frozen=True)
 class Settings:
     """The arguments of `connect`, with defaults from the environment."""
@@ -63,6 +70,10 @@ class Settings:
     timeout: float
     retry_for: float
 
+    def has_default_retry_for(self) -> bool:
+        """Report whether the program has left `retry_for` open."""
+        return isinstance(self.retry_for, _Default)
+
     @classmethod
     def make(
         cls,
@@ -73,7 +84,7 @@ class Settings:
         password: str | None = None,
         node_tags: Sequence[str] = (),
         timeout: float = 30.0,
-        retry_for: float = 10.0,
+        retry_for: float = DEFAULT_RETRY_FOR,
     ) -> Settings:
         """Fill in the defaults. Raises InvalidArgumentError with the field."""
         env = os.environ
