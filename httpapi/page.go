@@ -1,6 +1,8 @@
 package httpapi
 
 import (
+	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -8,6 +10,7 @@ import (
 	"mime"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 
@@ -17,7 +20,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
-// pageFiles holds the web page at /. The files are served unchanged; there is no build
+// pageFiles holds the web page at /. The files are served as they are written; there is no build
 // step.
 //
 //go:embed page
@@ -31,7 +34,7 @@ const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img
 // pageFile is a file of the page with its header values.
 type pageFile struct {
 	contentType, etag string
-	body              []byte
+	body, gzipped     []byte
 }
 
 // pageIndex maps paths below / to files. The path of index.html is empty.
@@ -43,7 +46,7 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 		}
 		body, err := pageFiles.ReadFile(name)
 		sum := sha256.Sum256(body)
-		files[strings.TrimSuffix(name, "page/index.html")] = pageFile{mime.TypeByExtension(path.Ext(name)), `"` + hex.EncodeToString(sum[:8]) + `"`, body}
+		files[strings.TrimSuffix(name, "page/index.html")] = pageFile{mime.TypeByExtension(path.Ext(name)), `"` + hex.EncodeToString(sum[:8]) + `"`, body, gzipped(body)}
 		return err
 	})
 	if err != nil {
@@ -51,6 +54,19 @@ var pageIndex = sync.OnceValue(func() map[string]pageFile {
 	}
 	return files
 })
+
+func gzipped(data []byte) []byte {
+	var out bytes.Buffer // writing to it cannot fail
+	w := gzip.NewWriter(&out)
+	w.Write(data)
+	w.Close()
+	return out.Bytes()
+}
+
+// acceptsGzip reports whether r names gzip without a weight, as browsers do.
+func acceptsGzip(r *http.Request) bool {
+	return slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip")
+}
 
 // noRoute handles unmatched requests. It serves the page's files, and the page itself to
 // browsers. Everything else gets 404.
@@ -81,10 +97,19 @@ func (f pageFile) send(c *gin.Context) (web.Reply, error) {
 	}
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-cache") // browsers ask each time, and get 304
+	h.Set("Vary", "Accept, Accept-Encoding")
+
+	isGzipped := acceptsGzip(c.Request)
+	if isGzipped {
+		f.etag, f.body = "W/"+f.etag, f.gzipped
+	}
 	h.Set("ETag", f.etag)
-	h.Set("Vary", "Accept")
 	if c.Request.Header.Get("If-None-Match") == f.etag {
 		return web.EmptyReply(c, http.StatusNotModified)
+	}
+
+	if isGzipped {
+		h.Set("Content-Encoding", "gzip")
 	}
 	return web.Reply{Status: http.StatusOK, ContentType: f.contentType, Raw: f.body}, nil // overrides gin's preset 404
 }

@@ -50,15 +50,15 @@ func TestPageFilesAreServed(t *testing.T) {
 			if got := r.header.Get("Content-Type"); !strings.HasPrefix(got, kinds[quoted[i:]]) && !strings.Contains(got, "javascript") {
 				t.Errorf("%s is %s", path, got)
 			}
-			total += len(r.body)
+			total += len(a.do("GET", path, "", "Accept-Encoding", "gzip, br").want(t, 200).body)
 			if strings.HasSuffix(path, ".js") {
 				visit(r.body, "/page/")
 			}
 		}
 	}
 	visit(a.do("GET", "/", "", "Accept", asBrowser).body, "/")
-	if len(seen) < 8 || total > 200_000 {
-		t.Errorf("the page has %d files with %d bytes: it should load quickly", len(seen), total)
+	if len(seen) < 8 || total > 100_000 {
+		t.Errorf("the page has %d files, which take %d bytes to send: it should load quickly", len(seen), total)
 	}
 }
 
