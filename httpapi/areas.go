@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/resources"
 	"github.com/framedb/framedb/httpapi/internal/s3"
 	"github.com/framedb/framedb/httpapi/internal/status"
+	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
@@ -169,6 +170,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,
 		Planner: s.planner, Connections: cfg.connections(), Stopping: s.stopping,
 	})
+	scaler := thumbnail.NewScaler()
 	jpegs := &rawjpeg.Pool{FFmpeg: cfg.FFmpeg}
 	return areas{
 		compat: compat.New(compat.Config{
@@ -188,7 +190,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Stores: cfg.Agent.Buckets.StoreNames(), Jobs: jobs.Findings,
 		}),
 		frames: frameapi.New(frameapi.Config{
-			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs,
+			Store: cfg.Store, Counters: cfg.Counters, Control: s.control, Clusters: s.clusters, Activity: samples, JPEGs: jpegs, Scaler: scaler,
 			Node: cfg.Node, ReadLocal: cfg.ReadLocal, Offer: cfg.Offer, Memory: s.frameMemory, Listings: s.listings, Stopping: s.stopping,
 		}),
 		groups: groupapi.New(groupapi.Config{
@@ -204,7 +206,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		}),
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
-			Buckets: cfg.Agent.Buckets, Node: cfg.Node, Control: s.control,
+			Buckets: cfg.Agent.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cfg.FFmpeg, Scaler: scaler,
 		}),
 	}
 }

@@ -173,6 +173,8 @@ func endpoints() []endpoint {
 
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects", path: "/v1/framedbs/alpha-redis-node-1/objects"},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/tar", path: "/v1/framedbs/alpha-redis-node-1/tar"},
+		{method: "GET", route: "/v1/framedbs/:framedb_id/thumbnail", path: "/v1/framedbs/alpha-redis-node-1/thumbnail?key=a/b"},
+		{method: "GET", route: "/v1/framedbs/:framedb_id/outcomes", path: "/v1/framedbs/alpha-redis-node-1/outcomes?key=a/b", status: 200},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
 		{method: "HEAD", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
 		{method: "PUT", route: "/v1/framedbs/:framedb_id/objects/*key", path: "/v1/framedbs/alpha-redis-node-1/objects/a/b"},
@@ -186,6 +188,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/jobs/:bucket/:name", path: "/v1/jobs/corpus/embed", status: 404},
 		{method: "DELETE", route: "/v1/jobs/:bucket/:name", path: "/v1/jobs/corpus/embed", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/results", path: "/v1/jobs/corpus/embed/results", status: 404},
+		{method: "GET", route: "/v1/jobs/:bucket/:name/outcomes", path: "/v1/jobs/corpus/embed/outcomes", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/work", path: "/v1/jobs/corpus/embed/work", status: 404},
 		{"POST", "/v1/jobs/:bucket/:name/retry", "/v1/jobs/corpus/embed/retry", `{"version":"1"}`, nil, 404},
 		{method: "POST", route: "/v1/jobs/:bucket/:name/prune", path: "/v1/jobs/corpus/embed/prune", status: 404},

@@ -75,7 +75,7 @@ type Config struct {
 	Nodes     Nodes    // nil outside Kubernetes
 	Password  string   // the Redis password, for /v1/credentials and the frames routes
 	Tokens    *Tokens  // nil disables authentication
-	// FFmpeg names the program that serves recordings; empty for the one in PATH.
+	// FFmpeg names the program that serves recordings and thumbnails of videos; empty for the one in PATH.
 	FFmpeg string
 	// S3URL is where the listener of ServeS3 is reached; empty for none.
 	S3URL string

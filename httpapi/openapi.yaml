@@ -1739,6 +1739,47 @@ paths:
       responses:
         '200': {description: the tar, content: {application/x-tar: {schema: {type: string, contentMediaType: application/x-tar}}}}
         default: *failure
+  /v1/framedbs/{framedb_id}/thumbnail:
+    parameters: [*framedbParameter]
+    get:
+      operationId: getThumbnail
+      tags: [objects]
+      summary: Get a thumbnail of a picture or a video
+      description: >-
+        The content decides, not the key or the content type. Pictures are scaled as in framePicture. The answer is 409 `conflict`
+        for any other object, a broken one, a picture above 64 MiB or with more than 160 MiB of pixels, and a video above 4K.
+        So it is for a video if the agent has no ffmpeg, or gets no frame within 10 s and 64 MiB.
+      parameters:
+      - &keyQuery {name: key, in: query, required: true, schema: {type: string, minLength: 1, maxLength: 255}}
+      - {name: width, in: query, description: maximum width in pixels, schema: {type: integer, minimum: 16, maximum: 3840, default: 320}}
+      - {name: position_ms, in: query, description: of the frame in a video, schema: {type: integer, minimum: 0, default: 0}}
+      responses:
+        '200':
+          description: the picture
+          headers:
+            X-Framedb-Original-Size: {description: WIDTHxHEIGHT of the upright original, schema: {type: string}}
+            X-Framedb-Original-Kind: {schema: {type: string, enum: [picture, video]}}
+          content: {image/*: {schema: {type: string, contentMediaType: image/jpeg}}}
+        default: *failure
+  /v1/framedbs/{framedb_id}/outcomes:
+    parameters: [*framedbParameter]
+    get:
+      operationId: getObjectOutcomes
+      tags: [jobs]
+      summary: Get the result or the failure of each job for one object
+      description: The jobs that take these results follow. The list is empty for a missing object, and outside a bucket.
+      parameters: [*keyQuery]
+      responses:
+        '200':
+          description: the outcomes
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [outcomes]
+                properties:
+                  outcomes: {type: array, items: {$ref: '#/components/schemas/JobOutcome'}}
+        default: *failure
   /v1/framedbs/{framedb_id}/objects/{key}:
     parameters:
     - *framedbParameter
@@ -1871,7 +1912,9 @@ paths:
       tags: [jobs]
       summary: List jobs with their counts
       description: A job that is not running costs a listing of its inputs and results.
-      parameters: [{name: bucket, in: query, description: 'a bucket or a set; by default all that the token allows', schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      parameters:
+      - {name: bucket, in: query, description: 'a bucket or a set; by default all that the token allows', schema: {$ref: '#/components/schemas/FrameDBID'}}
+      - {name: running, in: query, description: leaves out the jobs without workers, schema: {type: boolean}}
       responses:
         '200':
           description: the jobs, by bucket and name
@@ -1917,6 +1960,33 @@ paths:
       - {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       responses:
         '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        default: *failure
+  /v1/jobs/{bucket}/{name}/outcomes:
+    parameters: *job
+    get:
+      operationId: searchJobOutcomes
+      tags: [jobs]
+      summary: List a job's inputs with their results or failures, one bounded step at a time
+      description: >-
+        A step covers up to 1,000 objects and reads about 4 MiB of results, so it may have no match although later steps have.
+        Failures have no traceback here.
+      parameters:
+      - {name: after, in: query, description: '`next` of the previous step', schema: {type: string}}
+      - {name: label, in: query, description: 'only results with this `label`, or with a box that has it; also in a line of JSON lines, or in its `meta`', schema: {type: string}}
+      - {name: failed, in: query, description: only failures, schema: {type: boolean}}
+      responses:
+        '200':
+          description: one step
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [outcomes, searched]
+                properties:
+                  outcomes: {type: array, items: {$ref: '#/components/schemas/JobOutcome'}}
+                  searched: {type: integer, description: the inputs of this step}
+                  unread: {type: integer, description: 'results whose labels are unknown, because they are damaged or above 16 MiB'}
+                  next: {type: string, description: absent after the last step}
         default: *failure
   /v1/jobs/{bucket}/{name}/work:
     parameters: [*jobBucket, *jobName]
@@ -2650,6 +2720,7 @@ components:
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}
         sources: {type: array, items: {type: string}, description: the patterns of a narrow token's sources; absent for other tokens}
+        instances: {type: array, items: {type: string}, description: the patterns of a narrow token's instances}
         s3_url: {type: string, description: the agent's S3 endpoint; absent without s3_listen}
     GroupName: {type: string, pattern: '^[A-Za-z0-9][A-Za-z0-9_.@-]*$', maxLength: 100}
     UpdateRun:
@@ -3408,7 +3479,7 @@ components:
         failures:
           type: array
           description: at most 100
-          items:
+          items: &jobFailure
             type: object
             required: [bucket, key, message, time]
             properties:
@@ -3420,6 +3491,16 @@ components:
               time: {type: string, format: date-time}
               crashes: {type: integer, description: workers that died while they processed this object}
         unreachable: {type: array, description: buckets of a set whose objects are missing from the counts, items: {type: string}}
+    JobOutcome:
+      type: object
+      description: an input that has neither a result nor a failure is left to do
+      required: [bucket, job, input]
+      properties:
+        bucket: {type: string}
+        job: {type: string}
+        input: {$ref: '#/components/schemas/ObjectInfo'}
+        result: {$ref: '#/components/schemas/ObjectInfo'}
+        failure: *jobFailure
     ChangedJob:
       type: object
       required: [results, failures]

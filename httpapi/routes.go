@@ -171,6 +171,8 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
+		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath),
 		web.Reader.Head("/v1/framedbs/:framedb_id/objects/*key", s.objects.HeadObject).Narrow(web.InstanceInPath),
 		web.Writer.Put("/v1/framedbs/:framedb_id/objects/*key", s.objects.PutObject).Narrow(web.InstanceInPath),
@@ -180,6 +182,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/jobs/:bucket/:name", s.jobs.GetJob).Narrow(s.jobs.BucketInPath),
 		web.Writer.Delete("/v1/jobs/:bucket/:name", s.jobs.RemoveJob).Narrow(s.jobs.BucketInPath),
 		web.Reader.Get("/v1/jobs/:bucket/:name/results", s.jobs.Results).Narrow(s.jobs.BucketInPath),
+		web.Reader.Get("/v1/jobs/:bucket/:name/outcomes", s.jobs.SearchOutcomes).Narrow(s.jobs.BucketInPath),
 		web.Writer.Get("/v1/jobs/:bucket/:name/work", s.jobs.Work).Narrow(s.jobs.BucketInPath),
 		web.Writer.Post("/v1/jobs/:bucket/:name/retry", web.Strict(s.jobs.RetryJob)).Narrow(s.jobs.BucketInPath),
 		web.Writer.Post("/v1/jobs/:bucket/:name/prune", s.jobs.PruneJob).Narrow(s.jobs.BucketInPath),

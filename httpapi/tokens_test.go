@@ -159,7 +159,7 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 	a.store.must(t, state.PutIngestion{Source: "cam", Spec: wire.IngestionSpec{Ack: wire.AckMaster}})
 	a.store.must(t, state.JoinGroup{Name: "recorder", Sources: []string{"cam"}, KeepLast: 1})
 	rdb := c.Servers[0].Client()
-	if err := rdb.MSet(t.Context(), "cam?0?0__7__8x8", solidJPEG(t, 8, 8), "ref__cam?0?0__7", 1, "a/b", "x").Err(); err != nil {
+	if err := rdb.MSet(t.Context(), "cam?0?0__7__8x8", solidJPEG(t, 8, 8), "ref__cam?0?0__7", 1, "a/b", solidJPEG(t, 8, 8)).Err(); err != nil {
 		t.Fatal(err)
 	}
 	a.store.Refuse(wire.Errorf(wire.CodeInternal, "a command was proposed"))

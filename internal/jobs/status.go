@@ -185,6 +185,10 @@ func (s *Service) firstFailures(ctx context.Context, members []*wire.PersistentI
 //
 // Errors: those of Members, and that of a bucket if none answers.
 func (s *Service) List(ctx context.Context, bucket wire.FrameDBID, scope Scope) ([]wire.Job, error) {
+	return s.list(ctx, bucket, scope, func(ID) bool { return true })
+}
+
+func (s *Service) list(ctx context.Context, bucket wire.FrameDBID, scope Scope, isWanted func(ID) bool) ([]wire.Job, error) {
 	names, err := s.names(ctx, bucket)
 	if err != nil {
 		return nil, err
@@ -192,6 +196,10 @@ func (s *Service) List(ctx context.Context, bucket wire.FrameDBID, scope Scope) 
 
 	all := []wire.Job{}
 	for _, name := range names {
+		if !isWanted(ID{bucket, name}) {
+			continue
+		}
+
 		stored, err := s.load(ctx, ID{bucket, name})
 		if isVerdict(err) {
 			continue // it is another program's object, or was just removed

@@ -23,6 +23,7 @@ type Config struct {
 	Control  *control.Service
 	Clusters *clusterpool.Pool
 	JPEGs    *rawjpeg.Pool
+	Scaler   thumbnail.Scaler
 	Activity *activity.Cache
 	Node     wire.NodeName
 	// ReadLocal and Offer are as in httpapi.Config.
@@ -37,9 +38,8 @@ type Config struct {
 
 // Service has the handlers, which the table of routes in package httpapi names.
 type Service struct {
-	cfg      Config
-	sweeps   *web.Budget
-	pictures thumbnail.Scaler
+	cfg    Config
+	sweeps *web.Budget
 }
 
 // New returns a Service; it starts nothing.
@@ -47,5 +47,5 @@ func New(cfg Config) *Service {
 	if cfg.Counters == nil {
 		cfg.Counters = noCounters{}
 	}
-	return &Service{cfg: cfg, sweeps: web.NewBudget(maxSweeps), pictures: thumbnail.NewScaler()}
+	return &Service{cfg: cfg, sweeps: web.NewBudget(maxSweeps)}
 }

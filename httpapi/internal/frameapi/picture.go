@@ -25,20 +25,13 @@ import (
 	"github.com/framedb/framedb/internal/frames/metadata"
 )
 
-const (
-	// pictureWidth is the default of ?width=.
-	pictureWidth = 320
-	// maxPictureWidth bounds ?width=.
-	maxPictureWidth = 3840
-)
-
 // Picture responds with a thumbnail of ?frame=, or of the newest frame.
 func (s *Service) Picture(c *gin.Context) (web.Reply, error) {
 	q, err := web.QueryOf(c)
 	if err != nil {
 		return web.Reply{}, err
 	}
-	width, err := web.ParseUint(q, "width", pictureWidth, 16, maxPictureWidth)
+	width, err := web.ParseUint(q, "width", thumbnail.DefaultWidth, 16, thumbnail.MaxWidth)
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -54,7 +47,7 @@ func (s *Service) Picture(c *gin.Context) (web.Reply, error) {
 		return web.EmptyReply(c, http.StatusNotModified)
 	}
 	defer done()
-	picture, kind, err := s.pictures.Make(c.Request.Context(), value, int(width))
+	picture, kind, err := s.cfg.Scaler.Make(c.Request.Context(), value, int(width))
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -102,15 +102,25 @@ func scanJob[T any](s *Service, c *gin.Context, f func(context.Context, jobs.ID,
 	})
 }
 
-// ListJobs lists the jobs of ?bucket=, or of all buckets that the token allows.
+// ListJobs lists the jobs of ?bucket=, or of all buckets that the token allows. ?running leaves
+// out those without workers.
 func (s *Service) ListJobs(c *gin.Context) (web.Reply, error) {
 	query, err := web.QueryOf(c)
 	if err != nil {
 		return web.Reply{}, err
 	}
 
+	onlyRunning, err := web.ParseFlag(query, "running")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	jobsOf := s.jobs.List
+	if onlyRunning {
+		jobsOf = s.jobs.Running
+	}
+
 	if !query.Has("bucket") {
-		return s.scan(c, func(ctx context.Context) (any, error) { return s.listAll(ctx, c), ctx.Err() })
+		return s.scan(c, func(ctx context.Context) (any, error) { return s.listAll(ctx, c, jobsOf), ctx.Err() })
 	}
 
 	bucket := wire.FrameDBID(query.Get("bucket"))
@@ -118,12 +128,15 @@ func (s *Service) ListJobs(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	return s.scan(c, func(ctx context.Context) (any, error) {
-		all, err := s.jobs.List(ctx, bucket, scopeOf(c))
+		all, err := jobsOf(ctx, bucket, scopeOf(c))
 		return wire.Jobs{Jobs: all}, err
 	})
 }
 
-func (s *Service) listAll(ctx context.Context, c *gin.Context) wire.Jobs {
+// lister returns jobs of a bucket or a set.
+type lister func(context.Context, wire.FrameDBID, jobs.Scope) ([]wire.Job, error)
+
+func (s *Service) listAll(ctx context.Context, c *gin.Context, jobsOf lister) wire.Jobs {
 	isReady := map[wire.FrameDBID]bool{}
 	for _, p := range s.cfg.View().PersistentInstances() {
 		if p.Bodies == nil || p.Status.Phase == wire.PhaseRemoving || web.ScopeOf(c).Instance(p.ID) != nil {
@@ -140,7 +153,7 @@ func (s *Service) listAll(ctx context.Context, c *gin.Context) wire.Jobs {
 	list := wire.Jobs{Jobs: []wire.Job{}}
 	for _, name := range slices.Sorted(maps.Keys(isReady)) {
 		if isReady[name] {
-			if found, err := s.jobs.List(ctx, name, scopeOf(c)); err == nil {
+			if found, err := jobsOf(ctx, name, scopeOf(c)); err == nil {
 				list.Jobs = append(list.Jobs, found...)
 				continue
 			}

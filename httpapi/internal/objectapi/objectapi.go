@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
+	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/storage/buckets"
 )
@@ -24,6 +25,9 @@ type Config struct {
 	// Buckets gives programs on the node their files, and checks them. It may be nil.
 	Buckets *buckets.Service
 
+	FFmpeg string
+	Scaler thumbnail.Scaler
+
 	Web *web.Server
 	// Memory counts the bytes that transfers of objects hold.
 	Memory   *web.Budget
@@ -37,6 +41,7 @@ type Service struct {
 	objectListings *web.Budget
 	backupWork     *web.Budget // backups, restores and verifications
 	checks         *web.Budget // of buckets
+	thumbnails     *web.Budget
 	// ProgressEvery is the interval between the progress lines of a backup.
 	ProgressEvery time.Duration
 }
@@ -44,5 +49,5 @@ type Service struct {
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
 	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), checks: web.NewBudget(maxChecks),
-		ProgressEvery: progressInterval}
+		thumbnails: web.NewBudget(maxThumbnails), ProgressEvery: progressInterval}
 }

@@ -19,6 +19,8 @@ type session struct {
 	Role string `json:"role"`
 	// Sources has the patterns of a narrow token, and is nil for any other.
 	Sources []string `json:"sources,omitzero"`
+	// Instances has the patterns of instances that a narrow token has.
+	Instances []string `json:"instances,omitempty"`
 	// S3URL is the agent's S3 endpoint, if it has one.
 	S3URL string `json:"s3_url,omitempty"`
 }
@@ -35,6 +37,7 @@ func (s *Service) Session(c *gin.Context) (web.Reply, error) {
 	answer := session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL}
 	if caller.Scope != nil {
 		answer.Sources = append([]string{}, caller.Scope.Sources()...)
+		answer.Instances = caller.Scope.Instances()
 	}
 	return web.OK(answer)
 }

@@ -1,4 +1,4 @@
-// Package thumbnail scales frames down to pictures that a browser can show.
+// Package thumbnail scales frames and objects down to pictures that a browser can show.
 package thumbnail
 
 import (
@@ -13,6 +13,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 )
+
+// The default and the largest width that a request may ask for.
+const DefaultWidth, MaxWidth = 320, 3840
 
 const (
 	// maxDecoded bounds the memory for the pixels of one picture. It suffices for a JPEG of
@@ -66,13 +69,29 @@ func NewScaler() Scaler { return Scaler{make(chan struct{}, 1)} }
 // ErrOverloaded (pictureWait passed or ctx ended before the caller's turn).
 func (s Scaler) Make(ctx context.Context, f Frame, width int) (data []byte, contentType string, err error) {
 	p, err := open(f)
+	if err == nil {
+		data, contentType, err = s.scale(ctx, p, f.Data, width)
+	}
+
+	if errors.Is(err, errTooLarge) {
+		err = fmt.Errorf("%w; write a smaller size too", err)
+	}
+	if err != nil && !errors.Is(err, wire.ErrOverloaded) {
+		err = noPicture(err)
+	}
+	return data, contentType, err
+}
+
+// errTooLarge is returned for a picture whose pixels would take more than maxDecoded.
+var errTooLarge = fmt.Errorf("too large to decode within %d MiB", maxDecoded>>20)
+
+// scale does the work of Make. original has the bytes from which p was opened.
+func (s Scaler) scale(ctx context.Context, p picture, original []byte, width int) (data []byte, contentType string, err error) {
 	switch {
-	case err != nil:
-		return nil, "", noPicture(err)
 	case p.contentType != "" && p.Orientation == 1 && p.Width <= width && p.Height <= maxHeight:
-		return f.Data, p.contentType, nil
+		return original, p.contentType, nil
 	case p.Width > maxSide || p.Height > maxSide || p.memory > maxDecoded:
-		return nil, "", noPicture(fmt.Errorf("%s is too large to decode within %d MiB; write a smaller size too", p.Size(), maxDecoded>>20))
+		return nil, "", fmt.Errorf("%s is %w", p.Size(), errTooLarge)
 	}
 	ctx, cancel := context.WithTimeout(ctx, pictureWait)
 	defer cancel()
@@ -84,10 +103,10 @@ func (s Scaler) Make(ctx context.Context, f Frame, width int) (data []byte, cont
 	}
 	pixels, err := p.decode()
 	if errors.Is(err, errBrowserOnly) && p.contentType != "" {
-		return f.Data, p.contentType, nil
+		return original, p.contentType, nil
 	}
 	if err != nil {
-		return nil, "", noPicture(err)
+		return nil, "", err
 	}
 	var out bytes.Buffer
 	err = jpeg.Encode(&out, shrink(p.Header, pixels, width), &jpeg.Options{Quality: pictureQuality})

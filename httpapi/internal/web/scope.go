@@ -119,6 +119,9 @@ func (s *Scope) Source(name string) error {
 // Sources returns the token's patterns of sources.
 func (s *Scope) Sources() []string { return s.sources }
 
+// Instances returns the token's patterns of instances.
+func (s *Scope) Instances() []string { return s.instances }
+
 // Instance checks an instance whose objects are used. A member counts as its cluster.
 func (s *Scope) Instance(id wire.FrameDBID) error {
 	if s == nil {

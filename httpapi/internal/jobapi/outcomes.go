@@ -1,0 +1,62 @@
+package jobapi
+
+import (
+	"context"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/jobs"
+)
+
+// maxSearches limits the steps of searches that run at the same time. Each holds the results that it reads.
+const maxSearches = 4
+
+// ObjectOutcomes returns what each job has for the object ?key=.
+func (s *Service) ObjectOutcomes(c *gin.Context) (web.Reply, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+	key := objects.Key(query.Get("key"))
+	if err := web.FirstError(key.Validate(), web.ScopeOf(c).Key(key)); err != nil {
+		return web.Reply{}, err
+	}
+
+	return s.scan(c, func(ctx context.Context) (any, error) {
+		outcomes, err := s.jobs.OutcomesOf(ctx, id, key, scopeOf(c))
+		return map[string][]jobs.Outcome{"outcomes": outcomes}, err
+	})
+}
+
+// SearchOutcomes does one step of a search through a job's outcomes.
+func (s *Service) SearchOutcomes(c *gin.Context) (web.Reply, error) {
+	query, err := web.QueryOf(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	search := jobs.Search{After: query.Get("after"), Label: query.Get("label")}
+	if search.Failed, err = web.ParseFlag(query, "failed"); err != nil {
+		return web.Reply{}, err
+	}
+	if search.Failed && search.Label != "" {
+		return web.Reply{}, wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "a failure has no label: give label or failed"))
+	}
+
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (jobs.Step, error) {
+		turn, err := s.searches.Wait(ctx, 1)
+		if err != nil {
+			return jobs.Step{}, err
+		}
+		defer turn.Release()
+
+		return s.jobs.Search(ctx, id, scope, search)
+	})
+}
