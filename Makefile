@@ -183,6 +183,9 @@ screenshots: test-tools python-agent ## Run the tutorial, and save pictures of t
 	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,user,screenshots}_test.go
 	python3 client/python/check.py page docs/tutorial.md \
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test"'
+	mkdir -p .cache/shots
+	FRAMEDB_TEST_SHOTS="$(CURDIR)/.cache/shots" go test -count=1 -run TestPageShowsObjectsWithTheirResults ./httpapi/pagetest
+	cp .cache/shots/readme.png docs/images/job.png
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

@@ -94,4 +94,11 @@ export const firstSteps = (tag, withCluster) => [
 	withCluster && `framedb cluster create cameras --node-tag ${tag}`,
 	'framedb camera add camera-001 rtsp://192.0.2.7/main --fps 5',
 ].filter(Boolean);
+
+// firstJob are the commands that take an empty deployment to its first results.
+export const firstJob = [
+	'framedb bucket create corpus',
+	'framedb object put corpus/photos/ photos',
+	`python -c 'import framedb; framedb.job("corpus/photos/", "shapes").run(lambda photo: {"shape": photo.numpy().shape})'`,
+];
 export const needsAdmin = (action) => h('p.hint', `${action} needs a token with the role admin.`);

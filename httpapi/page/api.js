@@ -13,6 +13,7 @@ export function setToken(token) {
 	session.token = token;
 	session.role = null;
 	session.sources = null;
+	session.instances = null;
 	if (token) sessionStorage.setItem(tokenKey, token); else sessionStorage.removeItem(tokenKey);
 }
 
@@ -23,7 +24,7 @@ export class Failure extends Error {
 		this.status = status;
 		this.code = body.code;
 	}
-	get transient() { return this.status === 0 || this.status === 429 || this.status >= 500; }
+	get transient() { return this.status === 0 || this.status === 429 || (this.status >= 500 && this.code !== 'corrupt'); }
 }
 
 // Callbacks: the agent answered, did not answer, or refused the token.

@@ -17,19 +17,24 @@ const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? sourc
 let keys = {};
 let connected = false; // the agent has answered the first request
 
+const isAllowed = (view) => !isNarrow() || view === 'sources' || Boolean(session.instances && ['objects', 'jobs'].includes(view));
+
 function show(quietly) {
 	if (!connected) return;
-	document.querySelector('dialog')?.close();
+	for (const dialog of document.querySelectorAll('dialog')) dialog.close();
 	const [, view = '', ...rest] = location.hash.split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
-	if (isNarrow() && view !== 'sources') { location.replace('#/sources'); return; }
+	if (!isAllowed(view)) { location.replace('#/sources'); return; }
 	newView();
 	keys = {};
 	const scroll = scrollY;
 	const children = session.role ? (views[view] ?? overview)(...rest) : token(start);
 	$('main').replaceChildren(...flat(children));
 	$('main').className = session.role ? views[view] && view || 'overview' : 'locked';
-	$('nav').hidden = !session.role || isNarrow();
-	for (const a of $('nav').children) setCurrent(a, a.hash === `#/${view === 'jobs' ? 'objects' : view}`);
+	$('nav').hidden = !session.role || !isAllowed('jobs');
+	for (const a of $('nav').children) {
+		setCurrent(a, a.hash === `#/${view}`);
+		a.hidden = !isAllowed(a.hash.slice(2));
+	}
 	title();
 	scrollTo(0, quietly === true ? scroll : 0);
 	if (quietly !== true) ($('main').querySelector('.token input') ?? $('main').querySelector('h1'))?.focus({ preventScroll: true });

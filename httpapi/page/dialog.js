@@ -10,7 +10,7 @@ export function button(text, onclick, { kind = '', sign, needs, label, ...attrib
 // openDialog opens a confirmation dialog that shows an action and its equivalent command. On confirmation it calls `done` with the
 // field values. If that fails, the dialog stays open and shows the error.
 export function openDialog({ title, text, fields = [], line, confirm, danger, retype, done, success }) {
-	if (document.querySelector('dialog[open]')) return; // a double click
+	if (document.querySelector('dialog[open] > form')) return; // a double click
 	const values = () => Object.fromEntries(new FormData(form));
 	const code = h('code');
 	const errorText = h('p.trouble', { role: 'alert' });

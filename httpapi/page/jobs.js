@@ -1,11 +1,12 @@
-// The jobs of a bucket, and one job with its objects in work and its failures.
-import { empty, facts, h, head, replaceIfChanged, state, table } from './dom.js';
+// The jobs of a bucket, and one job with its objects in work, its failures and its results.
+import { announce, empty, facts, h, head, replaceIfChanged, state, table } from './dom.js';
 import { Failure, get, path, sleep } from './api.js';
 import { button } from './dialog.js';
-import { poll, pollNow } from './poll.js';
-import { count, date, number, sentence, shell, time } from './format.js';
-
-const link = (...parts) => `#/jobs/${path(...parts)}`;
+import { poll, pollNow, viewSignal } from './poll.js';
+import { folderAddress, openViewer } from './preview.js';
+import { causeOf, jobAddress as link, outcomesOf } from './results.js';
+import { resultsOf } from './search.js';
+import { count, number, shell, time } from './format.js';
 
 export const jobs = (bucket = '', name = '') => (name ? job(bucket, name) : list(bucket));
 
@@ -50,22 +51,33 @@ function list(bucket) {
 	return [head(bucket ? `Jobs of ${bucket}` : 'Jobs', refresh), body];
 }
 
-const jobTable = (all) => h('div.panel', table('Jobs', [['Job'], ['Folder'], ['Progress', 'wide'], ['Done', 'n'], ['Left', 'n'], ['Failed', 'n'], ['State', 'wide']],
+export const jobTable = (all) => h('div.panel', table('Jobs', [['Job'], ['Folder'], ['Progress', 'wide'], ['Done', 'n'], ['Left', 'n'], ['Failed', 'n'], ['State', 'wide']],
 	all.map((j) => [h('a', { href: link(j.bucket, j.name) }, j.name), `${j.bucket}/${j.folder}`, bar(j), number(j.done), number(j.left), number(j.failed), stateOf(j)])));
 
 function job(bucket, name) {
 	// The failures are drawn apart from the counts, so that a traceback stays open and selected.
 	const [summary, work, failures] = [h('div', h('p.none', 'Counting the objects …')), h('div'), h('div')];
+	const results = resultsOf(bucket, name);
 	const refresh = watch(`v1/jobs/${path(bucket, name)}`, (answer) => {
 		const j = answer instanceof Failure ? {} : answer;
-		const keyOf = (o) => (o.bucket === bucket ? o.key : `${o.bucket}/${o.key}`);
+		const linkTo = (o) => h('button', { type: 'button', class: 'link', onclick: () => openObject(o, name, results.restart) },
+			o.bucket === bucket ? o.key : `${o.bucket}/${o.key}`);
+
 		replaceIfChanged(summary, answer.message ?? JSON.stringify({ ...j, in_work: null }), () => (j.name ? summaryOf(j) : empty('The job cannot be read', answer.message)));
-		replaceIfChanged(work, JSON.stringify(j.in_work ?? []), () => j.in_work && [h('h2', 'In work'),
-			h('div.panel', table('In work', [['Object', 'most'], ['Node'], ['For', 'n']], j.in_work.map((w) => [keyOf(w), w.node, time(Math.round(w.running_ms / 1000))])))]);
-		replaceIfChanged(failures, JSON.stringify([j.failures, j.failed]), () => j.failures && failuresOf(j, keyOf, failures));
+		replaceIfChanged(work, JSON.stringify(j.in_work ?? []), () => j.in_work && h('div.panel.part',
+			table('In work', [['In work', 'most'], ['Node'], ['For', 'n']], j.in_work.map((w) => [linkTo(w), w.node, time(Math.round(w.running_ms / 1000))]))));
+		replaceIfChanged(failures, JSON.stringify([j.failures, j.failed]), () => j.failures && failuresOf(j, linkTo, failures));
+		if (j.name) results.update(j);
 		return j.workers > 0;
 	});
-	return [head(`Job ${name}`, h('a', { href: link(bucket) }, `All jobs of ${bucket}`), refresh), summary, work, failures];
+
+	return [head(`Job ${name}`, h('a', { href: link(bucket) }, `All jobs of ${bucket}`), refresh), h('div.parts', summary, work, failures), results];
+}
+
+// openObject shows an input of a job.
+async function openObject({ bucket, key }, name, reload) {
+	const outcome = (await outcomesOf(bucket, key, viewSignal())).find((o) => o.job === name);
+	if (outcome) openViewer({ items: [outcome] }, 0, reload); else announce(`${key} has been deleted.`);
 }
 
 function summaryOf(j) {
@@ -73,18 +85,20 @@ function summaryOf(j) {
 	return h('div.panel.job', bar(j), facts([
 		['State', stateOf(j)],
 		['Objects', `${number(j.done)} done, ${number(j.left)} left, ${number(j.failed)} failed`],
-		['Folder', `${j.bucket}/${j.folder}`],
+		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, `${j.bucket}/${j.folder}`)],
 		j.include && ['Only', j.include.join(', ')],
+		j.exclude && ['Without', j.exclude.join(', ')],
 		['Version', j.version],
 		read > 0 && ['Read on their own node', `${Math.floor(100 * j.read_locally / read)} %`],
 	]));
 }
 
 // failuresOf keeps those tracebacks open that are open in `shown`.
-function failuresOf(j, keyOf, shown) {
+function failuresOf(j, linkTo, shown) {
 	const opened = new Set([...shown.querySelectorAll('details[open]')].map((d) => d.dataset.key));
-	const failure = (f) => h('div.failure', h('h3', keyOf(f)), h('p.cause', f.message), h('p.hint', sentence(`${f.node ? `on ${f.node}, ` : ''}${date(f.time)}`)),
-		f.traceback && h('details', { 'data-key': keyOf(f), open: opened.has(keyOf(f)) }, h('summary', 'Traceback'), h('pre.meta', f.traceback)));
-	return [h('h2', 'Failures'), h('div.panel.job', j.failures.map(failure)),
-		h('p.hint', j.failed > j.failures.length && `These are ${j.failures.length} of ${number(j.failed)}. `, 'To try them again: ', h('code', `framedb job retry ${shell(j.bucket)} ${shell(j.name)}`))];
+	const failure = (f) => h('div.failure', h('h3', linkTo(f)), causeOf(f, opened.has(`${f.bucket}/${f.key}`)));
+
+	return h('div.panel.job.part', h('h2', count(j.failed, 'failure')),
+		h('p.hint', j.failed > j.failures.length && `These are ${j.failures.length} of them. `, 'To try them again: ', h('code', `framedb job retry ${shell(j.bucket)} ${shell(j.name)}`)),
+		j.failures.map(failure));
 }

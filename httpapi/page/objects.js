@@ -1,14 +1,18 @@
 // Objects by folder.
 import { setCurrent, empty, h, head, icon, replaceIfChanged, table } from './dom.js';
-import { Failure, get, hasRole, path, retry } from './api.js';
+import { Failure, get, hasRole, isNarrow, path, retry, session } from './api.js';
 import { createBucket } from './actions.js';
 import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
-import { preview, typeOf } from './preview.js';
+import { folderGrid, looksLikePictures } from './folder.js';
+import { folderAddress as link, preview } from './preview.js';
 import { upload } from './upload.js';
 import { bytes, date, shell } from './format.js';
 
 let opened = ''; // the object that is shown; it stays open when its folder is read again
+let layout = ''; // 'List' or 'Grid', once the user has chosen
+
+const typeOf = (o) => (o.content_type ?? '').toLowerCase();
 
 export function objects(id = '', ...folder) {
 	const prefix = folder.join('/').replace(/[^/]$/, '$&/');
@@ -18,7 +22,10 @@ export function objects(id = '', ...folder) {
 	const up = button('Upload', () => picker.click(), { sign: 'up', needs: 'writer', kind: 'main' });
 	const [body, queue] = [h('div', h('p.none', 'Reading the objects …')), h('div.queue')];
 	const jobs = h('span');
-	const tools = h('div.tools', { hidden: true }, jobs, choose, picker, up);
+	const layouts = h('fieldset.switch', { 'aria-label': 'Layout', onchange(e) { layout = e.target.value; list(); } },
+		['List', 'Grid'].map((value) => h('label', h('input', { type: 'radio', name: 'layout', value }), h('span', value))));
+	const start = h('input', { id: 'filter', name: 'start', type: 'search', placeholder: 'Names that begin with', 'aria-label': 'Names that begin with', onchange: list, oninput: () => start.value || list() });
+	const tools = h('div.tools', { hidden: true }, start, layouts, choose, picker, up);
 	const uploadFiles = (files) => upload(id, prefix, [...files], queue, list);
 
 	// A listing may be expensive, so it is read only when the view opens and after a change.
@@ -28,14 +35,18 @@ export function objects(id = '', ...folder) {
 		if (signal.aborted) return;
 		listing?.abort();
 		const listSignal = (listing = new AbortController()).signal;
-		const page = await retry(() => read(id, prefix, listSignal).catch((e) => {
+		const wanted = prefix + start.value;
+		const page = await retry(() => read(id, wanted, listSignal).catch((e) => {
 			if (e instanceof Failure) body.replaceChildren(queue, empty('The objects cannot be read', [e.message, e.transient && [h('br'), 'This page tries again every few seconds.']]));
 			throw e;
 		}), listSignal);
-		await draw(id, prefix, listSignal, body, queue, uploadFiles, list, page);
+
+		const shown = layout || (looksLikePictures(page.objects) ? 'Grid' : 'List');
+		layouts.querySelector(`[value=${shown}]`).checked = true;
+		await draw({ id, prefix, wanted, signal: listSignal, body, queue, uploadFiles, reload: list, isGrid: shown === 'Grid' }, page);
 	}
 	poll(5000, async () => {
-		const status = await get('v1/status', { signal });
+		const status = isNarrow() ? statusOfToken() : await get('v1/status', { signal });
 		const ids = [...status.storage.map((s) => s.framedb_id), ...status.clusters.map((c) => c.name)];
 		id ||= ids[0];
 		tools.hidden = !id;
@@ -45,13 +56,14 @@ export function objects(id = '', ...folder) {
 		}
 		replaceIfChanged(choose, ids.join(), () => (ids.includes(id) ? ids : [id, ...ids]).map((i) => h('option', { selected: i === id }, i)));
 		const bodies = status.storage.find((s) => s.framedb_id === id)?.bodies;
-		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, 'Jobs'));
+		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, `Jobs of ${bodies.set ?? id}`));
 		if (!listing) list();
 	});
-	return [head('Objects', tools, button('Create a bucket', createBucket, { needs: 'admin' })), body];
+	return [head('Objects', jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), body];
 }
 
-const link = (id, to) => `#/objects/${encodeURIComponent(id)}/${to.split('/').map(encodeURIComponent).join('/')}`;
+// A narrow token may not list the instances, so it gets those that it names.
+const statusOfToken = () => ({ clusters: [], storage: session.instances.filter((name) => !/[*?[]/.test(name)).map((name) => ({ framedb_id: name })) });
 
 // read fetches the next page of a folder and appends it.
 async function read(id, prefix, signal, before = { folders: [], objects: [], next: '' }) {
@@ -60,29 +72,34 @@ async function read(id, prefix, signal, before = { folders: [], objects: [], nex
 	return { folders: [...new Set([...before.folders, ...page.folders])].sort(), objects: [...before.objects, ...page.objects.filter((o) => !keys.has(o.key))].sort((a, b) => (a.key < b.key ? -1 : 1)), next: page.next };
 }
 
-async function draw(id, prefix, signal, body, queue, uploadFiles, reload, page) {
+async function draw(folder, page) {
+	const { id, prefix, wanted, signal, body, queue, uploadFiles, reload, isGrid } = folder;
 	const aside = h('aside.preview', { 'aria-live': 'polite' }, h('p.no', 'Choose an object to preview it.'));
 	const rows = new Map();
 	const open = async (o) => {
 		opened = `${id}/${o.key}`;
 		for (const [other, b] of rows) setCurrent(b, other === o);
-		await preview(aside, id, prefix, o, signal, reload);
+		await preview(aside, { bucket: id, input: o }, signal, reload);
 	};
 	const onDrag = (on) => (e) => { if (hasRole('writer')) { e.preventDefault(); drop.classList.toggle('over', on); } };
 	const parts = prefix.split('/').slice(0, -1);
 	const entry = (o) => {
 		const b = h('button', { type: 'button', class: 'entry', onclick() { open(o); aside.scrollIntoView({ block: 'nearest' }); } }, icon(typeOf(o).startsWith('image/') ? 'picture' : 'file'), h('span', o.key.slice(prefix.length) || '(no name)'));
 		rows.set(o, b);
-		return [b, o.damaged ? 'damaged' : bytes(o.size), o.modified ? date(o.modified) : ''];
+		return [b, o.damaged ? 'damaged' : [bytes(o.size), o.linked && ', linked'], o.modified ? date(o.modified) : ''];
 	};
+	const readNext = (next) => retry(() => read(id, wanted, signal, { folders: [], objects: [], next }), signal);
+	const entries = () => (isGrid ? h('div.pad', folderGrid(id, prefix, page, { read: readNext, reload, signal })) : table('Objects', [['Name', 'most'], ['Size', 'n'], ['Changed', 'n']], [
+		...page.folders.map((f) => [h('a.entry', { href: link(id, f) }, icon('folder'), h('span', f.slice(prefix.length))), '', '']), ...page.objects.map(entry)]));
+	const nothing = () => (wanted === prefix ? empty('Nothing is here yet', 'Drop files here, or type:', `framedb object put ${shell(`${id}/${prefix}`)} pictures`) : empty('No name begins like that', 'Upper and lower case differ.'));
 	const drop = h('div.panel.drop', { ondragover: onDrag(true), ondragleave: onDrag(false), ondrop(e) { onDrag(false)(e); if (hasRole('writer')) uploadFiles(e.dataTransfer.files); } },
 		h('nav.path', { 'aria-label': 'Folder' }, h('a', { href: link(id, '') }, id), parts.map((p, i) => [h('i', '/'), h('a', { href: link(id, `${parts.slice(0, i + 1).join('/')}/`) }, p || '(no name)')])),
 		queue,
-		page.folders.length + page.objects.length ? table('Objects', [['Name', 'most'], ['Size', 'n'], ['Changed', 'n']], [
-			...page.folders.map((f) => [h('a.entry', { href: link(id, f) }, icon('folder'), h('span', f.slice(prefix.length))), '', '']), ...page.objects.map(entry)])
-			: empty('Nothing is here yet', 'Drop files here, or type:', `framedb object put ${shell(`${id}/${prefix}`)} pictures`),
-		page.next && h('p.hint', button('Show more', async () => draw(id, prefix, signal, body, queue, uploadFiles, reload, await retry(() => read(id, prefix, signal, page))))),
+		page.folders.length + page.objects.length || page.next ? entries() : nothing(),
+		page.next && !isGrid && h('p.hint', button('Show more', async () => draw(folder, await retry(() => read(id, wanted, signal, page))))),
 		hasRole('writer') && page.folders.length + page.objects.length > 0 && h('p.hint', 'Drop files here to upload them.'));
+	if (isGrid) return body.replaceChildren(drop);
+
 	body.replaceChildren(h('div.split', drop, aside));
 	const last = page.objects.find((o) => `${id}/${o.key}` === opened);
 	if (last) return open(last);

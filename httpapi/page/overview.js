@@ -3,7 +3,8 @@ import { chart, command, empty, flat, h, icon, state, replaceIfChanged, table, s
 import { get, path } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
-import { drainNode, firstSteps, removeNode } from './actions.js';
+import { drainNode, firstJob, firstSteps, removeNode } from './actions.js';
+import { jobTable } from './jobs.js';
 import { allCameras, refreshAll, refreshWithStages, sourceAddress } from './live.js';
 import { forEachLimited, Picture, showOnce } from './pictures.js';
 import { plots } from './plots.js';
@@ -15,6 +16,7 @@ export function overview() {
 	const title = h('h1', { tabindex: -1 }, 'Overview');
 	const figures = h('p.sum');
 	const [findings, strip, rates, all] = [h('div'), h('nav.now', { 'aria-label': 'Newest pictures', hidden: true }), h('div'), h('div')];
+	const running = h('section.running');
 	let status, activity, problems;
 	let drained = []; // names of nodes
 	const verdict = () => {
@@ -28,6 +30,7 @@ export function overview() {
 		rates.hidden = !status.clusters.length;
 		const parts = [status.clusters, status.storage, status.members, drained, activity?.clusters, activity?.storage];
 		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drained)] : [
+			empty('Run a model on your files', 'Give it a folder of pictures, such as photos. The results show under Jobs.', ...firstJob),
 			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drained)]));
 		drawFigures(figures, status, activity);
 	};
@@ -41,6 +44,10 @@ export function overview() {
 		activity = await get('v1/activity', { signal });
 		replaceIfChanged(rates, JSON.stringify(activity.rates), () => plots(activity.rates));
 		draw();
+	});
+	poll(5000, async (signal) => {
+		const { jobs } = await get('v1/jobs?running=true', { signal, timeout: 60000 });
+		replaceIfChanged(running, JSON.stringify(jobs), () => jobs.length > 0 && [h('h2', 'Running jobs'), jobTable(jobs)]);
 	});
 	poll(8000, async (signal) => {
 		const found = await get('v1/findings', { signal });
@@ -61,7 +68,7 @@ export function overview() {
 		draw();
 		await forEachLimited(strip.children, (a) => a.show(signal));
 	});
-	return [h('div.head', title, figures), findings, strip, rates, all];
+	return [h('div.head', title, figures), findings, strip, rates, running, all];
 }
 
 // drainedNodes returns the nodes whose drain is complete. Without an answer, a drain counts as going on.
@@ -139,10 +146,15 @@ function storageBar(s, usage) {
 
 function tables(status, activity, drained) {
 	const usage = new Map(activity?.clusters.map((c) => [c.cluster, c]));
+	const clusterRow = (c) => [h('a', { href: '#/clusters' }, c.name), phase(c.status), memoryBar(usage.get(c.name), c.max_memory), c.status.owner ?? 'none'];
+	const storageRow = (s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status),
+		storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'];
+	const section = (title, rows) => rows.length > 0 && h('section', h('h2', title),
+		h('div.panel', table(title, [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], rows)));
+
 	return h('div.halves',
-		h('section', h('h2', 'Clusters and storage'), h('div.panel', table('Clusters and storage', [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], [
-			...status.clusters.map((c) => [h('a', { href: '#/clusters' }, c.name), phase(c.status), memoryBar(usage.get(c.name), c.max_memory), c.status.owner ?? 'none']),
-			...status.storage.map((s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status), storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'])]))),
+		h('div.stack', section('Buckets', status.storage.filter((s) => s.bodies).map(storageRow)),
+			section('Clusters and storage', [...status.clusters.map(clusterRow), ...status.storage.filter((s) => !s.bodies).map(storageRow)])),
 		nodes(status, drained));
 }
 

@@ -18,7 +18,7 @@ func TestPageShowsAJob(t *testing.T) {
 
 	b := open(t, wideWidth, wideHeight)
 	b.visit(n.url() + "#/objects/corpus")
-	b.click("Jobs")
+	b.click("Jobs of corpus")
 	b.waitForText("h2", "There are no jobs yet")
 
 	c, err := client.New(client.Config{Addrs: []string{n.url()}})
@@ -50,6 +50,10 @@ func TestPageShowsAJob(t *testing.T) {
 	}()
 
 	b.waitUntil("the job runs", `(click(find('Refresh')), document.querySelector('main').textContent.includes('Running, 1 worker'))`)
+	b.click("Overview")
+	b.waitForText("h2", "Buckets")
+	b.waitForText(".running .state", "Running, 1 worker")
+	b.screenshot("overview-job")
 	b.click("words")
 	b.waitForText("tbody th", "docs/slow")
 
@@ -60,4 +64,7 @@ func TestPageShowsAJob(t *testing.T) {
 	b.waitUntil("the traceback opens", `click(visible('summary')[0])`)
 	b.waitUntil("it names the function", `visible('details pre')[0]?.textContent.includes('TestPageShowsAJob')`)
 	b.screenshot("job")
+
+	b.eval("click(find('Show the new results'))") // it is offered only if the click above has scrolled the page
+	b.waitUntil("the last result is shown", `visible('.card small').filter((x) => said(x) === 'empty').length === 2`)
 }

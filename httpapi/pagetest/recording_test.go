@@ -60,7 +60,7 @@ func TestRecordingsAndVideoObjectsArePlayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.mustRequest("PUT", "v1/framedbs/archive/objects/events/1.mp4", "application/octet-stream", string(clip))
-	n.mustRequest("PUT", "v1/framedbs/archive/objects/events/broken", "video/mp4", "no video")
+	n.mustRequest("PUT", "v1/framedbs/archive/objects/events/broken", "video/mp4", "\x00\x00\x00\x18ftypisom, and no video")
 	b.eval("location.hash = '#/objects/archive/events/'")
 	b.click("1.mp4")
 	b.waitUntil("the object is loaded", "visible('.preview video')[0]?.videoWidth === 128")

@@ -15,7 +15,7 @@ const finders = `
 	const said = (x) => (x.getAttribute('aria-label') || x.textContent).trim();
 	const seen = (x) => x.checkVisibility() && x.getBoundingClientRect().width > 0;
 	const all = (text) => [...document.querySelectorAll('a, button, label, input, select')].filter((x) => seen(x) && said(x) === text);
-	const front = document.querySelector('dialog[open]') ?? document;
+	const front = [...document.querySelectorAll('dialog[open]')].at(-1) ?? document;
 	const find = (text) => all(text).find((x) => front.contains(x));
 	const visible = (selector) => [...document.querySelectorAll(selector)].filter(seen);
 	const pictures = (selector) => visible(selector + ' img').filter((x) => x.naturalWidth > 0).length;
@@ -131,7 +131,16 @@ func (b *browser) write(text string) {
 func (b *browser) press(key string) {
 	b.t.Helper()
 	for _, kind := range []string{"keyDown", "keyUp"} {
-		b.call("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "code": key}, nil)
+		event := map[string]any{"type": kind, "key": key, "code": key}
+
+		// The browser itself acts only on a key that has its number.
+		if number, found := map[string]int{"Tab": 9, "Enter": 13, "Escape": 27}[key]; found {
+			event["windowsVirtualKeyCode"] = number
+		}
+		if key == "Enter" && kind == "keyDown" {
+			event["text"] = "\r"
+		}
+		b.call("Input.dispatchKeyEvent", event, nil)
 	}
 }
 

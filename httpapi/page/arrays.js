@@ -1,0 +1,84 @@
+// Reads what the files of numpy and Parquet say about themselves. Each function throws if its file is broken.
+
+const maxListed = 40000; // elements of an array that may hold boxes
+const elementTypes = {
+	f4: Float32Array, f8: Float64Array, i2: Int16Array, i4: Int32Array, i8: BigInt64Array, u2: Uint16Array, u4: Uint32Array,
+};
+const kinds = { f: 'float', i: 'int', u: 'uint', c: 'complex' };
+
+export const decode = (data) => new TextDecoder().decode(data);
+export const viewOf = (data) => new DataView(data.buffer, data.byteOffset, data.length);
+
+// readNpy returns the type and shape of an array in words, and the rows of a small one with two dimensions.
+export function readNpy(data) {
+	const [start, length] = data[6] === 1 ? [10, viewOf(data).getUint16(8, true)] : [12, viewOf(data).getUint32(8, true)];
+	const header = decode(data.subarray(start, start + length));
+	const [, order, code = 'records'] = /'descr': '(.)([^']+)'/.exec(header) ?? [];
+	const shape = (/'shape': \((.*?)\)/.exec(header)[1].match(/\d+/g) ?? []).map(Number);
+
+	const type = kinds[code[0]] ? kinds[code[0]] + 8 * code.slice(1) : code.replace('b1', 'bool');
+	const array = { summary: `array of ${type}, shape (${shape.join(', ')})` };
+
+	const [rows, columns] = shape;
+	const isPlain = order === '<' && elementTypes[code] && !header.includes("'fortran_order': True");
+	const end = start + length + rows * columns * code[1];
+	if (isPlain && shape.length === 2 && columns > 0 && rows * columns <= maxListed && end <= data.length) {
+		const values = Array.from(new elementTypes[code](data.slice(start + length, end).buffer), Number);
+		array.rows = Array.from({ length: rows }, (_, i) => values.slice(i * columns, (i + 1) * columns));
+	}
+	return array;
+}
+
+// zipEntries returns the bytes of each entry by its name, or null for a compressed one.
+export function zipEntries(data) {
+	const view = viewOf(data);
+	const entries = new Map();
+
+	for (let at = 0; view.getUint32(at) === 0x504b0304;) {
+		const extra = at + 30 + view.getUint16(at + 26, true);
+		const start = extra + view.getUint16(at + 28, true);
+		const isZip64 = view.getInt32(at + 18) === -1;
+		const end = start + view.getUint32(isZip64 ? extra + 12 : at + 18, true);
+
+		entries.set(decode(data.subarray(at + 30, extra)), view.getUint16(at + 8) ? null : data.subarray(start, end));
+		at = end;
+	}
+	return entries;
+}
+
+// readParquetFooter reads the start of a FileMetaData, which has Thrift's compact encoding.
+export function readParquetFooter(data) {
+	const view = viewOf(data);
+	let at = 0;
+	const byte = () => view.getUint8(at++);
+	const unsigned = () => {
+		const low = byte();
+		return low < 128 ? low : low - 128 + 128 * unsigned();
+	};
+
+	const value = (type) => {
+		if (type <= 2) return type === 1;
+		if (type === 3) return byte();
+		if (type <= 6) return unsigned() / 2; // none of the wanted numbers is negative
+		if (type === 12) return struct();
+		if (type === 9) {
+			const head = byte();
+			return Array.from({ length: Math.min(head >> 4 === 15 ? unsigned() : head >> 4, data.length) }, () => value(head & 15));
+		}
+
+		const length = type === 7 ? 8 : unsigned();
+		at += length;
+		return null;
+	};
+	const struct = (lastField) => {
+		const fields = {};
+		for (let id = 0, head; id !== lastField && (head = byte());) {
+			id = head >> 4 ? id + (head >> 4) : unsigned() / 2;
+			fields[id] = value(head & 15);
+		}
+		return fields;
+	};
+
+	const { 2: [root], 3: rows } = struct(3);
+	return { rows, columns: root[5] };
+}

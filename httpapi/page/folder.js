@@ -1,0 +1,42 @@
+// A folder as a grid of thumbnails.
+import { card } from './cards.js';
+import { h, icon } from './dom.js';
+import { Grid } from './grid.js';
+import { folderAddress, openViewer } from './preview.js';
+
+const minPictures = 6;
+
+// looksLikePictures chooses the first layout of a folder. That is all for which a name or a content type counts.
+export function looksLikePictures(objects) {
+	const media = objects.filter((o) => /^(image|video)\//.test(o.content_type) || /\.(jpe?g|png|webp|gif|bmp|mp4|mov|mkv|webm)$/i.test(o.key));
+	return media.length >= Math.max(minPictures, objects.length / 2);
+}
+
+// folderGrid shows a first page of a listing. It calls read(cursor) for the next one when the last rows are reached.
+export function folderGrid(id, prefix, first, { read, reload, signal }) {
+	const known = new Set(); // a listing may have a folder or an object twice
+	const isNew = (name) => !known.has(name) && known.add(name);
+	let next = '';
+
+	function add(page) {
+		next = page.next;
+		grid.add([
+			...page.folders.filter(isNew).map((folder) => ({ folder })),
+			...page.objects.filter((o) => isNew(o.key)).map((input) => ({ bucket: id, input })),
+		]);
+	}
+
+	async function more() {
+		const cursor = next;
+		next = '';
+		if (cursor) add(await read(cursor));
+	}
+
+	const cardOf = (item, i) => (item.folder
+		? h('a.card', { href: folderAddress(id, item.folder) }, h('span.frame', h('span.blank', icon('folder'))), h('b', item.folder.slice(prefix.length)))
+		: card(item, { name: item.input.key.slice(prefix.length) || '(no name)', open: () => openViewer(grid, i, reload) }));
+
+	const grid = new Grid({ label: 'Objects', cardOf, more, signal });
+	add(first);
+	return grid.el;
+}
