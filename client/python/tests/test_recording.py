@@ -73,7 +73,8 @@ def test_example_keeps_one_picture_and_clip_of_a_visit(
         assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(third), np.uint8), cv2.IMREAD_COLOR), later)
 
     assert (still[-5:], archive.stat(still).content_type) == (".jpeg", "image/jpeg")
-    assert archive.stat(still).expires and archive.stat(clip).expires
+    assert archive.stat(still).expires
+    assert archive.stat(clip).expires
     assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(still), np.uint8), cv2.IMREAD_COLOR), picture)
     assert archive.stat(clip).content_type == "video/mp4"
     with archive.open(clip) as file:

@@ -2,6 +2,7 @@ package recordings
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"image/jpeg"
 	"path/filepath"
@@ -28,7 +29,13 @@ func TestCameraWithBFramesIsRecordedInEachWayOfConnecting(t *testing.T) {
 		flag := map[string]string{"only": " --record-only", "url": " --record-url " + url}[way]
 		fx.must("camera add " + way + " " + url + " --wait 2m --rotate 270 --record archive" + flag)
 		if way != "only" {
-			fx.take(fx.consume(way, false), 3)
+			live := fx.consume(way, false)
+			for range 3 { // they are turned, so they show no number
+				ctx, cancel := context.WithTimeout(t.Context(), polltest.Timeout)
+				_, err := live.Take(ctx, 1)
+				cancel()
+				check(t, err)
+			}
 		}
 		fx.must("camera remove " + way + " --yes")
 
