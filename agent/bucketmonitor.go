@@ -2,16 +2,21 @@ package agent
 
 import (
 	"context"
+	"sync"
 
 	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
-// monitorBuckets starts the slow check, and the search for findings of buckets.
+// monitorBuckets starts the slow check, the upkeep of links, and the search for findings of buckets.
 func (a *agent) monitorBuckets(context.Context) error {
 	a.bucketMonitor = buckets.NewMonitor(a.buckets, a.metrics, a.log)
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("bucket monitor", func() error {
+		var links sync.WaitGroup
+		defer links.Wait()
+
+		links.Go(func() { a.buckets.Links().Run(ctx) })
 		a.bucketMonitor.Run(ctx)
 		return nil
 	})

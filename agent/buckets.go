@@ -4,14 +4,21 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/links"
 )
 
 func (a *agent) openBuckets(context.Context) error {
 	stores, err := buckets.NewStores(a.cfg.Stores)
+	if err != nil {
+		return err
+	}
+
+	origins, err := links.NewOrigins(config.OriginsOf(&a.cfg))
 	if err != nil {
 		return err
 	}
@@ -24,7 +31,7 @@ func (a *agent) openBuckets(context.Context) error {
 	network := a.network()
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
-		Password: a.password, Cache: cache, Stores: stores,
+		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},

@@ -52,7 +52,7 @@ func (a *agent) openIngest(context.Context) error {
 	})
 	var err error
 	a.ingest.Service, err = ingest.New(ingest.Config{
-		Router: a.ingest.intake, Agent: a.node, SpoolDir: a.dir.Join(datadir.SpoolDir), Keeps: a.dir.IsAgentDir,
+		Router: a.ingest.intake, Agent: a.node, SpoolDir: a.dir.Join(datadir.SpoolDir), Keeps: a.keepsDir,
 		MemoryBytes: a.cfg.IngestMemoryBytes, SpoolBytes: a.cfg.IngestSpoolBytes, SpoolAge: a.cfg.IngestSpoolAge,
 		SpoolMinFree: a.cfg.IngestSpoolMinFree, SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
 		FlushFor: ingestFlush, Logger: a.log, Registerer: a.metrics,
@@ -153,4 +153,9 @@ func (a ingestAdapter) degraded() []string {
 		problems = append(problems[:maxListedSources], fmt.Sprintf("ingest: %d more sources have problems on node %s", more, a.node))
 	}
 	return problems
+}
+
+// keepsDir reports whether no file of a directory may be moved or deleted.
+func (a *agent) keepsDir(dir string) bool {
+	return a.dir.IsAgentDir(dir) || a.buckets.Links().Shows(context.Background(), dir)
 }

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/wire"
@@ -41,5 +42,5 @@ func (a *agent) damageFindings() []wire.Finding {
 		p, exists := a.store.View().Persistent(id)
 		return exists && p.Bodies == nil
 	})
-	return append(list, a.bucketMonitor.Findings()...)
+	return slices.Concat(list, a.bucketMonitor.Findings(), a.buckets.Links().Findings())
 }

@@ -999,6 +999,84 @@ paths:
       responses:
         '200': {description: 'lines, each a BucketCheckLine', content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/BucketCheckLine'}}}}
         default: *failure
+  /v1/buckets/{name}/links:
+    parameters:
+      - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    post:
+      operationId: createLink
+      tags: [storage]
+      summary: Show existing files as a read-only folder of a bucket, without a copy
+      description: >-
+        It creates a missing bucket, and replaces a link of the same folder. The first scan runs in the background; to wait for it,
+        scan with `if_new`. A refused request creates nothing. It needs data format 7.
+      parameters: *mutating
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/LinkSpec'}}}
+      responses:
+        '201':
+          description: the link of each bucket
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [links]
+                properties:
+                  links: {type: array, items: {$ref: '#/components/schemas/Link'}}
+                  new_bucket: {$ref: '#/components/schemas/Bucket'}
+        default: *failure
+    delete:
+      operationId: removeLink
+      tags: [storage]
+      summary: Remove a link; its files and the results of its jobs stay
+      parameters: [{name: folder, in: query, required: true, schema: {type: string}}]
+      responses:
+        '200': {description: the removed link of each bucket, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Link'}}}}}
+        default: *failure
+  /v1/buckets/{name}/scan:
+    parameters:
+      - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    post:
+      operationId: scanLinks
+      tags: [storage]
+      summary: Find the new, changed and deleted files of links
+      description: >-
+        Lines of progress come first, as for a backup. The last line has `result`, with the state of each link, or `failure`.
+        An unavailable link is no failure of the request. The scan ends if the client disconnects.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                folder: {type: string, description: 'selects the links in it, or a part of one; by default all'}
+                force: {type: boolean, description: 'accepts an origin that looks like a missing mount, and needs the role admin'}
+                if_new: {type: boolean, description: answers with the last scan if the link has had one since it was made or changed}
+      responses:
+        '200':
+          description: lines
+          content:
+            application/x-ndjson:
+              schema:
+                type: object
+                properties:
+                  progress: {type: object, description: the files and bytes so far}
+                  result: {type: array, items: {$ref: '#/components/schemas/Link'}}
+                  failure: {type: object}
+        default: *failure
+  /v1/origins/check:
+    post:
+      operationId: checkOrigin
+      tags: [storage]
+      summary: Check that this agent may and can read the origin of a link
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: '#/components/schemas/LinkSpec'}}}
+      responses:
+        '200': {description: it can, content: {application/json: {schema: {type: object}}}}
+        default: *failure
   /v1/ingestions:
     get:
       operationId: listIngestions
@@ -1814,6 +1892,7 @@ paths:
             X-Framedb-Created: {description: when the key was created, schema: {type: string, format: date-time}}
             X-Framedb-Modified: {description: when these bytes were stored, schema: {type: string, format: date-time}}
             X-Framedb-Expires: {description: when the object expires, schema: {type: string, format: date-time}}
+            X-Framedb-Linked: {description: 'a link shows the file: the checksum is a stamp, not a hash of the bytes', schema: {const: 'true'}}
             X-Framedb-Foreign: {description: 'another program wrote the bytes with the database''s own commands: the checksum was computed when they were read', schema: {const: 'true'}}
           content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}
         '206': *object
@@ -1905,6 +1984,26 @@ paths:
       parameters: [{name: framedb_id, in: path, required: true, description: a bucket that this node owns, schema: {$ref: '#/components/schemas/FrameDBID'}}]
       responses:
         '101': {description: the connection is upgraded}
+        default: *failure
+  /v1/framedbs/{framedb_id}/linked-file:
+    get:
+      operationId: getLinkedFile
+      tags: [objects]
+      summary: Describe or read a linked file of this node (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      responses:
+        '200': {description: 'the description, or with a stamp the bytes'}
+        default: *failure
+  /v1/framedbs/{framedb_id}/link-scan:
+    post:
+      operationId: scanLinkOfNode
+      tags: [objects]
+      summary: Scan a link of this node (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters: [{name: framedb_id, in: path, required: true, schema: {$ref: '#/components/schemas/FrameDBID'}}]
+      responses:
+        '200': {description: 'lines of progress, and then the result'}
         default: *failure
   /v1/jobs:
     get:
@@ -3042,6 +3141,7 @@ components:
         modified: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         foreign: {type: boolean}
+        linked: {type: boolean, description: 'a link shows the file, and its checksum is a stamp, not a hash of its bytes'}
         damaged: {type: boolean, description: 'in a listing: its metadata cannot be read, or a bucket has found its bytes damaged; restore, replace or delete it'}
     ObjectPage:
       type: object
@@ -3550,6 +3650,7 @@ components:
         node_tag: {$ref: '#/components/schemas/NodeTag'}
         <<: *storageSpec
         bodies: {$ref: '#/components/schemas/Bodies'}
+        links: {type: array, items: {$ref: '#/components/schemas/Link'}}
         generation: {type: integer}
         status:
           type: object
@@ -3581,6 +3682,48 @@ components:
         bytes: {type: integer, description: the exact size of all objects; absent after a change}
         unreachable: {type: string, description: why the bucket did not tell its bytes}
         copies: {type: integer, description: 1 if one disk holds the only copy of the files or of their names; absent if a store and a database keep both}
+    LinkSpec:
+      type: object
+      required: [folder, origin]
+      additionalProperties: false
+      properties: &linkSpec
+        folder: {type: string, description: "the prefix of the files' keys", examples: [photos/]}
+        origin: {type: string, description: "a directory's absolute path, or NAME:PREFIX for an S3 entry of the agents' setting origins", examples: [/mnt/nas/photos]}
+        node: {type: string, description: "the node that has the directory; by default this agent's"}
+        shared: {type: boolean, description: 'other nodes mount the directory at the same path, and read it themselves'}
+        exclude: {type: array, items: {type: string}, description: shell patterns of files and directories to leave out}
+    Link:
+      type: object
+      required: [folder, origin, create_index, modify_index]
+      properties:
+        <<: *linkSpec
+        bucket: {$ref: '#/components/schemas/FrameDBID'}
+        of_set: {type: boolean, description: "later members of the bucket's set get the link too"}
+        granted_by: {type: string, description: the development agent that has taken the origin from its own user}
+        create_index: {type: integer}
+        modify_index: {type: integer}
+        state: {enum: [ready, scanning, unavailable], description: absent after a change}
+        reason: {type: string, description: why the link is unavailable}
+        scan:
+          type: object
+          description: the last scan of the whole link, or in the answer to a scan that scan
+          required: [ended, files, bytes, added, changed, gone]
+          properties:
+            ended: {type: string, format: date-time}
+            files: {type: integer}
+            bytes: {type: integer}
+            added: {type: integer}
+            changed: {type: integer}
+            gone: {type: integer}
+            left_out:
+              type: array
+              items:
+                type: object
+                required: [reason, count, examples]
+                properties:
+                  reason: {enum: [hidden, excluded, special, symlink, being_written, invalid_name, unreadable]}
+                  count: {type: integer}
+                  examples: {type: array, items: {type: string}}
     CreateBucket:
       type: object
       required: [name]

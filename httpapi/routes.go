@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/compat"
+	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/resources"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -111,6 +112,10 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
 		web.Admin.Delete("/v1/buckets/:name", s.resources.RemoveBucket),
 		web.Admin.Post("/v1/buckets/:name/check", s.objects.CheckBucket),
+		web.Admin.Post("/v1/buckets/:name/links", web.Strict(s.resources.CreateLink, "folder", "origin")),
+		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),
+		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
+		web.Admin.Post(control.CheckOriginPath, web.Strict(s.resources.CheckOrigin, "folder", "origin")),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
@@ -219,9 +224,11 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
-		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these three admit only agents
+		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these five admit only agents
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/job-link", s.jobs.Link),
+		web.Anyone.Get("/v1/framedbs/:framedb_id/linked-file", s.bodies.GetLinkedFile),
+		web.Anyone.Post("/v1/framedbs/:framedb_id/link-scan", s.bodies.ScanLink),
 		web.Early("/healthz", s.status.Health),
 		web.Early("/readyz", s.status.Ready),
 		web.Early("/metrics", s.status.MetricsPage()),

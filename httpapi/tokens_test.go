@@ -56,7 +56,8 @@ func rewrite(t testing.TB, file, text string) {
 var (
 	forAnyone = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"}
 	// These need no token, and refuse every caller who lacks another proof.
-	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body", "GET /v1/framedbs/:framedb_id/job-link"}
+	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body", "GET /v1/framedbs/:framedb_id/job-link",
+		"GET /v1/framedbs/:framedb_id/linked-file", "POST /v1/framedbs/:framedb_id/link-scan"}
 	forReaders   = []string{
 		"POST /cluster/getClusterInfo",
 		"POST /discovery/getMaster", "POST /discovery/getSlaves", "POST /discovery/getClusterInfo", "POST /discovery/getClusterMaster",
@@ -66,7 +67,7 @@ var (
 	}
 	forWriters = []string{"GET /v1/consume",
 		"GET /v1/jobs/:bucket/:name/work", "DELETE /v1/jobs/:bucket/:name", "POST /v1/jobs/:bucket/:name/retry", "POST /v1/jobs/:bucket/:name/prune",
-		"POST /v1/ingest/:source", "PUT /v1/runs/:source",
+		"POST /v1/buckets/:name/scan", "POST /v1/ingest/:source", "PUT /v1/runs/:source",
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",
 		"PUT /v1/framedbs/:framedb_id/objects/*key", "DELETE /v1/framedbs/:framedb_id/objects/*key",

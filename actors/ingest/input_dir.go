@@ -76,7 +76,7 @@ func (d *dirFetcher) close() { d.dir.Close() }
 func (d *dirFetcher) fetch(ctx context.Context) (int, error) {
 	for _, dir := range []string{d.Input.Path, d.doneDir()} {
 		if isReserved := d.Service.cfg.Keeps; isReserved != nil && isReserved(dir) {
-			return 0, fmt.Errorf("the agent keeps its own files in %s: give another directory", dir)
+			return 0, fmt.Errorf("the agent keeps its own files in %s, or a link shows them: give another directory", dir)
 		}
 	}
 	if d.Input.After == AfterMove && watch.SameDir(d.Input.Path, d.doneDir()) {

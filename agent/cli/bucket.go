@@ -13,8 +13,8 @@ import (
 )
 
 func (a *app) bucketCommand() *cobra.Command {
-	return group("bucket", "Create, list, change, check and remove buckets, which keep large objects as files",
-		a.bucketCreate(), a.bucketUpdate(), a.bucketCheck())
+	return group("bucket", "Link existing files, and create, check and remove buckets, which keep objects",
+		a.bucketLink(), a.bucketScan(), a.bucketUnlink(), a.bucketCreate(), a.bucketUpdate(), a.bucketCheck())
 }
 
 func listBuckets(ctx context.Context, s *session, _ []string) error {
@@ -68,6 +68,7 @@ func (s *session) bucketTable(all []wire.Bucket) {
 		t.row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, bucketState(b))
 	}
 	t.flush()
+	s.linkTable(all)
 }
 
 func placeOfBodies(b *wire.Bodies) string {
@@ -110,4 +111,15 @@ func bucketNames(ctx context.Context, c *client.Client, _ string) (names []strin
 
 	slices.Sort(names)
 	return slices.Compact(names), err
+}
+
+// linkNames returns the links as BUCKET/FOLDER/.
+func linkNames(ctx context.Context, c *client.Client, _ string) (names []string, _ error) {
+	all, err := c.PersistentInstances(ctx)
+	for _, p := range all {
+		for _, link := range p.Links {
+			names = append(names, string(p.ID)+"/"+link.Folder)
+		}
+	}
+	return names, err
 }

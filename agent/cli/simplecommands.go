@@ -33,7 +33,7 @@ func (a *app) simpleCommands() []simpleCommand {
 	return []simpleCommand{
 		{group: "backup", use: "targets", short: "List the agent's backup targets", run: listAll(api.BackupTargets, (*session).targetTable)},
 
-		{group: "bucket", use: "list", aliases: "ls", short: "List the buckets with their bytes, places and copies",
+		{group: "bucket", use: "list", aliases: "ls", short: "List the buckets with their bytes, places and copies, and their links",
 			long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", run: listBuckets},
 		{group: "bucket", use: "remove NAME...", aliases: "rm delete", short: "Remove buckets with their objects",
 			long:     "The name of a set stands for all its members.\n" + removalHelp,

@@ -17,7 +17,7 @@ type CopyOptions struct {
 
 // Copy streams an object to the same or another Store, including its content type, user
 // metadata and remaining TTL. The copy is stored only if it matches the original's
-// checksum.
+// checksum. The copy of a linked file is an ordinary object, with a checksum of its own.
 //
 // Errors: those of Get, Reader and Put.
 func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts CopyOptions) (Info, error) {
@@ -28,8 +28,10 @@ func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts Co
 	defer r.Close()
 	info := r.Info()
 	put := PutOptions{
-		Size: &info.Size, Checksum: &info.Sum,
-		ContentType: info.ContentType, User: info.User, Condition: opts.Condition,
+		Size: &info.Size, ContentType: info.ContentType, User: info.User, Condition: opts.Condition,
+	}
+	if !info.Linked {
+		put.Checksum = &info.Sum
 	}
 	if !info.Expires.IsZero() {
 		put.TTL = time.Until(info.Expires)

@@ -66,7 +66,7 @@ type Info struct {
 	Key Key `json:"key"`
 	// Size in bytes.
 	Size int64 `json:"size"`
-	// Sum is the checksum of the whole object.
+	// Sum is the checksum of the whole object, unless that is Linked.
 	Sum Sum `json:"checksum"`
 	// ContentType is set by the writer and may be empty.
 	ContentType string `json:"content_type,omitempty"`
@@ -85,6 +85,10 @@ type Info struct {
 	// deleted. If its metadata cannot be read, only Key is set. If a bucket has found its bytes
 	// damaged, the other fields describe what was stored.
 	Damaged bool `json:"damaged,omitempty"`
+	// Linked is true for a file that a link shows. It cannot be replaced or deleted, and its times are
+	// the file's. Its Sum is a stamp, which changes with the file's size and time, and says nothing
+	// about its bytes.
+	Linked bool `json:"linked,omitempty"`
 }
 
 // IsFrame reports whether the value is a frame's data or reference count. Frames share the

@@ -54,7 +54,7 @@ const MaxBuffered = 6 << 20
 type Reader struct {
 	ctx       context.Context // from Get, because Read takes no context
 	obj       Object
-	hash      *xxh3.Hasher128 // nil for a range or an already verified object
+	hash      *xxh3.Hasher128 // nil for a range, a linked file or an already verified object
 	offset    int64
 	length    int64
 	remaining int64
@@ -69,7 +69,7 @@ func newReader(ctx context.Context, obj Object, opts GetOptions) (*Reader, error
 	}
 	r := &Reader{ctx: ctx, obj: obj, length: info.Size, remaining: info.Size}
 	if opts.Range == nil {
-		if !obj.Checked() {
+		if !obj.Checked() && !info.Linked {
 			r.hash = xxh3.New128()
 		}
 		return r, nil

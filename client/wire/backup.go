@@ -126,6 +126,8 @@ type BackupReport struct {
 	Sent int64 `json:"sent"`
 	// Gone counts the objects that were deleted between listing and reading.
 	Gone int64 `json:"gone,omitempty"`
+	// Links counts the links whose files were left out.
+	Links int `json:"links,omitempty"`
 }
 
 // RestoreReport is the result of a restore.

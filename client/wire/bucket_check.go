@@ -15,6 +15,8 @@ type BucketCheck struct {
 	// Unchecked counts the objects whose disk or store did not answer. They may be intact.
 	Unchecked      int64           `json:"unchecked"`
 	FirstUnchecked []SkippedObject `json:"first_unchecked,omitempty"`
+	// Links has the folders of the bucket's links. Their files have no checksums, and were not read.
+	Links []string `json:"links,omitempty"`
 
 	// Strays and StrayBytes count the files that belong to no object or upload. They are kept.
 	Strays      int64    `json:"strays"`

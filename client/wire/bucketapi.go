@@ -11,6 +11,8 @@ type Bucket struct {
 	// Copies is 1 if one disk holds the only copy of the bodies or of their names. It is 0 if a store
 	// and a database keep both, whose copies FrameDB cannot count.
 	Copies int `json:"copies,omitempty"`
+	// Links takes the place of PersistentInstance.Links, and adds the state of each.
+	Links []LinkStatus `json:"links,omitempty"`
 }
 
 // CreateBucket is the body of POST /v1/buckets. Only Name is required.

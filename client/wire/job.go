@@ -107,4 +107,7 @@ type ChangedJob struct {
 	Results int64 `json:"results"`
 	// Failures counts the failures that were deleted, or that will be tried again.
 	Failures int64 `json:"failures"`
+	// Kept counts the results of linked files that are gone. A missing mount may be the cause, so only a
+	// prune with force deletes them.
+	Kept int64 `json:"kept,omitempty"`
 }

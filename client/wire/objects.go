@@ -23,6 +23,9 @@ const (
 	// HeaderForeign is "true" on an object that another program wrote with the
 	// database's own commands.
 	HeaderForeign = "X-Framedb-Foreign"
+	// HeaderLinked is "true" on a linked file, whose HeaderChecksum is a stamp and not a hash of its
+	// bytes. In a request it says that the client knows this.
+	HeaderLinked = "X-Framedb-Linked"
 )
 
 // MetaContentEncoding is the user metadata key that records an upload's Content-Encoding,

@@ -134,6 +134,9 @@ type PersistentInstance struct {
 	Status      StorageStatus `json:"status"`
 	CreateIndex uint64        `json:"create_index"`
 	ModifyIndex uint64        `json:"modify_index"`
+
+	// Links are those of a bucket, sorted by their folders.
+	Links []Link `json:"links,omitempty"`
 }
 
 // StorageStatus is the state of a persistent instance as its owner last reported it.

@@ -25,6 +25,9 @@ func (c PutIngestion) apply(t *tx) (any, error) {
 	if err := c.Spec.Validate(); err != nil {
 		return nil, err
 	}
+	if err := t.checkNotLinked(c.Spec.Directory); err != nil {
+		return nil, err
+	}
 	if c.Spec.Target != "" {
 		if _, err := t.openStorage(c.Spec.Target); err != nil {
 			return nil, wire.InField("target", err)

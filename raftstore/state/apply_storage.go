@@ -61,7 +61,7 @@ func (c CreateStorage) apply(t *tx) (any, error) {
 	}
 	row := &wire.PersistentInstance{
 		ID: c.ID, StorageSpec: spec, Generation: 1, CreateIndex: t.index,
-		Status: wire.StorageStatus{Phase: wire.PhaseCreating},
+		Status: wire.StorageStatus{Phase: wire.PhaseCreating}, Links: t.linksOfSet(spec.Bodies),
 	}
 	t.putStorage(row)
 	t.insert(tableSecrets, &Secret{ID: c.ID, Password: c.Password})

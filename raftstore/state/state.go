@@ -207,6 +207,10 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 
 	RecordFeatureLevel{}.Type(): read[RecordFeatureLevel],
 	SetPlaced{}.Type():          read[SetPlaced],
+
+	// Data format 7:
+	PutLink{}.Type():    read[PutLink],
+	RemoveLink{}.Type(): read[RemoveLink],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {

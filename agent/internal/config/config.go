@@ -214,6 +214,9 @@ type Config struct {
 	// Stores are S3-compatible locations for the bodies of buckets, and can only be set in the file.
 	// All agents need the same stores, because each reads and writes them itself.
 	Stores []backup.Target `koanf:"stores"`
+	// Origins are the directories and the S3 locations that links may show. The environment can set
+	// only directories.
+	Origins []Origin `koanf:"origins"`
 
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `koanf:"log_level"`
@@ -255,7 +258,8 @@ func fields() []field {
 	for i, f := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
 		if key := f.Tag.Get("koanf"); key != "" {
 			list := f.Type.Kind() == reflect.Slice
-			all = append(all, field{key, list, list && f.Type.Elem().Kind() == reflect.Struct, i})
+			inFile := list && f.Type.Elem().Kind() == reflect.Struct && key != originsKey
+			all = append(all, field{key, list, inFile, i})
 		}
 	}
 	return all

@@ -89,6 +89,9 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if c.Stores, err = takeTargets(k, storesKey); err != nil {
 		return Config{}, err
 	}
+	if c.Origins, err = takeOrigins(k); err != nil {
+		return Config{}, err
+	}
 	if err := k.Unmarshal("", &c); err != nil {
 		return Config{}, wrongType(err)
 	}

@@ -63,7 +63,7 @@ func ReadPasswords(c *Config) (p redisacl.Passwords, err error) {
 // not configured is empty.
 func SecretFiles(c *Config) []string {
 	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile, c.RedisTLSKeyFile}
-	for _, t := range slices.Concat(c.BackupTargets, c.Stores) {
+	for _, t := range slices.Concat(c.BackupTargets, c.Stores, c.s3Origins()) {
 		files = append(files, t.SecretKeyFile)
 	}
 	return files

@@ -86,6 +86,7 @@ func (c *Config) Validate() error {
 		wrong = append(wrong, err)
 	}
 	wrong = append(wrong, c.checkTLS()...)
+	wrong = append(wrong, c.checkOrigins()...)
 	wrong = append(wrong, checkTargets(backupTargetsKey, c.BackupTargets)...)
 	return errors.Join(append(wrong, checkTargets(storesKey, c.Stores)...)...)
 }

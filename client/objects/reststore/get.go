@@ -47,8 +47,12 @@ func (b *Backend) openDamaged(ctx context.Context, key objects.Key, damage error
 	return &object{b: b, info: info, end: info.Size, damage: damage}, nil
 }
 
-// askForStoredBytes keeps net/http from decompressing an object that is stored compressed.
-func askForStoredBytes(req *http.Request) { req.Header.Set("Accept-Encoding", "identity") }
+// askForStoredBytes keeps net/http from decompressing an object that is stored compressed. It also
+// tells the agent that this version does not take the stamp of a linked file for a checksum.
+func askForStoredBytes(req *http.Request) {
+	req.Header.Set("Accept-Encoding", "identity")
+	req.Header.Set(wire.HeaderLinked, "true")
+}
 
 // OpenRange fetches the metadata. The bytes are requested on the first read.
 func (b *Backend) OpenRange(ctx context.Context, key objects.Key, _ objects.Range) (objects.Object, error) {

@@ -238,6 +238,7 @@ func setCondition(h http.Header, cond objects.Condition) {
 func infoOf(key objects.Key, res *http.Response) (info objects.Info, err error) {
 	h := res.Header
 	info = objects.Info{Key: key, Size: res.ContentLength, ContentType: h.Get("Content-Type"), Foreign: h.Get(wire.HeaderForeign) == "true"}
+	info.Linked = h.Get(wire.HeaderLinked) == "true"
 	if info.Sum, err = objects.ParseSum(h.Get(wire.HeaderChecksum)); err != nil || info.Size < 0 {
 		return info, wire.Errorf(wire.CodeInternal, "the answer has no checksum or no length: is the address right?")
 	}

@@ -1,5 +1,5 @@
-// Package bodyapi serves the files of this node's buckets to the other agents. It does not verify
-// what it sends: the agent that reads has the checksums.
+// Package bodyapi serves the files of this node's buckets and links to the other agents. It does not
+// verify what it sends: the agent that reads has the checksums.
 package bodyapi
 
 import (
@@ -46,20 +46,26 @@ type request struct {
 	query url.Values
 }
 
-// admit lets only those in who have the password of the bucket's database. Others do not learn
+// admitAgent lets only those in who have the password of the bucket's database. Others do not learn
 // whether the bucket exists.
-func (s *Service) admit(c *gin.Context) (request, error) {
+func (s *Service) admitAgent(c *gin.Context) (*wire.PersistentInstance, url.Values, error) {
 	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
 	if err != nil {
-		return request{}, err
+		return nil, nil, err
 	}
 
 	bucket, found := s.cfg.View().Persistent(id)
 	if !found || bucket.Bodies == nil || s.cfg.Buckets == nil || !s.cfg.Buckets.Passwords(id).Verify(c.Request) {
-		return request{}, wire.Errorf(wire.CodeForbidden, "only agents use the files of a bucket: programs use /v1/framedbs/ID/objects")
+		return nil, nil, wire.Errorf(wire.CodeForbidden, "only agents use the files of a bucket: programs use /v1/framedbs/ID/objects")
 	}
 
 	query, err := web.QueryOf(c)
+	return bucket, query, err
+}
+
+// admit is like admitAgent, for a body of this node.
+func (s *Service) admit(c *gin.Context) (request, error) {
+	bucket, query, err := s.admitAgent(c)
 	if err != nil {
 		return request{}, err
 	}
@@ -70,7 +76,7 @@ func (s *Service) admit(c *gin.Context) (request, error) {
 
 	dir := s.cfg.Buckets.Dir(bucket)
 	if dir == nil || query.Get("identity") != bucket.Bodies.Identity || bucket.Status.Phase == wire.PhaseRemoving {
-		return request{}, wire.Errorf(wire.CodeConflict, "this node does not keep the files of bucket %s", id)
+		return request{}, wire.Errorf(wire.CodeConflict, "this node does not keep the files of bucket %s", bucket.ID)
 	}
 	return request{dir: dir, name: name, query: query}, nil
 }

@@ -52,6 +52,10 @@ func BucketOf(p *wire.PersistentInstance) wire.Bucket {
 	if p.Bodies.Store == "" || (p.External == nil && p.Replicas.TiKV < 2) {
 		b.Copies = 1
 	}
+
+	for _, link := range p.Links {
+		b.Links = append(b.Links, wire.LinkStatus{Bucket: p.ID, Link: link})
+	}
 	return b
 }
 

@@ -224,6 +224,9 @@ func objectHeaders(h http.Header, info *objects.Info) {
 	if info.Foreign {
 		h.Set(wire.HeaderForeign, "true")
 	}
+	if info.Linked {
+		h.Set(wire.HeaderLinked, "true")
+	}
 	if !info.Modified.IsZero() {
 		h.Set("Last-Modified", info.Modified.UTC().Format(http.TimeFormat))
 	}

@@ -41,6 +41,7 @@ type Service struct {
 	objectListings *web.Budget
 	backupWork     *web.Budget // backups, restores and verifications
 	checks         *web.Budget // of buckets
+	scans          *web.Budget // of links
 	thumbnails     *web.Budget
 	// ProgressEvery is the interval between the progress lines of a backup.
 	ProgressEvery time.Duration
@@ -49,5 +50,5 @@ type Service struct {
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
 	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), checks: web.NewBudget(maxChecks),
-		thumbnails: web.NewBudget(maxThumbnails), ProgressEvery: progressInterval}
+		thumbnails: web.NewBudget(maxThumbnails), scans: web.NewBudget(maxScans), ProgressEvery: progressInterval}
 }

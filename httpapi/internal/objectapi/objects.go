@@ -133,6 +133,9 @@ func (s *Service) HeadObject(c *gin.Context) (web.Reply, error) {
 	}
 	c.Writer.Header().Set("Content-Length", strconv.FormatInt(info.Size, 10))
 
+	if found.IsOriginal {
+		c.Header(localfile.HeaderOriginal, "true")
+	}
 	if found.File != nil {
 		c.Header(localfile.Header, localfile.Attached)
 		return web.SendDescriptor(c, found.File)

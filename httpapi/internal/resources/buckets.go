@@ -1,8 +1,6 @@
 package resources
 
 import (
-	"context"
-
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
@@ -18,7 +16,7 @@ func (s *Service) ListBuckets(c *gin.Context) (web.Reply, error) {
 			rows = append(rows, p)
 		}
 	}
-	return web.OK(s.measureBuckets(c.Request.Context(), rows))
+	return web.OK(s.measureBuckets(c, rows))
 }
 
 func (s *Service) GetBucket(c *gin.Context) (web.Reply, error) {
@@ -31,20 +29,21 @@ func (s *Service) GetBucket(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	return web.OK(s.measureBuckets(c.Request.Context(), rows))
+	return web.OK(s.measureBuckets(c, rows))
 }
 
 // measureBuckets asks each bucket for its bytes. It uses no cache, so that a put counts at once.
-func (s *Service) measureBuckets(ctx context.Context, rows []*wire.PersistentInstance) []wire.Bucket {
+func (s *Service) measureBuckets(c *gin.Context, rows []*wire.PersistentInstance) []wire.Bucket {
 	var fresh activity.StorageUses
 	buckets := make([]wire.Bucket, len(rows))
 
-	for i, use := range fresh.Of(ctx, s.cfg.Usage, rows) {
+	for i, use := range fresh.Of(c.Request.Context(), s.cfg.Usage, rows) {
 		buckets[i] = control.BucketOf(rows[i])
 		buckets[i].Unreachable = use.Unreachable
 		if use.Unreachable == "" {
 			buckets[i].Bytes = &use.Used
 		}
+		s.cfg.Control.AddLinkStates(c, &buckets[i])
 	}
 	return buckets
 }

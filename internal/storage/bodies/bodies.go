@@ -79,6 +79,8 @@ type Bucket struct {
 	Limit int64
 	// Keep is how long the body of a deleted object stays for its readers.
 	Keep time.Duration
+	// Overlay may be nil.
+	Overlay Overlay
 }
 
 // Same reports whether connections that were opened for b also serve other. Either may be nil.
@@ -96,6 +98,8 @@ type Entry struct {
 	// Name is also set for an object without a body.
 	Name    Name
 	HasBody bool
+	// Node alone has the bytes of a linked file. It is empty if each agent reads them itself.
+	Node wire.NodeName
 }
 
 // Catalog is what the agent asks of a bucket's database, beyond the methods of objects.Store. Its
@@ -108,6 +112,8 @@ type Catalog interface {
 	//
 	// Errors: ErrNotFound, ErrCorrupt.
 	Find(ctx context.Context, key objects.Key) (Entry, error)
+	// Links returns the tables of the bucket's links. It does no I/O.
+	Links() LinkTables
 }
 
 // Catalogs calls f while the database of a bucket is open.

@@ -38,6 +38,8 @@ type LocalObject struct {
 	// File is read-only and verified, and the caller closes it. If it is nil, the caller must get
 	// the object, which also tells of damage or of an origin that fails.
 	File *os.File
+	// IsOriginal is true if File is the user's own, which a link shows. That is not verified.
+	IsOriginal bool
 	// Pending is true if the patience has ended. The work goes on if the caller soon asks again.
 	Pending bool
 }
@@ -65,7 +67,7 @@ func (s *Service) Local(ctx context.Context, req LocalRequest) (LocalObject, err
 
 		file, err := call.open(ctx)
 		if err == nil || err == errPending {
-			return LocalObject{Info: call.info, File: file, Pending: err == errPending}, nil
+			return LocalObject{Info: call.info, File: file, IsOriginal: call.isOriginal, Pending: err == errPending}, nil
 		}
 		failed = call.key // the object may have been replaced or deleted meanwhile
 	}
@@ -93,6 +95,10 @@ type localCall struct {
 	info objects.Info
 	key  objectcache.Key
 	dir  *Dir // nil unless the bucket's files are on this node
+
+	// These are for a linked file.
+	linked     linkedCopy
+	isOriginal bool
 }
 
 // find looks up the object's current version.
@@ -104,6 +110,10 @@ func (c *localCall) find(ctx context.Context) (err error) {
 			return err
 		})
 		c.info, c.key, c.dir = entry.Info, objectcache.Key{Scope: scopeOf(p), Name: entry.Name}, c.Dir(p)
+		if c.info.Linked {
+			c.linked = linkedCopyOf(p, c.info)
+			c.key = c.linked.bytes
+		}
 	} else {
 		c.info, err = c.Store.Stat(ctx, c.Key)
 		c.key = objectcache.Key{Scope: string(c.ID), Name: versionOf(c.info)}
@@ -124,6 +134,8 @@ func versionOf(info objects.Info) bodies.Name {
 
 func (c *localCall) open(ctx context.Context) (*os.File, error) {
 	switch {
+	case c.info.Linked:
+		return c.openLinked(ctx)
 	case c.dir == nil && !c.Fetch:
 		return nil, nil
 	case c.info.Size <= bodies.MaxInline:

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
@@ -38,6 +40,9 @@ type Config struct {
 	Cache *objectcache.Cache
 	// Catalogs opens the databases of buckets. It comes from the pool that asks BucketOf.
 	Catalogs bodies.Catalogs
+	// Origins says what links may show. It and Logger may be nil.
+	Origins *links.Origins
+	Logger  *slog.Logger
 }
 
 // Service is safe for concurrent use.
@@ -47,6 +52,7 @@ type Service struct {
 	buffers  buffers.Pool
 	flights  *flights
 	verified verified
+	links    *links.Service
 }
 
 const (
@@ -65,10 +71,12 @@ func New(cfg Config) *Service {
 		return cfg.Dial(ctx, addr)
 	}
 
-	return &Service{cfg: cfg, flights: newFlights(), peers: &http.Transport{
+	s := &Service{cfg: cfg, flights: newFlights(), peers: &http.Transport{
 		DialContext: dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
 	}}
+	s.links = s.newLinks()
+	return s
 }
 
 // Close ends the verifications and fetches, and closes the idle connections to other agents and stores.
@@ -76,6 +84,7 @@ func (s *Service) Close() {
 	s.flights.close()
 	s.peers.CloseIdleConnections()
 	s.cfg.Stores.close()
+	s.links.Close()
 }
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open
@@ -120,7 +129,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 		return nil, nil
 	}
 
-	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Limit: Limit(p)}
+	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
 	switch node := p.Bodies.Node; node {
 	case "":
 		folder, err := s.storeFolder(p)

@@ -5,6 +5,9 @@ package localfile
 // Header is the header with which a HEAD request of an object asks for its descriptor.
 const Header = "X-Framedb-Descriptor"
 
+// HeaderOriginal is "true" in a response whose descriptor is the user's own file, which a link shows.
+const HeaderOriginal = "X-Framedb-Original"
+
 // The values of Header.
 const (
 	// Present asks for the file only if the object's bucket is on this node.

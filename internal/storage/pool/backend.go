@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 
@@ -27,11 +28,7 @@ var (
 )
 
 // database is what the backends of both kinds of instance implement.
-type database interface {
-	objects.Backend
-	objects.Sorter
-	objects.Hider
-}
+type database = bodies.Database
 
 // reopenAfter is the pause between attempts to open an unavailable instance.
 const reopenAfter = 100 * time.Millisecond

@@ -107,6 +107,9 @@ func (p *Pool) login(ctx context.Context, o *instance, server sqlstore.Server, p
 	if err != nil {
 		return err
 	}
-	o.backend, o.catalog, o.close = b, sqlstore.CatalogOf(b), b.Close
+	o.backend, o.sql, o.catalog, o.close = b, b, sqlstore.CatalogOf(b), b.Close
+	if place.bucket != nil && place.bucket.Overlay != nil {
+		o.backend, o.catalog = place.bucket.Overlay(b, o.catalog)
+	}
 	return nil
 }

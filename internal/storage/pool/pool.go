@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
 // Config configures a Pool.
@@ -82,7 +83,9 @@ type instance struct {
 	close   func() error
 	err     error
 
-	catalog bodies.Catalog // nil unless the instance is a bucket; also set before ready is closed
+	// These are also set before ready is closed.
+	sql     *sqlstore.Backend // nil unless the instance is persistent
+	catalog bodies.Catalog    // nil unless the instance is a bucket
 
 	// The remaining fields are guarded by Pool.mu.
 

@@ -21,12 +21,17 @@ func (p *Pool) SetRoom(ctx context.Context, id wire.FrameDBID, disk sqlstore.Dis
 	return callSQL(ctx, p, id, func(b *sqlstore.Backend) (int64, error) { return b.SetRoom(ctx, disk) })
 }
 
-func callSQL(ctx context.Context, p *Pool, id wire.FrameDBID, f func(*sqlstore.Backend) (int64, error)) (int64, error) {
-	return call(ctx, &backend{pool: p, id: id}, func(db database) (int64, error) {
-		b, ok := db.(*sqlstore.Backend)
-		if !ok {
-			return 0, wire.Errorf(wire.CodeInvalidArgument, "%q is not a persistent instance", id)
-		}
-		return f(b)
-	})
+func callSQL(ctx context.Context, p *Pool, id wire.FrameDBID, f func(*sqlstore.Backend) (int64, error)) (n int64, err error) {
+	b := &backend{pool: p, id: id}
+	o, err := b.enter(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { b.leave(o, err) }()
+
+	if o.sql == nil {
+		return 0, wire.Errorf(wire.CodeInvalidArgument, "%q is not a persistent instance", id)
+	}
+	n, err = f(o.sql)
+	return n, b.explain(err)
 }

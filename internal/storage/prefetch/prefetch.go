@@ -19,7 +19,7 @@ const (
 // Batch receives the bytes for one call of Store.ListSorted. It is not safe for concurrent use.
 type Batch struct {
 	// Data has the objects whose bytes match the listed size and checksum. The caller gets each other
-	// object by itself, and so learns whether it is large, foreign, damaged, replaced or deleted.
+	// object by itself, and so learns whether it is large, foreign, linked, damaged, replaced or deleted.
 	Data map[objects.Key][]byte
 	// Left counts the objects at the end of the page that were not considered, because the batch was full.
 	Left int
@@ -46,7 +46,7 @@ func Fill(ctx context.Context, page []objects.Info, read Read) error {
 	listed := map[objects.Key]*objects.Info{}
 	for i := range page {
 		o := &page[i]
-		if o.Foreign || o.Damaged || o.Size > MaxObject {
+		if o.Foreign || o.Damaged || o.Linked || o.Size > MaxObject {
 			continue
 		}
 

@@ -131,7 +131,7 @@ func (t bareTables) Drop(ctx context.Context) error {
 	const stampTable = "framedb_bucket"
 
 	names := []string{hiddenTables.rows, hiddenTables.metadata, tableOf(createRoom)}
-	for _, create := range slices.Concat(tables[:], bucketTables[:]) {
+	for _, create := range slices.Concat(tables[:], bucketTables[:], linkTables[:]) {
 		if name := tableOf(create); name != stampTable {
 			names = append(names, name)
 		}

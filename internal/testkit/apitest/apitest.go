@@ -31,6 +31,7 @@ import (
 	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
@@ -104,9 +105,13 @@ func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpa
 	if stores != nil {
 		cache = nil
 	}
+	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{os.TempDir()}})
+	if err != nil {
+		t.Fatal(err)
+	}
 	var objects *pool.Pool
 	a.Buckets = buckets.New(buckets.Config{
-		Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores,
+		Cache: cache, Node: "n1", Dir: t.TempDir(), View: a.store.View, Password: redistest.Password, Stores: stores, Origins: origins,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return objects.WithCatalog(ctx, id, f)
 		},

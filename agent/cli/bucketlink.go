@@ -1,0 +1,228 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// newBucketWait is how long bucket link waits for a bucket that it has created.
+const newBucketWait = 2 * time.Minute
+
+func (a *app) bucketLink() *cobra.Command {
+	var spec wire.LinkSpec
+	var noWait bool
+
+	cmd := &cobra.Command{
+		Use:   "link BUCKET/FOLDER/ ORIGIN",
+		Short: "Show existing files in a bucket, without a copy",
+		Long: `Show the files of a directory, or the objects of an S3 prefix, as a read-only folder
+of a bucket. Jobs and all readers use them as objects. FrameDB never changes them.
+The command creates the bucket if there is none, and waits for the first scan.
+
+ORIGIN is a directory below an entry of the agent's setting origins, or NAME:PREFIX
+for an S3 entry. An agent with --dev takes any directory from its own user.
+With the name of a set, each member links that path on its own node.
+Link the same folder again to change its origin or its patterns.`,
+		Example: "  framedb bucket link corpus/photos/ photos\n  framedb bucket link corpus/talks/ /mnt/nas/talks --shared --exclude '*.tmp'\n" +
+			"  framedb bucket link corpus/raw/ lake:2026/raw/",
+		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
+			bucket, folder := splitFolder(args[0])
+			spec.Folder = folder
+			if spec.Origin, err = originOf(args[1]); err != nil {
+				return err
+			}
+			return s.link(ctx, bucket, spec, noWait)
+		}),
+	}
+
+	f := cmd.Flags()
+	f.StringArrayVar(&spec.Exclude, "exclude", nil, "leave out files and directories that match this pattern, such as '*.tmp' or 'old/2019'; repeatable")
+	f.BoolVar(&spec.Shared, "shared", false, "the other nodes mount the directory at the same path, and read it themselves")
+	f.StringVar((*string)(&spec.Node), "node", "", "the node that has the directory (default: that of the agent)")
+	f.BoolVar(&noWait, "no-wait", false, "return while the first scan runs; a job can begin at once")
+	return cmd
+}
+
+func splitFolder(arg string) (wire.FrameDBID, string) {
+	bucket, folder, _ := strings.Cut(arg, "/")
+	return wire.FrameDBID(bucket), folder
+}
+
+// originOf makes a path absolute. NAME:PREFIX stays as it is, unless such a directory exists.
+func originOf(arg string) (string, error) {
+	name, _, hasColon := strings.Cut(arg, ":")
+	if _, err := os.Stat(arg); arg == "" || (err != nil && hasColon && !strings.Contains(name, "/")) {
+		return arg, nil
+	}
+	return filepath.Abs(arg)
+}
+
+func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.LinkSpec, noWait bool) error {
+	created, err := s.client.CreateLink(ctx, bucket, spec, 0)
+	if err != nil {
+		return err
+	}
+
+	for _, link := range created.Links {
+		row, err := s.client.PersistentInstance(ctx, link.Bucket)
+		if err == nil && row.Status.Phase == wire.PhaseCreating {
+			_, err = await(ctx, s.client, wire.TablePersistent, row, storageState, newBucketWait, func(*wire.PersistentInstance) {})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if b := created.NewBucket; b != nil {
+		s.note("created the bucket %s on %s", b.ID, b.Bodies.Node)
+	}
+
+	if noWait {
+		return s.print(created.Links, func() { fmt.Fprintln(s.out, printable(nameOfLink(created.Links[0]))+" is being scanned") })
+	}
+
+	return s.scanLinks(ctx, bucket, wire.ScanLinks{Folder: created.Links[0].Folder, IfNew: true}, func(link wire.LinkStatus) string {
+		return fmt.Sprintf("%s shows %s of %s. FrameDB only reads them, and does not back them up",
+			nameOfLink(link), countOf(link.Scan.Files, "file"), cmp.Or(string(link.Node), link.Origin))
+	})
+}
+
+func (a *app) bucketScan() *cobra.Command {
+	var scan wire.ScanLinks
+
+	cmd := &cobra.Command{
+		Use:   "scan BUCKET[/FOLDER/]",
+		Short: "Find the new, changed and deleted files of links",
+		Long: `Bring the listings of the links in a folder up to date. A job does this itself for
+its folder, and a read always gets the file as it is now.
+
+An origin that looks like a missing mount is unavailable, and its listing stays.
+If its files are really gone, give --force.`,
+		Example:           "  framedb bucket scan corpus/photos/\n  framedb bucket scan corpus/photos/2026/",
+		ValidArgsFunction: a.completeFrom(1, linkNames, nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			bucket, folder := splitFolder(args[0])
+			scan.Folder = folder
+
+			return s.scanLinks(ctx, bucket, scan, func(link wire.LinkStatus) string {
+				r := link.Scan
+				return fmt.Sprintf("%s/%s has %s, %s: %s new, %s changed, %s gone", link.Bucket, max(link.Folder, folder),
+					countOf(r.Files, "file"), formatBytes(r.Bytes), grouped(r.Added), grouped(r.Changed), grouped(r.Gone))
+			})
+		}),
+	}
+
+	cmd.Flags().BoolVar(&scan.Force, "force", false, "accept an origin that has none of its former files")
+	return cmd
+}
+
+// scanLinks prints a summary of each link that was scanned, and what it leaves out.
+func (s *session) scanLinks(ctx context.Context, bucket wire.FrameDBID, scan wire.ScanLinks, summary func(wire.LinkStatus) string) error {
+	bar := s.progress("scanning")
+	links, err := s.client.ScanLinks(ctx, bucket, scan, func(p wire.BackupProgress) { bar.setBytes(p.Bytes, -1, countOf(p.Objects, "file")) })
+	bar.finish()
+	if links == nil {
+		return err
+	}
+
+	return errors.Join(err, s.print(links, func() {
+		for _, link := range links {
+			if link.State == wire.LinkUnavailable {
+				continue
+			}
+
+			fmt.Fprintln(s.out, printable(summary(link)))
+			for _, left := range link.Scan.LeftOut {
+				fmt.Fprintln(s.out, printable(describeLeftOut(left)))
+			}
+		}
+	}))
+}
+
+func describeLeftOut(left wire.LeftOut) string {
+	const shown = 3
+
+	examples := strings.Join(left.Examples[:min(len(left.Examples), shown)], ", ")
+	if left.Count > shown {
+		examples += ", …"
+	}
+
+	text := fmt.Sprintf("  left out %s (%s): %s", grouped(left.Count), left.Reason.Describe(), examples)
+	if left.Reason.IsFault() {
+		text += ". A job on this folder fails for that: mend it, or link the folder again with --exclude"
+	}
+	return text
+}
+
+func (a *app) bucketUnlink() *cobra.Command {
+	return &cobra.Command{
+		Use:               "unlink BUCKET/FOLDER/",
+		Short:             "Remove a link; its files and the results of its jobs stay",
+		Long:              "Remove a link. Its files stay as they are. The results of its jobs stay too, and count\nagain when the same files are linked to the same folder.",
+		Example:           "  framedb bucket unlink corpus/photos/",
+		ValidArgsFunction: a.completeFrom(1, linkNames, nil),
+		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			bucket, folder := splitFolder(args[0])
+			removed, err := s.client.RemoveLink(ctx, bucket, folder)
+
+			return s.result(removed, err, func() {
+				for _, link := range removed {
+					fmt.Fprintln(s.out, printable(fmt.Sprintf("unlinked %s; %s is unchanged", nameOfLink(link), link.Origin)))
+				}
+			})
+		}),
+	}
+}
+
+func nameOfLink(link wire.LinkStatus) string { return string(link.Bucket) + "/" + link.Folder }
+
+// linkTable follows the table of buckets, if they have links.
+func (s *session) linkTable(buckets []wire.Bucket) {
+	var all []wire.LinkStatus
+	for i := range buckets {
+		all = append(all, buckets[i].Links...)
+	}
+	if len(all) == 0 {
+		return
+	}
+
+	fmt.Fprintln(s.out)
+	t := newTable(s.out, "LINK", "ORIGIN", "NODE", "FILES", "BYTES", "LAST SCAN", "STATE")
+	for _, link := range all {
+		var files, bytes, ended string
+		if scan := link.Scan; scan != nil {
+			files, bytes, ended = grouped(scan.Files), formatBytes(scan.Bytes), scan.Ended.Local().Format(time.DateTime)
+		}
+
+		node := string(link.Node)
+		if link.Shared {
+			node += ", shared"
+		}
+		t.row(nameOfLink(link), link.Origin, node, files, bytes, ended, joinSet(": ", string(link.State), link.Reason))
+	}
+	t.flush()
+}
+
+// grouped writes a number with commas between the thousands.
+func grouped(n int64) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", grouped(n/1000), n%1000)
+}
+
+func countOf(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return grouped(n) + " " + noun + "s"
+}

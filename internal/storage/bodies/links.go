@@ -1,0 +1,50 @@
+package bodies
+
+import (
+	"context"
+
+	"github.com/framedb/framedb/client/objects"
+)
+
+// Database is what the backend of a bucket implements.
+type Database interface {
+	objects.Backend
+	objects.Sorter
+	objects.Hider
+}
+
+// Overlay adds a bucket's linked files to the objects of its database.
+type Overlay func(Database, Catalog) (Database, Catalog)
+
+// LinkID names a link within its bucket. It is the link's create index.
+type LinkID uint64
+
+// LinkedFile is what a scan has seen of a file.
+type LinkedFile struct {
+	Key  objects.Key
+	Size int64
+	// Modified is in microseconds since 1970.
+	Modified int64
+	Stamp    objects.Sum
+}
+
+// LinkTables keeps the names of linked files apart from those of objects, so that no sweep, expiry or
+// removal ever sees one. Each method may be repeated. Before Prepare, the tables read as empty.
+type LinkTables interface {
+	// Prepare creates the tables, unless they exist.
+	Prepare(ctx context.Context) error
+
+	// Files is like Batches.List, for the files of one link.
+	Files(ctx context.Context, link LinkID, prefix, from string, limit int) ([]LinkedFile, error)
+	// FindFiles returns those of a link's files that exist.
+	FindFiles(ctx context.Context, link LinkID, keys []objects.Key) ([]LinkedFile, error)
+	// PutFiles adds or replaces files.
+	PutFiles(ctx context.Context, link LinkID, files []LinkedFile) error
+	DeleteFiles(ctx context.Context, link LinkID, keys []objects.Key) error
+
+	// States returns what SaveState has stored for each link.
+	States(ctx context.Context) (map[LinkID][]byte, error)
+	SaveState(ctx context.Context, link LinkID, state []byte) error
+	// Forget deletes a link's files, and then its state.
+	Forget(ctx context.Context, link LinkID) error
+}

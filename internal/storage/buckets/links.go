@@ -1,0 +1,158 @@
+package buckets
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/storage/objectcache"
+)
+
+// cachedPatience is how long a get waits for the verification of a cached copy, before it asks the origin.
+const cachedPatience = time.Second
+
+// Links returns the service of the buckets' links.
+func (s *Service) Links() *links.Service { return s.links }
+
+func (s *Service) newLinks() *links.Service {
+	return links.New(links.Config{
+		Node: s.cfg.Node, View: s.cfg.View, Origins: s.cfg.Origins, Catalogs: s.cfg.Catalogs, Logger: s.cfg.Logger,
+		Send: s.sendTo, Cached: s.cachedLinked,
+	})
+}
+
+// sendTo sends a request to a route of another agent that admits only those who may open the bucket.
+func (s *Service) sendTo(ctx context.Context, node wire.NodeName, id wire.FrameDBID, method, uri string) (*http.Response, error) {
+	peer, registered := s.cfg.View().Node(node)
+	if !registered {
+		return nil, errors.New("it is not registered")
+	}
+
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+peer.Address+uri, nil)
+	if err != nil {
+		return nil, err
+	}
+
+	transport := peerauth.Transport{Passwords: s.Passwords(id), Next: s.peers}
+	return transport.RoundTrip(req)
+}
+
+// linkedCopy names the two entries that the cache has for a linked file. A stamp verifies nothing, so
+// the second holds the true checksum of the first.
+type linkedCopy struct{ bytes, sum objectcache.Key }
+
+func linkedCopyOf(p *wire.PersistentInstance, info objects.Info) linkedCopy {
+	digest := sha256.Sum256(fmt.Appendf(nil, "%q %s", info.Key, info.Sum))
+	half := len(digest) / 2
+
+	return linkedCopy{
+		bytes: objectcache.Key{Scope: scopeOf(p), Name: bodies.Name(digest[:half])},
+		sum:   objectcache.Key{Scope: scopeOf(p), Name: bodies.Name(digest[half:])},
+	}
+}
+
+// openCopy returns neither a file nor an error if the cache lacks the copy, or its checksum.
+func (s *Service) openCopy(ctx context.Context, patience <-chan struct{}, c linkedCopy, size int64) (*os.File, error) {
+	var sum objects.Sum
+	stored := s.cfg.Cache.Open(c.sum, int64(len(sum)))
+	if stored == nil {
+		return nil, nil
+	}
+	_, err := io.ReadFull(stored, sum[:])
+	stored.Close()
+
+	file := s.cfg.Cache.Open(c.bytes, size)
+	if file == nil || err != nil {
+		file.Close()
+		return nil, nil
+	}
+
+	if err := s.verify(ctx, patience, file, sum, func(context.Context) { s.cfg.Cache.DropDamaged(c.bytes) }); err != nil {
+		file.Close()
+		return nil, err
+	}
+	return file, nil
+}
+
+// cachedLinked implements links.Config.Cached.
+func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info objects.Info) *os.File {
+	p, found := s.cfg.View().Persistent(id)
+	if !found {
+		return nil
+	}
+
+	patience, cancel := context.WithTimeout(ctx, cachedPatience)
+	defer cancel()
+
+	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(p, info), info.Size)
+	if file != nil {
+		s.cfg.Cache.CountHit()
+	}
+	return file
+}
+
+// openLinked returns the original if this node has it, and otherwise a copy.
+func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
+	if original := c.links.Original(ctx, c.ID, c.info); original != nil {
+		c.isOriginal = true
+		return original, nil
+	}
+
+	switch {
+	case !c.Fetch:
+		return nil, nil
+	case c.info.Size <= bodies.MaxInline:
+		return c.openSmall(ctx)
+	}
+
+	file, err := c.openCopy(ctx, c.patience, c.linked, c.info.Size)
+	if file != nil {
+		c.cfg.Cache.CountHit()
+	}
+	if file != nil || (err != nil && err != errWrongFile) {
+		return file, err
+	}
+
+	if err := c.flights.do(ctx, c.patience, c.key, c.fetchLinked); err != nil {
+		return nil, err
+	}
+	return c.openCopy(ctx, c.patience, c.linked, c.info.Size)
+}
+
+func (c *localCall) fetchLinked(ctx context.Context) error {
+	cache := c.cfg.Cache
+	summer := objects.NewSummer()
+
+	bytes, sum := cache.Begin(c.linked.bytes, c.info.Size), cache.Begin(c.linked.sum, int64(len(objects.Sum{})))
+	for _, fill := range []*objectcache.Fill{bytes, sum} {
+		if fill != nil {
+			defer fill.Abandon()
+		}
+	}
+	if bytes == nil || sum == nil {
+		return errors.New("the object does not fit into the cache")
+	}
+
+	cache.CountFetch()
+	if err := c.copyTo(ctx, io.MultiWriter(bytes, summer)); err != nil {
+		return err
+	}
+
+	checksum := summer.Sum()
+	if _, err := sum.Write(checksum[:]); err != nil {
+		return err
+	}
+	bytes.Commit()
+	sum.Commit()
+	return nil
+}

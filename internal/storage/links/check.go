@@ -1,0 +1,73 @@
+package links
+
+import (
+	"context"
+	"errors"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// Grants reports whether this agent takes any directory from its own user.
+func (s *Service) Grants() bool { return s.cfg.Origins.isDev }
+
+// Check makes sure that this agent may and can read the origin of a new link. The spec has passed
+// Validate. isGranted says that the agent's own user asks.
+//
+// Errors: ErrInvalidArgument with Field "origin" and the remedy; ctx's.
+func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool) error {
+	l := &link{Link: wire.Link{LinkSpec: spec}, service: s}
+	if isGranted {
+		l.GrantedBy = s.cfg.Node
+	}
+
+	_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+		if bucket, isS3 := t.(*s3Tree); isS3 {
+			return struct{}{}, checkPrefix(ctx, bucket)
+		}
+		return struct{}{}, s.checkNotWatched(t.(*directory))
+	})
+
+	if errors.Is(err, wire.ErrUnavailable) {
+		return wire.InField("origin", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
+	}
+	return err
+}
+
+// checkPrefix takes a prefix without objects for a typing error, because S3 has no empty folders.
+func checkPrefix(ctx context.Context, t *s3Tree) error {
+	has, err := t.hasObjects(ctx)
+	if err == nil && !has {
+		return unavailable("%s has no objects: check the prefix, which follows that of the entry in the setting origins", t.origin)
+	}
+	return err
+}
+
+// checkNotWatched finds a watched directory under another name. Raft compares the names themselves.
+func (s *Service) checkNotWatched(d *directory) error {
+	for _, in := range s.cfg.View().Ingestions() {
+		if watched := in.Directory; watched != nil && watched.Node == s.cfg.Node {
+			if real := realPath(watched.Path); contains(real, d.real) || contains(d.real, real) {
+				return unavailable("source %s watches %q, and moves or deletes its files: give another directory, or first delete that ingestion",
+					in.Source, watched.Path)
+			}
+		}
+	}
+	return nil
+}
+
+// Shows reports whether a link of this node has files of this directory, under any name.
+func (s *Service) Shows(ctx context.Context, dir string) bool {
+	for _, p := range s.cfg.View().PersistentInstances() {
+		for _, l := range s.linksIn(p, "") {
+			if !l.isMounted() {
+				continue
+			}
+
+			root, err := enter(ctx, l, func(_ context.Context, t tree, _ *watch) (string, error) { return t.(*directory).real, nil })
+			if real := realPath(dir); err == nil && (contains(root, real) || contains(real, root)) {
+				return true
+			}
+		}
+	}
+	return false
+}

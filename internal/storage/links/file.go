@@ -1,0 +1,101 @@
+package links
+
+import (
+	"encoding/binary"
+	"mime"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+// file is a file of an origin.
+type file struct {
+	// name is the path below the origin.
+	name     string
+	size     int64
+	modified int64  // in microseconds, which most file systems and copying tools keep
+	etag     string // only in S3
+}
+
+// rowOf gives a file its key and its stamp. Stored results name stamps, so their formula must never change.
+// It leaves out the inode, the ctime and the origin, so that a copy on a new disk repeats no work.
+func (l *link) rowOf(f file) bodies.LinkedFile {
+	key := l.Folder + f.name
+
+	var buffer [objects.MaxKey + 64]byte
+	text := append(append(buffer[:0], key...), 0)
+	text = binary.BigEndian.AppendUint64(text, uint64(f.size))
+	if f.etag != "" {
+		text = append(text, f.etag...)
+	} else {
+		text = binary.BigEndian.AppendUint64(text, uint64(f.modified))
+	}
+
+	return bodies.LinkedFile{Key: objects.Key(key), Size: f.size, Modified: f.modified, Stamp: objects.SumOf(text)}
+}
+
+// latestTime is the last millisecond that JSON and HTTP can express. A file may claim any time.
+const latestTime = 253402300799999
+
+func infoOf(row bodies.LinkedFile) objects.Info {
+	modified := time.UnixMilli(min(max(row.Modified/1000, 0), latestTime)).UTC()
+
+	return objects.Info{
+		Key: row.Key, Size: row.Size, Sum: row.Stamp, ContentType: mime.TypeByExtension(path.Ext(string(row.Key))),
+		Created: modified, Modified: modified, Linked: true,
+	}
+}
+
+func (l *link) entryOf(info objects.Info) bodies.Entry {
+	entry := bodies.Entry{Info: info, Name: bodies.Name(info.Sum), HasBody: info.Size > bodies.MaxInline}
+	if !l.Shared {
+		entry.Node = l.Node
+	}
+	return entry
+}
+
+// selection says which names a link shows. Scans and reads share it.
+type selection struct {
+	folder  string
+	exclude []string
+}
+
+func (l *link) selection() selection { return selection{l.Folder, l.Exclude} }
+
+// hides returns why the last element of a path is left out whatever it is, or "".
+func (s selection) hides(name string) wire.LeftOutReason {
+	base := name[strings.LastIndexByte(name, '/')+1:]
+	if strings.HasPrefix(base, ".") {
+		return wire.LeftOutHidden
+	}
+
+	for _, pattern := range s.exclude {
+		pattern, subject := strings.TrimSuffix(pattern, "/"), base
+		if strings.Contains(pattern, "/") {
+			pattern, subject = strings.TrimPrefix(pattern, "/"), name
+		}
+		if matches, _ := path.Match(pattern, subject); matches {
+			return wire.LeftOutExcluded
+		}
+	}
+	return ""
+}
+
+// hidesPath is like hides, for each element of a path. It also returns the path up to that element.
+func (s selection) hidesPath(name string) (hidden string, why wire.LeftOutReason) {
+	for end := range len(name) + 1 {
+		if end < len(name) && name[end] != '/' {
+			continue
+		}
+		if why := s.hides(name[:end]); why != "" {
+			return name[:end], why
+		}
+	}
+	return "", ""
+}
+
+func (s selection) makesKey(name string) bool { return objects.Key(s.folder+name).Validate() == nil }

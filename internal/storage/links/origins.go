@@ -1,0 +1,198 @@
+package links
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/s3client"
+)
+
+// s3Tries limits the attempts of the S3 client. It is low, because the callers wait and repeat.
+const s3Tries = 3
+
+// OriginsConfig configures Origins.
+type OriginsConfig struct {
+	// Directories and S3 are the entries of the setting origins.
+	Directories []string
+	S3          []s3client.Target
+	// Dev accepts the links that this agent has granted to its own user.
+	Dev bool
+	// Reserved has the agent's own directories and secrets. No origin may contain one, or lie in one.
+	Reserved []string
+}
+
+// Origins says what an agent may read. Without tokens the API is open, so this alone keeps a link from
+// publishing the agent's passwords. The zero value allows nothing. It is safe for concurrent use.
+type Origins struct {
+	directories []string
+	readers     map[string]*s3client.Reader
+	isDev       bool
+	reserved    []string
+	// reservedDirs finds the agent's directories under any name, as in a second mount.
+	reservedDirs []fs.FileInfo
+}
+
+// NewOrigins opens no connection and no origin. The Service that gets the result closes it.
+//
+// Errors: those of s3client.New.
+func NewOrigins(cfg OriginsConfig) (*Origins, error) {
+	o := &Origins{isDev: cfg.Dev, readers: map[string]*s3client.Reader{}, reserved: []string{"/proc", "/sys", "/dev"}}
+	for _, dir := range cfg.Directories {
+		o.directories = append(o.directories, filepath.Clean(dir))
+	}
+
+	for _, path := range cfg.Reserved {
+		if path == "" {
+			continue
+		}
+
+		path, _ = filepath.Abs(path)
+		o.reserved = append(o.reserved, path, realPath(path))
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			o.reservedDirs = append(o.reservedDirs, info)
+		}
+	}
+
+	for _, target := range cfg.S3 {
+		reader, err := s3client.NewReader(target, s3Tries)
+		if err != nil {
+			return nil, fmt.Errorf("origin %s: %w", target.Name, err)
+		}
+		o.readers[target.Name] = reader
+	}
+	return o, nil
+}
+
+func (o *Origins) close() {
+	for _, reader := range o.readers {
+		reader.Close()
+	}
+}
+
+// realPath resolves the symbolic links in as much of an absolute path as exists.
+func realPath(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil || path == filepath.Dir(path) {
+		return real
+	}
+	return filepath.Join(realPath(filepath.Dir(path)), filepath.Base(path))
+}
+
+// contains reports whether inner is outer, or lies below it. Both are clean and absolute.
+func contains(outer, inner string) bool {
+	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
+}
+
+func (o *Origins) s3(node wire.NodeName, name string) (*s3client.Reader, error) {
+	if reader, found := o.readers[name]; found {
+		return reader, nil
+	}
+
+	return nil, unavailable("node %s has no origin %q in S3; it has %s. Add it to the setting origins of all agents, and restart them",
+		node, name, listOrNone(slices.Sorted(maps.Keys(o.readers))))
+}
+
+func listOrNone(names []string) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(names, ", ")
+}
+
+// openDirectory checks what it has opened, so that no exchange of a symbolic link can get between the two.
+//
+// Errors: ErrUnavailable, with the remedy.
+func (o *Origins) openDirectory(node wire.NodeName, path string, isGranted bool) (*directory, error) {
+	isFree := isGranted && o.isDev
+	entries := slices.DeleteFunc(slices.Clone(o.directories), func(entry string) bool { return !contains(entry, path) })
+	if len(entries) == 0 && !isFree { // before any look at it, whose error would tell what exists
+		return nil, o.errNotAllowed(node, path)
+	}
+
+	d, err := openRoot(path)
+	if err != nil {
+		return nil, explainRoot(node, path, err)
+	}
+	d.node, d.reserved = node, o.reservedDirs
+
+	switch reserved := o.reservedAround(d); {
+	case reserved != "":
+		err = unavailable("%s cannot be linked, because it contains or lies in %s, which belongs to the system or to the agent of node %s: "+
+			"give a directory that has only your files", path, reserved, node)
+	case !isFree && !o.allows(d.real, entries):
+		err = o.errNotAllowed(node, fmt.Sprintf("%s leads to %s, which", path, d.real))
+	}
+	if err != nil {
+		d.close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// allows resolves only the entries that the link has named. Any other may be a mount that hangs.
+func (o *Origins) allows(real string, named []string) bool {
+	return slices.ContainsFunc(o.directories, func(entry string) bool { return contains(entry, real) }) ||
+		slices.ContainsFunc(named, func(entry string) bool { return contains(realPath(entry), real) })
+}
+
+func (o *Origins) reservedAround(d *directory) string {
+	for _, path := range o.reserved {
+		if contains(path, d.real) || contains(d.real, path) {
+			return path
+		}
+	}
+
+	if d.isReserved(d.info) {
+		return "the agent's data"
+	}
+	return ""
+}
+
+func (o *Origins) errNotAllowed(node wire.NodeName, what string) error {
+	remedy := "Add it, or a directory above it, to the agent's setting origins, and restart the agent"
+	if o.isDev {
+		remedy = "Link it on that node as root or as the agent's user, through the agent's socket; or add it to the setting origins"
+	}
+
+	return unavailable("%s is not below an origin of node %s, which has %s. %s", what, node, listOrNone(o.directories), remedy)
+}
+
+const remedyForSandbox = "The agent's systemd unit hides /home and /tmp: add BindReadOnlyPaths= to it. " +
+	"In a container or a pod, mount the directory read-only at this path"
+
+func explainRoot(node wire.NodeName, path string, err error) error {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return unavailable("%s does not exist for the agent of node %s: check the path and its mount. %s", path, node, remedyForSandbox)
+	case errors.Is(err, fs.ErrPermission):
+		return unavailable("the agent of node %s runs as the user %s, who cannot read %s: let that user read it, and enter the directories above it. %s",
+			node, agentUser(), path, remedyForSandbox)
+	case errors.Is(err, syscall.ENOTDIR):
+		return unavailable("%s on node %s is not a directory: give the directory that has the files", path, node)
+	}
+	return unavailable("node %s cannot open %s: %v. Check its mount", node, path, causeOf(err))
+}
+
+func agentUser() string {
+	if u, err := user.Current(); err == nil {
+		return u.Username
+	}
+	return strconv.Itoa(os.Getuid())
+}
+
+// causeOf leaves out the operation and the path, which the caller says better.
+func causeOf(err error) error {
+	if pathErr, isPathErr := errors.AsType[*fs.PathError](err); isPathErr {
+		return pathErr.Err
+	}
+	return err
+}

@@ -1,0 +1,169 @@
+package links
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+func errNotFound(key objects.Key) error {
+	return wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
+}
+
+func errReplaced(key objects.Key) error {
+	return wire.Errorf(wire.CodeConflict, "the file of %q has changed or vanished while it was read: read it again", key)
+}
+
+// stat returns a file as it is now.
+//
+// Errors: ErrNotFound, ErrForbidden, ErrUnavailable.
+func (l *link) stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+	if l.isHere() {
+		return l.statHere(ctx, key)
+	}
+
+	if l.Shared {
+		if info, err := l.statShared(ctx, key); err == nil {
+			return info, nil
+		}
+	}
+	return l.statThere(ctx, key)
+}
+
+// statHere calls a file missing only if its origin is there.
+func (l *link) statHere(ctx context.Context, key objects.Key) (objects.Info, error) {
+	return enter(ctx, l, func(ctx context.Context, t tree, w *watch) (objects.Info, error) {
+		f, err := t.stat(ctx, l.nameOf(key))
+		if err == nil {
+			return infoOf(l.rowOf(f)), nil
+		} else if err != errMissing {
+			return objects.Info{}, err
+		}
+
+		var m memory
+		err = w.aside(func() (err error) {
+			m, err = l.recall(ctx)
+			return err
+		})
+		if err == nil {
+			err = l.checkRoot(ctx, t, m)
+		}
+		if err == nil {
+			err = errNotFound(key)
+		}
+		return objects.Info{}, err
+	})
+}
+
+// statShared succeeds only if this node sees what the last scan has seen.
+func (l *link) statShared(ctx context.Context, key objects.Key) (objects.Info, error) {
+	seen, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (file, error) { return t.stat(ctx, l.nameOf(key)) })
+	if err != nil {
+		return objects.Info{}, err
+	}
+
+	row := l.rowOf(seen)
+	return infoOf(row), l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {
+		scanned, err := tables.FindFiles(ctx, l.id(), []objects.Key{key})
+		if err == nil && (len(scanned) == 0 || scanned[0] != row) {
+			return errChanged
+		}
+		return err
+	})
+}
+
+// statVersion returns errChanged unless a file has this stamp.
+func (l *link) statVersion(ctx context.Context, t tree, key objects.Key, stamp objects.Sum) (file, error) {
+	f, err := t.stat(ctx, l.nameOf(key))
+	if err == errMissing || (err == nil && l.rowOf(f).Stamp != stamp) {
+		return file{}, errChanged
+	}
+	return f, err
+}
+
+// section is a range of one version of a file.
+type section struct {
+	key    objects.Key
+	stamp  objects.Sum
+	off, n int64
+}
+
+// open returns a reader that may block, and the guard under which to read it.
+//
+// Errors, also of the reader: errChanged, ErrForbidden, ErrUnavailable. Any other of the reader means
+// a broken connection.
+func (l *link) open(ctx context.Context, s section) (io.ReadCloser, *guard, error) {
+	if l.isHere() || l.Shared {
+		r, err := l.openHere(ctx, s)
+		if err == nil || l.isHere() {
+			return r, l.guard(), err
+		}
+	}
+
+	r, err := l.openThere(ctx, s)
+	return r, l.guardOfNode(), err
+}
+
+func (l *link) openHere(ctx context.Context, s section) (io.ReadCloser, error) {
+	return enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (io.ReadCloser, error) {
+		f, err := l.statVersion(ctx, t, s.key, s.stamp)
+		if err != nil {
+			return nil, err
+		}
+		if s.off+s.n > f.size {
+			return nil, wire.Errorf(wire.CodeRange, "the object has %d bytes, the range ends at %d", f.size, s.off+s.n)
+		}
+		return t.open(ctx, f, s.off, s.n)
+	})
+}
+
+// isMounted reports whether this node may have the link's directory.
+func (l *link) isMounted() bool { return !l.isS3() && (l.isHere() || l.Shared) }
+
+// Original opens the very file that a link shows, read-only. It returns nil if that version is not on this node.
+func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info objects.Info) *os.File {
+	l := s.linkOf(bucket, info.Key)
+	if l == nil || !l.isMounted() {
+		return nil
+	}
+
+	opened, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (*os.File, error) {
+		f, err := l.statVersion(ctx, t, info.Key, info.Sum)
+		if err != nil {
+			return nil, err
+		}
+		return t.(*directory).openFile(f)
+	})
+	return opened
+}
+
+// Confirm returns nil if a linked file has this stamp. With mustOpen, the agent must also be able to read it.
+//
+// Errors: ErrPrecondition (the file has changed or is gone), ErrForbidden, ErrUnavailable.
+func (s *Service) Confirm(ctx context.Context, bucket wire.FrameDBID, key objects.Key, stamp objects.Sum, mustOpen bool) error {
+	errOther := wire.Errorf(wire.CodePrecondition, "the file of %q has changed or vanished", key)
+	l := s.linkOf(bucket, key)
+	if l == nil {
+		return errOther
+	}
+
+	info, err := l.stat(ctx, key)
+	if errors.Is(err, wire.ErrNotFound) || (err == nil && info.Sum != stamp) {
+		return errOther
+	} else if err != nil || !mustOpen {
+		return err
+	}
+
+	r, g, err := l.open(ctx, section{key: key, stamp: stamp, n: min(info.Size, 1)})
+	if err == errChanged {
+		return errOther
+	} else if err == nil {
+		g.close(r)
+	}
+	return err
+}

@@ -1,0 +1,152 @@
+package links
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/s3client"
+)
+
+// s3Page is the most keys that S3 lists at once.
+const s3Page = 1000
+
+// s3Tree is an origin in S3.
+type s3Tree struct {
+	selection
+	reader *s3client.Reader
+	origin string // as the link names it
+	prefix string
+	watch  *watch
+}
+
+var _ tree = (*s3Tree)(nil)
+
+func (t *s3Tree) identity() string { return t.reader.Location() + t.prefix }
+
+func (t *s3Tree) close() {}
+
+func (t *s3Tree) fileOf(o s3client.Object) file {
+	return file{name: strings.TrimPrefix(o.Key, t.prefix), size: o.Size, modified: o.Modified.UnixMicro(), etag: o.ETag}
+}
+
+// explain turns each failure into ErrUnavailable, because a wrong key or bucket says nothing about a file.
+func (t *s3Tree) explain(ctx context.Context, err error) error {
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+	return unavailable("%s cannot be read; check it and the agent's setting origins: %s", t.origin, wire.AsError(err).Message)
+}
+
+// hasObjects fails if the keys cannot be listed.
+func (t *s3Tree) hasObjects(ctx context.Context) (has bool, err error) {
+	defer t.watch.progress()
+
+	err = t.reader.List(ctx, t.prefix, 1, func(s3client.Object) bool {
+		has = true
+		return false
+	})
+	return has, t.explain(ctx, err)
+}
+
+func (t *s3Tree) stat(ctx context.Context, name string) (file, error) {
+	if _, why := t.hidesPath(name); why != "" || name == "" || strings.HasSuffix(name, "/") {
+		return file{}, errMissing
+	}
+
+	o, exists, err := t.reader.Stat(ctx, t.prefix+name)
+	t.watch.progress()
+	if exists {
+		return t.fileOf(o), nil
+	}
+
+	// The answer is about this object only if the bucket can be listed.
+	if _, listErr := t.hasObjects(ctx); listErr != nil {
+		return file{}, listErr
+	}
+	if err == nil {
+		return file{}, errMissing
+	}
+	return file{}, t.explainObject(ctx, name, err)
+}
+
+func (t *s3Tree) explainObject(ctx context.Context, name string, err error) error {
+	switch {
+	case errors.Is(err, wire.ErrConflict):
+		return errChanged
+	case errors.Is(err, wire.ErrForbidden):
+		return wire.Errorf(wire.CodeForbidden, "S3 does not let the agent read %q: let its key get the object, restore that from "+
+			"an archive, or link its folder again with --exclude", t.origin+name)
+	}
+	return t.explain(ctx, err)
+}
+
+func (t *s3Tree) open(ctx context.Context, f file, off, n int64) (io.ReadCloser, error) {
+	defer t.watch.progress()
+	if n == 0 {
+		return io.NopCloser(strings.NewReader("")), nil
+	}
+
+	return openLasting(ctx, func(ctx context.Context) (io.ReadCloser, error) {
+		body, err := t.reader.Open(ctx, s3client.Object{Key: t.prefix + f.name, Size: f.size, ETag: f.etag}, off, n)
+		if err != nil {
+			return nil, t.explainObject(ctx, f.name, err)
+		}
+		return body, nil
+	})
+}
+
+func (t *s3Tree) walk(ctx context.Context, dir string, v visitor) error {
+	var previous, lastHidden string
+	var failure error
+
+	err := t.reader.List(ctx, t.prefix+dir, s3Page, func(o s3client.Object) bool {
+		t.watch.progress()
+		f := t.fileOf(o)
+		hidden, why := t.hidesPath(f.name)
+
+		switch {
+		case o.Key <= previous:
+			failure = unavailable("%s does not list its keys in order, which a link needs: use a general-purpose bucket", t.origin)
+		case why != "" && hidden != lastHidden:
+			v.leaveOut(hidden, why)
+			lastHidden = hidden
+		case why != "", f.name == "", strings.HasSuffix(f.name, "/"): // the last two mark folders
+		default:
+			failure = t.visitValid(f, v)
+		}
+
+		previous = o.Key
+		return failure == nil
+	})
+
+	if failure != nil {
+		return failure
+	}
+	return t.explain(ctx, err)
+}
+
+// openLasting lets ctx limit only the opening of a response. Closing the result ends the request.
+func openLasting(ctx context.Context, open func(context.Context) (io.ReadCloser, error)) (io.ReadCloser, error) {
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer context.AfterFunc(ctx, cancel)()
+
+	body, err := open(lasting)
+	if err != nil {
+		cancel()
+		return nil, err
+	}
+	return lastingBody{body, cancel}, nil
+}
+
+type lastingBody struct {
+	io.ReadCloser
+	cancel context.CancelFunc
+}
+
+func (b lastingBody) Close() error {
+	defer b.cancel()
+	return b.ReadCloser.Close()
+}
