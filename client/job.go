@@ -71,8 +71,16 @@ func (j *Job) Retry(ctx context.Context, version string) (wire.ChangedJob, error
 }
 
 // Prune deletes the results and the failures whose inputs are gone, and the outdated results of failed inputs.
+// It keeps and counts the results of linked files, because a missing mount looks like deleted files.
+//
+// Errors: ErrConflict (a link of the job's folder is being scanned).
 func (j *Job) Prune(ctx context.Context) (wire.ChangedJob, error) {
 	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("prune"))
+}
+
+// ForcePrune is like [Job.Prune], but also deletes the results of linked files that are gone.
+func (j *Job) ForcePrune(ctx context.Context) (wire.ChangedJob, error) {
+	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("prune").with("force", "true"))
 }
 
 // Remove deletes the job with its results and failures. The inputs stay.

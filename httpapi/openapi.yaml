@@ -2121,6 +2121,7 @@ paths:
       operationId: pruneJob
       tags: [jobs]
       summary: Delete the results and failures of deleted inputs, and outdated results of failed ones
+      parameters: [{name: force, in: query, description: 'also delete the results of linked files that are gone', schema: {type: boolean}}]
       responses:
         '200': *changedJob
         default: *failure
@@ -3607,6 +3608,7 @@ components:
       properties:
         results: {type: integer, description: deleted results}
         failures: {type: integer, description: 'failures that were deleted, or will be tried again'}
+        kept: {type: integer, description: 'the results of linked files that are gone, which only force deletes'}
     Bodies:
       type: object
       additionalProperties: false

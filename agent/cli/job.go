@@ -151,8 +151,18 @@ func (a *app) jobRetry() *cobra.Command {
 }
 
 func pruneJob(ctx context.Context, s *session, args []string) error {
-	changed, err := s.job(args).Prune(ctx)
-	return s.result(changed, err, func() { fmt.Fprintf(s.out, "deleted %s\n", resultsAndFailures(changed)) })
+	prune := s.job(args).Prune
+	if force, _ := s.cmd.Flags().GetBool("force"); force {
+		prune = s.job(args).ForcePrune
+	}
+
+	changed, err := prune(ctx)
+	return s.result(changed, err, func() {
+		fmt.Fprintf(s.out, "deleted %s\n", resultsAndFailures(changed))
+		if changed.Kept > 0 {
+			fmt.Fprintf(s.out, "kept %s of linked files that are gone: if no mount is missing, delete them with --force\n", countOf(changed.Kept, "result"))
+		}
+	})
 }
 
 func (a *app) jobRemove() *cobra.Command {

@@ -23,6 +23,8 @@ type simpleCommand struct {
 	hasWait bool
 	// canKeepData adds --keep-data.
 	canKeepData bool
+	// force adds --force, with this help.
+	force string
 }
 
 const removalHelp = `If one removal fails, the others continue. If --wait expires, the removal continues
@@ -69,7 +71,8 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "job", use: "status BUCKET NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
 		{group: "job", use: "prune BUCKET NAME", short: "Delete the results and failures of inputs that are gone",
 			long: "It also deletes what an older version or content has left for an input that fails now.\n" +
-				"A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?", run: pruneJob},
+				"A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?",
+			force: "also delete the results of linked files that are gone, which a missing mount can cause too", run: pruneJob},
 
 		{group: "node", use: "list", aliases: "ls", short: "List the nodes that run an agent", run: listAll(listNodes, (*session).nodeTable)},
 		{group: "node", use: "remove NODE", aliases: "rm", short: "Remove a node that is permanently gone",
@@ -106,6 +109,9 @@ func (a *app) addSimpleCommand(root *cobra.Command, e simpleCommand) {
 	}
 	if e.canKeepData {
 		cmd.Flags().Bool("keep-data", false, "leave the files and an external database as they are; also ends a removal that cannot reach them")
+	}
+	if e.force != "" {
+		cmd.Flags().Bool("force", false, e.force)
 	}
 	var yes bool
 	if e.question != "" {

@@ -73,7 +73,7 @@ func (c *coordinator) summaryLocked() wire.Job {
 	for _, sc := range c.scanners {
 		n := sc.countsLocked()
 		n.addTo(&job)
-		job.Counting = job.Counting || !sc.isCounted
+		job.Counting = job.Counting || !sc.isCounted || (sc.linked.scan != nil && !sc.linked.isKnown)
 		job.Paused = cmp.Or(job.Paused, sc.trouble)
 	}
 

@@ -192,9 +192,11 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 
 	var otherCase int64
 	for _, member := range members {
-		if s.mayHaveInputs(selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope, otherCase: &otherCase}) {
+		sel := selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope, otherCase: new(int64)}
+		if s.mayHaveInputs(sel) || s.mayHaveLinkedInputs(sel) {
 			return nil
 		}
+		otherCase += *sel.otherCase
 	}
 	if key := objects.Key(strings.TrimSuffix(wanted.Folder, "/")); s.hasObject(members, key) {
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,

@@ -249,6 +249,9 @@ func (c *coordinator) report(w *worker, n note) {
 	case noteStored:
 		c.scheduler.Stored(w.id, n.Ref)
 		c.endTroubleLocked(w, n.Ref.Bucket)
+		if sc := c.scannerOf(n.Ref.Bucket); sc != nil {
+			delete(sc.linked.changes, n.Ref.Key)
+		}
 	case noteWait:
 		c.scheduler.Wait(w.id, n.Ref)
 	case noteFail:
@@ -256,6 +259,9 @@ func (c *coordinator) report(w *worker, n note) {
 	case noteReturn:
 		c.scheduler.Return(w.id, n.Ref)
 	case noteDrop:
+		if sc := c.scannerOf(n.Ref.Bucket); sc != nil && n.HasChanged {
+			sc.linked.noteChange(n.Ref.Key)
+		}
 		if n.Reason == "" {
 			c.scheduler.Drop(w.id, n.Ref)
 		} else {
@@ -302,7 +308,7 @@ func (c *coordinator) settleLocked() {
 
 	for _, w := range finished {
 		if c.workers[w.id] == w && c.scheduler.Holds(w.id) == 0 {
-			c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
+			c.dismissLocked(w, c.lastNoteLocked())
 		}
 	}
 	for _, sc := range c.scanners {
@@ -311,6 +317,14 @@ func (c *coordinator) settleLocked() {
 	if len(c.workers) == 0 && c.unwritten == 0 {
 		c.cancel()
 	}
+}
+
+// lastNoteLocked is for a worker that has nothing left to do.
+func (c *coordinator) lastNoteLocked() note {
+	if err := c.errLeftOutLocked(); err != nil {
+		return note{Kind: noteError, Error: err}
+	}
+	return note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress}
 }
 
 // carryOutLocked reports whether it has dropped tasks, so that workers have room for others.

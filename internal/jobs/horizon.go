@@ -12,7 +12,8 @@ const maxChases = 5
 
 // horizon tells the objects that were in a bucket when the latest worker started from those that have
 // come since. A worker that does not follow its folder waits only for the former. All times are the
-// objects' own, so no clocks are compared.
+// objects' own, so no clocks are compared. A linked file has any time that its user likes, so it is
+// always covered; see linkedFiles.owesLastLook.
 type horizon struct {
 	// began is the beginning of the pass that has found the horizon, by coordinator.clock. It is 0 until
 	// a pass has counted all objects.
@@ -25,7 +26,7 @@ type horizon struct {
 
 // extend moves a horizon that is just being found.
 func (h *horizon) extend(input *bodies.Entry) {
-	if input.Modified.After(h.newest) {
+	if h.hasChanged(input) {
 		h.newest = input.Modified
 	}
 }
@@ -36,4 +37,6 @@ func (h *horizon) covers(input *bodies.Entry) bool {
 }
 
 // hasChanged is also true for an object that has arrived.
-func (h *horizon) hasChanged(input *bodies.Entry) bool { return input.Modified.After(h.newest) }
+func (h *horizon) hasChanged(input *bodies.Entry) bool {
+	return !input.Linked && input.Modified.After(h.newest)
+}

@@ -15,6 +15,7 @@ import (
 const (
 	metaInput   = "job-input"   // the checksum of the input
 	metaVersion = "job-version" // of the job
+	metaLinked  = "job-linked"  // of a result: present if its input was a linked file
 	metaRead    = "job-read"    // of a result: "local" or "remote"; absent for a bucket in a store
 )
 

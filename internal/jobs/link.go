@@ -79,6 +79,8 @@ type note struct {
 	IsShared bool           `json:"is_shared,omitempty"`
 	Cause    schedule.Cause `json:"cause,omitzero"`
 	Reason   string         `json:"reason,omitempty"`
+	// HasChanged says that a dropped task is a linked file whose stamp is no longer the listed one.
+	HasChanged bool `json:"has_changed,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *activity        `json:"activity,omitempty"`

@@ -99,19 +99,27 @@ func (s *Service) goBack(ctx context.Context, job *storedJob, scope Scope, versi
 }
 
 // Prune deletes the results and the failures whose inputs are gone, and the outdated results of the
-// inputs that have failed.
+// inputs that have failed. Without force it keeps the results of linked files, whose mount may only be missing.
 //
-// Errors: those of Status.
-func (s *Service) Prune(ctx context.Context, id ID, scope Scope) (changed wire.ChangedJob, err error) {
+// Errors: those of Status; ErrConflict while a link of the job's folder is being scanned.
+func (s *Service) Prune(ctx context.Context, id ID, scope Scope, force bool) (changed wire.ChangedJob, err error) {
 	job, err := s.loadAll(ctx, id)
 	if err != nil {
+		return changed, err
+	}
+	if err := s.checkNoScan(ctx, job); err != nil {
 		return changed, err
 	}
 
 	for _, member := range job.members {
 		sel := s.selectionOf(job, member, scope)
 
-		for _, doomed := range []entries{sel.orphans(ctx), sel.resultsOfFailed(ctx)} {
+		orphans := sel.orphans(ctx)
+		if !force {
+			orphans = withoutLinked(orphans, &changed.Kept)
+		}
+
+		for _, doomed := range []entries{orphans, sel.resultsOfFailed(ctx)} {
 			results, err := sel.bucket.deleteAll(ctx, doomed)
 			changed.Results += results
 			if err != nil {
@@ -152,6 +160,19 @@ func (s selection) orphans(ctx context.Context) entries {
 				found, err = s.bucket.findAll(ctx, []objects.Key{objects.Key(key)})
 			}
 			if (err != nil || len(found) == 0) && (!yield(result, err) || err != nil) {
+				return
+			}
+		}
+	}
+}
+
+// withoutLinked leaves out the results of linked files, and counts them.
+func withoutLinked(results entries, count *int64) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		for result, err := range results {
+			if err == nil && result.User[metaLinked] != "" {
+				*count++
+			} else if !yield(result, err) {
 				return
 			}
 		}

@@ -28,6 +28,12 @@ type pass struct {
 	horizon    horizon
 	owed       int
 
+	// seenSince is like began, for the scan of links whose files the pass lists. awaited is that scan
+	// if it is still running, so that the pass is provisional.
+	seenSince uint64
+	awaited   *linkScan
+	scanTook  time.Duration
+
 	definition definition
 	offered    int
 	countTook  time.Duration
@@ -45,6 +51,10 @@ func (p *pass) run() (err error) {
 		return err
 	}
 	p.isClaimed = true
+
+	if err := p.scanLinks(); err != nil {
+		return err
+	}
 
 	overflow, hasLast, err := p.count()
 	if err == nil && overflow != "" {
@@ -214,7 +224,7 @@ func (p *pass) flush(v verdict) {
 			task.FailingSince = timeOf(candidate.failure, metaSince)
 		}
 
-		if obstacle := p.definition.obstacle(candidate.input); obstacle != "" {
+		if obstacle := cmp.Or(p.definition.obstacle(candidate.input), p.obstacleLocked(task.Key)); obstacle != "" {
 			c.scheduler.Refuse(task, schedule.Cause{Message: obstacle, IsFinal: true})
 		} else {
 			c.scheduler.Offer(task)

@@ -16,7 +16,7 @@ const (
 	minWindow = 128
 
 	// After a pass, a job that follows its folder rests for restFactor times as long as it took to
-	// count, and at least for minRest.
+	// scan and count, and at least for minRest.
 	restFactor = 10
 	minRest    = 2 * time.Second
 	// troubleRest is the pause after a bucket has failed.
@@ -43,6 +43,7 @@ type scanner struct {
 	// isOutdated asks for a pass as soon as possible.
 	isOutdated bool
 	horizon    horizon
+	linked     linkedFiles
 	// cleanSince is the beginning of the latest pass that found no work within the horizon, by coordinator.clock.
 	// It is 0 if a later one has found some.
 	cleanSince uint64
@@ -156,7 +157,7 @@ func (sc *scanner) interruptLocked(reason string) {
 
 	sc.c.scheduler.Withdraw(sc.member.ID)
 	sc.trouble, sc.retryAt = reason, time.Now().Add(troubleRest)
-	sc.isClean, sc.isOutdated = false, true
+	sc.isClean, sc.isOutdated, sc.linked.isStale = false, true, true
 }
 
 func (sc *scanner) begin() *pass {
@@ -167,6 +168,7 @@ func (sc *scanner) begin() *pass {
 	c.clock++
 	p := &pass{scanner: sc, began: c.clock, runID: c.run, carried: c.scheduler.Keys(sc.member.ID), tallied: c.scheduler.Tally(sc.member.ID)}
 	p.ctx, sc.abort = context.WithCancel(c.ctx)
+	p.seenSince = p.began
 
 	p.isFollowed = c.isFollowed
 	if sc.horizon.began > c.lastStart {
@@ -191,11 +193,14 @@ func (sc *scanner) finish(p *pass, err error) {
 	case p.ctx.Err() != nil: // it was interrupted
 	case err != nil:
 		sc.interruptLocked(fmt.Sprintf("bucket %s: %s", sc.member.ID, wire.AsError(err).Message))
+	case p.awaited != nil:
+		p.awaited.patience = max(scanPatience, 2*p.countTook)
+		sc.isClean, sc.isOutdated = false, true
 	default:
 		sc.isClean = p.offered == 0 && len(p.carried) == 0
-		sc.restsUntil = time.Now().Add(max(restFactor*p.countTook, minRest))
+		sc.restsUntil = time.Now().Add(max(restFactor*(p.scanTook+p.countTook), minRest))
 		if sc.isClean || (p.isFollowed && p.owed == 0) {
-			sc.cleanSince = p.began
+			sc.cleanSince = p.seenSince
 		}
 
 		if sc.isClean {

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -40,7 +41,9 @@ type Config struct {
 	// Spool returns a file for a result that cannot be stored at once.
 	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate
-	Logger   *slog.Logger
+	// Links may be nil.
+	Links  *links.Service
+	Logger *slog.Logger
 }
 
 // Service serves the workers that connect to this agent, and coordinates the jobs whose buckets it

@@ -100,21 +100,32 @@ func (se *session) answeredLocked(id uint64) *lease {
 // giveUp handles an item for which the worker has no result.
 func (se *session) giveUp(m *jobwire.Message) {
 	se.mu.Lock()
-	defer se.mu.Unlock()
-
 	l := se.answeredLocked(m.ID)
+	se.mu.Unlock()
+	if l == nil {
+		return
+	}
+
+	n := noteOfAnswer(m)
+	if l.task.IsLinked && n.Kind != noteReturn {
+		se.unwatched(func() { n = se.judgeLinked(l, n) })
+	}
+
+	if n.Kind == noteFail {
+		se.service.metrics.count(se.Job, outcomeFailed)
+	}
+	se.settle(l, n)
+}
+
+func noteOfAnswer(m *jobwire.Message) note {
 	switch {
-	case l == nil:
 	case m.Op == jobwire.OpFail:
 		message := cmp.Or(clip(m.Message, maxMessage), "the worker has given no reason")
-		se.service.metrics.count(se.Job, outcomeFailed)
-		cause := schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback), IsFinal: m.Final}
-		se.settleLocked(l, note{Kind: noteFail, Cause: cause})
+		return note{Kind: noteFail, Cause: schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback), IsFinal: m.Final}}
 	case m.Changed, m.Message != "":
-		se.settleLocked(l, note{Kind: noteDrop, Reason: clip(m.Message, maxMessage)})
-	default:
-		se.settleLocked(l, note{Kind: noteReturn})
+		return note{Kind: noteDrop, Reason: clip(m.Message, maxMessage)}
 	}
+	return note{Kind: noteReturn}
 }
 
 // clip shortens a text in its middle, because a traceback may have its cause at either end.

@@ -151,10 +151,17 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 		opts.User[metaRead] = readRemotely
 	}
 
+	if t.IsLinked {
+		opts.User[metaLinked] = "true"
+	}
+
 	if size >= 0 {
 		opts.Size = &size
 	}
 	opts.ChecksumAtEnd = func() (*objects.Sum, error) {
+		if err := se.confirmInput(t); err != nil {
+			return nil, err
+		}
 		if err := se.checkVersion(t.Bucket); err != nil {
 			return nil, err
 		}
@@ -166,6 +173,22 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 
 	return se.service.bucket(t.Bucket).swap(se.storing, se.resultKey(l), result, opts)
 }
+
+// confirmInput compares the stamp of a linked file again, because an open file does not keep its version.
+func (se *session) confirmInput(t *schedule.Task) error {
+	if !t.IsLinked {
+		return nil
+	}
+
+	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, false)
+	if errors.Is(err, wire.ErrPrecondition) {
+		return wire.InField(fieldInput, err)
+	}
+	return err
+}
+
+// fieldInput marks the ErrPrecondition of a result whose linked file has changed.
+const fieldInput = "input"
 
 func (se *session) resultKey(l *lease) objects.Key {
 	return objects.Key(jobwire.ResultsFolder(se.Job.Name)) + l.task.Key
@@ -179,7 +202,7 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
 		// The worker says why, or the end of the session returns the object.
 	case errors.Is(err, wire.ErrPrecondition):
-		se.settle(l, note{Kind: noteDrop})
+		se.settle(l, note{Kind: noteDrop, HasChanged: wire.AsError(err).Field == fieldInput})
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
 		se.service.metrics.count(se.Job, outcomeFailed)
 		cause := schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message, IsFinal: true}

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"bufio"
+	"maps"
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
@@ -77,7 +78,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		bytes, isInline := data[t.Bucket][t.Key]
 		item := &jobwire.Item{
 			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
-			Inline: isInline, Alone: t.Alone,
+			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone,
 		}
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}
@@ -116,8 +117,13 @@ func (se *session) dropFinished(items []*lease) []*lease {
 // worker asks for them itself, and so learns why.
 func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key][]byte {
 	wanted := map[wire.FrameDBID]map[objects.Key]objects.Sum{}
+	linked := map[wire.FrameDBID][]objects.Info{}
 	for _, l := range items {
 		if !l.isInline {
+			continue
+		}
+		if t := &l.task; t.IsLinked {
+			linked[t.Bucket] = append(linked[t.Bucket], objects.Info{Key: t.Key, Size: t.Size, Sum: t.Sum, Linked: true})
 			continue
 		}
 
@@ -130,6 +136,11 @@ func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key
 	data := map[wire.FrameDBID]map[objects.Key][]byte{}
 	for id, sums := range wanted {
 		data[id], _ = se.service.bucket(id).readSmall(se.storing, sums)
+	}
+	for id, files := range linked {
+		stored := data[id]
+		data[id] = se.service.cfg.Links.ReadSmall(se.storing, id, files)
+		maps.Copy(data[id], stored)
 	}
 	return data
 }

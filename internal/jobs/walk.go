@@ -152,6 +152,9 @@ func (d *definition) taskOf(member *wire.PersistentInstance, c candidate, v verd
 		HasRecord: c.failure != nil, Retry: v == verdictLast,
 	}
 
+	if in.Linked {
+		t.IsLinked, t.Node = true, in.Node
+	}
 	if c.result != nil {
 		t.OldResult = c.result.Name.String()
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -169,7 +170,13 @@ func (s *Service) GetJob(c *gin.Context) (web.Reply, error) { return scanJob(s, 
 // PruneJob deletes the results of deleted inputs.
 func (s *Service) PruneJob(c *gin.Context) (web.Reply, error) {
 	c.Set(web.Changed, true)
-	return scanJob(s, c, s.jobs.Prune)
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
+		force, err := strconv.ParseBool(c.DefaultQuery("force", "false"))
+		if err != nil {
+			return wire.ChangedJob{}, wire.InField("force", wire.Errorf(wire.CodeInvalidArgument, "give true or false"))
+		}
+		return s.jobs.Prune(ctx, id, scope, force)
+	})
 }
 
 // RemoveJob deletes a job with its results.

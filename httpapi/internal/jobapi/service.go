@@ -49,7 +49,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, scans: web.NewBudget(maxScans), searches: web.NewBudget(maxSearches)}
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
-		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Features: cfg.Features,
+		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,
 		Spool: cfg.Buckets.Spool,
 	})
 	return s

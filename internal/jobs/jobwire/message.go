@@ -102,6 +102,8 @@ type Item struct {
 	Checksum    string            `json:"checksum"`
 	ContentType string            `json:"content_type,omitempty"`
 	User        map[string]string `json:"user,omitempty"`
+	// Linked is true for a linked file, whose Checksum is a stamp.
+	Linked bool `json:"linked,omitempty"`
 	// Inline is true if the message's data is the object. Otherwise the worker reads it with If-Match.
 	Inline bool `json:"inline,omitempty"`
 	// Alone forbids to put the item into a batch, because a batch with it has died or hung.

@@ -43,6 +43,8 @@ type Task struct {
 	ContentType string            `json:"content_type,omitempty"`
 	User        map[string]string `json:"user,omitempty"`
 	Expires     time.Time         `json:"expires,omitzero"`
+	// IsLinked is true for a linked file, whose Sum is a stamp.
+	IsLinked bool `json:"linked,omitempty"`
 	// OldResult names the version of the outdated result, if there is one.
 	OldResult string `json:"old_result,omitempty"`
 

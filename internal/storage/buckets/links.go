@@ -21,8 +21,13 @@ import (
 // cachedPatience is how long a get waits for the verification of a cached copy, before it asks the origin.
 const cachedPatience = time.Second
 
-// Links returns the service of the buckets' links.
-func (s *Service) Links() *links.Service { return s.links }
+// Links returns the service of the buckets' links. That of a nil Service is nil, and has no links.
+func (s *Service) Links() *links.Service {
+	if s == nil {
+		return nil
+	}
+	return s.links
+}
 
 func (s *Service) newLinks() *links.Service {
 	return links.New(links.Config{

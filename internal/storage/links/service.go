@@ -37,7 +37,7 @@ type Config struct {
 
 const defaultStallLimit = 15 * time.Second
 
-// Service is safe for concurrent use.
+// Service is safe for concurrent use. A nil Service has no links.
 type Service struct {
 	cfg    Config
 	guards guards // of origins
@@ -113,6 +113,10 @@ func (s *Service) linksIn(p *wire.PersistentInstance, prefix string) (found []*l
 
 // linksOf is like linksIn, for the bucket with this ID.
 func (s *Service) linksOf(bucket wire.FrameDBID, prefix string) []*link {
+	if s == nil {
+		return nil
+	}
+
 	p, found := s.cfg.View().Persistent(bucket)
 	if !found {
 		return nil

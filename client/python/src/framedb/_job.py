@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import logging
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar, overload
@@ -279,9 +280,16 @@ class Job:
         body = {} if version is None else {"version": str(version)}
         return int(self._request("POST", "/retry", body)["failures"])
 
-    def prune(self) -> int:
-        """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number."""
-        return int(self._request("POST", "/prune")["results"])
+    def prune(self, *, force: bool = False) -> int:
+        """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number.
+
+        A missing mount looks like deleted files, so the results of linked files stay unless `force` is true.
+        """
+        changed = self._request("POST", "/prune", force=force)
+        if kept := changed.get("kept"):
+            advice = "if no mount is missing, delete them with force=True"
+            logging.getLogger("framedb").warning("kept %d results of linked files that are gone: %s", kept, advice)
+        return int(changed["results"])
 
     def remove(self) -> int:
         """Delete the job with all its results, and return their number. The inputs stay."""
@@ -302,8 +310,8 @@ class Job:
         if self.include and tuple(self._request("GET", "").get("include") or ()) != self.include:
             raise older_agent("include")
 
-    def _request(self, method: str, route: str, body: Any = None) -> Any:
-        query = {"folder": self.folder}
+    def _request(self, method: str, route: str, body: Any = None, force: bool = False) -> Any:
+        query = {"folder": self.folder, "force": "true"} if force else {"folder": self.folder}
         return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
 
     def __repr__(self) -> str:

@@ -1,0 +1,264 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+const (
+	// scanPatience is how long a pass waits for its scan, before it goes on with the files that are known so far.
+	scanPatience = 200 * time.Millisecond
+	// maxChanges is during how many calls in a row a linked file may change, before it fails.
+	maxChanges = 3
+	// maxRestless bounds the memory of those counts.
+	maxRestless = 100_000
+)
+
+// linkedFiles is what a scanner knows of the links in its job's folder. It is guarded by coordinator.mu.
+type linkedFiles struct {
+	// scan has not been used by a pass yet. It may be nil.
+	scan *linkScan
+	// began is the beginning of the latest scan, by coordinator.clock.
+	began uint64
+	// isStale is true if the listing is known to be wrong.
+	isStale bool
+	// owesLastLook is true until a second scan has looked for what has changed during the work. A run that
+	// does not follow makes no further ones, so that it ends while files keep arriving.
+	owesLastLook bool
+	// isKnown is true once a scan has ended.
+	isKnown bool
+	// faults names what the latest scan could not show.
+	faults []string
+	// changes counts the calls in a row during which a file has changed, within one run.
+	changes map[objects.Key]int
+	run     string
+}
+
+// linkScan is a scan of all links in a job's folder. Its results are set before done is closed.
+type linkScan struct {
+	began uint64
+	done  chan struct{}
+	// patience is how long the next pass waits for it. Only the scanner's goroutine uses it.
+	patience time.Duration
+
+	statuses []wire.LinkStatus
+	took     time.Duration
+}
+
+// scanLinks begins a scan if one is due, and waits a moment for its end. If that does not come, the pass
+// is provisional: it offers the files that are known, and another follows.
+func (p *pass) scanLinks() error {
+	scan, mayGoOn := p.dueScan()
+	if scan == nil {
+		return nil
+	}
+
+	var patience <-chan time.Time
+	if mayGoOn {
+		patience = time.After(scan.patience)
+	}
+
+	select {
+	case <-scan.done:
+		return p.useScan(scan)
+	case <-patience:
+		p.awaited = scan
+		return nil
+	case <-p.ctx.Done():
+		return p.ctx.Err()
+	}
+}
+
+// dueScan returns nil if the pass needs none. mayGoOn is false if a provisional pass would hardly find work.
+func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
+	c, linked := p.c, &p.linked
+	hasLinks := c.service.cfg.Links.Has(p.member.ID, p.definition.Folder)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	if linked.run != p.runID {
+		linked.changes, linked.run = nil, p.runID
+	}
+	if !hasLinks {
+		*linked = linkedFiles{}
+		return nil, false
+	}
+
+	isForNewWorker := c.lastJoin > linked.began || !linked.isKnown
+	if linked.scan == nil && (isForNewWorker || p.isFollowed || linked.isStale || linked.owesLastLook) {
+		linked.scan = p.startScanLocked()
+		linked.began, linked.isStale, linked.owesLastLook = p.began, false, isForNewWorker
+	}
+	return linked.scan, !linked.isKnown && p.trouble == ""
+}
+
+func (p *pass) startScanLocked() *linkScan {
+	c, bucket, folder := p.c, p.member.ID, p.definition.Folder
+	scan := &linkScan{began: p.began, done: make(chan struct{}), patience: scanPatience}
+
+	c.spawn(func() {
+		defer close(scan.done)
+
+		start := time.Now()
+		scan.statuses, _ = c.service.cfg.Links.Scan(c.ctx, bucket, wire.ScanLinks{Folder: folder}, nil) // it fails only with the coordinator
+		scan.took = time.Since(start)
+	})
+	return scan
+}
+
+// useScan fails if a link is unavailable, because no pass can tell then what is missing.
+func (p *pass) useScan(scan *linkScan) error {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+
+	linked := &p.linked
+	linked.scan, linked.faults = nil, nil
+	p.seenSince, p.scanTook = scan.began, scan.took
+
+	for _, link := range scan.statuses {
+		if link.State == wire.LinkUnavailable {
+			linked.isStale = true
+			return wire.Errorf(wire.CodeUnavailable, "the link %q is unavailable: %s", link.Folder, link.Reason)
+		}
+		linked.faults = append(linked.faults, faultsOf(link)...)
+	}
+
+	linked.isKnown = true
+	return p.ctx.Err()
+}
+
+func faultsOf(link wire.LinkStatus) (faults []string) {
+	for _, left := range link.Scan.LeftOut {
+		if !left.Reason.IsFault() {
+			continue
+		}
+
+		examples := strings.Join(left.Examples, ", ")
+		if more := left.Count - int64(len(left.Examples)); more > 0 {
+			examples += fmt.Sprintf(" and %d more", more)
+		}
+		faults = append(faults, fmt.Sprintf("%s/%s leaves out %s (%s)", link.Bucket, link.Folder, examples, left.Reason.Describe()))
+	}
+	return faults
+}
+
+// errLeftOutLocked returns why a run that has processed all it could see is no success, or nil.
+func (c *coordinator) errLeftOutLocked() *wire.Error {
+	var faults []string
+	for _, sc := range c.scanners {
+		faults = append(faults, sc.linked.faults...)
+	}
+	if faults == nil {
+		return nil
+	}
+
+	progress := c.summaryLocked().JobProgress
+	return wire.InField("folder", wire.Errorf(wire.CodeConflict,
+		"the job may have missed files: %s. Mend that, or link the folder again with --exclude, and run the job again. "+
+			"Of the other files, %d are done and %d have failed", clip(strings.Join(faults, "; "), maxMessage), progress.Done, progress.Failed))
+}
+
+// noteChange counts a call during which a linked file has changed.
+func (l *linkedFiles) noteChange(key objects.Key) {
+	if l.changes == nil || len(l.changes) >= maxRestless {
+		l.changes = map[objects.Key]int{}
+	}
+
+	l.changes[key]++
+	l.isStale = true
+}
+
+// obstacleLocked returns why a linked file is not offered again, or "". A job that follows its folder
+// gives it new chances when it changes once more.
+func (p *pass) obstacleLocked(key objects.Key) string {
+	if p.linked.changes[key] < maxChanges {
+		return ""
+	}
+
+	if p.isFollowed {
+		delete(p.linked.changes, key)
+	}
+	return fmt.Sprintf("its file has changed during %d calls in a row: let the function only read it, "+
+		"and run the job again when nothing writes to it", maxChanges)
+}
+
+// mayHaveLinkedInputs is like mayHaveInputs, for the files that no scan has seen yet.
+func (s *Service) mayHaveLinkedInputs(sel selection) bool {
+	bucket, folder := sel.bucket.id, sel.definition.Folder
+	if !s.cfg.Links.Has(bucket, folder) {
+		return false
+	}
+
+	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+	defer cancel()
+
+	// The scan ends with the first input, and the coordinator begins its own.
+	var looking sync.WaitGroup
+	looking.Go(func() {
+		for retry.Sleep(ctx, scanPatience) {
+			if s.mayHaveInputs(selection{bucket: sel.bucket, definition: sel.definition, scope: sel.scope}) {
+				cancel()
+			}
+		}
+	})
+
+	statuses, err := s.cfg.Links.Scan(ctx, bucket, wire.ScanLinks{Folder: folder}, nil)
+	cancel()
+	looking.Wait()
+
+	for _, link := range statuses {
+		if link.State == wire.LinkUnavailable || len(faultsOf(link)) > 0 {
+			return true // the run says so
+		}
+	}
+
+	*sel.otherCase = 0 // the listing is counted again
+	return err != nil || s.mayHaveInputs(sel)
+}
+
+// checkNoScan refuses to judge which inputs are gone while a listing is being changed.
+func (s *Service) checkNoScan(ctx context.Context, job *storedJob) error {
+	for _, member := range job.members {
+		statuses, err := s.cfg.Links.Statuses(ctx, member.ID, job.definition.Folder)
+		if err != nil {
+			return err
+		}
+
+		for _, link := range statuses {
+			if link.State == wire.LinkScanning {
+				return wire.Errorf(wire.CodeConflict, "the link %q is being scanned, so nothing was changed: retry when framedb bucket list shows it as ready",
+					string(member.ID)+"/"+link.Folder)
+			}
+		}
+	}
+	return nil
+}
+
+// judgeLinked decides what it means that a worker has no result for a linked file. The function reads
+// the user's own file, so any of its errors may come from a change of that, or from its mount.
+func (se *session) judgeLinked(l *lease, n note) note {
+	t := &l.task
+	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, true)
+
+	switch wire.CodeOf(err) {
+	case wire.CodePrecondition:
+		return note{Kind: noteDrop, HasChanged: true}
+	case wire.CodeForbidden:
+		return note{Kind: noteFail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
+	}
+
+	if err != nil {
+		return note{Kind: noteDrop, Reason: wire.AsError(err).Message}
+	}
+	n.HasChanged = n.Kind == noteDrop && n.Reason == ""
+	return n
+}
