@@ -192,6 +192,7 @@ func (jc *jobConn) sendResult(call *jobCall, item *JobItem, result JobResult, le
 		isSent := jc.send(&jobwire.Message{Op: jobwire.OpResult, ID: item.id, ContentType: result.ContentType, Data: part, More: hasMore})
 		if !hasMore {
 			jc.run.isProven.Store(true)
+			jobwire.TellStarter(jobwire.ReportProgress)
 		}
 		if !isSent || !hasMore {
 			return nil

@@ -267,6 +267,9 @@ func (r *jobRun) failureOf(end *jobwire.Message) error {
 		e.Failed = end.Progress.Failed
 	}
 
+	if e.Stopped != "" {
+		jobwire.TellStarter(jobwire.ReportBroken)
+	}
 	if e.Failed == 0 && e.Stopped == "" {
 		return nil
 	}

@@ -12,7 +12,8 @@ import (
 )
 
 func (a *app) jobCommand() *cobra.Command {
-	return group("job", "Process the objects of a bucket's folder, and keep a result for each", a.jobRun(), a.jobResults(), a.jobRetry(), a.jobRemove())
+	return group("job", "Process the objects of a bucket's folder, and keep a result for each",
+		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRemove())
 }
 
 // job returns the job of the arguments BUCKET NAME.

@@ -1,5 +1,5 @@
 // Package jobexec makes a program the function of a job: its stdout is the result, and the end of its
-// stderr the cause of a failure.
+// stderr the cause of a failure. It also runs the copies of a program that is a worker itself.
 package jobexec
 
 import (

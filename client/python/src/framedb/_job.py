@@ -13,6 +13,7 @@ from ._errors import Error, invalid
 from ._job_bar import printable
 from ._job_item import JobItem
 from ._job_results import SCAN_WAIT, read_results
+from ._job_starter import BROKEN, tell_starter
 from ._job_wire import MAX_BATCH, Message, older_agent
 from ._values import whole_number
 
@@ -207,6 +208,7 @@ class Job:
         trace = failures[0].traceback if failures else ""
 
         if reason := end.get("message"):
+            tell_starter(BROKEN)
             lines = [f"job {self.name} has stopped this worker: {printable(reason)}", *causes]
         else:
             total = counts.done + counts.left + counts.failed

@@ -18,6 +18,7 @@ from ._fork import register
 from ._http import Agent
 from ._job_bar import Bar
 from ._job_signals import STOP_SIGNALS, Signals
+from ._job_starter import PROGRESS, tell_starter
 from ._job_wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode
 
 MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
@@ -156,6 +157,9 @@ class Connection:
 
     def answer(self, message: Message, data: bytes | memoryview = b"") -> None:
         """Queue a message. It is sent when the worker next waits or starts. A full backlog makes this call wait."""
+        if message["op"] == "result" and not message.get("more"):
+            tell_starter(PROGRESS)
+
         encoded = encode(message, data)
         with self._changed:
             self._wait_idle(lambda: self._backlog < MAX_BACKLOG)
