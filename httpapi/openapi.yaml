@@ -1573,8 +1573,34 @@ paths:
       - *recordingTo
       - *recordingWait
       - {name: label, in: query, description: only the results whose meta or one of whose boxes has this label, schema: {type: string}}
+      - {name: live, in: query, description: "only the stage's own results, without those of the job of its name", schema: {type: boolean}}
       responses:
         '200': {description: the results, content: {application/x-ndjson: {schema: {type: string}}}}
+        default: *failure
+  /v1/recordings/{source}/jobs:
+    parameters: *sourcePath
+    get:
+      operationId: getRecordingJobs
+      tags: [recordings]
+      summary: Say in which buckets a job on a source's recording runs, and which jobs have results for it
+      description: The source may be a pattern, such as `gate-*`. The answer repeats `from` and `to` in RFC 3339.
+      parameters: [*resultsFrom, *recordingTo]
+      responses:
+        '200':
+          description: the places
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [buckets]
+                properties:
+                  from: {type: string, format: date-time}
+                  to: {type: string, format: date-time}
+                  buckets: {type: array, items: {type: string}, description: the buckets and sets that have or get its segments or results}
+                  others: {type: array, items: {type: string}, description: such instances that are not buckets}
+                  current: {type: array, items: {type: string}, description: those of both kinds that record it now}
+                  results: {type: array, items: {type: string}, description: "the sources that have a job's results, such as people.gate"}
+                  unreachable: {type: array, items: {type: string}}
         default: *failure
   /v1/recordings/{source}/cut:
     parameters: *sourcePath
@@ -2055,8 +2081,30 @@ paths:
       description: The body has messages as in docs/job-protocol.md. The last is `end` or `error`; a body without either was truncated.
       parameters:
       - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
-      - {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
-      - {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
+      - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
+      - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
+      - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
+      - *resultsFrom
+      - *recordingTo
+      responses:
+        '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        default: *failure
+  /v1/jobs/{bucket}/{name}/sample:
+    parameters: [*jobBucket, *jobName]
+    get:
+      operationId: getJobSample
+      tags: [jobs]
+      summary: Stream some of the inputs that a job would have, for a trial
+      description: The job need not exist, and nothing is stored. The body is like that of the results.
+      parameters:
+      - {name: n, in: query, required: true, description: how many, schema: {type: integer, minimum: 1, maximum: 10000}}
+      - {name: folder, in: query, description: the prefix of the inputs' keys, schema: {type: string}}
+      - {name: fps, in: query, description: is given for a job that reads frames, schema: {type: number}}
+      - *jobInclude
+      - *jobExclude
+      - *jobCameras
+      - *resultsFrom
+      - *recordingTo
       responses:
         '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
         default: *failure

@@ -56,7 +56,8 @@ func (s *session) printResults(results *client.RecordedResults) error {
 	count := 0
 	for r, err := range results.All() {
 		if err == nil {
-			err = s.printLine(r, "%s", joinSet("  ", r.Time.Local().Format(resultTime), labelsCell(&r), fileCell(&r)))
+			version := ifSet(r.Version, printable("(job, version "+r.Version+")"))
+			err = s.printLine(r, "%s", joinSet("  ", r.Time.Local().Format(resultTime), labelsCell(&r), fileCell(&r), version))
 		}
 		if err != nil {
 			return err

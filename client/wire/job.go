@@ -51,6 +51,16 @@ type JobSelection struct {
 	Include []string `json:"include,omitempty"`
 	// Exclude leaves out the objects whose names match one of these patterns.
 	Exclude []string `json:"exclude,omitempty"`
+
+	// The other fields are for a job on recordings, which only Python's workers run.
+
+	// Cameras, if not empty, selects the segments of the sources that match this pattern, such as "gate-*".
+	Cameras string `json:"cameras,omitempty"`
+	// From and To, if not zero, select the segments that have a part of this period.
+	From time.Time `json:"from,omitzero"`
+	To   time.Time `json:"to,omitzero"`
+	// Fill leaves the segments to the live stage of the job's name where that has no gap.
+	Fill bool `json:"fill,omitempty"`
 }
 
 // Jobs is the answer of GET /v1/jobs.

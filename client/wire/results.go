@@ -43,4 +43,6 @@ type RecordedResult struct {
 	Origin   SourceID        `json:"origin"`
 	OriginID string          `json:"origin_id"`
 	Meta     json.RawMessage `json:"meta"`
+	// Version is that of the job that has computed the result. It is empty for a live stage.
+	Version string `json:"version,omitempty"`
 }

@@ -28,6 +28,8 @@ function whatIsMissing(answers) {
 	return answers.some((a) => a?.missing) ? 'A persistent instance did not answer, and may hold more.' : '';
 }
 
+const jobsPause = 20000; // milliseconds between two searches for jobs, which list each instance
+
 const limits = (period) => ({ from: Date.parse(period.from), to: Date.parse(period.to) });
 
 // setOptions replaces the options of a <select>, which are [value, text], and keeps its choice if it can.
@@ -36,13 +38,14 @@ function setOptions(select, options) {
 	replaceIfChanged(select, JSON.stringify(options), () => options.map(([value, text]) => h('option', { value, selected: value === chosen }, text)));
 }
 
-// resultSources returns the sources that may have results of a camera: first the recorded stages, the last one at the front.
-function resultSources(id) {
+// resultSources returns the sources that may have results of a camera: first the recorded stages, the last one at the front,
+// and then the jobs on its recording.
+function resultSources(id, jobs) {
 	const { stage, stages = [], results = [] } = mappingsOf(id)[0] ?? {};
 	if (stage) return [];
 
 	const recorded = results.toSorted((a, b) => stages.indexOf(b) - stages.indexOf(a));
-	return [...new Set([...recorded, ...stages])];
+	return [...new Set([...recorded, ...jobs, ...stages])];
 }
 
 // timeline calls play(from, to), in milliseconds, for the place that the user chooses. It is hidden until it has something to show.
@@ -125,9 +128,14 @@ export function timeline(id, play) {
 
 	// The agent reads all results of the period, so the present is loaded again only when it has moved visibly.
 	let loaded = '';
+	let jobs = { results: [], askedAt: -Infinity };
 	poll(5000, async (signal) => {
 		await refresh([id], signal);
-		setOptions(stage, resultSources(id).map((source) => [source, source.split('.')[0]]));
+		if (performance.now() - jobs.askedAt > jobsPause) {
+			const found = await orMissing(get(`v1/recordings/${path(id)}/jobs`, { signal }));
+			jobs = { results: found?.results ?? [], askedAt: performance.now() };
+		}
+		setOptions(stage, resultSources(id, jobs.results).map((source) => [source, source.split('.')[0]]));
 		filters.hidden = !stage.value;
 
 		const to = end ?? agentTime() * 1000;

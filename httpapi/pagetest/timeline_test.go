@@ -47,8 +47,11 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 	n.waitFor("v1/recordings/gate/ranges?to=now&from=" + lastFrame)
 	n.waitFor("v1/recordings/detector.gate/ranges?to=now&from=" + lastFrame)
 
+	n.storeJobResult("gate", now.Add(-50*time.Minute))
+
 	b := open(t, wideWidth, wideHeight)
 	b.visit(n.url() + "#/sources/gate")
+	b.waitUntil("the job is offered", "[...document.querySelector('[name=stage]')?.options ?? []].map(said).join() === 'detector,people'")
 	const marks = "document.querySelector('.track .marks').getBoundingClientRect()"
 	b.waitUntil("both scenes are marked", "visible('.track').length && "+marks+".width > 100")
 	b.waitUntil("the labels are text", "[...document.querySelector('[name=label]').options].map(said).join() === 'Any,<b>person</b>,car'")
@@ -87,6 +90,17 @@ func TestTimelinePlaysAResultWithItsBoxes(t *testing.T) {
 	b.eval("document.querySelector('.recording [name=to]').value = '2020-01-04T10:00'")
 	b.click("Play this period")
 	b.waitUntil("the video is upright", "visible('video')[0]?.videoWidth === 72 && visible('video')[0].videoHeight === 128")
+}
+
+// storeJobResult stores what the job people has found in a segment, which is gone.
+func (n *node) storeJobResult(source wire.SourceID, at time.Time) {
+	header := http.Header{
+		"X-Framedb-Meta-Start": {at.Format(time.RFC3339)}, "X-Framedb-Meta-End": {at.Add(time.Second).Format(time.RFC3339)},
+		"X-Framedb-Meta-Frames": {"1"},
+	}
+	key := fmt.Sprintf("results/people/recordings/%s/%s.ts", source, at.UTC().Format("2006-01-02/15/04-05.000"))
+	_, err := n.request("PUT", "v1/framedbs/archive/objects/"+key, header, "")
+	n.check(err)
 }
 
 // storeSidewaysVideo stores a segment of 128x72 from a camera with --rotate 90.

@@ -56,6 +56,8 @@ func measureJob(b *bench) {
 		{"job: many objects", measureManyObjects},
 		{"job: a large object, the agent's processor time against one verification", measureLargeInput},
 		{"job: read on their own node, of three", measureJobLocality},
+		{"job: table()", measureTable},
+		{"job: a video", measureVideoJob},
 	} {
 		if !b.skips(part.name) {
 			check(b.try(func(b *bench) { part.measure(b, part.name) }))

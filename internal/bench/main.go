@@ -47,6 +47,7 @@ type bench struct {
 	groups                []group
 	binary, match         string
 	release               string
+	releasePython         string
 	bufferPool            string
 	tidbServer            string
 	python, pythonDir     string
@@ -95,6 +96,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.StringVar(&b.python, "python", "", "a Python with the packages that check.py names; by default check.py installs one")
 	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
+	f.StringVar(&b.releasePython, "release-python", "", "the folder client/python of a release, with which the group job compares table()")
 	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the groups delivery and hops compare")
 	f.StringVar(&b.tidbServer, "tidb-server", "", "the path of a tidb-server that replaces MariaDB in the group objects")
 	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")

@@ -89,6 +89,7 @@ func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance)
 	defer admission.Unlock()
 
 	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
+	s.sharePeriod(id, scope, join)
 	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version}
 	live := s.withLiveOwners(members)
 
@@ -150,7 +151,8 @@ func (s *Service) inherit(id ID, wanted *definition, scope Scope, members []*wir
 	if err := job.definition.refuses(id, wanted); err != nil {
 		return err
 	}
-	wanted.Former = job.definition.withVersion(wanted.Version).Former
+	next := job.definition.withVersion(wanted.Version)
+	wanted.Former, wanted.FormerFrames = next.Former, next.FormerFrames
 	return s.checkNewVersion(s.ctx, job, scope, wanted.Version)
 }
 
@@ -229,6 +231,9 @@ func (s *Service) mayHaveInputs(sel selection) bool {
 func errEmptyFolder(id ID, d *definition, otherCase int64) error {
 	folder := string(id.Bucket) + "/" + d.Folder
 
+	if d.isOnRecordings() {
+		return errNoSegments(id, d)
+	}
 	if words := describeSelection(d.JobSelection); words != "" {
 		if otherCase > 0 {
 			words += fmt.Sprintf(", but %d would in another letter case", otherCase)

@@ -35,10 +35,12 @@ type coordinator struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
+	started    time.Time
 
 	*family
 	// The remaining fields are guarded by family.mu.
-	isShared  bool // the coordinator has had a relative
+	isShared  bool        // the coordinator has had a relative
+	period    wire.Period // covers those of all its workers; see sharePeriod
 	scheduler *schedule.Scheduler
 	scanners  []*scanner
 	workers   map[schedule.WorkerID]*worker
@@ -77,10 +79,13 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 	}
 
 	c := &coordinator{
-		service: s, key: key, definition: join.Definition, scope: scope,
+		service: s, key: key, definition: join.Definition, scope: scope, started: time.Now(), period: join.period,
 		scheduler: schedule.New(), workers: map[schedule.WorkerID]*worker{},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	if c.definition.isOnRecordings() {
+		c.scheduler.Stretch = segmentsAtOnce
+	}
 	for _, member := range members {
 		c.scheduler.AddBucket(member.ID, member.Bodies.Node)
 		c.scanners = append(c.scanners, newScanner(c, member, len(members)))
@@ -207,6 +212,7 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 		c.beginRunLocked()
 	}
 
+	c.widenPeriodLocked(join.period)
 	c.clock++
 	if !join.Follow && !join.Resumed {
 		c.lastStart = c.clock

@@ -19,6 +19,8 @@ import (
 const (
 	// definitionFormat tells a definition from another program's JSON.
 	definitionFormat = "framedb-job-1"
+	// framesFormat is that of a job with Frames. An older agent refuses it, and so prunes nothing that must stay.
+	framesFormat = "framedb-job-2"
 	// maxFormer is how many superseded versions a definition remembers.
 	maxFormer = 500
 )
@@ -33,6 +35,9 @@ type definition struct {
 	Version string `json:"version"`
 	// Former has the superseded versions, the oldest first.
 	Former []string `json:"former,omitempty"`
+	// Frames is nil for all versions of a job, or for none. FormerFrames has those of the superseded versions.
+	Frames       *jobwire.Frames            `json:"frames,omitempty"`
+	FormerFrames map[string]*jobwire.Frames `json:"former_frames,omitempty"`
 }
 
 // A version appears in commands that errors suggest, so it needs no quotes.
@@ -65,12 +70,16 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 	if err := checkSelection(d.JobSelection); err != nil {
 		return d, err
 	}
+	if err := d.setFrames(hello); err != nil {
+		return d, err
+	}
 	return d, checkVersion(d.Version)
 }
 
 // isSameWork reports whether the workers of both definitions do the same.
 func (d *definition) isSameWork(other *definition) bool {
-	return d.Folder == other.Folder && d.Version == other.Version && selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
+	return d.Folder == other.Folder && d.Version == other.Version && isSameFrames(d.Frames, other.Frames) &&
+		selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
 }
 
 // selecting returns a copy with another selection.
@@ -84,6 +93,7 @@ func (d definition) withVersion(version string) definition {
 	if version != d.Version {
 		d.Former = append(slices.DeleteFunc(slices.Clone(d.Former), func(v string) bool { return v == version }), d.Version)
 		d.Former = d.Former[max(len(d.Former)-maxFormer, 0):]
+		d.takeFramesOf(version)
 		d.Version = version
 	}
 	return d
@@ -118,7 +128,7 @@ func (b bucket) definition(ctx context.Context, name wire.JobName) (d storedDefi
 		return d, errUnknownJob(ID{b.id, name})
 	case err != nil && !errors.Is(err, wire.ErrTooLarge):
 		return d, err
-	case json.Unmarshal(text, &d.definition) != nil || d.Format != definitionFormat || d.Name != name:
+	case json.Unmarshal(text, &d.definition) != nil || d.Format != d.format() || d.Name != name:
 		return d, wire.InField("name", wire.Errorf(wire.CodeConflict, "%s/%s is not the definition of this job: give the job another name, or move that object", b.id, key))
 	}
 	return d, nil
@@ -156,7 +166,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 	for {
 		stored, err := b.definition(ctx, id.Name)
 		next := stored.withVersion(wanted.Version)
-		next.JobSelection = wanted.JobSelection
+		next.JobSelection, next.Frames = wanted.JobSelection, wanted.Frames
 
 		switch {
 		case isUnknownJob(err):
@@ -183,7 +193,7 @@ func (d *definition) refuses(id ID, wanted *definition) error {
 	case slices.Contains(d.Former, wanted.Version):
 		return errSuperseded(id, wanted.Version, d.Version)
 	}
-	return nil
+	return d.refusesFrames(id, wanted)
 }
 
 // checkUnused refuses a new job whose folders somebody else has filled.
@@ -219,6 +229,6 @@ func (b bucket) confirm(ctx context.Context, id ID, wanted definition) (definiti
 		return wanted, errSuperseded(id, wanted.Version, stored.Version)
 	}
 
-	wanted.Former = stored.Former
+	wanted.Former, wanted.FormerFrames = stored.Former, stored.FormerFrames
 	return wanted, stored.refuses(id, &wanted)
 }

@@ -9,14 +9,15 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // The metadata of results and failures.
 const (
-	metaInput   = "job-input"   // the checksum of the input
-	metaVersion = "job-version" // of the job
-	metaLinked  = "job-linked"  // of a result: present if its input was a linked file
-	metaRead    = "job-read"    // of a result: "local" or "remote"; absent for a bucket in a store
+	metaInput   = "job-input"              // the checksum of the input
+	metaVersion = recording.MetaJobVersion // of the job
+	metaLinked  = "job-linked"             // of a result: present if its input was a linked file
+	metaRead    = "job-read"               // of a result: "local" or "remote"; absent for a bucket in a store
 )
 
 // maxChain bounds how many jobs may lie between an object and a result. No key has room for more,
@@ -33,6 +34,8 @@ type selection struct {
 	depth        int
 	// otherCase, if not nil, counts the objects that inputs leaves out only because of letter case.
 	otherCase *int64
+	// missing, if not nil, counts the inputs for which results yields nothing, because they are left or failed.
+	missing *int64
 }
 
 // selects reports whether an object of the folder is an input.
@@ -42,7 +45,8 @@ func (s selection) selects(input *bodies.Entry) bool {
 
 func (s selection) matches(input *bodies.Entry, match func(wire.JobSelection, string) bool) bool {
 	name, isInFolder := strings.CutPrefix(string(input.Key), s.definition.Folder)
-	return isInFolder && !objectdir.IsFolder(input.Info) && match(s.definition.JobSelection, name) && s.scope.Allows(input.Key)
+	return isInFolder && !objectdir.IsFolder(input.Info) && match(s.definition.JobSelection, name) && s.scope.Allows(input.Key) &&
+		s.definition.selectsSegment(input)
 }
 
 // inputs yields the job's inputs.
@@ -72,6 +76,10 @@ func (s selection) folder(ctx context.Context) entries {
 	parent, _, isChained := jobwire.SplitResult(s.definition.Folder)
 	if isChained {
 		return s.resultsOf(ctx, parent, prefix)
+	}
+
+	if s.definition.isOnRecordings() {
+		return s.ofCameras(ctx, "", prefix)
 	}
 
 	return s.bucket.objects(ctx, prefix, s.from, func(key string) string {
@@ -134,6 +142,9 @@ func (s selection) pairs(ctx context.Context, f func(pair) error) error {
 func (s selection) results(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
 		err := s.pairs(ctx, func(p pair) error {
+			if s.missing != nil && !s.definition.isFor(p.result, p.input) {
+				*s.missing++
+			}
 			if s.definition.isCurrent(p.result, p.input) && !yield(p.result, nil) {
 				return errEnough
 			}
@@ -149,9 +160,14 @@ func (s selection) results(ctx context.Context) entries {
 // errEnough ends a walk early.
 var errEnough = wire.Errorf(wire.CodeInternal, "the walk was ended")
 
-// isCurrent reports whether a result or a failure is for the input's content and the job's version.
-// A damaged object has no metadata, so it is not.
+// isCurrent is like isFor. But that a segment was left to the live stage counts only for a run with Fill.
 func (d *definition) isCurrent(outcome, input *bodies.Entry) bool {
+	return d.isFor(outcome, input) && (d.Fill || !d.isSkip(outcome))
+}
+
+// isFor reports whether a result or a failure is for the input's content and the job's version.
+// A damaged object has no metadata, so it is not.
+func (d *definition) isFor(outcome, input *bodies.Entry) bool {
 	return outcome != nil && !outcome.Damaged && outcome.User[metaVersion] == d.Version && outcome.User[metaInput] == sumOf(input).String()
 }
 

@@ -151,7 +151,7 @@ func (s selection) orphans(ctx context.Context) entries {
 			// The cursor's page may be older than the result, so a missing input is looked up again.
 			key := strings.TrimPrefix(string(result.Key), folder)
 			input, err := inputs.find(ctx, key)
-			if err == nil && (input != nil || result.User[metaInput] == "" || !s.scope.Allows(result.Key)) {
+			if err == nil && (input != nil || result.User[metaInput] == "" || s.definition.outlives(result) || !s.scope.Allows(result.Key)) {
 				continue
 			}
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -21,6 +22,7 @@ type pass struct {
 	// its listing may be older than their results.
 	carried map[objects.Key]bool
 	tallied schedule.Tally
+	period  wire.Period
 
 	// isFollowed is true if the pass also offers the objects beyond its horizon. owed counts the unfinished
 	// ones within.
@@ -51,6 +53,7 @@ func (p *pass) run() (err error) {
 		return err
 	}
 	p.isClaimed = true
+	p.definition.From, p.definition.To = p.period.From, p.period.To
 
 	if err := p.scanLinks(); err != nil {
 		return err

@@ -3,6 +3,7 @@ package jobs
 import (
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -21,6 +22,9 @@ func checkSelection(s wire.JobSelection) error {
 	}
 	if err := checkPatterns(s.Exclude); err != nil {
 		return wire.InField("exclude", err)
+	}
+	if _, err := path.Match(s.Cameras, ""); err != nil || len(s.Cameras) > objects.MaxKey {
+		return wire.InField("cameras", wire.Errorf(wire.CodeInvalidArgument, "%.100q is not a pattern: give one such as gate-*", s.Cameras))
 	}
 	return nil
 }

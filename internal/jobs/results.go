@@ -16,7 +16,8 @@ const resultsPageBytes = 2 << 20
 
 // Results calls f for each result of the chosen inputs and the present version, bucket by bucket and in the order
 // of the keys. Each message is an item, whose key is that of the result. position is empty, or
-// "BUCKET/KEY" of the last item that the caller has.
+// "BUCKET/KEY" of the last item that the caller has. The last message is an end, whose progress says how many of the
+// inputs after that position have no result.
 //
 // Errors: those of Status, and f's. If a bucket of a set does not answer, the results end there with
 // an error. Otherwise a caller that goes on after its last item would skip that bucket.
@@ -37,6 +38,7 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
 	}
 
+	var missing int64
 	gap := slices.IndexFunc(job.unreachable, func(bucket wire.FrameDBID) bool { return string(bucket) >= lastBucket })
 	for _, member := range job.members {
 		if gap >= 0 && member.ID > job.unreachable[gap] {
@@ -44,6 +46,7 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		}
 
 		sel := s.selectionOf(job, member, scope)
+		sel.missing = &missing
 		if string(member.ID) < lastBucket {
 			continue
 		} else if string(member.ID) == lastBucket {
@@ -58,14 +61,19 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 	if gap >= 0 {
 		return job.incomplete("the results are incomplete (to read one bucket of the set, give its name)")
 	}
-	return nil
+	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: &wire.JobProgress{Left: missing}})
 }
 
 func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) error) error {
 	var page []*bodies.Entry
 	var inline int64
 
-	for result, err := range s.results(ctx) {
+	results := s.results
+	if s.definition.isOnRecordings() {
+		results = s.keptResults
+	}
+
+	for result, err := range results(ctx) {
 		if err != nil {
 			return err
 		}
@@ -78,15 +86,15 @@ func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) err
 			continue
 		}
 
-		if err := s.bucket.sendPage(ctx, page, f); err != nil {
+		if err := s.bucket.sendPage(ctx, page, false, f); err != nil {
 			return err
 		}
 		page, inline = nil, 0
 	}
-	return s.bucket.sendPage(ctx, page, f)
+	return s.bucket.sendPage(ctx, page, false, f)
 }
 
-func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, f func(*jobwire.Message) error) error {
+func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, withMeta bool, f func(*jobwire.Message) error) error {
 	sums := map[objects.Key]objects.Sum{}
 	for _, result := range page {
 		if !result.HasBody {
@@ -102,6 +110,9 @@ func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, f func(*jobw
 		data, isInline := small[result.Key]
 		item := &jobwire.Item{
 			Bucket: b.id, Key: string(result.Key), Size: result.Size, Checksum: result.Sum.String(), ContentType: result.ContentType, Inline: isInline,
+		}
+		if withMeta {
+			item.User = result.User
 		}
 		if err := f(&jobwire.Message{Op: jobwire.OpItem, Item: item, Data: data}); err != nil {
 			return err

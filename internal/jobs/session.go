@@ -203,6 +203,9 @@ func (se *session) greet() error {
 	if err == nil && len(se.hello.Exclude) > 0 {
 		err = se.service.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
 	}
+	if err == nil && se.hello.Frames != nil {
+		err = se.service.cfg.Features.Require(feature.Links, "fps", "fps")
+	}
 	return err
 }
 

@@ -154,6 +154,9 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 	if t.IsLinked {
 		opts.User[metaLinked] = "true"
 	}
+	if se.definition.isOnRecordings() {
+		se.describeForRecording(&opts, t)
+	}
 
 	if size >= 0 {
 		opts.Size = &size

@@ -174,3 +174,33 @@ def test_selection_belongs_to_its_handle(db: framedb.FrameDB, folder: Folder, ca
     assert caplog.text.count("leaves out 1 objects only because of letter case") == 1
     assert [value for _, value in pictures.results()] == [2]
     assert folder.results() == {"a.txt": 1, "b.jpg": 2}
+
+
+def test_sample_is_a_trial_that_stores_nothing(db: framedb.FrameDB, folder: Folder) -> None:
+    texts = folder.fill(40)
+    folder.put({"large.bin": bytes(200_000)})
+
+    sample = db.job(folder.path, folder.name, exclude="*.bin").sample(5)
+    names = [item.key.partition("/")[2] for item in sample]
+    assert [item.text() for item in sample] == [texts[name] for name in names]
+    assert len(set(names)) == 5
+    assert sorted(names) != sorted(texts)[:5]
+    assert [item.key for item in db.job(folder.path, "other", exclude="*.bin").sample(5)] == [i.key for i in sample]
+
+    (large,) = db.job(folder.path, folder.name, include="*.bin").sample(5)
+    assert Path(large.path).read_bytes() == bytes(200_000)
+    assert not list(folder.objects.list(f"results/{folder.name}"))
+    with pytest.raises(framedb.NotFoundError, match="no object"):
+        db.job(folder.path, folder.name, include="*.jpg").sample()
+    with pytest.raises(framedb.InvalidArgumentError, match="n: "):
+        folder.job.sample(0)
+
+
+def test_table_warns_of_objects_without_a_result(folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
+    folder.fill(2)
+    folder.job.run(lambda item: {"n": 1})
+    assert (len(folder.job.table()), caplog.text) == (2, "")
+
+    folder.put({"late": b""})
+    assert len(folder.job.table()) == 2
+    assert "lacks 1 objects, which are left or have failed" in caplog.text

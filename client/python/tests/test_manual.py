@@ -23,6 +23,7 @@ PAGES = [
     "docs/stages.md",
     "docs/storage.md",
     "docs/tutorial.md",
+    "docs/video-jobs.md",
     "docs/video.md",
 ]
 

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 // scopeOf returns the keys that the request's token may use.
@@ -194,35 +195,66 @@ func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error)
 }
 
 // selectionOf returns the selection in a query.
-func selectionOf(query url.Values) wire.JobSelection {
-	return wire.JobSelection{Include: query["include"], Exclude: query["exclude"]}
+func selectionOf(query url.Values) (wire.JobSelection, error) {
+	period, err := recording.ParsePeriod(query.Get("from"), query.Get("to"), time.Now().UTC())
+	return wire.JobSelection{
+		Include: query["include"], Exclude: query["exclude"], Cameras: query.Get("cameras"), From: period.From, To: period.To,
+	}, err
 }
 
 // Results streams a job's results as items. The last message is an end or an error.
 func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 	query, err := web.QueryOf(c)
-	if err != nil {
+	chosen, badSelection := selectionOf(query)
+	if err := web.FirstError(err, badSelection); err != nil {
 		return web.Reply{}, err
 	}
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
-		out := bufio.NewWriterSize(web.NewSender(c.Writer, func() { c.Header("Content-Type", "application/octet-stream") }), 64<<10)
-		c.Header(jobwire.HeaderFeatures, jobwire.Features)
-		hasItems := false
-
-		err := s.jobs.Results(ctx, id, scope, selectionOf(query), query.Get("after"), func(m *jobwire.Message) error {
-			hasItems = true
-			return jobwire.Write(out, m)
+		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
+			return s.jobs.Results(ctx, id, scope, chosen, query.Get("after"), send)
 		})
-		if err != nil && !hasItems {
-			return nil, err
-		}
-
-		last := &jobwire.Message{Op: jobwire.OpEnd}
-		if err != nil {
-			last = &jobwire.Message{Op: jobwire.OpError, Error: s.cfg.Web.ToWire(c, err)}
-		}
-		jobwire.Write(out, last)
-		return nil, out.Flush()
 	})
+}
+
+// Sample streams some of the inputs that a job would have, as Results does. The job need not exist.
+func (s *Service) Sample(c *gin.Context) (web.Reply, error) {
+	id, badID := jobOf(c)
+	query, err := web.QueryOf(c)
+	chosen, badSelection := selectionOf(query)
+	if err := web.FirstError(badID, err, badSelection); err != nil {
+		return web.Reply{}, err
+	}
+
+	hello := &jobwire.Hello{Folder: query.Get("folder"), JobSelection: chosen}
+	if query.Has("fps") {
+		hello.Frames = &jobwire.Frames{}
+	}
+	count, _ := strconv.Atoi(query.Get("n")) // Sample refuses 0
+
+	return s.scan(c, func(ctx context.Context) (any, error) {
+		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
+			return s.jobs.Sample(ctx, id, scopeOf(c), hello, count, send)
+		})
+	})
+}
+
+// sendItems returns the error of list if that has sent nothing. Otherwise it is the last message.
+func (s *Service) sendItems(c *gin.Context, list func(send func(*jobwire.Message) error) error) error {
+	out := bufio.NewWriterSize(web.NewSender(c.Writer, func() { c.Header("Content-Type", "application/octet-stream") }), 64<<10)
+	c.Header(jobwire.HeaderFeatures, jobwire.Features)
+	hasItems := false
+
+	err := list(func(m *jobwire.Message) error {
+		hasItems = true
+		return jobwire.Write(out, m)
+	})
+	if err != nil && !hasItems {
+		return err
+	}
+
+	if err != nil {
+		jobwire.Write(out, &jobwire.Message{Op: jobwire.OpError, Error: s.cfg.Web.ToWire(c, err)})
+	}
+	return out.Flush()
 }

@@ -67,6 +67,11 @@ func (s *Service) withResults(c *gin.Context, r request, read func(context.Conte
 	ctx, cancel := s.contextOf(c)
 	defer cancel()
 
+	isLive, err := web.ParseFlag(r.query, "live")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
 	r.results = true
 	if err := s.await(ctx, c, r); err != nil {
 		return web.Reply{}, err
@@ -78,10 +83,17 @@ func (s *Service) withResults(c *gin.Context, r request, read func(context.Conte
 	}
 	defer reserved.Release()
 
+	instances := s.instances()
+	if isLive {
+		for i := range instances {
+			instances[i].JobResults = recording.NoJobResults
+		}
+	}
+
 	// A long search may have nothing to send for longer than the server allows.
 	defer func() { answerAfter(c, time.Now()) }()
 	newest := s.newestTime(ctx, r)
-	found, err := recording.FindResults(ctx, s.instances(), r.source, r.period, time.Now())
+	found, err := recording.FindResults(ctx, instances, r.source, r.period, time.Now())
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -16,8 +16,11 @@ const HeaderFeatures = "Framedb-Job-Features"
 // FeatureSelection means that the agent knows exclude, and applies a reader's own selection.
 const FeatureSelection = "selection"
 
+// FeatureFrames means that the agent knows frames and keep_ms, and the selections among recordings.
+const FeatureFrames = "frames"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection
+const Features = FeatureSelection + "," + FeatureFrames
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

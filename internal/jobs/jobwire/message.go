@@ -89,6 +89,18 @@ type Hello struct {
 	Process string `json:"process,omitempty"`
 	// Proven is true if the function has succeeded before this connection.
 	Proven bool `json:"proven,omitempty"`
+	// Frames, if not nil, says that the worker calls its function for the frames of each object.
+	Frames *Frames `json:"frames,omitempty"`
+	// KeepMS is how long the result for a segment of a recording is kept, or 0 for as long as a stage's.
+	KeepMS int64 `json:"keep_ms,omitempty"`
+}
+
+// Frames says which frames a function gets. It belongs to a job's version.
+type Frames struct {
+	// FPS is their rate, or 0 for all.
+	FPS float64 `json:"fps"`
+	// Size is such as "640x360", or empty for the video's own.
+	Size string `json:"size,omitempty"`
 }
 
 // DefaultVersion is the version of a job whose workers name none.

@@ -60,7 +60,7 @@ func (s *Scheduler) sendProbes(hungry []*worker) {
 func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func(*worker) *task) {
 	for active := slices.Clone(workers); len(active) > 0; {
 		active = slices.DeleteFunc(active, func(w *worker) (isServed bool) {
-			for range min(w.batch, w.room()) {
+			for range max(min(w.batch, w.room()), s.Stretch) {
 				t := next(w)
 				if t == nil {
 					return true
@@ -166,7 +166,15 @@ func (s *Scheduler) recall(hungry []*worker) {
 
 	// The newest would have started last.
 	slices.SortFunc(spare, func(a, b *task) int { return cmp.Compare(b.order, a.order) })
-	for _, t := range spare[:max(min(wanted, len(spare)), 0)] {
+	if wanted > 0 {
+		wanted = max(wanted, min(s.Stretch, len(spare)/2))
+	}
+	spare = spare[:max(min(wanted, len(spare)), 0)]
+	if s.Stretch > 0 {
+		slices.Reverse(spare) // so that the next worker gets them in their order
+	}
+
+	for _, t := range spare {
 		t.recalled = true
 		s.plan.Recall = append(s.plan.Recall, Lease{Worker: t.worker.id, Ref: t.Ref})
 	}

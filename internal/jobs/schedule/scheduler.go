@@ -116,6 +116,9 @@ type bucket struct {
 // Scheduler is not safe for concurrent use. Its methods ignore unknown workers, and reports about
 // tasks that the worker does not hold. Call Plan after any of them.
 type Scheduler struct {
+	// Stretch, if above a worker's batch, is how many tasks in a row it gets whenever it has room for one.
+	Stretch int
+
 	buckets map[wire.FrameDBID]*bucket
 	ordered []*bucket // as they were added
 	workers []*worker // as they have joined

@@ -24,6 +24,11 @@ type Deletion struct {
 //
 // Errors: ErrNotFound, which names the nearest recording; that of an instance that has not answered.
 func PlanDeletion(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period) (*Deletion, error) {
+	instances = slices.Clone(instances)
+	for i := range instances {
+		instances[i].JobResults = allJobResults
+	}
+
 	d := &Deletion{Period: wire.Period{From: endless()}, instances: instances}
 	_, err := search(ctx, instances, source, p, func(s Segment) {
 		d.From, d.To = minTime(d.From, s.From), maxTime(d.To, s.To)

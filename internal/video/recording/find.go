@@ -26,6 +26,8 @@ type Instance struct {
 	// ProbeAbove, if positive, is the size above which segments may be unreadable although they are
 	// listed, as in a bucket whose node is down. A search then tries to read the first such segment.
 	ProbeAbove int64
+	// JobResults says which results of jobs count as segments.
+	JobResults JobResults
 }
 
 const (
@@ -58,14 +60,26 @@ func (in Instance) each(ctx context.Context, prefix, after string, f func(*objec
 	}
 }
 
-// eachSegment calls f for the segments that overlap p, from those after one key to the first that is
-// not before another.
-func (in Instance) eachSegment(ctx context.Context, source wire.SourceID, after, last string, p wire.Period, f func(Segment)) error {
+// eachSegment calls f for the segments of a source that overlap p, and then for a job's results that do.
+func (in Instance) eachSegment(ctx context.Context, source wire.SourceID, p wire.Period, f func(Segment)) error {
+	if err := in.eachListed(ctx, "", source, p, segmentOf, f); err != nil {
+		return err
+	}
+	return in.eachJobResult(ctx, source, p, f)
+}
+
+// segmentReader reads a listed object, and reports whether it counts.
+type segmentReader func(wire.FrameDBID, *objects.Info) (Segment, bool)
+
+// eachListed calls f for the objects that overlap p, and whose keys are a folder and the key of a source's segment.
+func (in Instance) eachListed(ctx context.Context, folder string, source wire.SourceID, p wire.Period, read segmentReader, f func(Segment)) error {
 	var unreadable error
 	needsProbe := in.ProbeAbove > 0
+	after, last := KeysOf(source, p)
+	after, last, p = folder+after, folder+last, withEnd(p)
 
-	err := in.each(ctx, prefixOf(source), after, func(o *objects.Info) bool {
-		s, ok := segmentOf(in.ID, o)
+	err := in.each(ctx, folder+prefixOf(source), after, func(o *objects.Info) bool {
+		s, ok := read(in.ID, o)
 		if !ok || !overlaps(&s, p) {
 			return string(o.Key) < last
 		}
@@ -106,20 +120,12 @@ func withoutThoseOf(failed []wire.FrameDBID, segments []Segment) []Segment {
 // search calls f for each segment of a source that overlaps p, one call at a time. It returns
 // the instances that failed, and their errors.
 func search(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, f func(Segment)) (failed []wire.FrameDBID, cause error) {
-	after, last := "", "\xff"
-	if !p.From.IsZero() {
-		after = keyAt(source, p.From.Add(-longestSegment))
-	}
-	if to := p.To.Add(keySlack); !p.To.IsZero() && to.UTC().Year() <= 9999 {
-		last = keyAt(source, to)
-	}
-	p = withEnd(p)
 	var mu sync.Mutex
 	var listings errgroup.Group
 	listings.SetLimit(maxParallel)
 	for _, in := range instances {
 		listings.Go(func() error {
-			err := in.eachSegment(ctx, source, after, last, p, func(s Segment) {
+			err := in.eachSegment(ctx, source, p, func(s Segment) {
 				mu.Lock()
 				defer mu.Unlock()
 				f(s)
@@ -169,6 +175,7 @@ func Find(ctx context.Context, instances []Instance, source wire.SourceID, p wir
 	if slices.ContainsFunc(r.Segments, func(s Segment) bool { return !isResults(s) }) {
 		r.Segments = slices.DeleteFunc(r.Segments, isResults)
 	}
+	forgetFilledLosses(r.Segments)
 
 	switch {
 	case ctx.Err() != nil:

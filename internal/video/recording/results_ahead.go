@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // A search reads this many segments at once, or fewer if they have more than aheadBytes. The database
@@ -17,10 +20,11 @@ const (
 
 // matches are the lines of one segment that a search wants. lines and err are valid once done is closed.
 type matches struct {
-	segment *Segment
-	done    chan struct{}
-	lines   []timedLine
-	err     error
+	segment  *Segment
+	replaced []wire.Period // by the results of a job
+	done     chan struct{}
+	lines    []timedLine
+	err      error
 }
 
 type timedLine struct {
@@ -50,8 +54,8 @@ func (r *Results) eachMatches(ctx context.Context, label string, f func(*matches
 		return f(m)
 	}
 
-	err := r.eachSegment(ctx, func(s *Segment) error {
-		m := &matches{segment: s, done: make(chan struct{})}
+	err := r.eachSegment(ctx, func(s *Segment, replaced []wire.Period) error {
+		m := &matches{segment: s, replaced: replaced, done: make(chan struct{})}
 		reading.Go(func() { r.readMatches(ctx, m, label) })
 		queue = append(queue, m)
 		queuedBytes += s.Bytes
@@ -73,7 +77,8 @@ func (r *Results) readMatches(ctx context.Context, m *matches, label string) {
 	defer close(m.done)
 
 	keep := func(at time.Time, line []byte) error {
-		if inPeriod(at, r.period) && (label == "" || hasLabel(line, label)) {
+		isReplaced := slices.ContainsFunc(m.replaced, func(p wire.Period) bool { return inPeriod(at, p) })
+		if inPeriod(at, r.period) && !isReplaced && (label == "" || hasLabel(line, label)) {
 			m.lines = append(m.lines, timedLine{at, bytes.Clone(line)})
 		}
 		return nil

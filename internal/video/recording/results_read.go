@@ -32,15 +32,21 @@ type Results struct {
 func FindResults(ctx context.Context, instances []Instance, source wire.SourceID, p wire.Period, now time.Time) (*Results, error) {
 	r := &Results{Recording: wire.Recording{Source: source}, period: withEnd(p)}
 
-	newest := map[wire.FrameDBID]int{} // the index of each instance's last stretch
+	// A stage's results and a job's are listed one after the other.
+	type listing struct {
+		instance wire.FrameDBID
+		isOfJob  bool
+	}
+	newest := map[listing]int{} // the index of each one's last stretch
 	var cause error
 	r.Unreachable, cause = search(ctx, instances, source, p, func(s Segment) {
 		if !isResults(s) {
 			return
 		}
 
-		if i, found := newest[s.Instance]; !found || !extend(&r.stretches[i], &s) {
-			newest[s.Instance] = len(r.stretches)
+		from := listing{s.Instance, isOfJob(&s)}
+		if i, found := newest[from]; !found || !extend(&r.stretches[i], &s) {
+			newest[from] = len(r.stretches)
 			r.stretches = append(r.stretches, s)
 		}
 	})
@@ -58,7 +64,7 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 	}
 
 	for _, in := range instances {
-		if _, found := newest[in.ID]; found && !slices.Contains(r.Unreachable, in.ID) {
+		if slices.ContainsFunc(r.stretches, func(s Segment) bool { return s.Instance == in.ID }) {
 			r.instances = append(r.instances, in)
 		}
 	}
@@ -73,9 +79,22 @@ func (r *Results) summarize(p wire.Period, now time.Time) {
 	}
 
 	sortByStart(r.stretches)
+	forgetFilledLosses(r.stretches)
 	r.Segments = r.stretches
 	summarize(&r.Recording, p, now)
 	r.Segments = nil
+}
+
+// forgetFilledLosses unmarks the sorted segments of a stage that begin where a job has results.
+func forgetFilledLosses(segments []Segment) {
+	var filled time.Time
+	for i := range segments {
+		if s := &segments[i]; isOfJob(s) {
+			filled = maxTime(filled, s.To)
+		} else if !s.From.After(filled.Add(maxLead)) {
+			s.AfterLoss = false
+		}
+	}
 }
 
 // extend adds a segment to a stretch, unless a gap may lie between them.
@@ -97,7 +116,7 @@ func hasResults(ctx context.Context, instances []Instance, source wire.SourceID)
 			found = ok && isResults(s)
 			return !found
 		})
-		return found
+		return found || in.hasJobResult(ctx, source)
 	})
 }
 
@@ -131,8 +150,9 @@ func (r *Results) store(id wire.FrameDBID) *objects.Store {
 	return r.instances[at].Store
 }
 
-// eachSegment calls f for the segments that have results, in the order of their starts.
-func (r *Results) eachSegment(ctx context.Context, f func(*Segment) error) error {
+// eachSegment calls f for the segments that have results, in the order of their starts, and with the periods in
+// which others take their place.
+func (r *Results) eachSegment(ctx context.Context, f func(*Segment, []wire.Period) error) error {
 	var window wire.Period
 	for _, stretch := range r.stretches {
 		for window.To.Before(minTime(stretch.To, r.period.To)) {
@@ -148,11 +168,15 @@ func (r *Results) eachSegment(ctx context.Context, f func(*Segment) error) error
 	return nil
 }
 
-func (r *Results) eachStartingIn(ctx context.Context, window wire.Period, f func(*Segment) error) error {
-	var segments []Segment
-	_, err := search(ctx, r.instances, r.Source, window, func(s Segment) {
+func (r *Results) eachStartingIn(ctx context.Context, window wire.Period, f func(*Segment, []wire.Period) error) error {
+	var segments, ofJob []Segment
+	reach := wire.Period{From: window.From, To: window.To.Add(longestSegment)} // of the segments that start in it
+	_, err := search(ctx, r.instances, r.Source, reach, func(s Segment) {
 		if isResults(s) && s.Bytes > 0 && inPeriod(s.From, window) {
 			segments = append(segments, s)
+		}
+		if isOfJob(&s) {
+			ofJob = append(ofJob, s)
 		}
 	})
 	if err != nil {
@@ -160,8 +184,11 @@ func (r *Results) eachStartingIn(ctx context.Context, window wire.Period, f func
 	}
 
 	sortByStart(segments)
+	slices.SortFunc(ofJob, func(a, b Segment) int { // in the same order in each window
+		return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Instance, b.Instance))
+	})
 	for i := range segments {
-		if err := f(&segments[i]); err != nil {
+		if err := f(&segments[i], replaced(&segments[i], ofJob)); err != nil {
 			return err
 		}
 	}

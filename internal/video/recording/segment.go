@@ -90,12 +90,9 @@ func parseKey(key objects.Key) (wire.SourceID, wire.RecordingKind, bool) {
 func segmentOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
 	_, kind, named := parseKey(o.Key)
 	s := Segment{Kind: kind, Instance: id, Key: string(o.Key), Bytes: o.Size, Codec: o.User[metaCodec]}
-	var errs [4]error
-	s.From, errs[0] = time.Parse(time.RFC3339Nano, o.User[metaStart])
-	s.To, errs[1] = time.Parse(time.RFC3339Nano, o.User[metaEnd])
-	s.Frames, errs[2] = strconv.Atoi(o.User[metaFrames])
+	var badPTS error
 	if kind == wire.RecordedVideo {
-		s.PTS, errs[3] = strconv.ParseInt(o.User[metaPTS], 10, 64)
+		s.PTS, badPTS = strconv.ParseInt(o.User[metaPTS], 10, 64)
 		s.Node, s.Connection = wire.NodeName(o.User[metaNode]), o.User[metaConnection]
 		s.Sequence, _ = strconv.Atoi(o.User[metaSequence])
 		if degrees, err := strconv.Atoi(o.User[metaRotate]); err == nil && wire.CheckLayout(degrees, "") == nil {
@@ -103,7 +100,17 @@ func segmentOf(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
 		}
 	}
 	s.AfterLoss = o.User[metaAfterLoss] != ""
-	return s, named && errors.Join(errs[:]...) == nil && s.To.After(s.From) && s.Frames > 0
+	isValid := readExtent(&s, o.User)
+	return s, named && isValid && badPTS == nil
+}
+
+// readExtent sets the period and the number of frames, and reports whether the metadata has valid ones.
+func readExtent(s *Segment, user map[string]string) bool {
+	var errs [3]error
+	s.From, errs[0] = time.Parse(time.RFC3339Nano, user[metaStart])
+	s.To, errs[1] = time.Parse(time.RFC3339Nano, user[metaEnd])
+	s.Frames, errs[2] = strconv.Atoi(user[metaFrames])
+	return errors.Join(errs[:]...) == nil && s.To.After(s.From) && s.Frames > 0
 }
 
 func metadataOf(s *Segment) map[string]string {

@@ -115,7 +115,7 @@ func resultsLast(segments []storedSegment, room int64) []storedSegment {
 	return order
 }
 
-// oldestFirst lists the segments of all sources, and adds up the other objects among them.
+// oldestFirst lists the segments of all sources and the jobs' results for them. It adds up the other objects among the former.
 func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, others int64, err error) {
 	err = in.each(ctx, root, "", func(o *objects.Info) bool {
 		if s, ok := segmentOf(in.ID, o); ok {
@@ -125,6 +125,19 @@ func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, o
 		}
 		return true
 	})
+	if err != nil {
+		return nil, 0, err
+	}
+
+	jobs, err := in.folders(ctx, jobRoot)
+	for _, job := range jobs {
+		err = errors.Join(err, in.each(ctx, jobRoot+job+"/"+root, "", func(o *objects.Info) bool {
+			if _, ok := jobResultOf(in.ID, o); ok {
+				segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, true})
+			}
+			return true
+		}))
+	}
 
 	slices.SortStableFunc(segments, func(a, b storedSegment) int { return a.at.Compare(b.at) })
 	return segments, others, err
@@ -146,7 +159,7 @@ func (in Instance) deleteFirst(ctx context.Context, segments []storedSegment, by
 	return done, nil
 }
 
-// bytesOfOthers adds up the objects whose keys sort before and after the recordings.
+// bytesOfOthers adds up the objects whose keys sort before and after the recordings, except the jobs' results for those.
 func (in Instance) bytesOfOthers(ctx context.Context) (bytes int64, err error) {
 	const afterRoot = "recordings0" // "0" follows "/"
 	for _, after := range []string{"", afterRoot} {
@@ -154,7 +167,9 @@ func (in Instance) bytesOfOthers(ctx context.Context) (bytes int64, err error) {
 			if after == "" && o.Key >= root {
 				return false
 			}
-			bytes += o.Size
+			if _, isSegment := jobResultOf(in.ID, o); !isSegment {
+				bytes += o.Size
+			}
 			return true
 		}))
 	}

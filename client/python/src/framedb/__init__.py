@@ -27,6 +27,8 @@ from ._errors import (
 )
 from ._frame import Frame, FrameData
 from ._job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
+from ._job_frame_jobs import FrameJob, RecordingJob
+from ._job_frames import JobFrame
 from ._job_item import JobItem
 from ._objects import ObjectInfo, Objects
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
@@ -47,12 +49,14 @@ __all__ = [
     "Frame",
     "FrameDB",
     "FrameData",
+    "FrameJob",
     "Group",
     "InvalidArgumentError",
     "Job",
     "JobCounts",
     "JobFailedError",
     "JobFailure",
+    "JobFrame",
     "JobItem",
     "JobStatus",
     "JobWork",
@@ -68,6 +72,7 @@ __all__ = [
     "RecordedResult",
     "RecordedResults",
     "Recording",
+    "RecordingJob",
     "Run",
     "RunFailedError",
     "StoredFrame",

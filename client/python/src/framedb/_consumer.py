@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 import sys
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -10,6 +11,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from ._client import Client
+from ._errors import InvalidArgumentError, invalid
 from ._frame import Frame
 from ._loop_exit import is_orderly, on_loop_exit, reason_of
 from ._member import Member
@@ -76,6 +78,39 @@ class Consumer:
             else:
                 self._member.end_loop(is_orderly(e), reason_of(e))
             raise
+
+    def run(self, function: Callable[[Any], Any], *, batch: int | None = None) -> None:
+        """Call a function for each frame, as a job with `fps` does. The consumer is closed at the end.
+
+        A dict that it returns is forwarded as the frame's meta, which needs `forward=True`. None only acknowledges
+        the frame. With `batch`, it gets a list of up to that many frames, and returns a list of the same length.
+        An exception ends the call, and the frame goes back to the group, as from a loop.
+        """
+        from ._job_forms import check_batch
+
+        if not callable(function) or inspect.iscoroutinefunction(function):
+            raise invalid("function", f"{function!r:.100} is not a plain function: give one, or write an `async for`")
+
+        with self:
+            for frames in self.batches(1 if batch is None else batch):
+                values = [function(frames[0])] if batch is None else check_batch(function(list(frames)), len(frames))
+                for frame, value in zip(frames, values, strict=True):
+                    self._finish(frame, value)
+
+    def _finish(self, frame: Frame, value: Any) -> None:
+        from ._job_forms import as_meta, with_lists
+
+        if value is None:
+            self._member.acknowledge([frame.id])
+            return
+
+        meta = as_meta(value)
+        try:
+            frame.forward(meta)
+        except InvalidArgumentError as e:
+            if e.field != "meta":
+                raise
+            frame.forward(with_lists(meta))  # it may have dataclasses or dates
 
     def take(self, n: int = 1, timeout: float | None = None) -> list[Frame]:
         """Return up to `n` waiting frames, or wait for the next one. Return [] after `timeout` seconds, or the end."""

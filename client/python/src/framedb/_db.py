@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cache
 from types import TracebackType
-from typing import Any
+from typing import Any, overload
 
 from ._buckets import BucketCalls
 from ._cameras import CameraCalls
@@ -17,6 +17,7 @@ from ._data import Data
 from ._errors import Error, NotFoundError, invalid
 from ._frame import FrameData, count_key, split_key
 from ._job import Job
+from ._job_frame_jobs import FrameJob
 from ._objects import Objects
 from ._recording import Recording
 from ._run import Run
@@ -227,6 +228,31 @@ class FrameDB(BucketCalls, CameraCalls):
         """Return the objects of a bucket, of another persistent instance or of a cluster."""
         return Objects(self._client, framedb_id)
 
+    @overload
+    def job(
+        self,
+        folder: str,
+        name: str,
+        *,
+        version: str | int = ...,
+        include: str | Sequence[str] = ...,
+        exclude: str | Sequence[str] = ...,
+        fps: None = None,
+    ) -> Job: ...
+
+    @overload
+    def job(
+        self,
+        folder: str,
+        name: str,
+        *,
+        version: str | int = ...,
+        include: str | Sequence[str] = ...,
+        exclude: str | Sequence[str] = ...,
+        fps: float,
+        size: str | None = ...,
+    ) -> FrameJob: ...
+
     def job(
         self,
         folder: str,
@@ -235,6 +261,8 @@ class FrameDB(BucketCalls, CameraCalls):
         version: str | int = "1",
         include: str | Sequence[str] = (),
         exclude: str | Sequence[str] = (),
+        fps: float | None = None,
+        size: str | None = None,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
 
@@ -245,7 +273,14 @@ class FrameDB(BucketCalls, CameraCalls):
         "results/NAME/". A new `version` processes everything again. `include` selects objects by one or more
         patterns, such as "*.txt", and `exclude` leaves some out. Both apply to what this handle processes and reads.
         Nothing is stored before `Job.run`.
+
+        With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
+        for 0. `size`, such as "640x360", scales them. Both belong to the version.
         """
+        if fps is not None:
+            return FrameJob(self._client, folder, name, version, include, exclude, fps=fps, size=size)
+        if size is not None:
+            raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
         return Job(self._client, folder, name, version, include, exclude)
 
     def recording(self, source: str) -> Recording:
@@ -517,6 +552,31 @@ def consume(
     )
 
 
+@overload
+def job(
+    folder: str,
+    name: str,
+    *,
+    version: str | int = ...,
+    include: str | Sequence[str] = ...,
+    exclude: str | Sequence[str] = ...,
+    fps: None = None,
+) -> Job: ...
+
+
+@overload
+def job(
+    folder: str,
+    name: str,
+    *,
+    version: str | int = ...,
+    include: str | Sequence[str] = ...,
+    exclude: str | Sequence[str] = ...,
+    fps: float,
+    size: str | None = ...,
+) -> FrameJob: ...
+
+
 def job(
     folder: str,
     name: str,
@@ -524,6 +584,10 @@ def job(
     version: str | int = "1",
     include: str | Sequence[str] = (),
     exclude: str | Sequence[str] = (),
+    fps: float | None = None,
+    size: str | None = None,
 ) -> Job:
     """Connect to the agent of this machine and return a job; see `FrameDB.job`."""
-    return connect().job(folder, name, version=version, include=include, exclude=exclude)
+    options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
+    found: Job = connect().job(folder, name, **options)
+    return found

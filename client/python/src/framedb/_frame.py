@@ -159,6 +159,11 @@ class Frame(FrameData):
         """How many seconds ago the frame was taken."""
         return clock.time() - self.time
 
+    @property
+    def position(self) -> float | None:
+        """Seconds after the start of the video file that `framedb ingest` has sent, or None for any other frame."""
+        return self.meta.get("position") if isinstance(self.meta, dict) else None
+
     @cached_property
     def boxes(self) -> list[dict[str, Any]]:
         """The boxes of the meta, in whole pixels of the size that this consumer reads.

@@ -12,13 +12,16 @@ from ._client import Client, path
 from ._errors import Error, invalid
 from ._job_bar import printable
 from ._job_item import JobItem
-from ._job_results import SCAN_WAIT, read_results
+from ._job_results import SCAN_WAIT, read_results, read_sample
 from ._job_starter import BROKEN, tell_starter
 from ._job_wire import MAX_BATCH, Message, older_agent
 from ._values import whole_number
 
 T = TypeVar("T")
 
+_log = logging.getLogger("framedb")
+
+_MAX_SAMPLE = 10_000
 _MAX_TIMEOUT = 365 * 24 * 3600  # seconds
 _MAX_WORKERS = 1024  # each is a connection
 
@@ -188,7 +191,7 @@ class Job:
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
 
-        hello: Message = {"folder": self.folder, "version": self.version, **self._selection()}
+        hello = self._hello()
         hello["follow"] = bool(follow)
         if batch is not None:
             hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
@@ -201,6 +204,17 @@ class Job:
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
         return counts
+
+    def sample(self, n: int = 10) -> list[JobItem]:
+        """Return up to `n` of the job's objects for a trial. It stores nothing, and creates no job.
+
+        They are spread over the folder, and the same each time. Raises NotFoundError if there are none.
+        """
+        return self._sample(n, {})
+
+    def _sample(self, n: int, fields: Message) -> list[JobItem]:
+        query = {"n": whole_number("n", n, 1, _MAX_SAMPLE), "folder": self.folder, **self._selection(), **fields}
+        return read_sample(self._client, f"{self._path}/sample", query)
 
     def _failed(self, counts: JobCounts, end: Message) -> JobFailedError:
         failures = _failures(end)
@@ -254,13 +268,11 @@ class Job:
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
+        It logs a warning if objects are left or have failed.
         """
         from ._job_table import join
 
-        names = [columns] if isinstance(columns, str) else columns
-        if names is not None and not (isinstance(names, (list, tuple)) and all(isinstance(n, str) for n in names)):
-            raise invalid("columns", f'{columns!r:.100} is not a list of fields: give one such as ["vector"]')
-        return join(self._read_results(), self.bucket, names)
+        return join(self._read_results(warn=True), self.bucket, columns)
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -297,9 +309,19 @@ class Job:
         """Delete the job with all its results, and return their number. The inputs stay."""
         return int(self._request("DELETE", "")["results"])
 
-    def _read_results(self) -> Iterator[tuple[str, str, str, bytes]]:
+    def _read_results(self, warn: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
         query = {"folder": self.folder, **self._selection()}
-        return read_results(self._client, f"{self._path}/results", query, self._check_older_agent)
+        missing = yield from read_results(self._client, f"{self._path}/results", query, self._check_older_agent)
+
+        if warn and missing is None:
+            status = self.status()
+            missing = status.left + status.failed
+        if warn and missing:
+            note = "the table of job %s lacks %d objects, which are left or have failed: see framedb job status %s %s"
+            _log.warning(note, self.name, missing, self.bucket, self.name)
+
+    def _hello(self) -> Message:
+        return {"folder": self.folder, "version": self.version, **self._selection()}
 
     def _selection(self) -> Message:
         """Return the fields that choose this handle's objects, for a hello or a query."""

@@ -11,10 +11,11 @@ import os
 import re
 import sys
 import zipfile
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Set
 from typing import Any, TypeAlias
 
 from ._errors import InvalidArgumentError
+from ._frame import parse_time
 from ._npz import Bytes, from_npy, from_zip, to_npy, to_zip
 from ._optional import installed, required
 
@@ -27,6 +28,8 @@ NPY = "application/x-npy"
 NPZ = "application/x-npz"
 PARQUET = "application/vnd.apache.parquet"  # its parameter `library` names the kind of table
 ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
+FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with its place and its `meta`
+SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
 _PILLOW = "; library=pillow"  # after the type of a picture
 
 # This entry of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
@@ -106,6 +109,27 @@ def with_lists(value: Any, place: Place = ()) -> Any:
     for found in parts.bytes:
         raise _unstorable(found, "has bytes or a picture, which a row cannot hold", "store them in a job of their own")
     return plain
+
+
+def as_meta(value: Any) -> dict[str, Any]:
+    """Return what a function has returned for a frame as a dict. Raises InvalidArgumentError."""
+    meta = value if isinstance(value, dict) else with_lists(value)
+    if not isinstance(meta, dict):
+        raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
+    return meta
+
+
+def check_batch(returned: Any, count: int) -> list[Any]:
+    """Return the values that a function has returned for a batch of frames. Raises InvalidArgumentError."""
+    remedy = "with batch=, return a list with a dict or None for each frame, in their order"
+    if not isinstance(returned, Iterable) or isinstance(returned, (str, bytes, Mapping, Set)):
+        message = f"the function has returned a value of the type {type(returned).__name__}"
+        raise InvalidArgumentError(message, remedy=remedy)
+
+    values = list(returned)
+    if len(values) != count:
+        raise InvalidArgumentError(f"the function has returned {len(values)} results for {count} frames", remedy=remedy)
+    return values
 
 
 def table_library(value: Any) -> str:
@@ -302,6 +326,8 @@ def decode(content_type: str, data: bytes, for_table: bool = False) -> Any:
         return data.decode()
     if form == ROWS:
         return [json.loads(line) for line in io.BytesIO(data)]
+    if form == FRAMES:
+        return [_from_frame_line(line) for line in io.BytesIO(data)]
     if form == PARQUET:
         return _from_parquet(data, content_type.partition("library=")[2])
     if content_type.endswith(_PILLOW) and not for_table:
@@ -316,6 +342,13 @@ def decode_result(key: str, content_type: str, data: bytes, for_table: bool = Fa
     except (ValueError, EOFError, OSError, zipfile.BadZipFile) as e:
         message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
         raise InvalidArgumentError(message, remedy="mend the job's program, and run it with a new version") from e
+
+
+def _from_frame_line(line: bytes) -> Any:
+    fields = json.loads(line)
+    if "time" in fields:
+        fields["time"] = parse_time(fields["time"])
+    return fields
 
 
 def _from_picture_file(data: Bytes) -> Any:

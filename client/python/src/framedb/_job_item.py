@@ -5,11 +5,11 @@ from __future__ import annotations
 import codecs
 import contextlib
 import io
-from collections.abc import Generator, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Generator, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, BinaryIO
 
 from ._client import Client
-from ._errors import ConflictError, Error
+from ._errors import ConflictError, Error, UnavailableError
 from ._formats import identify
 from ._http import Response
 from ._objects import Objects, Progress
@@ -140,6 +140,19 @@ class JobItem:
         A write to it can destroy the stored object.
         """
         return self._path(unguarded=True)
+
+    def _open_file(self) -> BinaryIO:
+        """Return the object for a library that makes many small reads."""
+        return io.BytesIO(self._data) if self._data is not None else open(self.unguarded_path, "rb")  # noqa: PTH123
+
+    @contextlib.contextmanager
+    def _reading(self) -> Iterator[None]:
+        """Guard other requests for this item. If they get no answer, the item goes back without blame."""
+        try:
+            yield
+        except UnavailableError as e:
+            self._bucket().error = e
+            raise
 
     def _path(self, unguarded: bool) -> str:
         stack = self._stack()

@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 
 from ._errors import InvalidArgumentError, invalid
 from ._job_columns import conform, is_void, to_column, widen
-from ._job_forms import JSON, PARQUET, ROWS, arrow_table, decode_result, form_of
+from ._job_forms import FRAMES, JSON, PARQUET, ROWS, arrow_table, decode_result, form_of
 from ._optional import required
 
 Result: TypeAlias = tuple[str, str, str, bytes]
@@ -24,6 +24,10 @@ _REMEDY = "let the function return the same types for each object, leave the fie
 
 def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | None = None) -> Any:
     """Return the table of results. If `job_bucket` names a set, and so not their own buckets, those get a column."""
+    columns = [columns] if isinstance(columns, str) else columns
+    if columns is not None and not (isinstance(columns, (list, tuple)) and all(isinstance(n, str) for n in columns)):
+        raise invalid("columns", f'{columns!r:.100} is not a list of fields: give one such as ["vector"]')
+
     table = _Table(columns)
     for bucket, key, content_type, data in results:
         origin = {"key": key} if bucket == job_bucket else {"bucket": bucket, "key": key}
@@ -43,8 +47,17 @@ def _rows(key: str, content_type: str, data: bytes) -> Iterator[tuple[Row, int]]
     if form_of(content_type) == ROWS:
         for line in io.BytesIO(data):
             yield _as_row(decode_result(key, JSON, line)), len(line)
+    elif form_of(content_type) == FRAMES:
+        for line in io.BytesIO(data):
+            yield _flattened(*decode_result(key, FRAMES, line)), len(line)
     else:
         yield _as_row(decode_result(key, content_type, data, for_table=True)), len(data)
+
+
+def _flattened(line: Row) -> Row:
+    """Return the row for a frame: its place, and the fields of its meta."""
+    place: Row = {name: line[name] for name in ("origin", "time", "version", "position") if name in line}
+    return place | {_column_name(name, line["meta"], place): cell for name, cell in line["meta"].items()}
 
 
 def _as_row(value: Any) -> Row:

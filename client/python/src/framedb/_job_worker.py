@@ -368,6 +368,8 @@ def _cause(error: BaseException) -> Message:
         text = ""
     is_ours = isinstance(error, Error) and frames is None
     message = text if is_ours else f"{type(error).__name__}: {text}".removesuffix(": ")
+    if frame := getattr(error, "_framedb_frame", ""):
+        message = f"the frame at {frame}: {message}"
     lines = traceback.format_exception(type(error), error, frames)
     return {"message": _clip(message), "traceback": _clip("".join(lines))}
 

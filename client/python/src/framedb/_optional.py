@@ -1,4 +1,4 @@
-"""numpy, OpenCV, Pillow and pyarrow, which are imported when they are needed."""
+"""numpy, OpenCV, Pillow, pyarrow and PyAV, which are imported when they are needed."""
 
 from __future__ import annotations
 
@@ -31,6 +31,9 @@ def required(*names: str) -> Any:
     for name in names:
         if module := installed(name):
             return module
+    if names == ("av",):
+        remedy = "pip install 'framedb[video]', or from a checkout: pip install './client/python[video]'"
+        raise Error("a job with fps needs PyAV, which is not installed", code="unavailable", remedy=remedy)
     raise Error(
         f"this needs {' or '.join(names)}, which is not installed",
         code="unavailable",

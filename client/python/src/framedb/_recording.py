@@ -9,6 +9,7 @@ import math
 import struct
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
+from datetime import timedelta
 from functools import partial
 from typing import Any, Generic, TypeAlias, TypeVar
 from urllib.parse import urlencode
@@ -17,6 +18,7 @@ from ._client import Client, path
 from ._errors import ConflictError, Error, UnavailableError
 from ._frame import FrameData, parse_time
 from ._http import Agent
+from ._job_frame_jobs import RecordingJob
 from ._period import When, period_query
 
 T = TypeVar("T")
@@ -77,6 +79,8 @@ class RecordedResult:
     origin: str
     origin_id: str
     meta: dict[str, Any]
+    version: str = ""
+    """The version of the job that has computed it, or "" for a live stage."""
 
 
 class _Answer(Generic[T]):
@@ -255,7 +259,8 @@ class RecordedResults(_Resumable[RecordedResult]):
 
         line = json.loads(self._unread[:end])
         del self._unread[: end + 1]
-        return RecordedResult(parse_time(line["time"]), line["source"], line["origin"], line["origin_id"], line["meta"])
+        fields = line["source"], line["origin"], line["origin_id"], line["meta"], line.get("version", "")
+        return RecordedResult(parse_time(line["time"]), *fields)
 
 
 class Recording:
@@ -304,6 +309,26 @@ class Recording:
         query = {**period_query(start, end), "label": "" if label is None else str(label)}
         reopen = partial(self._reopen, "/results", query)
         return RecordedResults(self._source, *self._open("/results", query), self._cause_of_cut, reopen)
+
+    def job(
+        self,
+        name: str,
+        *,
+        fps: float,
+        size: str | None = None,
+        version: str | int = "1",
+        keep: float | timedelta | None = None,
+        bucket: str | None = None,
+    ) -> RecordingJob:
+        """Return a job that calls a function for the recorded frames. The source may be a pattern, such as "gate-*".
+
+            db.recording("gate").job("people", fps=1).run(people, start="yesterday")
+
+        `fps`, `size` and `version` are as in `FrameDB.job`. The results are those of the source "people.gate", like
+        a stage's. They outlive the video for `keep` seconds, by default as long as that stage's, or 30 days.
+        `bucket` takes only the part of the recording that lies there.
+        """
+        return RecordingJob(self._client, self._source, name, version, fps, size, keep, bucket)
 
     def _cause_of_cut(self, answer: str) -> str:
         """Return why the agent has stopped sending an answer, or "" if it does not say."""

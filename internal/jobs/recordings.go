@@ -1,0 +1,205 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/video/recording"
+)
+
+// A job on recordings has Frames, and the folder of all recordings. Its inputs are the segments of pictures.
+// Their results outlive them, and package recording reads those by time.
+
+const (
+	// segmentsAtOnce is how many segments in a row a worker gets, so that a tracker seldom starts again.
+	segmentsAtOnce = 30
+	// fillAge is how old a segment must be before anybody judges whether the live stage has covered it.
+	fillAge = time.Minute
+	// periodSlack is added to the time between two workers' starts; see sharePeriod.
+	periodSlack = time.Minute
+)
+
+func (d *definition) isOnRecordings() bool { return d.Frames != nil && d.Folder == recording.Folder }
+
+func (d *definition) period() wire.Period { return wire.Period{From: d.From, To: d.To} }
+
+func (d *definition) selectsCamera(camera string) bool {
+	matches, _ := path.Match(cmp.Or(d.Cameras, "*"), camera) // checkSelection has seen the pattern
+	return matches
+}
+
+func (d *definition) selectsPeriod(p wire.Period) bool {
+	return p.To.After(d.From) && (d.To.IsZero() || p.From.Before(d.To))
+}
+
+// selectsSegment is true for each input of any other job.
+func (d *definition) selectsSegment(input *bodies.Entry) bool {
+	if !d.isOnRecordings() {
+		return true
+	}
+
+	camera, isSegment := recording.SourceOf(input.Key)
+	if !isSegment || !d.selectsCamera(string(camera)) {
+		return false
+	}
+	if input.Damaged { // it has no metadata, and fails by name
+		return !strings.HasSuffix(string(input.Key), recording.Extension(wire.RecordedResults))
+	}
+
+	period, hasPictures := recording.PeriodOfPictures(&input.Info)
+	return hasPictures && d.selectsPeriod(period) && (!d.Fill || time.Since(period.To) >= fillAge)
+}
+
+// isSkip reports whether a result only says that the live stage has covered its segment.
+func (d *definition) isSkip(result *bodies.Entry) bool {
+	return d.isOnRecordings() && result.ContentType == recording.ContentSkipped
+}
+
+// outlives reports whether a result stays without its input.
+func (d *definition) outlives(result *bodies.Entry) bool {
+	return d.isOnRecordings() && !d.isSkip(result)
+}
+
+// ofCameras yields the objects whose keys are a folder and a key with the prefix. It seeks past the other
+// cameras, and past most of the time outside the period.
+func (s selection) ofCameras(ctx context.Context, folder, prefix string) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		c := cursor{bucket: s.bucket, prefix: folder + prefix}
+
+		for next := folder + s.from; ; {
+			entry, err := c.seek(ctx, next)
+			if err != nil {
+				yield(nil, err)
+			}
+			if entry == nil {
+				return
+			}
+
+			key := strings.TrimPrefix(string(entry.Key), folder)
+			camera, _, isInFolder := strings.Cut(strings.TrimPrefix(key, recording.Folder), "/")
+			first, last := recording.KeysOf(wire.SourceID(camera), s.definition.period())
+
+			switch {
+			case !isInFolder:
+				next = after(entry.Key)
+			case !s.definition.selectsCamera(camera) || key > last:
+				next = folder + beyond(recording.Folder+camera+"/")
+			case key < first:
+				next = folder + first
+			case yield(entry, nil):
+				next = after(entry.Key)
+			default:
+				return
+			}
+		}
+	}
+}
+
+// keptResults is like results, but also yields those that have outlived their segments, whatever their versions.
+func (s selection) keptResults(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		d, folder := s.definition, jobwire.ResultsFolder(s.definition.Name)
+		inputs := cursor{bucket: s.bucket, prefix: d.Folder}
+
+		for result, err := range s.ofCameras(ctx, folder, d.Folder) {
+			var input *bodies.Entry
+			if err == nil {
+				input, err = inputs.find(ctx, strings.TrimPrefix(string(result.Key), folder))
+			}
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+
+			period, isResult := recording.PeriodOfJobResult(&result.Info)
+			isChosen := isResult && d.selectsPeriod(period) && s.scope.Allows(result.Key) &&
+				isSelected(d.JobSelection, strings.TrimPrefix(string(result.Key), folder+d.Folder))
+			if isChosen && d.outlives(result) && (input == nil || d.isFor(result, input)) && !yield(result, nil) {
+				return
+			}
+		}
+
+		for _, err := range s.results(ctx) { // which counts the missing ones
+			if err != nil {
+				yield(nil, err)
+			}
+		}
+	}
+}
+
+// describeForRecording gives a segment's result its period and its own lifetime.
+func (se *session) describeForRecording(opts *bodies.SwapOptions, t *schedule.Task) {
+	recording.DescribeJobResult(opts.User, t.User)
+	if opts.ContentType == recording.ContentSkipped {
+		return
+	}
+
+	keep := se.hello.KeepMS
+	if stage, found := se.service.cfg.View().RecordedStage(wire.GroupName(se.Job.Name)); found {
+		keep = cmp.Or(keep, stage.Keep)
+	}
+
+	// A result that expired before its segment would be computed again and again.
+	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
+	if !t.Expires.IsZero() && expires.After(t.Expires) {
+		opts.Expires = expires
+	}
+}
+
+// sharePeriod gives a worker the selection of a running coordinator whose period differs only as that of a
+// program with a relative time does, such as start="-1d". Otherwise each copy of it would do all the work.
+func (s *Service) sharePeriod(id ID, scope Scope, join *joinRequest) {
+	wanted := &join.Definition
+	join.period = wanted.period()
+	if join.period == (wire.Period{}) {
+		return
+	}
+
+	for _, c := range s.coordinatorsOf(id) {
+		reach := time.Since(c.started) + periodSlack
+		isNear := func(a, b time.Time) bool { return a.Sub(b).Abs() <= reach } // a zero time is near only another
+
+		shared := *wanted
+		shared.From, shared.To = c.definition.From, c.definition.To
+		if c.key.scope == scope.String() && c.definition.isSameWork(&shared) && c.workerCount() > 0 &&
+			isNear(shared.From, wanted.From) && isNear(shared.To, wanted.To) && wanted.overlaps(&shared) {
+			*wanted = shared
+			return
+		}
+	}
+}
+
+func (d *definition) overlaps(other *definition) bool {
+	return d.To.IsZero() || d.selectsPeriod(other.period())
+}
+
+// widenPeriodLocked makes the next pass cover a worker's period too.
+func (c *coordinator) widenPeriodLocked(p wire.Period) {
+	if p.From.Before(c.period.From) {
+		c.period.From = p.From
+	}
+	if p.To.After(c.period.To) {
+		c.period.To = p.To
+	}
+}
+
+func errNoSegments(id ID, d *definition) error {
+	what := "no segment"
+	if d.Fill {
+		what += " that is a minute old"
+	}
+	if d.period() != (wire.Period{}) {
+		what += " in that period"
+	}
+
+	return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
+		"the recording of %s in %s has %s: framedb recording list shows its ranges. With the option follow, the job waits for segments",
+		cmp.Or(d.Cameras, "*"), id.Bucket, what))
+}

@@ -1,0 +1,81 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+const (
+	maxSample = 10_000
+	// sampleReach is how many inputs of a bucket are listed for a sample. That takes about a second.
+	sampleReach = 100_000
+)
+
+// drawn is an input that may belong to a sample.
+type drawn struct {
+	bucket bucket
+	input  bodies.Entry
+	rank   uint64
+}
+
+// Sample calls f with an item for some of the inputs that a worker with this hello would have. They are
+// those whose keys have the lowest hashes, so two trials get the same ones. An end follows. It stores nothing.
+//
+// Errors: those of Members and of the buckets; ErrInvalidArgument; ErrNotFound if there is no input; f's.
+func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire.Hello, count int, f func(*jobwire.Message) error) error {
+	if count < 1 || count > maxSample {
+		return wire.InField("n", wire.Errorf(wire.CodeInvalidArgument, "it is out of range: give 1 to %d", maxSample))
+	}
+	d, err := definitionOf(id.Name, hello)
+	if err != nil {
+		return err
+	}
+	members, err := s.Members(id.Bucket)
+	if err != nil {
+		return err
+	}
+
+	var sample []drawn
+	var otherCase int64
+	for _, member := range s.withLiveOwners(members) {
+		sel := selection{bucket: s.bucket(member.ID), definition: &d, scope: scope, otherCase: &otherCase}
+		if sample, err = sel.draw(ctx, sample, count); err != nil {
+			return err
+		}
+	}
+	if len(sample) == 0 {
+		return errEmptyFolder(id, &d, otherCase)
+	}
+
+	for _, one := range sample {
+		if err := one.bucket.sendPage(ctx, []*bodies.Entry{&one.input}, true, f); err != nil {
+			return err
+		}
+	}
+	return f(&jobwire.Message{Op: jobwire.OpEnd})
+}
+
+// draw adds inputs to a sample, which is sorted by rank, and keeps the first count of it.
+func (s selection) draw(ctx context.Context, sample []drawn, count int) ([]drawn, error) {
+	listed := 0
+	for input, err := range s.inputs(ctx) {
+		if err != nil || listed == sampleReach {
+			return sample, err
+		}
+		listed++
+
+		rank := xxh3.HashString(string(input.Key))
+		at, _ := slices.BinarySearchFunc(sample, rank, func(d drawn, rank uint64) int { return cmp.Compare(d.rank, rank) })
+		if at < count && !input.Damaged {
+			sample = slices.Insert(sample[:min(len(sample), count-1)], at, drawn{s.bucket, *input, rank})
+		}
+	}
+	return sample, nil
+}
