@@ -14,7 +14,7 @@ import (
 //	trusted ───────────────────────────────► doubted ──────────────────────────► stopped
 //	   ▲                                        │
 //	   └────────────────────────────────────────┘
-//	     a call succeeds, or nothing is left to probe and the streak is short
+//	     a call succeeds, or the streak is short and nothing else can tell
 //
 // A doubted process gets one object at a time, a probe, and its failures count against no object.
 // One that has never succeeded is not doubted, so that a bug shows at once. It stops after MaxStreak.
@@ -129,13 +129,20 @@ func (s *Scheduler) reviewProcesses() {
 		switch p := w.process; {
 		case p.workers == 0 || !p.isHeldBack():
 		case p.proven:
-			if len(p.streak) < MaxStreak && !s.hasUntried() {
+			if len(p.streak) < MaxStreak && !s.hasUntried() && !s.hasWorkingProcess() {
 				p.doubt = nil
 			}
 		case !s.isRunning(p): // a slow call may still succeed
 			s.stop(p, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
 		}
 	}
+}
+
+// hasWorkingProcess reports whether some process has not failed an object since its last success.
+func (s *Scheduler) hasWorkingProcess() bool {
+	return slices.ContainsFunc(s.workers, func(w *worker) bool {
+		return w.process.proven && len(w.process.streak) == 0 && !w.stuck && !w.isDraining
+	})
 }
 
 func (s *Scheduler) isRunning(p *process) bool {

@@ -149,16 +149,19 @@ func TestBrokenWorkerStopsAndFailsNoObject(t *testing.T) {
 	}
 }
 
+// The shorter job ends while the broken workers are still doubted.
 func TestBrokenWorkersCostTheHealthyOneNoObject(t *testing.T) {
-	s := newSimulation()
-	s.offer("n1", "good", 1000, false)
-	for _, name := range []string{"a", "b", "c", "d"} {
-		s.startProcess(name, 1)
-	}
+	for count, stopped := range map[int]int{1000: 3, 60: 0} {
+		s := newSimulation()
+		s.offer("n1", "good", count, false)
+		for _, name := range []string{"a", "b", "c", "d"} {
+			s.startProcess(name, 1)
+		}
 
-	s.fails = func(id schedule.WorkerID) bool { return id > 1 && s.passed > 20 }
-	s.run(t)
-	s.want(t, 1000-s.count(schedule.Provisional), 0, 3) // a later pass offers those again
+		s.fails = func(id schedule.WorkerID) bool { return id > 1 && s.passed > 20 }
+		s.run(t)
+		s.want(t, count-s.count(schedule.Provisional), 0, stopped) // a later pass offers those again
+	}
 }
 
 func TestStretchOfBadObjectsIsNamed(t *testing.T) {

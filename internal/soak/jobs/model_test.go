@@ -57,11 +57,14 @@ func TestJobGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
 		rounds++
 		r := &round{t: t, agents: d.Agents, random: random, name: fmt.Sprint("job", rounds), contents: map[place][]byte{}}
 		r.folder = r.name + "-docs/"
-		r.version.Store(1)
+		r.function = newFunction()
+		r.version.Store(r.nextVersion())
 
 		r.change(2 * keysPerBucket)
 		r.storm()
 		r.finish()
+		t.Logf("with deaths: %+v", r.function.total())
+		r.runWithoutDeaths()
 		r.cleanUp()
 	})
 }
@@ -79,6 +82,15 @@ type round struct {
 
 	contents map[place][]byte // the present objects
 	version  atomic.Int64
+	versions int64 // the highest so far
+	// switches is odd while a version is taken back.
+	switches atomic.Int64
+	function *function
+}
+
+func (r *round) nextVersion() int64 {
+	r.versions++
+	return r.versions
 }
 
 func (r *round) someAgent() *agenttest.Agent { return r.agents[r.random.IntN(len(r.agents))] }
@@ -126,7 +138,7 @@ func (r *round) change(count int) {
 
 func (r *round) newProgram(random *rand.Rand, life int) *program {
 	return &program{
-		agent: r.agents[random.IntN(len(r.agents))], job: "site/" + r.name, life: life,
+		agent: r.agents[random.IntN(len(r.agents))], job: "site/" + r.name, life: life, function: r.function,
 		hello: jobwire.Hello{Folder: r.folder, Version: fmt.Sprint(r.version.Load()), Batch: []int{1, 1, 4}[random.IntN(3)]},
 	}
 }
@@ -148,7 +160,7 @@ func (r *round) storm() {
 		})
 	}
 
-	faults := []func(){r.killAgent, r.killDatabase, r.killNode, r.newVersion, r.newVersion}
+	faults := []func(){r.killAgent, r.killDatabase, r.killNode, r.newVersion, r.takeVersionBack, r.outage}
 	r.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	for _, fault := range faults {
 		r.change(25)
@@ -158,11 +170,16 @@ func (r *round) storm() {
 }
 
 func (r *round) runInStorm(ctx context.Context, random *rand.Rand) {
+	switches := r.switches.Load()
 	p := r.newProgram(random, 1+random.IntN(2*shortLife))
 	p.hello.Follow = random.IntN(4) == 0
+	if random.IntN(8) == 0 {
+		p.breaksAfter = 1 + random.IntN(10)
+	}
 
 	last := p.run(ctx)
-	if last != nil && last.Error != nil && (last.Error.Field != "version" || p.hello.Version == fmt.Sprint(r.version.Load())) {
+	isCurrent := p.hello.Version == fmt.Sprint(r.version.Load()) && switches%2 == 0 && switches == r.switches.Load()
+	if last != nil && last.Error != nil && (last.Error.Field != "version" || isCurrent) {
 		r.t.Errorf("a program of the version %s has got %v", p.hello.Version, last.Error)
 	}
 }
@@ -188,7 +205,7 @@ func (r *round) killNode() {
 // newVersion first makes sure that the job has had the former version, so that it knows their order.
 func (r *round) newVersion() {
 	r.deploy()
-	r.version.Add(1)
+	r.version.Store(r.nextVersion())
 	r.deploy()
 }
 
@@ -253,6 +270,7 @@ func (r *round) runToTheEnd(life int) wire.JobProgress {
 
 // finish runs the job with programs that are killed, and then with patient ones.
 func (r *round) finish() {
+	r.function.endOutage()
 	r.change(25)
 	r.check(r.runToTheEnd(shortLife), true)
 
@@ -275,7 +293,7 @@ func (r *round) check(progress wire.JobProgress, mayBlameFine bool) {
 		at := place{string(m.Item.Bucket), key}
 
 		want := resultOf(fmt.Sprint(r.version.Load()), objects.SumOf(open[at]))
-		if !bytes.HasPrefix(open[at], []byte(kindFine)) || m.Item.Checksum != objects.SumOf(want).String() || (m.Item.Inline && !bytes.Equal(m.Data, want)) {
+		if !isFine(open[at]) || m.Item.Checksum != objects.SumOf(want).String() || (m.Item.Inline && !bytes.Equal(m.Data, want)) {
 			r.t.Errorf("%v: got the result %.80q for %.20q, want %.80q", at, m.Data, open[at], want)
 		}
 		delete(open, at)

@@ -20,6 +20,8 @@ const (
 	kindFatal = "fatal" // the worker dies
 )
 
+func isFine(content []byte) bool { return bytes.HasPrefix(content, []byte(kindFine)) }
+
 // resultOf is the job's function. It needs only the checksum of what was read, so any result can be
 // checked against its own metadata. Some results are long enough to be sent in parts.
 func resultOf(version string, input objects.Sum) []byte {
@@ -37,6 +39,12 @@ type program struct {
 	hello jobwire.Hello
 	// life is how many items it starts. It dies while it has the last of them.
 	life int
+	// function is shared with the other programs of its round.
+	function *function
+	// breaksAfter is after how many results all its calls fail, or 0. results counts them.
+	breaksAfter, results int
+	// survives is true if it fails the objects that would kill it.
+	survives bool
 
 	conn     *jobtest.Worker
 	incoming []*jobwire.Message
@@ -130,9 +138,18 @@ func (p *program) process(m *jobwire.Message) (answer jobwire.Message, isFatal b
 		content = body
 	}
 
-	if bytes.HasPrefix(content, []byte(kindBad)) {
+	isFatal = bytes.HasPrefix(content, []byte(kindFatal))
+	switch {
+	case p.breaksAfter > 0 && p.results >= p.breaksAfter:
+		return jobwire.Message{Op: jobwire.OpFail, ID: m.ID, Message: "the worker is broken"}, false
+	case p.function.refuses():
+		return jobwire.Message{Op: jobwire.OpFail, ID: m.ID, Message: "the service is down"}, false
+	case bytes.HasPrefix(content, []byte(kindBad)), isFatal && p.survives:
 		return jobwire.Message{Op: jobwire.OpFail, ID: m.ID, Message: "it is bad"}, false
 	}
+
+	p.results++
+	p.function.noteSuccess(call{place{string(m.Item.Bucket), m.Item.Key}, p.hello.Version, m.Item.Checksum})
 	result := resultOf(p.hello.Version, objects.SumOf(content))
-	return jobwire.Message{Op: jobwire.OpResult, ID: m.ID, Data: result}, bytes.HasPrefix(content, []byte(kindFatal))
+	return jobwire.Message{Op: jobwire.OpResult, ID: m.ID, Data: result}, isFatal
 }
