@@ -146,12 +146,32 @@ func (jc *jobConn) watchAgent(ctx context.Context) {
 
 // watchHome waits for an agent that is nearer. Through another node's, objects are copies.
 func (jc *jobConn) watchHome(ctx context.Context) {
-	for jc.agent.socket == "" && retry.Sleep(ctx, jobHomeInterval) {
-		if jc.run.job.client.agents.preferNearer(ctx, jc.agent) {
+	agents := jc.run.job.client.agents
+	jc.run.firstAgent.CompareAndSwap(nil, jc.agent)
+	first := jc.run.firstAgent.Load()
+
+	// Several agents may run on one machine.
+	hasLeftSocket := first.socket != "" && first.socket != jc.agent.socket
+	for (hasLeftSocket || jc.agent.socket == "") && retry.Sleep(ctx, jobHomeInterval) {
+		if (hasLeftSocket && agents.returnTo(ctx, first)) || (!hasLeftSocket && agents.preferNearer(ctx, jc.agent)) {
 			close(jc.moving)
 			return
 		}
 	}
+}
+
+// returnTo makes the next call use an agent, and reports whether that is ready.
+func (a *agents) returnTo(ctx context.Context, to *agent) bool {
+	if to.readiness(ctx, contactTimeout) != http.StatusOK || a.lock(ctx) != nil {
+		return false
+	}
+	defer a.unlock()
+
+	a.active, to.failed = to, time.Time{}
+	if a.socket != nil {
+		a.socket = to
+	}
+	return true
 }
 
 // send returns false if the connection is broken. The reader then finds out why.

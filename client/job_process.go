@@ -142,6 +142,9 @@ func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 	isLate := errors.Is(err, errJobTimeout)
 	if (call.ctx.Err() != nil && !isLate) || !jc.items.holds(item) {
 		jc.send(&jobwire.Message{Op: jobwire.OpReturn, ID: item.id})
+		if jc.run.opts.Timeout > 0 && len(call.items) == 1 && !jc.items.holds(item) {
+			jc.run.logFailure(item, &jobwire.Message{Message: errJobTimeout.Error()})
+		}
 		return
 	}
 

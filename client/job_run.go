@@ -153,6 +153,8 @@ type jobRun struct {
 	process string // tells the agent which workers belong together
 	size    *batchSize
 	turns   *semaphore.Weighted
+	// firstAgent is the first that has accepted a connection.
+	firstAgent atomic.Pointer[agent]
 	// isProven is true once f has succeeded, and hasFailed once it has not.
 	isProven, hasFailed atomic.Bool
 

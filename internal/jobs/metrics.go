@@ -23,7 +23,7 @@ func newMetrics(s *Service) *metrics {
 		}, append(job, "outcome")),
 		objects: prometheus.NewDesc("framedb_job_objects", "Objects of a running job, by their state: done, left or failed.", append(job, "state"), nil),
 		workers: prometheus.NewDesc("framedb_job_workers", "Connected workers of a running job.", job, nil),
-		paused:  prometheus.NewDesc("framedb_job_paused", "1 while a running job waits for a bucket that is full or unreachable.", job, nil),
+		paused:  prometheus.NewDesc("framedb_job_paused", "1 while a running job waits for a bucket that is full or unreachable, or for its function to work again.", job, nil),
 	}
 }
 

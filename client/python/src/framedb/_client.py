@@ -161,6 +161,12 @@ class Client:
                         agent.failed_at, self._active = 0.0, None
         return self.current()
 
+    def return_to(self, agent: Agent) -> None:
+        """Prefer a unix socket again, also to another agent's on this machine. Raises Error unless it is ready."""
+        self._probe(agent)
+        with self._lock:
+            agent.failed_at, self._local, self._active = 0.0, agent, agent
+
     def agents(self) -> list[Agent]:
         """Return all agents, best first. Those that failed recently come last."""
         now = time.monotonic()

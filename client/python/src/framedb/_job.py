@@ -103,7 +103,7 @@ class JobFailedError(Error):
 
 
 class WorkerBroken(JobFailedError):  # noqa: N818
-    """This worker was stopped, because its function fails for every object. A new process may succeed.
+    """The worker was stopped, because its function fails for every object. A new process may succeed.
 
     The objects that it has failed count as left.
     """

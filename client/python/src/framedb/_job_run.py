@@ -10,6 +10,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ._client import Client
+from ._errors import Error
+from ._http import Agent
 from ._job_bar import printable
 from ._job_connection import Connection, Lease
 from ._job_wire import Message
@@ -29,7 +31,8 @@ class Run:
         self.has_batches = "batch" in hello
         self.batch, self.turns = BatchSize(self.name, hello.get("batch", 1)), Turns()
 
-        self.has_connected = False
+        self.has_timeout = "timeout_ms" in hello
+        self.first_agent: Agent | None = None  # the first that has accepted a connection
         self.has_succeeded = False
         self.stopping = threading.Event()  # no further call begins
         self._first_failure = threading.Lock()  # is taken once
@@ -37,6 +40,20 @@ class Run:
     def hello(self) -> Message:
         """Return the first message for a connection."""
         return {**self._hello, "proven": self.has_succeeded}
+
+    def is_at_home(self, agent: Agent) -> bool:
+        """Report whether no better agent can come back. Through another node's, objects are copies."""
+        first = self.first_agent or agent
+        return bool(agent.address.socket) and (not first.address.socket or first.address == agent.address)
+
+    def go_home(self) -> bool:
+        """Let the client use the agent of this node, and report whether that answers."""
+        try:
+            if self.first_agent and self.first_agent.address.socket:
+                self.client.return_to(self.first_agent)
+            return self.is_at_home(self.client.recheck_preferred())
+        except Error:
+            return False
 
     def log_failure(self, key: str, cause: Message) -> None:
         """Log the first failure with its traceback. A run that follows has no end to tell of the others."""

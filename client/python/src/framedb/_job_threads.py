@@ -23,7 +23,7 @@ def work(run: Run, workers: int) -> Message:
     """Work until the agent ends the job, and return its `end`, whose `stored` counts for all workers."""
     with (
         contextlib.closing(Bell()) as bell,
-        Signals(bell.writer, can_time_out=workers == 1 and "timeout_ms" in run.hello()) as signals,
+        Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
         contextlib.closing(Bar(run.name)) as bar,
     ):
         runners = [Runner(run, bar if number == 0 else None) for number in range(workers)]

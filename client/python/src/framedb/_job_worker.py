@@ -98,7 +98,7 @@ class Runner:
         return agent, upgrade(agent, self._run.target, self._run.hello(), self._run.client.settings.timeout)
 
     def _is_patient(self) -> bool:
-        return self._run.has_connected and self._run.client.settings.has_default_retry_for()
+        return self._run.first_agent is not None and self._run.client.settings.has_default_retry_for()
 
     def _new_backoff(self) -> Backoff:
         return Backoff(None if self._is_patient() else self._run.client.settings.retry_for)
@@ -112,9 +112,9 @@ class Runner:
             self._stored = self.stored()
             connection = self.connection = Connection(s, self._run.hello(), bell, signals, self._bar)
 
-        self._run.has_connected = True
+        self._run.first_agent = self._run.first_agent or agent
         with contextlib.closing(connection):
-            _Worker(self._run, connection, signals, is_at_home=bool(agent.address.socket)).run()
+            _Worker(self._run, connection, signals, self._run.is_at_home(agent)).run()
         self._is_waiting &= not connection.has_worked
         return connection
 
@@ -173,17 +173,13 @@ class _Worker:
         return self._run.stopping.is_set() or time.monotonic() >= self._next_home_check
 
     def _is_home_back(self) -> bool:
-        """Report whether this node's agent answers again. Through any other, objects are copies."""
         if time.monotonic() < self._next_home_check:
             return False
 
         self._connection.blame_nothing()
-        try:
-            return bool(self._run.client.recheck_preferred().address.socket)
-        except Error:
-            return False
-        finally:
-            self._next_home_check = time.monotonic() + _HOME_INTERVAL
+        is_back = self._run.go_home()
+        self._next_home_check = time.monotonic() + _HOME_INTERVAL
+        return is_back
 
     def _process(self, leases: list[Lease]) -> None:
         items = [JobItem(self._run.client, lease.fields, lease.data) for lease in leases]
@@ -205,6 +201,9 @@ class _Worker:
         finally:
             for item in items:
                 item._release()
+
+        if self._run.has_timeout and len(leases) == 1 and leases[0].is_revoked:
+            self._run.log_failure(items[0].key, {"message": "it took longer than the timeout"})
 
     def _note_success(self, leases: list[Lease]) -> None:
         failed = self._failed_batch

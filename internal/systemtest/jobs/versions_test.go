@@ -1,0 +1,84 @@
+package jobs
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+// The released agent coordinates at first, and the new one after its upgrade.
+func TestJobRunWorksBesideTheRelease(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
+	old, upgraded := d.Agents[0], d.Add("upgraded")
+	old.Binary = released
+	d.StartReady()
+
+	old.AwaitOutput("bucket create corpus --node n1", 0, "ready")
+	old.Framedb("object put corpus/docs/a.txt "+agenttest.File(t, "a"), 0)
+	old.Framedb("object put corpus/docs/b.jpg "+agenttest.File(t, "b"), 0)
+	agenttest.Must(t, d.CatchUp())
+
+	run := func(a *agenttest.Agent, binary, line, want string) {
+		t.Helper()
+		out, _ := a.Command(t.Context(), binary, strings.Fields(line)...).CombinedOutput()
+		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+			t.Errorf("%s at %s: got %q, want %q", line, a.Name, out, want)
+		}
+	}
+
+	current := agenttest.Binary()
+	run(old, current, "job run corpus/docs/ new-at-old -j 2 -- cat", "new-at-old 2 0 0 2")
+	run(upgraded, current, "job run corpus/docs/ new-at-new -j 2 -- cat", "new-at-new 2 0 0 2")
+	run(upgraded, released, "job run corpus/docs/ old-at-new -j 2 -- cat", "old-at-new 2 0 0 2")
+
+	run(old, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "too old")
+	run(old, current, "job results corpus new-at-old --include *.jpg", "too old")
+	run(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "first upgrade")
+	run(old, current, "job status corpus some", "has no job")
+
+	old.Kill()
+	old.Binary = current
+	old.StartReady()
+	old.AwaitOutput("job run corpus/docs/ some --exclude *.jpg -- cat", 0, "some 1 0 0 1")
+	run(old, released, "job run corpus/docs/ some -j 2 -- cat", "some 2 0 0 1")
+	run(old, released, "job run corpus/docs/ fails -- false", "fails 0 0 2 0")
+}
+
+func TestJobRunReturnsToItsOwnAgent(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site")
+	d.StartReady()
+	owner, own := d.Agents[0], d.Agents[2]
+	owner.AwaitOutput("bucket create corpus --node n1", 0, "ready")
+	agenttest.Must(t, d.CatchUp())
+
+	ctx, cancel := context.WithCancel(t.Context())
+	worker := own.Command(ctx, agenttest.Binary(), "job", "run", "corpus/docs/", "copy", "--follow", "--", "cat")
+	agenttest.Must(t, worker.Start())
+	defer worker.Wait()
+	defer cancel()
+
+	// process returns when the worker has finished one more object.
+	count := 0
+	process := func() {
+		count++
+		owner.AwaitOutput(fmt.Sprintf("object put corpus/docs/%d %s", count, agenttest.File(t, "a")), 0)
+		owner.AwaitOutput("job status corpus copy -o json", 0, fmt.Sprintf(`"done": %d,`, count))
+	}
+
+	process()
+	own.Kill()
+	process()
+	own.StartReady()
+
+	polltest.Eventually(t, func() error {
+		process()
+		return agenttest.ContainsAll(own.Metrics(), `framedb_job_attempts_total{bucket="corpus",job_name="copy",outcome="done"}`)
+	})
+}
