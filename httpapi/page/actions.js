@@ -97,8 +97,7 @@ export const firstSteps = (tag, withCluster) => [
 
 // firstJob are the commands that take an empty deployment to its first results.
 export const firstJob = [
-	'framedb bucket create corpus',
-	'framedb object put corpus/photos/ photos',
+	'framedb bucket link corpus/photos/ photos',
 	`python -c 'import framedb; framedb.job("corpus/photos/", "shapes").run(lambda photo: {"shape": photo.numpy().shape})'`,
 ];
 export const needsAdmin = (action) => h('p.hint', `${action} needs a token with the role admin.`);

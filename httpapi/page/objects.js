@@ -5,6 +5,7 @@ import { createBucket } from './actions.js';
 import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
 import { folderGrid, looksLikePictures } from './folder.js';
+import { linkTable } from './links.js';
 import { folderAddress as link, preview } from './preview.js';
 import { upload } from './upload.js';
 import { bytes, date, shell } from './format.js';
@@ -21,7 +22,8 @@ export function objects(id = '', ...folder) {
 	const picker = h('input', { type: 'file', multiple: true, hidden: true, onchange() { uploadFiles(picker.files); picker.value = ''; } });
 	const up = button('Upload', () => picker.click(), { sign: 'up', needs: 'writer', kind: 'main' });
 	const [body, queue] = [h('div', h('p.none', 'Reading the objects …')), h('div.queue')];
-	const jobs = h('span');
+	const [jobs, links] = [h('span'), h('div')];
+	let isLinked = false; // the folder lies in a link, so nothing can be stored in it
 	const layouts = h('fieldset.switch', { 'aria-label': 'Layout', onchange(e) { layout = e.target.value; list(); } },
 		['List', 'Grid'].map((value) => h('label', h('input', { type: 'radio', name: 'layout', value }), h('span', value))));
 	const start = h('input', { id: 'filter', name: 'start', type: 'search', placeholder: 'Names that begin with', 'aria-label': 'Names that begin with', onchange: list, oninput: () => start.value || list() });
@@ -43,7 +45,7 @@ export function objects(id = '', ...folder) {
 
 		const shown = layout || (looksLikePictures(page.objects) ? 'Grid' : 'List');
 		layouts.querySelector(`[value=${shown}]`).checked = true;
-		await draw({ id, prefix, wanted, signal: listSignal, body, queue, uploadFiles, reload: list, isGrid: shown === 'Grid' }, page);
+		await draw({ id, prefix, wanted, signal: listSignal, body, queue, uploadFiles, isLinked, reload: list, isGrid: shown === 'Grid' }, page);
 	}
 	poll(5000, async () => {
 		const status = isNarrow() ? statusOfToken() : await get('v1/status', { signal });
@@ -55,11 +57,15 @@ export function objects(id = '', ...folder) {
 			return;
 		}
 		replaceIfChanged(choose, ids.join(), () => (ids.includes(id) ? ids : [id, ...ids]).map((i) => h('option', { selected: i === id }, i)));
-		const bodies = status.storage.find((s) => s.framedb_id === id)?.bodies;
+		const { bodies, links: known = [] } = status.storage.find((s) => s.framedb_id === id) ?? {};
+		up.hidden = isLinked = known.some((l) => prefix.startsWith(l.folder));
 		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, `Jobs of ${bodies.set ?? id}`));
 		if (!listing) list();
+
+		const [bucket] = known.length ? await get(`v1/buckets/${path(id)}`, { signal }) : [];
+		replaceIfChanged(links, JSON.stringify(bucket?.links ?? []), () => linkTable(id, prefix, bucket?.links ?? []));
 	});
-	return [head('Objects', jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), body];
+	return [head('Objects', jobs, tools, button('Create a bucket', createBucket, { needs: 'admin' })), links, body];
 }
 
 // A narrow token may not list the instances, so it gets those that it names.
@@ -73,7 +79,8 @@ async function read(id, prefix, signal, before = { folders: [], objects: [], nex
 }
 
 async function draw(folder, page) {
-	const { id, prefix, wanted, signal, body, queue, uploadFiles, reload, isGrid } = folder;
+	const { id, prefix, wanted, signal, body, queue, uploadFiles, isLinked, reload, isGrid } = folder;
+	const canUpload = hasRole('writer') && !isLinked;
 	const aside = h('aside.preview', { 'aria-live': 'polite' }, h('p.no', 'Choose an object to preview it.'));
 	const rows = new Map();
 	const open = async (o) => {
@@ -81,7 +88,7 @@ async function draw(folder, page) {
 		for (const [other, b] of rows) setCurrent(b, other === o);
 		await preview(aside, { bucket: id, input: o }, signal, reload);
 	};
-	const onDrag = (on) => (e) => { if (hasRole('writer')) { e.preventDefault(); drop.classList.toggle('over', on); } };
+	const onDrag = (on) => (e) => { if (canUpload) { e.preventDefault(); drop.classList.toggle('over', on); } };
 	const parts = prefix.split('/').slice(0, -1);
 	const entry = (o) => {
 		const b = h('button', { type: 'button', class: 'entry', onclick() { open(o); aside.scrollIntoView({ block: 'nearest' }); } }, icon(typeOf(o).startsWith('image/') ? 'picture' : 'file'), h('span', o.key.slice(prefix.length) || '(no name)'));
@@ -91,13 +98,17 @@ async function draw(folder, page) {
 	const readNext = (next) => retry(() => read(id, wanted, signal, { folders: [], objects: [], next }), signal);
 	const entries = () => (isGrid ? h('div.pad', folderGrid(id, prefix, page, { read: readNext, reload, signal })) : table('Objects', [['Name', 'most'], ['Size', 'n'], ['Changed', 'n']], [
 		...page.folders.map((f) => [h('a.entry', { href: link(id, f) }, icon('folder'), h('span', f.slice(prefix.length))), '', '']), ...page.objects.map(entry)]));
-	const nothing = () => (wanted === prefix ? empty('Nothing is here yet', 'Drop files here, or type:', `framedb object put ${shell(`${id}/${prefix}`)} pictures`) : empty('No name begins like that', 'Upper and lower case differ.'));
-	const drop = h('div.panel.drop', { ondragover: onDrag(true), ondragleave: onDrag(false), ondrop(e) { onDrag(false)(e); if (hasRole('writer')) uploadFiles(e.dataTransfer.files); } },
+	const nothing = () => {
+		if (wanted !== prefix) return empty('No name begins like that', 'Upper and lower case differ.');
+		if (isLinked) return empty('The last scan has found nothing here', 'To look again, type:', `framedb bucket scan ${shell(`${id}/${prefix}`)}`);
+		return empty('Nothing is here yet', 'Drop files here, or type:', `framedb object put ${shell(`${id}/${prefix}`)} pictures`);
+	};
+	const drop = h('div.panel.drop', { ondragover: onDrag(true), ondragleave: onDrag(false), ondrop(e) { onDrag(false)(e); if (canUpload) uploadFiles(e.dataTransfer.files); } },
 		h('nav.path', { 'aria-label': 'Folder' }, h('a', { href: link(id, '') }, id), parts.map((p, i) => [h('i', '/'), h('a', { href: link(id, `${parts.slice(0, i + 1).join('/')}/`) }, p || '(no name)')])),
 		queue,
 		page.folders.length + page.objects.length || page.next ? entries() : nothing(),
 		page.next && !isGrid && h('p.hint', button('Show more', async () => draw(folder, await retry(() => read(id, wanted, signal, page))))),
-		hasRole('writer') && page.folders.length + page.objects.length > 0 && h('p.hint', 'Drop files here to upload them.'));
+		canUpload && page.folders.length + page.objects.length > 0 && h('p.hint', 'Drop files here to upload them.'));
 	if (isGrid) return body.replaceChildren(drop);
 
 	body.replaceChildren(h('div.split', drop, aside));

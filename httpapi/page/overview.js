@@ -30,7 +30,7 @@ export function overview() {
 		rates.hidden = !status.clusters.length;
 		const parts = [status.clusters, status.storage, status.members, drained, activity?.clusters, activity?.storage];
 		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drained)] : [
-			empty('Run a model on your files', 'Give it a folder of pictures, such as photos. The results show under Jobs.', ...firstJob),
+			empty('Run a model on your files', 'Link a folder of pictures, such as photos, and run a job on it. The results show under Jobs.', ...firstJob),
 			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drained)]));
 		drawFigures(figures, status, activity);
 	};
@@ -147,7 +147,7 @@ function storageBar(s, usage) {
 function tables(status, activity, drained) {
 	const usage = new Map(activity?.clusters.map((c) => [c.cluster, c]));
 	const clusterRow = (c) => [h('a', { href: '#/clusters' }, c.name), phase(c.status), memoryBar(usage.get(c.name), c.max_memory), c.status.owner ?? 'none'];
-	const storageRow = (s) => [h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), phase(s.status),
+	const storageRow = (s) => [[h('a', { href: `#/objects/${s.framedb_id}` }, s.framedb_id), s.links && h('small.reason', count(s.links.length, 'linked folder'))], phase(s.status),
 		storageBar(s, activity?.storage?.find((u) => u.framedb_id === s.framedb_id)), s.status.owner ?? 'none'];
 	const section = (title, rows) => rows.length > 0 && h('section', h('h2', title),
 		h('div.panel', table(title, [['Name'], ['State'], ['Used', 'wide'], ['Owner', 'extra']], rows)));

@@ -100,6 +100,8 @@ func TestPageActionsConfirmAndApply(t *testing.T) {
 	b := open(t, narrowWidth, narrowHeight, "--host-resolver-rules=MAP frames.test "+n.host)
 	b.visit(strings.Replace(n.url(), n.host, "frames.test", 1))
 	b.waitForText(".empty h2", "Create a cluster, then send it a camera")
+	b.waitForText(".empty code", "framedb bucket link corpus/photos/ photos")
+	b.screenshot("empty")
 	b.goTo("Clusters")
 	b.click("Create a cluster")
 	b.fill("name", "cameras")

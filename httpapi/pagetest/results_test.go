@@ -30,7 +30,8 @@ func TestPageShowsObjectsWithTheirResults(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	n := start(t, "FRAMEDB_API_TOKENS_FILE="+filepath.Join(dir, "all"), "FRAMEDB_NARROW_TOKENS_FILE="+filepath.Join(dir, "narrow"))
+	origin := proctest.TempDir(t)
+	n := start(t, "FRAMEDB_ORIGINS="+origin, "FRAMEDB_API_TOKENS_FILE="+filepath.Join(dir, "all"), "FRAMEDB_NARROW_TOKENS_FILE="+filepath.Join(dir, "narrow"))
 	n.token = adminToken
 	n.mustRequest(http.MethodPost, "v1/buckets?wait=2m", "application/json", `{"name": "corpus"}`)
 
@@ -47,6 +48,7 @@ func TestPageShowsObjectsWithTheirResults(t *testing.T) {
 	checkSearchStops(n, b)
 	checkFormsOfResults(n, b)
 	checkVideoWithBoxes(n, b)
+	checkLinkedFolder(n, b, origin)
 	checkNarrowToken(n, b)
 }
 
@@ -294,8 +296,10 @@ func checkFormsOfResults(n *node, b *browser) {
 	b.waitUntil("a result is a picture", "pictures('.shown')")
 }
 
+var clipSpec = videotest.Spec{Name: "clip.mp4", Frames: 30, FPS: 10, Width: 320, Height: 180}
+
 func checkVideoWithBoxes(n *node, b *browser) {
-	n.put("videos/clip", n.readFile(videotest.File(n.t, videotest.Spec{Name: "clip.mp4", Frames: 30, FPS: 10, Width: 320, Height: 180})))
+	n.put("videos/clip", n.readFile(videotest.File(n.t, clipSpec)))
 	n.runJob("people", "videos/", func(string) (string, error) {
 		return `{"position": 1.0, "meta": {"boxes": [{"box": [10, 20, 110, 120], "label": "first"}]}}
 {"position": 1.5, "meta": {"boxes": [{"box": [200, 40, 300, 160], "label": "second"}]}}
@@ -314,6 +318,40 @@ func checkVideoWithBoxes(n *node, b *browser) {
 	b.eval("visible('video')[0].currentTime = 2.25")
 	b.waitUntil("a frame without a result has none", "!visible('.large svg.boxes').length")
 	b.closeViewer()
+}
+
+func checkLinkedFolder(n *node, b *browser, origin string) {
+	s := drawStreet(4)
+	clip := n.readFile(videotest.File(n.t, clipSpec))
+	for name, data := range map[string]string{"street.jpg": s.jpeg, "clip.mp4": clip} {
+		if err := os.WriteFile(filepath.Join(origin, name), []byte(data), 0o644); err != nil {
+			n.t.Fatal(err)
+		}
+	}
+	n.mustRequest(http.MethodPost, "v1/buckets/corpus/links", "application/json", `{"folder": "nas/", "origin": `+quoted(origin)+`}`)
+	n.mustRequest(http.MethodPost, "v1/buckets/corpus/scan", "application/json", `{}`)
+	n.runJob("nas", "nas/", func(string) (string, error) { return `{"boxes": [[10, 20, 300, 400]]}`, nil })
+
+	b.click("Overview")
+	b.waitForText("tbody small", "1 linked folder")
+	b.click("corpus")
+	b.waitForText(".links .state", "ready")
+	b.waitUntil("the origin and the scan are shown", "['2 files', "+quoted(origin)+"].every((text) => visible('.links')[0].textContent.includes(text))")
+
+	b.click("nas/")
+	b.waitUntil("the files are listed", "find('street.jpg')")
+	b.click("Grid")
+	b.waitUntil("both have a thumbnail and a mark", "pictures('.card') === 2 && visible('.card small').every((x) => said(x).endsWith(', linked'))")
+	b.checkLayout("link-narrow", narrowWidth, narrowHeight)
+	b.checkLayout("link-wide", wideWidth, wideHeight)
+
+	b.openCard("street.jpg")
+	b.waitUntil("it has its boxes", boxIsAt(".large", [4]int{10, 20, 300, 400}, 640, 426))
+	if b.eval("all('Delete').length + all('Upload').length") != 0.0 {
+		b.t.Error("the page offers to change a linked folder")
+	}
+	b.closeViewer()
+	b.click("List")
 }
 
 func checkNarrowToken(n *node, b *browser) {
@@ -344,5 +382,6 @@ func checkNarrowToken(n *node, b *browser) {
 
 	b.goTo("Objects")
 	b.click("photos/")
+	b.click("Grid")
 	b.waitUntil("it sees thumbnails", "pictures('.card')")
 }
