@@ -80,3 +80,26 @@ type offsetRecording struct {
 }
 
 func (r offsetRecording) Clock(pts int64, at time.Time) { r.Recording.Clock(pts, at.Add(-r.offset)) }
+
+var (
+	_ video.RetimedRecording = offsetRecording{}
+	_ video.WatchedRecording = offsetRecording{}
+)
+
+func (r offsetRecording) EndBefore(pts int64) {
+	if retimed, ok := r.Recording.(video.RetimedRecording); ok {
+		retimed.EndBefore(pts)
+	}
+}
+
+func (r offsetRecording) Respace(lag time.Duration) {
+	if retimed, ok := r.Recording.(video.RetimedRecording); ok {
+		retimed.Respace(lag + r.offset)
+	}
+}
+
+func (r offsetRecording) Fail(reason string) {
+	if watched, ok := r.Recording.(video.WatchedRecording); ok {
+		watched.Fail(reason)
+	}
+}

@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -55,6 +56,7 @@ type connection struct {
 var (
 	_ video.SharedRecording  = connection{}
 	_ video.WatchedRecording = connection{}
+	_ video.RetimedRecording = connection{}
 )
 
 // Dir returns the directory for ffmpeg's segments.
@@ -66,13 +68,40 @@ func (c connection) Clock(pts int64, at time.Time) {
 
 	now := time.Now()
 	zero := time.Unix(0, at.UnixNano()-pts*100_000/9) // a tick is 1/90,000 s
-	c.folder.clock.Store(&clockReading{zero: zero, wall: now.Round(0), taken: now})
+	reading := &clockReading{zero: zero, wall: now.Round(0), taken: now}
+	c.folder.clock.Store(reading)
+	c.folder.began.CompareAndSwap(nil, reading)
+}
+
+// Respace puts the last segment between its true start and its last write. If that fails, it keeps the latest offset.
+func (c connection) Respace(lag time.Duration) {
+	c.recorder.collect(c.folder)
+
+	c.folder.mu.Lock()
+	defer c.folder.mu.Unlock()
+	files, began := c.folder.unclosed(), c.folder.began.Load()
+	if len(files) != 1 || began == nil {
+		return
+	}
+
+	path := filepath.Join(c.folder.path, files[0].Name())
+	info, err := os.Stat(path)
+	isRespaced := false
+	if err == nil {
+		isRespaced, err = recording.RespaceVideo(path, began.zero, info.ModTime().Add(-lag))
+	}
+
+	if err != nil {
+		c.recorder.cfg.Logger.Warn("cannot correct the times of a segment", "source", c.source, "err", err)
+	} else if isRespaced {
+		c.folder.clock.Store(began)
+	}
 }
 
 // Hold keeps the segments from being closed.
 func (c connection) Hold(on bool) { c.folder.held.Store(on) }
 
-// EndBefore cuts off the video that another connection has too. If that fails, it is stored twice.
+// EndBefore cuts off the video that another connection has too, or that follows a jump of the clock.
 func (c connection) EndBefore(pts int64) {
 	c.folder.mu.Lock()
 	defer c.folder.mu.Unlock()

@@ -34,6 +34,8 @@ type folder struct {
 	folderInfo
 	// clock is the latest reading, or nil. Only a camera sets it.
 	clock atomic.Pointer[clockReading]
+	// began is the reading that held when the open segment began, or the first one, or nil.
+	began atomic.Pointer[clockReading]
 	// held keeps finished segments open; see video.SharedRecording.
 	held atomic.Bool
 	// discarded is the recording whose segments the user has given up, if any. Recorder.mu guards it.
@@ -150,6 +152,7 @@ func (r *Recorder) collect(f *folder) (bytes int64) {
 		}
 		if i < len(files)-1 && !f.zero.IsZero() && !f.held.Load() {
 			r.close(f, file.Name())
+			f.began.Store(f.noted)
 		}
 	}
 	return bytes

@@ -67,6 +67,7 @@ type Camera struct {
 	oneSessionUntil time.Time         // the camera has refused a second connection
 	recordsToo      bool              // the latest connection had a recording
 	pause           recordingPause
+	jumpedAt        time.Time // when the clock of a recorded connection last jumped
 
 	// What earlier connections have shown:
 	attempted     bool   // there has been one
@@ -288,6 +289,7 @@ func (c *Camera) connect(ctx context.Context) (err error) {
 		wasTrial := c.second == nil && (isOtherTransfer || err == errOtherWay)
 		c.settleHandover(packets)
 		packets.end(wasTrial)
+		err = c.settleStamps(packets, err)
 	}()
 
 	before := c.delivered
@@ -342,7 +344,7 @@ func (c *Camera) start(ctx context.Context, p *process, in *feed, recording Reco
 	case c.RecordOnly && in.stills:
 		return nil, unsupported("the camera sends JPEGs, which are recorded as frames: leave out --record-only and --record-url")
 	case c.copiesOnly():
-		p.args = slices.Concat(p.args, strings.Fields("-map 0:v:0 -c copy -avoid_negative_ts disabled -time_base 1:90000 -flush_packets 1 -f framecrc pipe:3"), segments)
+		p.args = slices.Concat(p.args, packetOutput(3), segments)
 		return startPipeline(ctx, p, Options{FFmpeg: c.Options.FFmpeg}, nil)
 	case in.stills:
 		how.FPS = 0

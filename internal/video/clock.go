@@ -8,6 +8,8 @@ import (
 const (
 	// warmUp is how long the first frames only set the offset. They arrive late, in a burst.
 	warmUp = 500 * time.Millisecond
+	// maxFirstStep is how far the timestamps of two such frames may lie apart, at the lowest rates.
+	maxFirstStep = time.Minute
 	// window is how long the quickest frame determines the offset.
 	window = 30 * time.Second
 	// maxSkew is how far frames may be ahead of the clock.
@@ -85,12 +87,13 @@ func (c *clock) isCertain(arrival time.Duration) bool {
 
 // checkStray reports whether a timestamp is not believed. The error is for a jump of the clock.
 func (c *clock) checkStray(arrival, pts time.Duration) (isStray bool, err error) {
-	if len(c.minDelays) == 0 || arrival < warmUp {
+	if len(c.minDelays) == 0 {
 		return false, nil
 	}
 
-	ahead, back := c.minDelays[0].delay-(arrival-pts), c.pts-pts
-	if max(ahead, back) <= strayBy {
+	// The burst of the first frames gains time, but not in one large step.
+	ahead, back := c.ahead(arrival, pts), c.pts-pts
+	if max(ahead, back) <= strayBy || (arrival < warmUp && back.Abs() < maxFirstStep) {
 		return false, nil
 	}
 
@@ -99,6 +102,14 @@ func (c *clock) checkStray(arrival, pts time.Duration) (isStray bool, err error)
 		return true, &Failure{Cause: CauseClockJump}
 	}
 	return c.strays < confirmations, nil
+}
+
+// ahead returns how much sooner a frame has come than the quickest one would.
+func (c *clock) ahead(arrival, pts time.Duration) time.Duration {
+	if len(c.minDelays) == 0 {
+		return 0
+	}
+	return c.minDelays[0].delay - (arrival - pts)
 }
 
 // checkRate notices a camera's clock that loses or gains time. leastDelay is the frame's delay

@@ -30,6 +30,9 @@ type packetClock struct {
 	hasFrames bool      // guarded by mu: a frame has set the recording's clock
 	isCertain bool      // guarded by mu: see clock.isCertain
 
+	hasJumped   bool // guarded by mu: see jumpWatch
+	jumpedEarly bool // guarded by mu: see noteJump
+
 	hasReordered atomic.Bool // a packet has had an earlier PTS than the one before
 
 	firstKeyframe keyframe   // guarded by mu
@@ -46,10 +49,11 @@ func packetOutput(descriptor int) []string {
 		"-time_base 1:90000 -flush_packets 1 -f framecrc pipe:%d", descriptor))
 }
 
-// follow reads packetOutput to its end. It calls stop if frames cannot get their times any more.
+// follow reads packetOutput to its end. It calls stop if frames cannot get their times any more,
+// or the recording cannot.
 func (p *packetClock) follow(output io.Reader, c clock, stop func(error)) {
 	lines := bufio.NewReader(output)
-	if err := p.read(lines, c); err != nil && p.timesFrames {
+	if err := p.read(lines, c); err != nil && (p.timesFrames || p.hasJumped) { // only this goroutine sets it
 		stop(err)
 	}
 	_, _ = io.Copy(io.Discard, lines) // a full pipe would block ffmpeg
@@ -59,6 +63,7 @@ func (p *packetClock) follow(output io.Reader, c clock, stop func(error)) {
 func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 	var first time.Time
 	var ticks int64
+	var jumps jumpWatch
 	for {
 		line, err := readPacket(lines)
 		if err != nil {
@@ -71,15 +76,26 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 		if ticks < 0 { // it may also have no PTS
 			continue
 		}
+		if first.IsZero() {
+			first = arrival
+		}
+		since := arrival.Sub(first)
+
+		if p.recording != nil && !c.stampsArrivals {
+			isStray, hasJumped := jumps.check(&c, since, pts)
+			if hasJumped {
+				p.noteJump(jumps.believed < confirmations)
+				return &Failure{Cause: CauseClockJump}
+			}
+			if isStray {
+				continue
+			}
+		}
 		if c.isReordered(pts) {
 			p.hasReordered.Store(true)
 			continue
 		}
-		if first.IsZero() {
-			first = arrival
-		}
 
-		since := arrival.Sub(first)
 		age, err := c.age(since, pts, p.pace.lastIdle(first))
 		if err != nil {
 			return err
@@ -127,7 +143,7 @@ func (p *packetClock) recordFrame(f Frame) {
 	defer p.mu.Unlock()
 
 	p.hasFrames = true
-	if p.recording != nil {
+	if p.recording != nil && !p.hasJumped {
 		p.recording.Clock(f.Ticks, f.Time)
 	}
 }
@@ -150,6 +166,8 @@ func (p *packetClock) end(wasTrial bool) {
 	switch {
 	case p.cut != nil:
 		p.cutLocked()
+	case p.hasJumped:
+		p.endAtJumpLocked()
 	case p.isWarm || p.hasFrames || p.recording == nil:
 	case wasTrial:
 		p.deleteFirstSegment()

@@ -77,7 +77,9 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 	start := r.starts(keyframe)
 	return pipe(
 		func(ts io.Writer) error { return r.join(ctx, ts, true, spans...) },
-		func(ts io.Reader) error { return video.CopyMP4(ctx, r.FFmpeg, ts, first.Codec, start, r.rotationOf(first), w) })
+		func(ts io.Reader) error {
+			return video.CopyMP4(ctx, r.FFmpeg, ts, first.Codec, start, r.rotationOf(first), w)
+		})
 }
 
 func (r *Reader) firstFrameTime(ctx context.Context, segments []Segment, p wire.Period) (time.Time, error) {
