@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"slices"
@@ -28,7 +29,9 @@ func parseScope(role Role, words []string) (s *Scope, wrong string) {
 		if list == nil || *list != nil {
 			return nil, "after the token, give sources=, instances= and groups= at most once each"
 		}
-		*list = strings.Split(patterns, ",")
+		for pattern := range strings.SplitSeq(patterns, ",") {
+			*list = append(*list, cmp.Or(strings.Trim(pattern, `"'`), pattern)) // no name has a quote
+		}
 		if slices.ContainsFunc(*list, badPattern) {
 			return nil, name + "= has an empty or invalid pattern: give names with * ? and [a-z], separated by commas without spaces"
 		}

@@ -116,3 +116,12 @@ func FuzzScope(f *testing.F) {
 	f.Add("[a-c]*", "[a-c]*", "b")
 	f.Fuzz(checkCovers)
 }
+
+func TestScopeTakesPatternsInQuotes(t *testing.T) {
+	for _, word := range []string{`sources="gate-*,lobby"`, `sources='gate-*,lobby'`, `sources="gate-*","lobby"`} {
+		s, wrong := parseScope(Reader, []string{word})
+		if wrong != "" || s.Source("gate-1") != nil || s.Source("lobby") != nil || s.Source("yard") == nil {
+			t.Errorf("%s: got %+v and %q, want the patterns gate-* and lobby", word, s, wrong)
+		}
+	}
+}

@@ -34,8 +34,8 @@ func TestPatternThatMatchesNoNameGetsAWarning(t *testing.T) {
 		`sources=gate-*,lobby,*.boxes,?,[0-9]*,cam[^a-z],a[_.:]b,A:b@c`: "",
 		`instances=corpus,*,*-a,a-*,c[A-Z0-9] groups=Detector,*@*`:      "",
 
-		`sources="gate-*"`:             `list="sources=" position=1`,
-		`sources=lobby,'gate'`:         `list="sources=" position=2`,
+		`sources=“gate-*”`:             `list="sources=" position=1`,
+		`sources=lobby,''`:             `list="sources=" position=2`,
 		`sources=gate;lobby`:           `list="sources=" position=1`,
 		`sources=gate-{1}`:             `list="sources=" position=1`,
 		`sources=-*`:                   `list="sources=" position=1`,
@@ -43,7 +43,7 @@ func TestPatternThatMatchesNoNameGetsAWarning(t *testing.T) {
 		`sources=gate[!#]`:             `list="sources=" position=1`,
 		`instances=Corpus`:             `list="instances=" position=1`,
 		`instances=alpha-redis-node-0`: `list="instances=" position=1`,
-		`sources=* groups="detector"`:  `list="groups=" position=1`,
+		`sources=* groups=<detector>`:  `list="groups=" position=1`,
 	} {
 		tokens, err := openNarrow(t, "")
 		if err != nil {
