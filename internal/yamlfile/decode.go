@@ -65,8 +65,13 @@ const curlyQuoteMessage = `%.60q begins with a curly quote: use straight quotes 
 // hasCurlyQuote reports whether unquoted text begins with a quote that a word processor has replaced.
 // If the text goes on behind the closing quote, as in «Hall» 1, the quotes belong to it.
 func hasCurlyQuote(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.Style == 0 && strings.IndexAny(n.Value, "“”„‘’‚«»") == 0 && !quotedWord.MatchString(n.Value)
+	isPlain := n.Kind == yaml.ScalarNode && n.Style == 0
+	return isPlain && strings.IndexAny(n.Value, "“”„‘’‚«»") == 0 && !quotedWord.MatchString(n.Value) && !elision.MatchString(n.Value)
 }
+
+// elision matches text that begins with an apostrophe and has no closing quote, such as ’t Hoekje.
+// Word processors write that apostrophe as ‘ too.
+var elision = regexp.MustCompile(`^(’|‘\pL[ -]).*[^‘’]$`)
 
 // quotedWord matches text that goes on behind a quotation. A single quote before a letter is an apostrophe.
 var quotedWord = regexp.MustCompile(`^([«»][^«»]*[«»].|[“”„][^“”]*[“”].|[‘’‚][^‘’]*[‘’]\PL)`)

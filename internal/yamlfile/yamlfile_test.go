@@ -27,6 +27,9 @@ type sample struct {
 func TestDecodeReadsValuesAsTyped(t *testing.T) {
 	for text, want := range map[string]string{
 		"name: 010":                                             `{"name":"010"}`,
+		"name: ’t Hoekje":                                       `{"name":"’t Hoekje"}`,
+		"name: ‘s-Hertogenbosch":                                `{"name":"‘s-Hertogenbosch"}`,
+		"name: ’90s Joe’s bar":                                  `{"name":"’90s Joe’s bar"}`,
 		"metadata: {title: «Склад» 1}":                          `{"metadata":{"title":"«Склад» 1"}}`,
 		"keep_ms: 7d\nbytes: 2G":                                `{"bytes":2000000000,"keep_ms":604800000}`,
 		"name: no":                                              `{"name":"no"}`,
@@ -71,6 +74,8 @@ func TestDecodeNamesTheLineOfAnError(t *testing.T) {
 		"metadata: {a: {groups=true}}":     "has no value",
 		"metadata: {“groups”: true}":       "curly quote",
 		"metadata: {sizes: [‘8x8’]}":       "curly quote",
+		"name: ’a hall’":                   "curly quote",
+		"list: [{name: ‘hall, count: 1’}]": "curly quote",
 		"name: ‘it’s’":                     "curly quote",
 		"keep_ms: 1us":                     "whole milliseconds",
 		"name: „a“":                        "curly quote",
