@@ -42,6 +42,8 @@ else
   deploy/dev/require.sh dpkg-scanpackages dpkg-dev
   deploy/dev/require.sh /usr/share/keyrings/debian-archive-keyring.gpg debian-archive-keyring
   "$step" deploy-roots "Making the lab's file systems in $cache" "${as_root[@]}" deploy/deploytest/roots.sh "$cache"
+  # The lab builds the image from this machine's module cache. The tests alone need only a part of it.
+  "$step" deploy-modules "Downloading Go's modules for the lab" go mod download
 fi
 
 status=0
