@@ -103,6 +103,7 @@ test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, M
 	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m $(PACKAGES); done
 	for server in $(MYSQL); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m ./internal/storage/sqlstore; done
 	deploy/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs ./internal/testkit/s3test
+	deploy/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs -run SeaweedFS ./internal/systemtest/buckets
 	@$(MAKE) --no-print-directory test-ffmpeg FFMPEG="$(FFMPEGS)"
 
 .PHONY: test-ffmpeg
