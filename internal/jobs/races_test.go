@@ -179,7 +179,7 @@ func testPruneKeepsTheResultOfANewObject(fx *fixture) {
 			fx.putDocs("a")
 		}
 	})
-	if changed, err := s.Prune(fx.t.Context(), upper, jobs.Scope{}); err != nil || changed.Results != 0 {
+	if changed, err := s.Prune(fx.t.Context(), upper, jobs.Scope{}, false); err != nil || changed.Results != 0 {
 		fx.t.Errorf("got %+v and %v, want nothing pruned", changed, err)
 	}
 }

@@ -44,7 +44,11 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	other := d.Add("other", "FRAMEDB_ORIGINS="+origin.Join("nas"))
 	other.StartReady()
 
-	other.Framedb("bucket link corpus/own/ "+origin.Join("disk"), 2, "is not below an origin of node other", "setting origins")
+	// Over the network, even a development agent takes only what its setting allows.
+	code, answer := other.Call(http.MethodPost, "/v1/buckets/corpus/links", fmt.Sprintf(`{"folder": "own/", "origin": %q}`, origin.Join("disk")))
+	if code != http.StatusBadRequest || !strings.Contains(fmt.Sprint(answer), "is not below an origin of node other") {
+		t.Fatalf("got %d %v, want a refusal of the origin", code, answer)
+	}
 	other.Framedb("bucket link corpus/own/ "+origin.Join("typo")+" --node n1", 2, "does not exist for the agent of node n1")
 	other.Framedb("bucket link corpus/own/ "+origin.Join("disk")+" --node n1", 0, "created the bucket corpus on n1", "corpus/own/ shows 2 files of n1")
 	other.Framedb("bucket link corpus/nas/ "+origin.Join("nas")+" --node n1 --shared", 0)
@@ -127,11 +131,11 @@ func checkLinkToS3(t *testing.T, s3 s3Origin) *agenttest.Agent {
 	wantStatusOfGet(a, "raw/.trash/1", http.StatusNotFound)
 
 	a.Framedb("job run corpus/raw/ size -- wc -c", 0)
-	s3.write("data/2026/large", []byte("short"))
+	s3.write("data/2026/large", bytes.Repeat([]byte("short"), 999))
 	s3.remove("data/2026/empty")
 	a.Framedb("object get corpus/raw/large -", 0, "short")
 	a.Framedb("bucket scan corpus", 0, "has 2 files", "0 new, 1 changed, 1 gone")
 	a.Framedb("job run corpus/raw/ size -- wc -c", 0)
-	a.Framedb("object get corpus/results/size/raw/large -", 0, "5\n")
+	a.Framedb("object get corpus/results/size/raw/large -", 0, "4995")
 	return a
 }
