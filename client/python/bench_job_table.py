@@ -15,7 +15,9 @@ from typing import Any
 sys.path.insert(0, sys.argv[1])
 
 import numpy as np
+import numpy.ma
 import pyarrow as pa
+import pyarrow.compute
 import pyarrow.parquet as pq
 
 import framedb

@@ -46,6 +46,12 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 	var otherCase int64
 	for _, member := range s.withLiveOwners(members) {
 		sel := selection{bucket: s.bucket(member.ID), definition: &d, scope: scope, otherCase: &otherCase}
+		probe := sel
+		probe.otherCase = new(int64)
+		if !s.mayHaveInputs(probe) {
+			s.mayHaveLinkedInputs(probe) // it scans a link until that has one
+		}
+
 		if sample, err = sel.draw(ctx, sample, count); err != nil {
 			return err
 		}

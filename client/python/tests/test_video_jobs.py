@@ -25,6 +25,7 @@ from test_examples import has_joined, remove_groups
 from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
+from framedb import _job_wire
 
 WRAP = 1 << 33
 
@@ -106,6 +107,16 @@ def test_video_job_says_how_to_get_pyav(folder: Folder) -> None:
         framedb.job(job.bucket, job.name, fps=1).run(print)
     """)
     assert "pip install 'framedb[video]'" in worker.communicate(timeout=120)[1]
+
+
+def test_video_job_is_refused_if_the_agent_does_not_confirm_it(
+    db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    folder.fill(1)
+    monkeypatch.setattr(_job_wire, "has_feature", lambda response, feature: feature != "frames")
+    with pytest.raises(framedb.ConflictError, match=r"fps.*too old"):
+        db.job(folder.path, folder.name, fps=1).run(numbers)
+    assert not list(folder.objects.list(f"results/{folder.name}"))
 
 
 def iso(when: float) -> str:
@@ -320,3 +331,15 @@ def test_recording_job_gives_a_picture_its_live_time(db: framedb.FrameDB, folder
 
     eventually(lambda: list(folder.objects.list(f"recordings/{camera}/")), "nothing is recorded")
     assert eventually(times, "the last segment is not stored") == pytest.approx(wanted, abs=0.002, rel=0)
+
+
+def test_video_job_reads_linked_files(agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    agent.run("bucket", "link", folder.path, str(tmp_path))
+    make(tmp_path / "small.mp4")
+    make(tmp_path / "large.mp4", "-crf 10", NOISE)
+
+    job = db.job(folder.path, folder.name, fps=1)
+    assert number(job.sample(1)[0].numpy()) == 0
+    job.run(numbers)
+    assert job.table()["n"].to_pylist() == [0, 25, 0, 25]
+    agent.run("bucket", "unlink", folder.path)

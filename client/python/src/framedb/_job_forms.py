@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import datetime
 import enum
+import functools
 import io
 import json
 import os
@@ -42,7 +43,7 @@ _REMEDY = "return bytes, a string, a file, numbers, lists, dicts, dataclasses, a
 
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode
 _to_json5 = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
-_from_json = json.JSONDecoder().decode
+_from_json = json.JSONDecoder().raw_decode
 
 Place: TypeAlias = tuple[str | int, ...]  # the keys and indexes that lead to a part of a value
 
@@ -303,6 +304,7 @@ def _to_parquet(table: Any, library: str) -> bytes:
     return bytes(out.getvalue())
 
 
+@functools.lru_cache
 def form_of(content_type: str) -> str:
     """Return a content type without its parameters."""
     return content_type.partition(";")[0].strip().lower()
@@ -361,7 +363,7 @@ def _from_npz(data: bytes, for_table: bool) -> Any:
     if _INDEX not in entries:  # another program has written it
         return {name.removesuffix(".npy"): from_npy(entry) for name, entry in entries.items()}
 
-    index = _from_json(str(entries[_INDEX], "utf-8"))
+    index = _from_json(str(entries[_INDEX], "utf-8").lstrip())[0]
     for name, place in index["arrays"].items():
         _insert(index["value"], place, from_npy(entries[name], copy=not for_table))
 

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import io
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, TypeAlias
 
 from ._errors import InvalidArgumentError, invalid
 from ._job_columns import conform, is_void, to_column, widen
-from ._job_forms import FRAMES, JSON, PARQUET, ROWS, arrow_table, decode_result, form_of
+from ._job_forms import FRAMES, PARQUET, ROWS, arrow_table, decode_result, form_of
 from ._optional import required
 
 Result: TypeAlias = tuple[str, str, str, bytes]
 """A result's bucket, its input's key, its content type and its bytes."""
 Row: TypeAlias = dict[str, Any]
 
-_ROWS, _BYTES = 4096, 1 << 20  # of the results that are Python's objects at the same time
+_ROWS, _BYTES = 4096, 512 << 10  # of the results that are Python's objects at the same time
 _FIRST_KEY = "first_key"
 _EARLIER_JOBS = re.compile(r"(?:results/[^/]+/)+")
 _REMEDY = "let the function return the same types for each object, leave the field out of columns=, or use results()"
@@ -34,24 +34,20 @@ def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | No
         if earlier := _EARLIER_JOBS.match(key):
             origin[_FIRST_KEY] = key[earlier.end() :]
 
-        if form_of(content_type) == PARQUET:
+        form = form_of(content_type)
+        if form == PARQUET:
             table.add_table(origin, arrow_table(data))
-            continue
-        for row, size in _rows(key, content_type, data):
-            table.add_row(origin, row, size)
+        elif form in (ROWS, FRAMES):
+            for line in io.BytesIO(data):
+                table.add_row(origin, _row_of_line(key, form, line), len(line))
+        else:
+            table.add_row(origin, _as_row(decode_result(key, content_type, data, for_table=True)), len(data))
     return table.finish()
 
 
-def _rows(key: str, content_type: str, data: bytes) -> Iterator[tuple[Row, int]]:
-    """Yield the rows of a result with their stored sizes."""
-    if form_of(content_type) == ROWS:
-        for line in io.BytesIO(data):
-            yield _as_row(decode_result(key, JSON, line)), len(line)
-    elif form_of(content_type) == FRAMES:
-        for line in io.BytesIO(data):
-            yield _flattened(*decode_result(key, FRAMES, line)), len(line)
-    else:
-        yield _as_row(decode_result(key, content_type, data, for_table=True)), len(data)
+def _row_of_line(key: str, form: str, line: bytes) -> Row:
+    (value,) = decode_result(key, form, line)
+    return _flattened(value) if form == FRAMES else _as_row(value)
 
 
 def _flattened(line: Row) -> Row:
