@@ -114,7 +114,7 @@ def test_video_job_is_refused_if_the_agent_does_not_confirm_it(
 ) -> None:
     folder.fill(1)
     monkeypatch.setattr(_job_wire, "has_feature", lambda response, feature: feature != "frames")
-    with pytest.raises(framedb.ConflictError, match=r"fps.*too old"):
+    with pytest.raises(framedb.ConflictError, match="too old for the option fps"):
         db.job(folder.path, folder.name, fps=1).run(numbers)
     assert not list(folder.objects.list(f"results/{folder.name}"))
 

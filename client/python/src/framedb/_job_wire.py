@@ -33,7 +33,7 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
 
 def older_agent(field: str) -> ConflictError:
     """Return the error for a field that an agent has not confirmed."""
-    return ConflictError("this agent is too old for this option", field=field, remedy="upgrade all agents")
+    return ConflictError(f"this agent is too old for the option {field}", field=field, remedy="upgrade all agents")
 
 
 def encode(message: Message, data: bytes | memoryview = b"") -> bytes:
