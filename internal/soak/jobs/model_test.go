@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -44,7 +45,7 @@ const (
 
 func TestJobGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
 	t.Parallel()
-	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site")
+	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+os.TempDir())
 	d.StartReady()
 	for i, id := range members {
 		const create = `{"framedb_id": %q, "node_tag": "site", "bodies": {"set": "site", "node": %q}}`
@@ -60,6 +61,7 @@ func TestJobGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
 		r.function = newFunction()
 		r.version.Store(r.nextVersion())
 
+		r.link()
 		r.change(2 * keysPerBucket)
 		r.storm()
 		r.finish()
@@ -81,6 +83,7 @@ type round struct {
 	name, folder string
 
 	contents map[place][]byte // the present objects
+	linked   linkedFolder
 	version  atomic.Int64
 	versions int64 // the highest so far
 	// switches is odd while a version is taken back.
@@ -110,16 +113,20 @@ func (r *round) request(method, path string, body []byte) (header http.Header, a
 	return header, answer
 }
 
-// change puts, replaces and deletes objects.
+// change puts, replaces and deletes objects and linked files.
 func (r *round) change(count int) {
 	for range count {
-		at := place{members[r.random.IntN(len(members))], fmt.Sprint(r.folder, r.random.IntN(keysPerBucket))}
+		number, folder := r.random.IntN(keysPerBucket), r.folder
+		if number%linkedEvery == 0 {
+			folder = r.linked.prefix
+		}
+
+		at := place{members[r.random.IntN(len(members))], fmt.Sprint(folder, number)}
 		content := fmt.Append(nil, kindFine, r.random.IntN(3)) // so an object often gets the same bytes again
 
 		switch n := r.random.IntN(100); {
 		case n < 8:
-			r.request(http.MethodDelete, at.path(), nil)
-			delete(r.contents, at)
+			r.remove(at)
 			continue
 		case n < 12:
 			content = []byte(kindBad)
@@ -131,8 +138,7 @@ func (r *round) change(count int) {
 			content = fmt.Append(content, " ", r.random.Uint64())
 		}
 
-		r.request(http.MethodPut, at.path(), content)
-		r.contents[at] = content
+		r.write(at, content)
 	}
 }
 
@@ -160,7 +166,7 @@ func (r *round) storm() {
 		})
 	}
 
-	faults := []func(){r.killAgent, r.killDatabase, r.killNode, r.newVersion, r.takeVersionBack, r.outage}
+	faults := []func(){r.killAgent, r.killDatabase, r.killNode, r.newVersion, r.takeVersionBack, r.outage, r.loseMount}
 	r.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	for _, fault := range faults {
 		r.change(25)
@@ -247,6 +253,13 @@ func (r *round) checkStoredResults(count int) {
 		}
 
 		input, err := objects.ParseSum(header.Get(wire.HeaderMetaPrefix + "job-input"))
+		if header.Get(wire.HeaderMetaPrefix+"job-linked") != "" {
+			var isKnown bool
+			if input, isKnown = r.linked.sums[input]; !isKnown {
+				continue // a scan has seen the file in the middle of a write
+			}
+		}
+
 		if version := header.Get(wire.HeaderMetaPrefix + "job-version"); err != nil || !bytes.Equal(got, resultOf(version, input)) {
 			r.t.Errorf("%v: got the result %.80q for the version %s and the input %v", at, got, version, input)
 		}
@@ -319,8 +332,11 @@ func (r *round) check(progress wire.JobProgress, mayBlameFine bool) {
 func (r *round) cleanUp() {
 	r.request(http.MethodDelete, "/v1/jobs/site/"+r.name, nil)
 	for at := range r.contents {
-		r.request(http.MethodDelete, at.path(), nil)
+		if origin, _ := r.fileOf(at); origin == nil {
+			r.remove(at)
+		}
 	}
+	r.unlink()
 
 	for _, member := range members {
 		var page objects.Page

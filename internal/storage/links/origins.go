@@ -166,8 +166,8 @@ func (o *Origins) errNotAllowed(node wire.NodeName, what string) error {
 	return unavailable("%s is not below an origin of node %s, which has %s. %s", what, node, listOrNone(o.directories), remedy)
 }
 
-const remedyForSandbox = "The agent's systemd unit hides /home and /tmp: add BindReadOnlyPaths= to it. " +
-	"In a container or a pod, mount the directory read-only at this path"
+const remedyForSandbox = "In a container or a pod, mount it read-only at this path; " +
+	"in a systemd unit with a sandbox, add BindReadOnlyPaths="
 
 func explainRoot(node wire.NodeName, path string, err error) error {
 	switch {

@@ -86,7 +86,7 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	origin.Unmount()
 	home.MustStop()
 	home.StartReady()
-	other.AwaitStatus(1, `the link "corpus/own/" is unavailable`)
+	other.AwaitStatus(6, `the link "corpus/own/" is unavailable`)
 	wantStatusOfGet(other, "own/small", http.StatusServiceUnavailable)
 	other.Framedb("job results corpus upper", 0, "own/small")
 
