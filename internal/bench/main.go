@@ -37,7 +37,7 @@ var groups = []group{
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
-	{"recording", measureRecording}, {"busy", measureBusy},
+	{"links", measureLinks}, {"recording", measureRecording}, {"busy", measureBusy},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -106,9 +106,9 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.kills, "kills", 20, "how often to kill the leader")
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the groups recording and busy, 1 to 64")
-	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000")
+	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the groups job, s3, local and busy little data, to check that they work; their figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups job, links, s3, local and busy little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
