@@ -22,6 +22,7 @@ PAGES = [
     "docs/s3.md",
     "docs/stages.md",
     "docs/storage.md",
+    "docs/links.md",
     "docs/tutorial.md",
     "docs/video-jobs.md",
     "docs/video.md",
