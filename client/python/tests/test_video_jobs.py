@@ -343,3 +343,14 @@ def test_video_job_reads_linked_files(agent: Agent, db: framedb.FrameDB, folder:
     job.run(numbers)
     assert job.table()["n"].to_pylist() == [0, 25, 0, 25]
     agent.run("bucket", "unlink", folder.path)
+
+
+def test_reordered_frames_keep_their_own_results(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    folder.put({"a.mp4": make(tmp_path / "v.mp4", "-crf 10", NOISE).read_bytes()})
+
+    def function(frames: list[framedb.JobFrame]) -> list[Any]:
+        frames.reverse()
+        return [{"seen": frame.position} for frame in frames]
+
+    db.job(folder.path, folder.name, fps=2).run(function, batch=3)
+    assert [row["meta"]["seen"] for row in folder.results()["a.mp4"]] == [0, 0.52, 1, 1.52]

@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -54,6 +55,22 @@ func (s *Scheduler) Fail(id WorkerID, ref Ref, cause Cause) {
 	s.noteFailure(p, t, isNews)
 }
 
+// kind returns what precedes the details of a message, such as the type of an exception.
+func (c Cause) kind() string {
+	kind, _, _ := strings.Cut(c.Message, ":")
+	return kind
+}
+
+// notePassing follows a result. If the object has failed before, objects with that kind of failure get
+// more attempts, which are spread over time.
+func (s *Scheduler) notePassing(t *task) {
+	const maxKinds = 32
+
+	if kind := t.cause.kind(); t.latest.by != nil && !slices.Contains(s.passing, kind) {
+		s.passing = append(s.passing[max(len(s.passing)-maxKinds, 0):], kind)
+	}
+}
+
 // forgive takes back the attempts that have failed on a process since its last success.
 func (s *Scheduler) forgive(p *process) {
 	for _, b := range s.ordered {
@@ -74,7 +91,12 @@ func (s *Scheduler) reviewParked() {
 	s.parked = slices.DeleteFunc(s.parked, func(t *task) bool {
 		mustWait := canLearn && t.isWitness
 
-		if len(t.attempts) >= MaxAttempts {
+		mayPass, limit := slices.Contains(s.passing, t.cause.kind()), MaxAttempts
+		if mayPass {
+			limit = MaxPassingAttempts
+		}
+
+		if len(t.attempts) >= limit {
 			if mustWait && slices.ContainsFunc(t.attempts, attempt.isOpen) {
 				return false
 			}
@@ -83,7 +105,7 @@ func (s *Scheduler) reviewParked() {
 		}
 
 		hasWorked := s.goodStart > t.latest.at
-		isDue := (hasWorked && !s.isFlaky) || ((hasWorked || !mustWait) && t.hasRested(s.now))
+		isDue := (hasWorked && !mayPass) || ((hasWorked || !mustWait) && t.hasRested(s.now))
 		if isDue {
 			s.requeue(t)
 		}
@@ -91,13 +113,16 @@ func (s *Scheduler) reviewParked() {
 	})
 }
 
-// hasRested reports whether 1 s has passed after the first attempt, or 4 s after the second.
+// hasRested reports whether 1 s has passed after the first attempt, or 4 s after a later one.
 func (t *task) hasRested(now time.Time) bool {
 	if len(t.attempts) == 0 || !t.latest.by.proven {
 		return true
 	}
 
-	rest := time.Duration(len(t.attempts)*len(t.attempts)) * time.Second
+	rest := time.Second
+	if len(t.attempts) > 1 {
+		rest = 4 * time.Second
+	}
 	return now.Sub(t.latest.time) >= rest
 }
 

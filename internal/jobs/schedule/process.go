@@ -91,7 +91,7 @@ func (s *Scheduler) noteSuccess(p *process, began uint64) {
 		p.tolerance = 0
 	case began > p.doubt.began:
 		limit := maxTolerance
-		if s.isFlaky {
+		if len(s.passing) > 0 {
 			limit = MaxStreak // a limit on the rate of calls also lets single ones through
 		}
 		p.streak, p.tolerance, p.doubt = nil, min(toleranceFactor*p.longestStreak(), limit), nil

@@ -246,3 +246,34 @@ func TestWaitingResultsLeaveRoomForOthers(t *testing.T) {
 		t.Errorf("got the other bucket's object after %d waiting results, want about %d", waiting, schedule.MaxWaiting)
 	}
 }
+
+// With 2 % of the calls refused, three attempts would fail one of 125,000 good objects.
+func TestPassingCauseGetsFurtherAttempts(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 3, false)
+	w.join(1, "n1", 1)
+
+	calls := map[objects.Key]int{}
+	for w.Open("n1") > 0 {
+		w.sleep(time.Second)
+		if len(w.holds[1]) == 0 {
+			continue
+		}
+
+		ref := w.start(1, 1)[0]
+		calls[ref.Key]++
+		switch {
+		case ref.Key == "a2":
+			w.Fail(1, ref, schedule.Cause{Message: "ValueError: bad"})
+		case ref.Key == "a1" || calls[ref.Key] == 1:
+			w.Fail(1, ref, schedule.Cause{Message: "RateLimitError: request for " + string(ref.Key)})
+		default:
+			w.Answer(1, ref)
+			w.Stored(1, ref)
+		}
+	}
+
+	if calls["a1"] != schedule.MaxPassingAttempts || calls["a2"] != schedule.MaxAttempts {
+		t.Errorf("got the calls %v, want further ones only for the cause that has passed for a0", calls)
+	}
+}

@@ -37,7 +37,7 @@ func (s *Scheduler) Answer(id WorkerID, ref Ref) {
 
 	t := w.tasks[ref]
 	t.phase = answered
-	s.isFlaky = s.isFlaky || t.latest.by != nil
+	s.notePassing(t)
 	s.noteSuccess(w.process, t.began)
 }
 

@@ -133,8 +133,8 @@ type Scheduler struct {
 	clock uint64
 	// goodStart is the latest process.goodStart.
 	goodStart uint64
-	// isFlaky is true once an object has succeeded after a failure. Attempts are then spread over time.
-	isFlaky bool
+	// passing has the kinds of failures after which an object has succeeded.
+	passing []string
 }
 
 // New returns a Scheduler without buckets and workers.

@@ -14,6 +14,8 @@ import (
 const (
 	// MaxAttempts is how often an object is tried in one run before its failure is stored.
 	MaxAttempts = 3
+	// MaxPassingAttempts replaces it for a kind of failure after which another object has succeeded.
+	MaxPassingAttempts = 6
 	// MaxCrashes is how many workers an object may kill before it waits for a retry.
 	MaxCrashes = 3
 	// MinStreak is how many failures in a row make a worker pause.

@@ -100,6 +100,18 @@ class BatchSize:
             _log.warning(note, self._name, "sort a copy, and return the results in the order of the items")
 
 
+class ReorderedError(Exception):
+    """The function has reordered its list, so nobody knows which result belongs to which item."""
+
+
+def check_order(given: list[Any], items: list[Any]) -> None:
+    """Raise ReorderedError if the items that remain in the function's list have another order than before."""
+    positions = {id(item): position for position, item in enumerate(items)}
+    found = [positions[id(item)] for item in given if id(item) in positions]
+    if found != sorted(found):
+        raise ReorderedError
+
+
 class Turns:
     """Lets the suspect of a crash run while no other call does. If the process dies again, only that is blamed."""
 

@@ -20,6 +20,7 @@ from ._job_forms import FRAMES, SKIPPED, as_meta, check_batch, with_lists
 from ._job_frames import JobFrame, Segment, read_frames
 from ._job_item import JobItem
 from ._job_rows import Rows
+from ._job_run import BatchSize, ReorderedError, check_order
 from ._period import period_query
 from ._values import meta_text
 
@@ -37,6 +38,7 @@ class FrameWork:
     def __init__(self, name: str, version: str, fps: float, size: str, batch: int | None, fill: bool) -> None:
         self._name, self._version, self._fps, self._size = name, version, fps, size
         self._batch, self._fill = batch, fill
+        self._size_of_batch = BatchSize(name, batch or 1)
         self._thread = threading.local()  # `finished` is the segment that the thread has done last
 
     def wrap(self, function: Callable[[Any], Any]) -> Callable[[JobItem], Any]:
@@ -46,14 +48,16 @@ class FrameWork:
             with self._calls(item) as (rows, calls):
                 for frames in calls:
                     with _naming(frames[0]):
-                        self._add(rows, frames, function(self._argument(frames)))
+                        given = self._argument(frames)
+                        self._add(rows, frames, given, function(given))
             return rows
 
         async def process_async(item: JobItem) -> Rows:
             with self._calls(item) as (rows, calls):
                 for frames in calls:
                     with _naming(frames[0]):
-                        self._add(rows, frames, await function(self._argument(frames)))
+                        given = self._argument(frames)
+                        self._add(rows, frames, given, await function(given))
             return rows
 
         is_async = any(map(inspect.iscoroutinefunction, (function, type(function).__call__)))
@@ -78,7 +82,7 @@ class FrameWork:
         self._thread.finished = segment
 
     def _batches(self, frames: Iterator[JobFrame], rows: Rows, restarted: bool) -> Iterator[list[JobFrame]]:
-        while not rows.error and (batch := list(itertools.islice(frames, self._batch or 1))):
+        while not rows.error and (batch := list(itertools.islice(frames, self._size_of_batch.size))):
             batch[0].restarted, restarted = restarted, False
             yield batch
 
@@ -100,8 +104,11 @@ class FrameWork:
         gaps = ((parse_time(gap["from"]), parse_time(gap["to"])) for gap in covers["gaps"])
         return any(start < segment.end and end > segment.start for start, end in gaps)
 
-    def _add(self, rows: Rows, frames: list[JobFrame], returned: Any) -> None:
+    def _add(self, rows: Rows, frames: list[JobFrame], given: Any, returned: Any) -> None:
         values = [returned] if self._batch is None else check_batch(returned, len(frames))
+        if self._batch is not None:
+            self._check_order(given, frames)
+
         for frame, value in zip(frames, values, strict=True):
             try:
                 if value is not None:
@@ -109,6 +116,14 @@ class FrameWork:
             except InvalidArgumentError as e:
                 rows.error = _name_frame(e, frame)
                 return
+
+    def _check_order(self, given: list[JobFrame], frames: list[JobFrame]) -> None:
+        """After a call that has reordered its frames, the worker begins the object again with batches of one."""
+        try:
+            check_order(given, frames)
+        except ReorderedError:
+            self._size_of_batch.end_batches()
+            raise
 
     def _line(self, frame: JobFrame, value: Any) -> bytes:
         """Return a line as a stage's: `recording.AppendResult` writes those, and their readers rely on the start."""

@@ -22,7 +22,7 @@ from ._job_connection import Bell, Connection, Lease, upgrade
 from ._job_forms import BYTES, encode, is_file, table_library
 from ._job_item import JobItem
 from ._job_rows import Rows, collect
-from ._job_run import Run
+from ._job_run import ReorderedError, Run, check_order
 from ._job_signals import Signals, Terminated, TimedOut
 from ._job_wire import MAX_DATA, Message
 
@@ -145,10 +145,6 @@ class _FailedBatch:
     open: set[int]
 
 
-class _ReorderedError(Exception):
-    """The function has reordered its list, so nobody knows which result belongs to which item."""
-
-
 class _Worker:
     """Processes the items of one connection."""
 
@@ -188,7 +184,7 @@ class _Worker:
         except TimedOut:
             for lease in leases:
                 self._connection.answer({"op": "return", "id": lease.id})
-        except _ReorderedError:
+        except ReorderedError:
             self._run.batch.end_batches()
             self._connection.try_alone(leases)
         except BaseException as e:
@@ -257,8 +253,7 @@ class _Worker:
             raise InvalidArgumentError(message, remedy=remedy)
 
         values = list(map(collect, returned))
-        if _is_reordered(given, items):
-            raise _ReorderedError
+        check_order(given, items)
         if len(values) != len(items):
             message = f"the function has returned {len(values)} results for {len(items)} items"
             raise InvalidArgumentError(message, remedy=remedy)
@@ -346,13 +341,6 @@ class _Worker:
             answer = {"op": "return", "message": _clip(f"an object of bucket {item.bucket} cannot be read: {error}")}
         self._connection.answer({**answer, "id": lease.id})
         return True
-
-
-def _is_reordered(given: list[Any], items: list[JobItem]) -> bool:
-    """Report whether the items that remain in the function's list have another order than before."""
-    positions = {id(item): position for position, item in enumerate(items)}
-    found = [positions[id(item)] for item in given if id(item) in positions]
-    return found != sorted(found)
 
 
 def _cause(error: BaseException) -> Message:
