@@ -71,7 +71,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		{"writer", "sources=*", publicRoutes + "|" + frames},
 		{"writer", "sources=other instances=*", publicRoutes + "|" + stored},
 		{"writer", "sources=other instances=other", publicRoutes},
-		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/results|jobs/:bucket/:name$))|GET /v1/sources"},
+		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample)|jobs/:bucket/:name$))|GET /v1/sources"},
 		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`},
 	} {
 		tokens.grant(c.role, c.patterns)
@@ -90,6 +90,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 	for path, want := range map[string]int{
 		"/v1/recordings/vault?from=-1m": 403, "/v1/recordings/vault/ranges": 403, "/v1/recordings/vault/frames?from=-1m": 403,
 		"/v1/recordings/vault/results": 403, "/v1/recordings/vault/cut?answer=A": 403, "/v1/recordings/vault/marks?from=-1m&to=now": 403,
+		"/v1/recordings/vault/jobs": 403, "/v1/recordings/*/jobs": 403,
 		"/v1/status?brief": 200, "/v1/status?brief=false": 403,
 		"/v1/sources?prefix=cam-": 200, "/v1/sources?prefix=cam": 403, "/v1/sources?prefix=lobby": 403,
 		"/v1/ingest?source=cam-1": 200, "/v1/ingest?source=&source=cam-1": 403, "/v1/newest?source=cam-1&source=vault": 403,

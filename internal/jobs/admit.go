@@ -89,7 +89,6 @@ func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance)
 	defer admission.Unlock()
 
 	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
-	s.sharePeriod(id, scope, join)
 	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version}
 	live := s.withLiveOwners(members)
 

@@ -35,12 +35,10 @@ type coordinator struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	goroutines sync.WaitGroup
-	started    time.Time
 
 	*family
 	// The remaining fields are guarded by family.mu.
-	isShared  bool        // the coordinator has had a relative
-	period    wire.Period // covers those of all its workers; see sharePeriod
+	isShared  bool // the coordinator has had a relative
 	scheduler *schedule.Scheduler
 	scanners  []*scanner
 	workers   map[schedule.WorkerID]*worker
@@ -79,7 +77,7 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 	}
 
 	c := &coordinator{
-		service: s, key: key, definition: join.Definition, scope: scope, started: time.Now(), period: join.period,
+		service: s, key: key, definition: join.Definition, scope: scope,
 		scheduler: schedule.New(), workers: map[schedule.WorkerID]*worker{},
 	}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
@@ -212,7 +210,6 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 		c.beginRunLocked()
 	}
 
-	c.widenPeriodLocked(join.period)
 	c.clock++
 	if !join.Follow && !join.Resumed {
 		c.lastStart = c.clock

@@ -94,8 +94,6 @@ type joinRequest struct {
 	Process    string        `json:"process,omitempty"`
 	Batch      int           `json:"batch"`
 	Follow     bool          `json:"follow,omitempty"`
-	// period is the worker's own, once sharePeriod has run.
-	period wire.Period
 
 	// Resumed is true if the worker has had a coordinator before. It brings what that one knew.
 	Resumed bool            `json:"resumed,omitempty"`

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -22,7 +21,6 @@ type pass struct {
 	// its listing may be older than their results.
 	carried map[objects.Key]bool
 	tallied schedule.Tally
-	period  wire.Period
 
 	// isFollowed is true if the pass also offers the objects beyond its horizon. owed counts the unfinished
 	// ones within.
@@ -53,7 +51,6 @@ func (p *pass) run() (err error) {
 		return err
 	}
 	p.isClaimed = true
-	p.definition.From, p.definition.To = p.period.From, p.period.To
 
 	if err := p.scanLinks(); err != nil {
 		return err

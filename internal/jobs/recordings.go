@@ -22,8 +22,6 @@ const (
 	segmentsAtOnce = 30
 	// fillAge is how old a segment must be before anybody judges whether the live stage has covered it.
 	fillAge = time.Minute
-	// periodSlack is added to the time between two workers' starts; see sharePeriod.
-	periodSlack = time.Minute
 )
 
 func (d *definition) isOnRecordings() bool { return d.Frames != nil && d.Folder == recording.Folder }
@@ -150,43 +148,6 @@ func (se *session) describeForRecording(opts *bodies.SwapOptions, t *schedule.Ta
 	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
 	if !t.Expires.IsZero() && expires.After(t.Expires) {
 		opts.Expires = expires
-	}
-}
-
-// sharePeriod gives a worker the selection of a running coordinator whose period differs only as that of a
-// program with a relative time does, such as start="-1d". Otherwise each copy of it would do all the work.
-func (s *Service) sharePeriod(id ID, scope Scope, join *joinRequest) {
-	wanted := &join.Definition
-	join.period = wanted.period()
-	if join.period == (wire.Period{}) {
-		return
-	}
-
-	for _, c := range s.coordinatorsOf(id) {
-		reach := time.Since(c.started) + periodSlack
-		isNear := func(a, b time.Time) bool { return a.Sub(b).Abs() <= reach } // a zero time is near only another
-
-		shared := *wanted
-		shared.From, shared.To = c.definition.From, c.definition.To
-		if c.key.scope == scope.String() && c.definition.isSameWork(&shared) && c.workerCount() > 0 &&
-			isNear(shared.From, wanted.From) && isNear(shared.To, wanted.To) && wanted.overlaps(&shared) {
-			*wanted = shared
-			return
-		}
-	}
-}
-
-func (d *definition) overlaps(other *definition) bool {
-	return d.To.IsZero() || d.selectsPeriod(other.period())
-}
-
-// widenPeriodLocked makes the next pass cover a worker's period too.
-func (c *coordinator) widenPeriodLocked(p wire.Period) {
-	if p.From.Before(c.period.From) {
-		c.period.From = p.From
-	}
-	if p.To.After(c.period.To) {
-		c.period.To = p.To
 	}
 }
 

@@ -167,7 +167,6 @@ func (sc *scanner) begin() *pass {
 
 	c.clock++
 	p := &pass{scanner: sc, began: c.clock, runID: c.run, carried: c.scheduler.Keys(sc.member.ID), tallied: c.scheduler.Tally(sc.member.ID)}
-	p.period = c.period
 	p.ctx, sc.abort = context.WithCancel(c.ctx)
 	p.seenSince = p.began
 
