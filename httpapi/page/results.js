@@ -8,6 +8,7 @@ import { date, sentence } from './format.js';
 import { download, maxContentBytes, present } from './media.js';
 
 const maxHold = 1; // seconds for which the boxes of a frame stay
+const firstFrameWait = 500; // milliseconds
 const early = 0.005; // seconds; positions are rounded
 
 export const jobAddress = (...parts) => `#/jobs/${path(...parts)}`;
@@ -73,14 +74,24 @@ export function overlayOf(media, start) {
 		const line = timed.findLast((l) => l.position <= position + early);
 		drawBoxes(media, line && position + early < line.position + hold ? line.meta : null, media.originals);
 	};
-	const onFrame = (_, { mediaTime }) => {
-		if (origin === null && start) media.currentTime = mediaTime + start + early;
-		origin ??= mediaTime; // positions count from the first frame
-		position = mediaTime - origin;
+	const moveTo = (time) => {
+		if (origin === null && start) media.currentTime = time + start + early;
+		origin ??= time; // positions count from the first frame
+		position = time - origin;
 		draw();
+	};
+	const onFrame = (_, { mediaTime }) => {
+		if (!media.seeking) moveTo(mediaTime);
 		media.requestVideoFrameCallback(onFrame);
 	};
 	media.requestVideoFrameCallback(onFrame);
+
+	// A browser does not report each frame of a paused video. Its clock then stands in, which is less exact.
+	media.addEventListener('loadeddata', () => setTimeout(() => origin === null && moveTo(media.currentTime), firstFrameWait));
+	media.addEventListener('seeked', () => {
+		origin ??= 0;
+		moveTo(media.currentTime);
+	});
 
 	return (lines) => {
 		// A frame without a result has no line, so boxes last only for the shortest step between two lines.

@@ -318,6 +318,12 @@ func checkVideoWithBoxes(n *node, b *browser) {
 	b.eval("visible('video')[0].currentTime = 2.25")
 	b.waitUntil("a frame without a result has none", "!visible('.large svg.boxes').length")
 	b.closeViewer()
+
+	// Chromium often does not report the frame at which a paused video has arrived.
+	b.eval("(HTMLVideoElement.prototype.requestVideoFrameCallback = () => {}, true)")
+	b.openCard("clip")
+	b.waitUntil("the boxes follow the video's clock", boxIsAt(".large", [4]int{10, 20, 110, 120}, 320, 180))
+	b.closeViewer()
 }
 
 func checkLinkedFolder(n *node, b *browser, origin string) {
