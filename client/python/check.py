@@ -125,6 +125,9 @@ def test():
     if which == "oldest":
         print("client/python: SKIPPED tests/test_manual.py, which is slow: it runs with the newest Python")
         command += ["--ignore", "tests/test_manual.py"]
+        print("client/python: SKIPPED the slow tests of videos too, which need cameras or `framedb ingest`")
+        command += ["--deselect", "tests/test_video_jobs.py::test_recording_job"]
+        command += ["--deselect", "tests/test_video_files.py::test_video_gives_the_frames_of_ingest"]
 
     with report.open("w") as log:
         run = subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)

@@ -354,3 +354,23 @@ def test_reordered_frames_keep_their_own_results(db: framedb.FrameDB, folder: Fo
 
     db.job(folder.path, folder.name, fps=2).run(function, batch=3)
     assert [row["meta"]["seen"] for row in folder.results()["a.mp4"]] == [0, 0.52, 1, 1.52]
+
+
+def test_recording_job_follows_with_an_async_function(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    start, video = int(time.time()) - 600, make(tmp_path / "v.mp4")
+    record(folder, folder.name, video, start)
+    worker = folder.start("""
+        async def function(frame):
+            return {"at": frame.time}
+        framedb.connect().recording(job.name).job(job.name, fps=1).run(function, follow=True, workers=2)
+    """)
+
+    def count() -> int:
+        assert worker.poll() is None, worker.communicate()
+        return len(list(folder.objects.list(f"results/{folder.name}/")))
+
+    eventually(lambda: count() == 2, "the first segments are not processed")
+    record(folder, folder.name, video, start + 60)
+    eventually(lambda: count() == 4, "the later segments are not processed")
+    table = db.recording(folder.name).job(folder.name, fps=1).table(["at"])
+    assert table["at"].to_pylist() == [start, start + 1, start + 60, start + 61]
