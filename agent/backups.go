@@ -33,6 +33,7 @@ type backups struct {
 	slots   chan struct{} // semaphore for maxPlanned
 	now     func() time.Time
 	doubts  func() []clocks.Doubt
+	links   func(wire.FrameDBID) []string
 }
 
 var (
@@ -47,6 +48,7 @@ func newBackups(targets []backup.Target, cfg backup.Config, store func(wire.Fram
 		targets: targets, repos: map[wire.BackupTargetName]*backup.Repository{},
 		store: store, slots: make(chan struct{}, maxPlanned), now: time.Now,
 		doubts: func() []clocks.Doubt { return nil },
+		links:  func(wire.FrameDBID) []string { return nil },
 	}
 	for i, t := range targets {
 		repo, err := backup.New(t, cfg)
@@ -76,6 +78,7 @@ func (a *agent) openBackups(context.Context) error {
 		return err
 	}
 	a.backups.doubts = a.clocks.Doubts
+	a.backups.links = func(id wire.FrameDBID) []string { return a.store.View().LinkFolders(id) }
 	a.lifecycle.started("backup targets", func(context.Context) error { a.backups.close(); return nil })
 	return nil
 }
@@ -168,7 +171,7 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 
 	report, err := backup.Run(ctx, backup.Job{
 		Name: scheduledJob, Instant: schedule.Last(b.now()), FrameDB: id, Store: b.store(id),
-		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep, SkipDamaged: true,
+		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep, SkipDamaged: true, Links: b.links(id),
 	})
 	if err == nil && report.SkippedDamaged > 0 {
 		err := fmt.Errorf("backup %s lacks %s: see framedb backup list %s",

@@ -35,6 +35,9 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 		return s.result(report, err, func() {
 			s.backupTable([]wire.Backup{report.Backup}, false)
 			s.note("%s uploaded; any other data was already stored", formatBytes(report.Sent))
+			if report.Links > 0 {
+				s.note("the files of %s are not in the backup: back them up where they are", plural(report.Links, "link"))
+			}
 		})
 	})
 	cmd.Flags().StringVar((*string)(&in.Name), "name", "", "name of the backup (default: derived from the time)")

@@ -67,6 +67,9 @@ func (s *session) bucketReport(r wire.BucketCheck) {
 		line("not checked: %s: %s", o.Key, o.Why)
 	}
 	rest(r.Unchecked, len(r.FirstUnchecked), "were not checked")
+	for _, folder := range r.Links {
+		line("not checked: %s is a link, whose files have no checksums", folder)
+	}
 
 	for _, path := range r.FirstStrays {
 		line("stray: %s", path)

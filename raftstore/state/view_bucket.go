@@ -11,3 +11,13 @@ func (v *View) BucketsOf(set wire.FrameDBID) (members []*wire.PersistentInstance
 	}
 	return members
 }
+
+// LinkFolders returns the sorted folders of a bucket's links. Any other instance has none.
+func (v *View) LinkFolders(id wire.FrameDBID) (folders []string) {
+	if p, found := v.Persistent(id); found {
+		for _, link := range p.Links {
+			folders = append(folders, link.Folder)
+		}
+	}
+	return folders
+}

@@ -182,6 +182,7 @@ func (s *Service) CreateBackup(c *gin.Context, in *wire.CreateBackup) (web.Reply
 		return web.Reply{}, err
 	}
 	opts := backup.Options{Name: in.Name, Selection: selectionOf(in.Prefixes, in.Keys), SkipDamaged: in.SkipDamaged}
+	opts.Links = s.cfg.View().LinkFolders(id)
 	return streamJob(s, c, in.Name, func(ctx context.Context, progress func(backup.Progress)) (wire.BackupReport, error) {
 		opts.Progress = progress
 		report, err := at.repo.Backup(ctx, at.id, store, opts)
@@ -191,7 +192,7 @@ func (s *Service) CreateBackup(c *gin.Context, in *wire.CreateBackup) (web.Reply
 		case e.Code == wire.CodeNotFound && e.Field == "":
 			err = wire.InField("keys", err) // every other not-found error has a field
 		}
-		return wire.BackupReport{Backup: backupRow(&report.Summary), Sent: report.Sent, Gone: report.Gone}, err
+		return wire.BackupReport{Backup: backupRow(&report.Summary), Sent: report.Sent, Gone: report.Gone, Links: report.Links}, err
 	})
 }
 
@@ -212,6 +213,7 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 		return web.Reply{}, web.Respell(err, map[string]string{"framedb_id": field})
 	}
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
+	opts.Links = s.cfg.View().LinkFolders(to)
 	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
 		opts.Progress = progress
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // Config configures a Service. Fields that httpapi.Config has too are described there.
@@ -21,6 +22,7 @@ type Config struct {
 	Logger  *slog.Logger
 
 	Node    wire.NodeName
+	View    func() *state.View
 	Control *control.Service
 	// Buckets gives programs on the node their files, and checks them. It may be nil.
 	Buckets *buckets.Service

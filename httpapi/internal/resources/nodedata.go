@@ -36,7 +36,7 @@ func (s *Service) addUnsent(caller *http.Request, status *wire.DrainStatus, v *s
 func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 	instances := s.cfg.Planner.DataOnlyOn(v, name)
 	if len(instances) == 0 {
-		return nil
+		return checkHasNoLink(v, name)
 	}
 
 	p := instances[0]
@@ -48,6 +48,18 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 		remedy = fmt.Sprintf("framedb recording start %s --to NEW, which also stores what waits on other nodes, and then %s", recording.Argument(of), remedy)
 	}
 	return wire.Errorf(wire.CodeConflict, "node %q has the data of %s: start the node again. If it is lost for good, first run %s", name, findings.NameOf(p), remedy)
+}
+
+// checkHasNoLink refuses to remove a node without which a link would stay unavailable.
+func checkHasNoLink(v *state.View, name wire.NodeName) error {
+	links := placement.LinksOn(v, name)
+	if len(links) == 0 {
+		return nil
+	}
+
+	return wire.Errorf(wire.CodeConflict, "node %q has the directory of the link %q: start the node again, "+
+		"link the folder on another node with framedb bucket link --node, or remove the link with framedb bucket unlink",
+		name, string(links[0].Bucket)+"/"+links[0].Folder)
 }
 
 // recordingOnlyInto returns a recording that has no other place than p.

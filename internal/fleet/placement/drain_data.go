@@ -28,6 +28,28 @@ func (r *drainReport) addInstances(instances []*wire.PersistentInstance) {
 	}
 }
 
+// LinksOn returns the links whose directories a node has. Only that node scans one, also a shared one.
+func LinksOn(v *state.View, name wire.NodeName) (links []wire.LinkStatus) {
+	for _, in := range v.PersistentInstances() {
+		for _, link := range in.Links {
+			if link.Node == name && in.Status.Phase != wire.PhaseRemoving {
+				links = append(links, wire.LinkStatus{Bucket: in.ID, Link: link})
+			}
+		}
+	}
+	return links
+}
+
+func (r *drainReport) addLinks(links []wire.LinkStatus) {
+	for _, link := range links {
+		r.Staying = append(r.Staying, wire.DrainItem{
+			Instance: link.Bucket,
+			Reason:   fmt.Sprintf("its link %q shows the node's directory %q", link.Folder, link.Origin),
+			Command:  "framedb bucket link " + string(link.Bucket) + "/FOLDER/ DIRECTORY --node NEW",
+		})
+	}
+}
+
 // AddUnsent adds what waits on the disk of a node's agent to the status of its drain. It leaves out
 // the sources that the node still works for, which would never let the drain end.
 func AddUnsent(status *wire.DrainStatus, v *state.View, name wire.NodeName, segments []wire.WaitingSegments, spooled []wire.IngestLane) {

@@ -31,6 +31,20 @@ func TestDrainStatusNamesDataThatIsOnlyOnTheNode(t *testing.T) {
 	}
 }
 
+func TestDrainStatusNamesALinkOfTheNode(t *testing.T) {
+	s := newSite(t, 1)
+	external := &wire.ExternalStorage{Address: "db.example:4000"}
+	bucket := wire.StorageSpec{NodeTag: "site", External: external, Exclusive: true, Bodies: &wire.Bodies{Store: "ceph", Identity: "0123456789abcdef"}}
+	s.Must(t, state.CreateStorage{ID: "bucket", Spec: bucket},
+		state.PutLink{Bucket: "bucket", Spec: wire.LinkSpec{Folder: "here/", Origin: "/data", Node: "n1"}},
+		state.PutLink{Bucket: "bucket", Spec: wire.LinkSpec{Folder: "lake/", Origin: "lake:raw/"}})
+
+	got := fmt.Sprint(s.mover.Planner.DrainStatus(t.Context(), s.View(), "n1").Staying)
+	if !strings.Contains(got, `its link "here/"`) || strings.Contains(got, "lake") {
+		t.Errorf("got %s, want only the link here/", got)
+	}
+}
+
 func TestDrainWaitsForWhatTheNodeHasYetToSend(t *testing.T) {
 	s := newSite(t, 1)
 	s.addCameras("c1", 1)

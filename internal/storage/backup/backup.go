@@ -20,6 +20,8 @@ type Options struct {
 	// SkipDamaged omits damaged objects and counts them in the Summary. Otherwise a damaged
 	// object fails the backup, unless the damage is in its metadata.
 	SkipDamaged bool
+	// Links are left out. The Summary lists each selected one as skipped.
+	Links Links
 	// Parallel is the number of concurrent transfers, 1 to MaxParallel; 0 means
 	// DefaultParallel. Each uses up to 32 MiB of memory.
 	Parallel int
@@ -38,6 +40,8 @@ type Report struct {
 	Sent int64
 	// Gone is how many objects were deleted between listing and reading.
 	Gone int64
+	// Links counts the links that were left out.
+	Links int
 	// Repeated is true if the backup already existed and nothing was done.
 	Repeated bool
 }
@@ -62,6 +66,10 @@ func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objec
 	if opts.Selection, err = opts.Selection.normal(); err != nil {
 		return Report{}, err
 	}
+	if err := opts.Links.refuseKeys(opts.Selection.Keys); err != nil {
+		return Report{}, err
+	}
+	opts.Links = opts.Links.within(opts.Selection)
 	if opts.Parallel, err = checkParallel(opts.Parallel); err != nil {
 		return Report{}, err
 	}
@@ -192,6 +200,9 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 		Created: start.UTC().Round(time.Millisecond), Finished: time.Now().UTC().Round(time.Millisecond),
 		Objects: br.body.objects, Bytes: br.body.bytes,
 	}}
+	for _, folder := range br.opts.Links {
+		br.skipped.add(objects.Key(folder), errors.New(linkedReason))
+	}
 	h.Skipped, h.FirstSkipped, h.SkippedDamaged = br.skipped.count, br.skipped.first, br.skipped.damaged
 	text, err := h.encode()
 	if err != nil {
@@ -216,5 +227,5 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 	if err := br.location.s3.Delete(ctx, br.location.runDir()+br.run.String()); err != nil {
 		br.repo.log.Warn("cannot remove the heartbeat of a finished backup; a sweep will remove it", "error", err)
 	}
-	return Report{Summary: h.Summary, Sent: br.tracker.snapshot().Transferred, Gone: br.gone.Load()}, nil
+	return Report{Summary: h.Summary, Sent: br.tracker.snapshot().Transferred, Gone: br.gone.Load(), Links: len(br.opts.Links)}, nil
 }

@@ -34,12 +34,12 @@ type Summary struct {
 	// Objects and Bytes are the number and total size of the objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
-	// Skipped counts the objects that could not be read. FirstSkipped lists up to maxSkipped
-	// of them.
+	// Skipped counts the objects that could not be read, and the links. FirstSkipped lists up to
+	// maxSkipped of them.
 	Skipped      int64     `json:"skipped,omitzero"`
 	FirstSkipped []Skipped `json:"first_skipped,omitempty"`
 	// SkippedDamaged counts the skipped objects that were damaged. The others had invalid
-	// keys.
+	// keys, or are links.
 	SkippedDamaged int64 `json:"skipped_damaged,omitzero"`
 	// Damaged is the reason why a listed backup is unreadable. Only Name and FrameDB are valid
 	// then. It is never stored.

@@ -21,6 +21,8 @@ type RestoreOptions struct {
 	// IgnoreExpiry restores expired objects too, and sets no expiry on any restored object.
 	// Otherwise each object keeps its original expiry time.
 	IgnoreExpiry bool
+	// Links are those of the destination. Objects in their folders cannot be restored.
+	Links Links
 	// Parallel and Progress are as in Options.
 	Parallel int
 	Progress func(Progress)
@@ -45,8 +47,8 @@ type Restored struct {
 // backup are left alone. After an error or a crash, call Restore again: it skips what was
 // restored.
 //
-// Errors: ErrNotFound (the backup, or one of Selection.Keys in it), ErrCorrupt,
-// ErrInvalidArgument, those of the store, and those of Repository.
+// Errors: ErrNotFound (the backup, or one of Selection.Keys in it), ErrCorrupt, ErrInvalidArgument,
+// ErrConflict (all was restored but what lies in a link), those of the store, and those of Repository.
 func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, to *objects.Store, opts RestoreOptions) (_ Restored, err error) {
 	defer func() { err = withTimeoutCode(err); r.metrics.countRun("restore", err) }()
 	loc, h, err := r.open(ctx, id, name)
@@ -67,6 +69,9 @@ func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, 
 	err = each(ctx, opts.Parallel, func(send func(Entry) error) error {
 		return loc.entries(ctx, h, x.selected(send))
 	}, x.transfer)
+	if err == nil {
+		err = x.refused.err(opts.Links)
+	}
 	r.log.Info("restored", "framedb", id, "backup", name, "objects", x.result.Objects, "bytes", x.result.Bytes,
 		"same", x.result.Same, "kept", x.result.Kept, "expired", x.result.Expired, "error", err)
 	return x.result, err
@@ -80,6 +85,7 @@ type restoreRun struct {
 	store    *objects.Store
 	opts     RestoreOptions
 	tracker  tracker
+	refused  refusedEntries // set by measure
 
 	mu     sync.Mutex
 	result Restored // under mu until all transfers have ended
@@ -103,6 +109,11 @@ func (r *restoreRun) measure(ctx context.Context) error {
 	}
 	err := r.location.entries(ctx, r.head, r.selected(func(e Entry) error {
 		delete(missing, e.Key)
+		if r.opts.Links.folderOf(e.Key) != "" {
+			r.refused.add(e.Key)
+			return nil
+		}
+
 		r.tracker.progress.TotalObjects++
 		r.tracker.progress.TotalBytes += e.Size
 		return nil
@@ -127,6 +138,10 @@ const (
 )
 
 func (r *restoreRun) transfer(ctx context.Context, e Entry) error {
+	if r.opts.Links.folderOf(e.Key) != "" {
+		return nil // measure has noted it
+	}
+
 	var o outcome
 	var read int64 // bytes of this object already reported as progress
 	err := withRetries(ctx, func() (err error) {

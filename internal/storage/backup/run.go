@@ -23,6 +23,7 @@ type Job struct {
 
 	Selection   Selection
 	SkipDamaged bool
+	Links       Links
 	Parallel    int
 	Progress    func(Progress)
 }
@@ -71,7 +72,7 @@ func (j Job) backup(ctx context.Context) (Report, error) {
 	}
 	report, err = j.Repository.Backup(ctx, j.FrameDB, j.Store, Options{
 		Name: j.Name.At(j.Instant), Selection: j.Selection, SkipDamaged: j.SkipDamaged, Parallel: j.Parallel, Progress: j.Progress,
-		job: j.Name, instant: j.Instant.UTC(),
+		Links: j.Links, job: j.Name, instant: j.Instant.UTC(),
 	})
 	if wire.CodeOf(err) != wire.CodeAlreadyExists {
 		return report, err

@@ -44,13 +44,17 @@ func (br *backupRun) listPrefix(ctx context.Context, prefix string, f func(item)
 			return err
 		}
 		for _, info := range page.Objects {
+			if info.Linked {
+				continue
+			}
 			if err := f(item{info: info}); err != nil {
 				return err
 			}
 		}
-		if opts.Cursor = page.Next; opts.Cursor == "" {
+		if page.Next == "" {
 			return nil
 		}
+		opts = br.opts.Links.nextPage(prefix, page)
 	}
 }
 
@@ -142,6 +146,9 @@ func (br *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, err
 	}
 	defer r.Close()
 	info := r.Info()
+	if info.Linked {
+		return Entry{}, wire.Errorf(wire.CodeNotFound, "a link has taken its place")
+	}
 	if pieces, ok := br.index.object(content{info.Sum, info.Size}); ok {
 		br.count(info.Size, false)
 		return Entry{info, pieces}, nil

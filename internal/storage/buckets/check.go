@@ -28,7 +28,7 @@ func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progres
 		return err
 	})
 
-	report.Bucket = p.ID
+	report.Bucket, report.Links = p.ID, s.cfg.View().LinkFolders(p.ID)
 	return report, err
 }
 

@@ -1,0 +1,69 @@
+package backup_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/testkit/apitest"
+	"github.com/framedb/framedb/internal/testkit/linktest"
+	"github.com/framedb/framedb/internal/testkit/mysqltest"
+)
+
+func TestBackupLeavesLinksAlone(t *testing.T) {
+	t.Parallel()
+	var store *objects.Store
+	a := apitest.StartWith(t, func(cfg *httpapi.Config) { store = cfg.Objects.Store("corpus") })
+	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	a.Bucket("corpus", database)
+
+	// The link fills more than a page of the listing.
+	origin := linktest.NewOrigin(t)
+	origin.Write("0", "linked")
+	origin.Change(func() (err error) {
+		for i := range objects.MaxPage {
+			err = errors.Join(err, os.Link(origin.Join("0"), origin.Join(fmt.Sprint(i+1))))
+		}
+		return err
+	})
+	a.Link("corpus", "in/", origin.Path)
+	origin.Unmount()
+
+	put(t, store, "a", []byte("before"), objects.PutOptions{})
+	put(t, store, "in0", []byte("after"), objects.PutOptions{})
+	repo, links := open(t, target(startS3(t))), backup.Links{"in/"}
+
+	job := backup.Job{Name: "planned", Instant: time.Unix(1e9, 0), FrameDB: source, Store: store, Repository: repo, Links: links}
+	report, err := backup.Run(t.Context(), job)
+	if err != nil || report.Objects != 2 || report.Links != 1 || report.Skipped != 1 || report.FirstSkipped[0].Key != "in/" {
+		t.Fatalf("got %+v and %v, want the two stored objects, and the link as skipped", report, err)
+	}
+
+	other := backup.Options{Name: "other", Links: links, Selection: backup.Selection{Prefixes: []string{"a"}}}
+	if report, err := repo.Backup(t.Context(), source, store, other); err != nil || report.Skipped != 0 {
+		t.Errorf("for another prefix: got %+v and %v, want nothing skipped", report, err)
+	}
+
+	named := backup.Options{Name: "named", Links: links, Selection: backup.Selection{Keys: []objects.Key{"in/0"}}}
+	if _, err := repo.Backup(t.Context(), source, store, named); !errors.Is(err, wire.ErrInvalidArgument) {
+		t.Errorf("for a linked key: got %v, want a refusal", err)
+	}
+
+	plain := sqlAt(t, database.Database())
+	put(t, plain, "in/0", []byte("stored"), objects.PutOptions{})
+	put(t, plain, "z", []byte("last"), objects.PutOptions{})
+	mustBackUp(t, repo, plain, "plain")
+
+	_, err = repo.Restore(t.Context(), source, "plain", store, backup.RestoreOptions{Links: links, Overwrite: true})
+	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), `"in/0"`) {
+		t.Errorf("got %v, want an error that names in/0", err)
+	}
+	expect(t, store, "z", []byte("last"))
+}
