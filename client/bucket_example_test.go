@@ -62,3 +62,34 @@ func ExampleClient_LocalObject() {
 	}
 	fmt.Println(string(text))
 }
+
+// This example shows the directory /mnt/photos as the folder photos/ of the bucket "corpus", without a
+// copy. The agent must have the directory in its setting origins, or run with --dev.
+func ExampleClient_CreateLink() {
+	ctx := context.Background()
+	c, err := client.New(client.Config{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+
+	// The call creates the bucket if there is none.
+	spec := wire.LinkSpec{Folder: "photos/", Origin: "/mnt/photos", Exclude: []string{"*.tmp"}}
+	if _, err := c.CreateLink(ctx, "corpus", spec, 5*time.Minute); err != nil {
+		log.Fatal(err)
+	}
+
+	// A job could begin now. A listing is complete only after the first scan.
+	links, err := c.ScanLinks(ctx, "corpus", wire.ScanLinks{Folder: "photos/", IfNew: true}, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("the link shows", links[0].Scan.Files, "files")
+
+	photo, err := c.LocalObject(ctx, "corpus", "photos/1.jpg", client.LocalOptions{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer photo.Close()     // the original stays
+	fmt.Println(photo.Path) // /mnt/photos/1.jpg
+}

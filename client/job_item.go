@@ -32,6 +32,7 @@ type JobItem struct {
 	stored   objects.Key // differs from Key for a result
 	sum      objects.Sum
 	isInline bool
+	isLinked bool
 	// isSuspect is true if a worker has died or hung while it had the item.
 	isSuspect bool
 	data      []byte
@@ -54,6 +55,7 @@ func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
 	return &JobItem{
 		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
 		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, isSuspect: m.Item.Alone, data: m.Data,
+		isLinked: m.Item.Linked,
 	}, nil
 }
 
@@ -93,12 +95,12 @@ func (it *JobItem) Open(ctx context.Context) (io.ReadCloser, error) {
 // open prefers the file, which the agent has fetched ahead.
 func (it *JobItem) open(ctx context.Context) (io.ReadCloser, error) {
 	sums := []objects.Sum{it.sum}
-	file, _, err := it.client.receiveFile(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: sums})
+	received, err := it.client.receiveFile(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: sums})
 	if err != nil {
 		return nil, err
 	}
-	if file != nil {
-		return file, nil
+	if received.File != nil {
+		return received.File, nil
 	}
 	return it.client.storeThroughAgent(it.Bucket).Get(ctx, it.stored, objects.GetOptions{IfMatch: sums})
 }
@@ -116,7 +118,7 @@ func (it *JobItem) UnguardedLocal(ctx context.Context) (*LocalObject, error) {
 func (it *JobItem) local(ctx context.Context, opts LocalOptions) (o *LocalObject, err error) {
 	opts.IfMatch = []objects.Sum{it.sum}
 	if it.isInline {
-		o, err = it.writeInline()
+		o, err = it.localInline(ctx)
 	} else {
 		o, err = it.client.LocalObject(ctx, it.Bucket, it.stored, opts)
 	}
@@ -129,6 +131,24 @@ func (it *JobItem) local(ctx context.Context, opts LocalOptions) (o *LocalObject
 	return o, nil
 }
 
+// localInline prefers the original of a linked file to a copy of the bytes that have come with the item.
+func (it *JobItem) localInline(ctx context.Context) (*LocalObject, error) {
+	if !it.isLinked {
+		return it.writeInline()
+	}
+
+	o, err := it.client.receiveFile(ctx, it.Bucket, it.stored, LocalOptions{IfMatch: []objects.Sum{it.sum}, NoFetch: true})
+	if err != nil {
+		return nil, err
+	}
+	if it.client.placeOriginal(o) {
+		return o, nil
+	}
+
+	o.File.Close()
+	return it.writeInline()
+}
+
 func (it *JobItem) writeInline() (*LocalObject, error) {
 	it.client.leftovers.Do(localfile.RemoveLeftovers)
 	path, err := localfile.NewPath(string(it.stored))
@@ -137,7 +157,7 @@ func (it *JobItem) writeInline() (*LocalObject, error) {
 	}
 
 	o := &LocalObject{Path: path.Name, path: path}
-	o.Info = objects.Info{Key: it.stored, Size: it.Size, Sum: it.sum, ContentType: it.ContentType, User: it.User}
+	o.Info = objects.Info{Key: it.stored, Size: it.Size, Sum: it.sum, ContentType: it.ContentType, User: it.User, Linked: it.isLinked}
 	if err = path.Write(bytes.NewReader(it.data), it.Size); err == nil {
 		o.File, err = os.Open(o.Path)
 	}

@@ -20,15 +20,17 @@ type LocalObject struct {
 	File *os.File
 	// Path leads to the same bytes until Close, also in a child process. It has the key's extension.
 	// A write to it fails or changes a private copy, unless LocalOptions.Unguarded is set.
+	// For a linked file on this node it is the original, which a write changes.
 	Path string
 	// WhyCopied says why Path is a copy of a large file that the agent has passed, and what would
 	// avoid that. It is empty for a link, a reflink, a small object and a download.
 	WhyCopied string
 
-	path *localfile.Path
+	path       *localfile.Path
+	isOriginal bool // File is the user's own, which a link shows
 }
 
-// Close closes File, and removes Path. A second call returns an error, and does no harm.
+// Close closes File, and removes Path unless that is an original. A second call returns an error, and does no harm.
 func (o *LocalObject) Close() error { return errors.Join(o.path.Remove(), o.File.Close()) }
 
 // LocalOptions configures Client.LocalObject.
@@ -47,6 +49,9 @@ type LocalOptions struct {
 // agent's file if this program can reach that file and cannot change it. Otherwise it is a temporary
 // copy: for root, for the agent's user, in most containers, and without the agent's unix socket.
 //
+// A linked file is not verified. On a node that has its directory, the path is the original if this
+// program can open that by its name.
+//
 // Errors: those of objects.Store.Get, and those of the temporary folder.
 func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*LocalObject, error) {
 	if err := id.Validate(); err != nil {
@@ -56,10 +61,12 @@ func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects
 		return nil, err
 	}
 
-	o := &LocalObject{}
-	var err error
-	if o.File, o.Info, err = c.receiveFile(ctx, id, key, opts); err != nil {
+	o, err := c.receiveFile(ctx, id, key, opts)
+	if err != nil {
 		return nil, err
+	}
+	if c.placeOriginal(o) {
+		return o, nil
 	}
 	if o.File == nil && opts.NoFetch {
 		return nil, wire.Errorf(wire.CodeUnavailable, "this node's agent has no file of the object %q: get it, or leave out NoFetch", key)
@@ -84,9 +91,26 @@ func (c *Client) LocalObject(ctx context.Context, id wire.FrameDBID, key objects
 	return o, nil
 }
 
+// placeOriginal gives o the path of its original, and reports whether it could.
+func (c *Client) placeOriginal(o *LocalObject) bool {
+	if !o.isOriginal {
+		return false
+	}
+
+	c.leftovers.Do(localfile.RemoveLeftovers)
+	o.path, _ = localfile.OriginalPath(o.File, string(o.Info.Key)) // a copy then reports the temporary folder's error
+	if o.path == nil {
+		return false
+	}
+
+	o.Path = o.path.Name
+	return true
+}
+
 // place gives the file of o its path. The first copy that could be avoided is logged.
 func (c *Client) place(ctx context.Context, o *LocalObject, opts LocalOptions) (err error) {
-	o.WhyCopied, err = o.path.Place(ctx, localfile.Source{File: o.File, Size: o.Info.Size, Unguarded: opts.Unguarded})
+	from := localfile.Source{File: o.File, Size: o.Info.Size, Unguarded: opts.Unguarded, IsOriginal: o.isOriginal}
+	o.WhyCopied, err = o.path.Place(ctx, from)
 	if o.WhyCopied == "" {
 		return err
 	}
@@ -101,11 +125,11 @@ func (c *Client) place(ctx context.Context, o *LocalObject, opts LocalOptions) (
 }
 
 // receiveFile asks this node's agent for an object's descriptor. It leaves most errors to the get
-// that follows, which retries and explains them.
-func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*os.File, objects.Info, error) {
+// that follows, which retries and explains them. The result has no path, and may have no file.
+func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects.Key, opts LocalOptions) (*LocalObject, error) {
 	agent, err := c.agents.current(ctx)
 	if err != nil || agent.socket == "" {
-		return nil, objects.Info{}, nil
+		return &LocalObject{}, nil
 	}
 
 	receiver := &localfile.Receiver{Socket: agent.socket, Wish: localfile.Fetch}
@@ -123,19 +147,19 @@ func (c *Client) receiveFile(ctx context.Context, id wire.FrameDBID, key objects
 	info, err := backend.Stat(guarded, key)
 	file := receiver.Take()
 	if err == nil {
-		return file, info, nil
+		return &LocalObject{Info: info, File: file, isOriginal: file != nil && receiver.IsOriginal}, nil
 	}
 
 	file.Close()
 	switch {
 	case errors.Is(err, wire.ErrPrecondition):
-		return nil, info, wire.Errorf(wire.CodePrecondition, "the object %q has a different checksum", key)
+		return nil, wire.Errorf(wire.CodePrecondition, "the object %q has a different checksum", key)
 	case errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "key":
-		return nil, info, wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
+		return nil, wire.Errorf(wire.CodeNotFound, "there is no object %q", key)
 	case opts.NoFetch:
-		return nil, info, err
+		return nil, err
 	}
-	return nil, info, nil
+	return &LocalObject{}, nil
 }
 
 // download copies the object to the path of o, and opens that.

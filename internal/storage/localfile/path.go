@@ -13,11 +13,12 @@ const folderPrefix = "framedb-local-"
 // errInUse is returned when another Path holds a folder's lock.
 var errInUse = errors.New("the folder is in use")
 
-// Path is a path in a temporary folder of its own. It ends as its key does, because many libraries
-// choose the format by the extension.
+// Path is a path in a temporary folder of its own, or that of an original. It ends as its key does,
+// because many libraries choose the format by the extension.
 type Path struct {
-	Name string
-	lock *os.File // shows that the folder is in use; nil if the system has no locks
+	Name   string
+	folder string   // the temporary folder; empty for an original
+	lock   *os.File // shows that the folder is in use; nil if the system has no locks
 
 	linked *os.File // the descriptor that the link leads to, if the Path has opened it
 }
@@ -32,7 +33,7 @@ func NewPath(key string) (*Path, error) {
 
 		held, err := lock(folder)
 		if _, missing := os.Stat(folder); err != errInUse && !errors.Is(missing, fs.ErrNotExist) {
-			return &Path{Name: filepath.Join(folder, fileName(key)), lock: held}, nil
+			return &Path{Name: filepath.Join(folder, fileName(key)), folder: folder, lock: held}, nil
 		}
 		held.Close() // another process has taken the folder for a leftover
 	}
@@ -53,11 +54,15 @@ func fileName(key string) string {
 	return name
 }
 
-// Remove removes the path with its folder.
+// Remove removes the temporary folder, if there is one.
 func (p *Path) Remove() error {
+	if p.folder == "" {
+		return nil
+	}
+
 	defer p.lock.Close()
 	defer p.linked.Close()
-	return os.RemoveAll(filepath.Dir(p.Name))
+	return os.RemoveAll(p.folder)
 }
 
 // RemoveLeftovers removes the folders of this user's processes that were killed.

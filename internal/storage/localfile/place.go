@@ -24,7 +24,13 @@ type Source struct {
 	Size int64
 	// Unguarded accepts a link that this program could write through, or cannot resolve.
 	Unguarded bool
+	// IsOriginal is true for a linked file that has no OriginalPath.
+	IsOriginal bool
 }
+
+// whyNoOriginal is the reason for the copy of a linked file. Python's _link.py has the same.
+const whyNoOriginal = "this program cannot open the linked file by its name: " +
+	"let it read the link's directory, or mount that at the agent's path"
 
 // Place makes the path lead to the bytes of a file, for as long as that is open. The path is a link
 // if it resolves to that file and cannot change it. Otherwise it is a reflink or a copy.
@@ -35,6 +41,9 @@ func (p *Path) Place(ctx context.Context, from Source) (whyCopied string, err er
 		var target string
 		if target, whyCopied = p.linkTarget(from); target != "" {
 			return "", explain(os.Symlink(target, p.Name))
+		}
+		if from.IsOriginal {
+			whyCopied = whyNoOriginal
 		}
 	}
 

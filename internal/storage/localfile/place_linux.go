@@ -90,6 +90,17 @@ func reopen(descriptor string) (file *os.File, whyNot string) {
 	return nil, fmt.Sprintf(whyUnreachable, filepath.Dir(name))
 }
 
+// nameOf returns the name by which this program can open a file, or "".
+func nameOf(file *os.File) string {
+	own, _ := reopen(fmt.Sprintf("/proc/self/fd/%d", file.Fd()))
+	if own == nil {
+		return ""
+	}
+
+	own.Close()
+	return own.Name()
+}
+
 // mayChange reports whether this program or a child could write, replace or delete a file by its name.
 func mayChange(file *os.File) bool {
 	var mount unix.Statfs_t

@@ -16,6 +16,8 @@ type Receiver struct {
 	Wish string
 	// IfMatch has the ETags for the header If-Match.
 	IfMatch []string
+	// IsOriginal says after a request that the file is the user's own, which a link shows.
+	IsOriginal bool
 
 	mu   sync.Mutex
 	file *os.File // guarded by mu
@@ -30,8 +32,12 @@ func (r *Receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	transport := &http.Transport{DialContext: r.dial, DisableKeepAlives: true}
 	for {
 		res, err := transport.RoundTrip(req)
-		if err != nil || res.Header.Get(Header) != Pending {
-			return res, err
+		if err != nil {
+			return nil, err
+		}
+		if res.Header.Get(Header) != Pending {
+			r.IsOriginal = res.Header.Get(HeaderOriginal) == "true"
+			return res, nil
 		}
 		res.Body.Close()
 	}
