@@ -21,6 +21,14 @@ func (c *Client) CreateLink(ctx context.Context, bucket wire.FrameDBID, spec wir
 	return doJSON[wire.CreatedLinks](ctx, c, newRequest(http.MethodPost, bucketsPath).at(bucket).sub("links").json(spec).waiting(wait))
 }
 
+// CheckOrigin returns nil if the agent that answers may and can read the origin of a link. It changes nothing.
+//
+// Errors: ErrInvalidArgument.
+func (c *Client) CheckOrigin(ctx context.Context, spec wire.LinkSpec) error {
+	_, err := doJSON[struct{}](ctx, c, newRequest(http.MethodPost, "/v1/origins/check").json(spec))
+	return err
+}
+
 // ScanLinks brings the listings of links up to date. It returns the status of each link, also together
 // with the errors of those that are unavailable. progress may be nil.
 //

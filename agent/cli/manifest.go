@@ -20,9 +20,9 @@ func (a *app) exportCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
 		Short: "Print the deployment's settings as a file for apply",
-		Long: `Print the clusters, persistent instances, mappings, ingestions and permanent groups as
-YAML. Frames, objects and passwords are not exported; the file names other files that
-hold the passwords.`,
+		Long: `Print the clusters, persistent instances, buckets, links, mappings, ingestions and
+permanent groups as YAML. Frames, objects and passwords are not exported; the file names
+other files that hold the passwords.`,
 		Example: "  framedb export > framedb.yaml",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
 			d, err := manifest.Observe(ctx, s.client)
@@ -64,11 +64,11 @@ func (a *app) applyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "apply --file FILE",
 		Short: "Make the deployment match a file",
-		Long: `Create and update the clusters, persistent instances, mappings, ingestions and permanent
-groups of a file like the one that export prints. Omitted settings return to their
-defaults, except max_memory and passwords. A file with a bad entry changes nothing.
-Neither does one that would delete frames, recordings, objects or backups, unless you
-give --delete-data.
+		Long: `Create and update the clusters, persistent instances, buckets, links, mappings,
+ingestions and permanent groups of a file like the one that export prints. Omitted settings
+return to their defaults, except max_memory and passwords. A file with a bad entry changes
+nothing. Neither does one that would delete frames, recordings, objects or backups, unless
+you give --delete-data.
 
 If --wait expires, the work continues and the exit code is 5.`,
 		Example: "  framedb apply -f framedb.yaml --prune --dry-run\n  framedb apply -f framedb.yaml",
@@ -133,6 +133,9 @@ func (s *session) plan(ctx context.Context, o applyOptions) (*manifest.Plan, err
 		return nil, err
 	}
 	if err := m.CompareCameras(ctx, s.client, d); err != nil {
+		return nil, err
+	}
+	if err := m.CheckOrigins(ctx, s.client, d); err != nil {
 		return nil, err
 	}
 	plan, err := manifest.NewPlan(m, d, o.prune)

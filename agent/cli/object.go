@@ -62,7 +62,11 @@ func (s *session) objectDetails(info objects.Info) {
 	t := newTable(s.out)
 	t.row("key", info.Key)
 	t.row("size", fmt.Sprintf("%s (%d bytes)", formatBytes(info.Size), info.Size))
-	t.row("checksum", info.Sum)
+	if info.Linked {
+		t.row("stamp", info.Sum)
+	} else {
+		t.row("checksum", info.Sum)
+	}
 	t.row("content type", info.ContentType)
 	for _, name := range slices.Sorted(maps.Keys(info.User)) {
 		t.row("meta "+name, info.User[name])
@@ -72,6 +76,9 @@ func (s *session) objectDetails(info objects.Info) {
 	t.row("expires", formatTime(info.Expires))
 	if info.Foreign {
 		t.row("note", "another program wrote it; the checksum was computed just now")
+	}
+	if info.Linked {
+		t.row("note", "it is a linked file, which FrameDB only reads; the stamp changes with its size or time")
 	}
 	t.flush()
 }
@@ -123,7 +130,12 @@ func (s *session) objectTable(list []objects.Info) {
 			t.row(o.Key, "damaged", "", "", "")
 			continue
 		}
-		t.row(o.Key, formatBytes(o.Size), formatTime(o.Modified), formatTime(o.Expires), o.ContentType)
+
+		kind := o.ContentType
+		if o.Linked {
+			kind = joinSet(", ", kind, "linked")
+		}
+		t.row(o.Key, formatBytes(o.Size), formatTime(o.Modified), formatTime(o.Expires), kind)
 	}
 	t.flush()
 }

@@ -76,6 +76,10 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 			return err
 		}
 		for _, o := range list {
+			if o.Linked {
+				return wire.Errorf(wire.CodeForbidden, "nothing was deleted: %q is a linked file, which FrameDB only reads: "+
+					"give a folder without links, or first remove the link with framedb bucket unlink", string(n.ID)+"/"+string(o.Key))
+			}
 			all = append(all, deletion{at, o.Key, true})
 		}
 	}
@@ -108,7 +112,8 @@ func (a *app) objectCopy() *cobra.Command {
 		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
 an instance or to any other. Metadata and what is left of the time to live are
 copied, too. In a directory, an object that already exists with the same bytes is
-skipped, so an interrupted copy can be repeated.`,
+skipped, so an interrupted copy can be repeated. A linked file becomes an ordinary
+object. It has no checksum to compare, so it is never skipped.`,
 		Example:           "  framedb object cp cameras-redis-node-0/crop corpus/crops/7.png\n  framedb object cp corpus/ archive/2026/",
 		ValidArgsFunction: a.completeObjects(2, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,6 +31,9 @@ Files that already have the same bytes are skipped. An incomplete file is named
 <FILE>.<checksum>.part, and repeating the command resumes it. It is renamed after
 its checksum is verified. Small objects of a directory arrive together, in tars
 from the agent.
+
+A linked file has no checksum. Its copy gets its time of modification, and is
+skipped while it has the same size and time.
 
 FILE may be a symbolic link, a device or a pipe. Below a directory, a link in the
 place of an object's file is replaced, and a device or a pipe is an error.`,
@@ -110,7 +114,7 @@ func streamObject(
 	defer r.Close()
 
 	info := r.Info()
-	m.Size, m.Sum = &info.Size, &info.Sum
+	m.Size, m.Sum = &info.Size, checksumOf(info)
 	return m, to.Copy(ctx, io.TeeReader(r, t), 0o644)
 }
 
@@ -213,7 +217,7 @@ func getBelow(ctx context.Context, at objectStore, info objects.Info, prefix, di
 
 // download replaces a regular file or a link by the object, resuming a partial download.
 func download(ctx context.Context, at objectStore, info objects.Info, file string, t *transfer) (transferResult, error) {
-	m := transferResult{Object: string(at.id) + "/" + string(info.Key), File: file, Size: &info.Size, Sum: &info.Sum}
+	m := transferResult{Object: string(at.id) + "/" + string(info.Key), File: file, Size: &info.Size, Sum: checksumOf(info)}
 	if same, err := isObject(file, info); same || err != nil {
 		t.count(info.Size)
 		m.Skipped = true
@@ -221,16 +225,33 @@ func download(ctx context.Context, at objectStore, info objects.Info, file strin
 	}
 	part := partOf(file, info.Sum)
 	err := fetch(ctx, at, info, part, t)
-	if errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrPrecondition) || errors.Is(err, wire.ErrNotFound) {
+	hasChanged := info.Linked && errors.Is(err, wire.ErrConflict)
+	if hasChanged || errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrPrecondition) || errors.Is(err, wire.ErrNotFound) {
 		os.Remove(part) // it cannot be resumed
 	}
 	if err != nil {
 		return m, err
 	}
-	return m, os.Rename(part, file)
+	return m, completePart(part, file, info)
 }
 
-// isObject reports whether the file has the object's bytes.
+// completePart gives a download its name. The copy of a linked file also gets its time, for isObject.
+func completePart(part, file string, info objects.Info) error {
+	if info.Linked {
+		os.Chtimes(part, time.Time{}, info.Modified) // a file system that refuses this only prevents a skip
+	}
+	return os.Rename(part, file)
+}
+
+// checksumOf returns nil for a linked file, which has only a stamp.
+func checksumOf(info objects.Info) *objects.Sum {
+	if info.Linked {
+		return nil
+	}
+	return &info.Sum
+}
+
+// isObject reports whether the file has the object's bytes, or the size and the time of a linked file.
 func isObject(file string, info objects.Info) (bool, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, os.ErrNotExist) {
@@ -244,6 +265,10 @@ func isObject(file string, info objects.Info) (bool, error) {
 	if err != nil || !st.Mode().IsRegular() || st.Size() != info.Size {
 		return false, err
 	}
+	if info.Linked {
+		return st.ModTime().UnixMilli() == info.Modified.UnixMilli(), nil
+	}
+
 	sum := objects.NewSummer()
 	if _, err := io.Copy(sum, f); err != nil {
 		return false, err
@@ -262,7 +287,7 @@ func partOf(file string, sum objects.Sum) string {
 	return dir + name[:min(len(name), maxName-len(end))] + end
 }
 
-// fetch appends the missing bytes to the partial download and verifies the checksum.
+// fetch appends the missing bytes to the partial download and verifies the checksum, if there is one.
 func fetch(ctx context.Context, at objectStore, info objects.Info, part string, t *transfer) error {
 	f, err := os.OpenFile(part, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
@@ -293,7 +318,7 @@ func fetch(ctx context.Context, at objectStore, info objects.Info, part string, 
 			return err
 		}
 	}
-	if sum.Sum() != info.Sum {
+	if !info.Linked && sum.Sum() != info.Sum {
 		return wire.Errorf(wire.CodeCorrupt, "%s does not match the checksum of %q", part, info.Key)
 	}
 	return f.Close()

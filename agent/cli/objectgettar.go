@@ -104,7 +104,7 @@ func (d *tarDownload) compare(_ context.Context, files []*folderFile) {
 
 func (d *tarDownload) finish(f *folderFile, m transferResult) {
 	f.done = true
-	m.Object, m.Size, m.Sum = string(d.from.ID)+"/"+string(f.Key), &f.Size, &f.Sum
+	m.Object, m.Size, m.Sum = string(d.from.ID)+"/"+string(f.Key), &f.Size, checksumOf(f.Info)
 	d.transfer.count(f.Size)
 	d.transfer.end(m, nil)
 }
@@ -168,8 +168,10 @@ func (d *tarDownload) extract(r *objecttar.Reader, files []*folderFile) []*folde
 		if err != nil {
 			return files
 		}
-		if f := files[0]; writeThroughPart(f.path, data, sum) == nil {
-			f.Size, f.Sum = int64(len(data)), sum
+		got := objects.Info{Key: key, Size: int64(len(data)), Sum: sum}
+		got.Modified, got.Linked = r.Linked()
+		if f := files[0]; writeThroughPart(f.path, data, got) == nil {
+			f.Info = got
 			d.finish(f, transferResult{File: f.path})
 		}
 		files = files[1:]
@@ -178,8 +180,8 @@ func (d *tarDownload) extract(r *objecttar.Reader, files []*folderFile) []*folde
 }
 
 // writeThroughPart replaces a file in one step, as download does.
-func writeThroughPart(path string, data []byte, sum objects.Sum) error {
-	part := partOf(path, sum)
+func writeThroughPart(path string, data []byte, info objects.Info) error {
+	part := partOf(path, info.Sum)
 	err := os.WriteFile(part, data, 0o644)
 	if errors.Is(err, os.ErrNotExist) {
 		err = errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(part, data, 0o644))
@@ -187,5 +189,5 @@ func writeThroughPart(path string, data []byte, sum objects.Sum) error {
 	if err != nil {
 		return err
 	}
-	return os.Rename(part, path)
+	return completePart(part, path, info)
 }

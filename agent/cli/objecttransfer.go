@@ -38,7 +38,7 @@ type transferResult struct {
 	From   string `json:"from,omitempty"`
 	// Size is nil for a deleted object.
 	Size *int64 `json:"size,omitempty"`
-	// Sum is nil if the object was not read.
+	// Sum is nil if the object was not read, or is a linked file.
 	Sum *objects.Sum `json:"checksum,omitempty"`
 	// Skipped is true if an identical copy already existed.
 	Skipped bool `json:"skipped,omitempty"`

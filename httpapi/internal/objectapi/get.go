@@ -93,6 +93,19 @@ func wantsStoredBytes(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == "gzip" && r.Header["If-Match"] != nil
 }
 
+// takesStampsForChecksums reports whether r comes from a reststore version that predates links. It would
+// report each linked file as damaged. Go's plain HTTP client sends other headers.
+func takesStampsForChecksums(r *http.Request) bool {
+	isGo := strings.HasPrefix(r.UserAgent(), "Go-http-client/")
+	isReststore := wantsStoredBytes(r) || (isGo && r.Header.Get("Accept-Encoding") == "identity")
+	return isReststore && r.Header.Get(wire.HeaderLinked) == ""
+}
+
+func errPredatesLinks(key objects.Key) error {
+	return wire.Errorf(wire.CodeForbidden, "%q is a linked file, which this program is too old to read: "+
+		"rebuild it with FrameDB's current Go client, or upgrade the command framedb. Other Go clients send %s: true", key, wire.HeaderLinked)
+}
+
 func (d *download) begin(c *gin.Context) {
 	h := c.Writer.Header()
 	objectHeaders(h, &d.info)

@@ -127,3 +127,13 @@ func (g *Guard) isAmongForeignResults(scope *web.Scope, id wire.FrameDBID, key o
 	r, isRecorded := v.RecordedStageOf(wire.SourceID(source))
 	return isRecording && isRecorded && recordsInto(v, r.Instance, id) && scope.Source(source) != nil
 }
+
+// CheckNotLinked refuses a key in a link for any scope. The store does that too, but only when it gets the bytes.
+func (g *Guard) CheckNotLinked(id wire.FrameDBID, key objects.Key) error {
+	for _, folder := range g.cfg.View().LinkFolders(id) {
+		if strings.HasPrefix(string(key), folder) {
+			return wire.Errorf(wire.CodeForbidden, "%q lies in the link %q, which FrameDB only reads: use another folder", key, string(id)+"/"+folder)
+		}
+	}
+	return nil
+}

@@ -47,10 +47,12 @@ func (c *call) copyObject() error {
 	}
 	defer reader.Close()
 	original := reader.Info()
-	opts.Size, opts.Checksum = &original.Size, &original.Sum
-	if directive == "REPLACE" {
+	opts.Size = &original.Size
+	if !original.Linked { // a stamp says nothing about the bytes
+		opts.Checksum = &original.Sum
 		maps.Copy(opts.User, digestsOf(&original).entries(original.Sum))
-	} else {
+	}
+	if directive != "REPLACE" {
 		opts.ContentType, opts.User = original.ContentType, original.User
 	}
 	return c.respondSlowly("CopyObjectResult", func() (any, error) {

@@ -89,6 +89,9 @@ func (c *call) createUpload() error {
 	if _, err := c.store.Stat(c.ctx, c.key); errors.Is(err, wire.ErrInvalidArgument) || errors.Is(err, wire.ErrUnavailable) {
 		return err
 	}
+	if err := c.cfg.Guard.CheckNotLinked(wire.FrameDBID(c.bucket), c.key); err != nil {
+		return err
+	}
 	id := newUploadID()
 	opts.User[metaKey], opts.TTL, opts.Size = string(c.key), uploadTTL, new(int64)
 	if _, err := c.put(c.store.Hidden(), id.recordKey(), bytes.NewReader(nil), opts); err != nil {

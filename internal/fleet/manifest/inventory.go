@@ -136,7 +136,7 @@ func (inv *inventory) list(ctx context.Context, id wire.FrameDBID) (content, err
 
 // add counts one key. seen holds the frames of which a size is counted already.
 func (c *content) add(o objects.Info, seen map[wire.FrameKey]bool) {
-	if _, isCount := wire.ParseCountKey(string(o.Key)); isCount {
+	if _, isCount := wire.ParseCountKey(string(o.Key)); isCount || o.Linked { // no change deletes a linked file
 		return
 	}
 	c.bytes += o.Size

@@ -1,4 +1,4 @@
-// Package manifest describes a deployment's clusters, persistent instances, buckets, mappings,
+// Package manifest describes a deployment's clusters, persistent instances, buckets, links, mappings,
 // ingestions, permanent groups and recorded stages in one file, and makes a deployment match such a file.
 //
 // [Observe] reads the deployment, [Read] reads the file, and [NewPlan] compares them without
@@ -28,6 +28,7 @@ type Manifest struct {
 	Clusters   []cluster          `json:"clusters,omitempty"`
 	Storage    []storage          `json:"storage,omitempty"`
 	Buckets    []bucket           `json:"buckets,omitempty"`
+	Links      []link             `json:"links,omitempty"`
 	Mappings   []mapping          `json:"mappings,omitempty"`
 	Ingestions []ingestion        `json:"ingestions,omitempty"`
 	Groups     []wire.CreateGroup `json:"groups,omitempty"`
@@ -99,6 +100,13 @@ func Read(text []byte, dir string) (*Manifest, error) {
 	for i := range m.Buckets {
 		if b := &m.Buckets[i]; b.PasswordFile != "" {
 			b.password, b.passwordErr = readPassword(dir, b.PasswordFile)
+		}
+	}
+	for i := range m.Links {
+		l := &m.Links[i]
+		l.ApplyDefaults()
+		if len(l.Exclude) == 0 {
+			l.Exclude = nil
 		}
 	}
 	for i := range m.Ingestions {

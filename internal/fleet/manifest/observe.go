@@ -11,6 +11,7 @@ import (
 
 // Deployment is the state that a manifest is compared with. Its lists are sorted by name.
 type Deployment struct {
+	node       wire.NodeName // of the agent that has answered
 	driver     string
 	members    []wire.Member
 	nodes      []wire.Node
@@ -40,6 +41,7 @@ func Observe(ctx context.Context, c *client.Client) (*Deployment, error) {
 		return nil, err
 	}
 	d := &Deployment{driver: status.Driver, members: status.Members, stores: status.Stores, clusters: status.Clusters, storage: status.Storage}
+	d.node = status.Node
 	if d.nodes, err = c.Nodes(ctx); err != nil {
 		return nil, err
 	}
@@ -133,5 +135,6 @@ func (d *Deployment) Export() (m *Manifest, notes []string) {
 
 	var bucketNotes []string
 	m.Buckets, bucketNotes = d.exportBuckets()
+	m.Links = d.exportLinks()
 	return m, slices.Concat(notes, bucketNotes, m.nameCameraFiles())
 }

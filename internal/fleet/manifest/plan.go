@@ -16,6 +16,7 @@ const (
 	KindCluster   Kind = "cluster"
 	KindStorage   Kind = "storage"
 	KindBucket    Kind = "bucket"
+	KindLink      Kind = "link" // of a bucket
 	KindMapping   Kind = "mapping"
 	KindIngestion Kind = "ingestion"
 	KindGroup     Kind = "group"
@@ -35,7 +36,7 @@ const (
 type Change struct {
 	Action Action `json:"action"`
 	Kind   Kind   `json:"kind"`
-	// Name is "<source>/<node tag>" for a mapping.
+	// Name is "<source>/<node tag>" for a mapping, and "<bucket>/<folder>" for a link.
 	Name string `json:"name"`
 	// Fields are those that an update changes.
 	Fields []string `json:"fields,omitempty"`
@@ -66,7 +67,7 @@ func (c Change) String() string {
 
 // Plan lists the changes that make a deployment match a manifest.
 type Plan struct {
-	// Changes are ordered so that each finds what it refers to. Removals come last.
+	// Changes are ordered so that each finds what it refers to. Removals come last, but for those of links.
 	Changes []Change
 	// Unchanged counts the entries that match already.
 	Unchanged int
@@ -133,6 +134,7 @@ func NewPlan(m *Manifest, d *Deployment, prune bool) (*Plan, error) {
 	p.planClusters()
 	p.planStorage()
 	p.planBuckets()
+	p.planLinks(prune)
 	p.planRecordedStages()
 	p.planGroups() // before the mappings, so that a group gets a new source's first frame
 	p.planMappings()

@@ -25,7 +25,7 @@ type objectInput struct {
 	store  *objects.Store
 	key    objects.Key
 	size   int64
-	sum    objects.Sum // zero if another program has written it
+	sum    objects.Sum // zero if another program has written it, and for a linked file
 }
 
 func (s *session) newObjectInput(store *objects.Store, id wire.FrameDBID, info objects.Info, name string) ingestInput {
@@ -138,7 +138,11 @@ func (o *objectInput) open(ctx context.Context) (*objectReader, error) {
 
 // openFile returns the object's own file if its bucket is on this node, and otherwise nil.
 func (o *objectInput) openFile(ctx context.Context) *client.LocalObject {
-	opts := client.LocalOptions{IfMatch: []objects.Sum{o.sum}, NoFetch: true, Unguarded: true} // ffmpeg only reads
+	opts := client.LocalOptions{NoFetch: true, Unguarded: true} // ffmpeg only reads
+	if o.sum != (objects.Sum{}) {
+		opts.IfMatch = []objects.Sum{o.sum}
+	}
+
 	file, _ := o.client.LocalObject(ctx, o.id, o.key, opts)
 	return file
 }

@@ -25,6 +25,9 @@ type file struct {
 // It leaves out the inode, the ctime and the origin, so that a copy on a new disk repeats no work.
 func (l *link) rowOf(f file) bodies.LinkedFile {
 	key := l.Folder + f.name
+	if f.size == 0 { // older programs compare an empty file with its checksum, and ask no agent that could refuse
+		return bodies.LinkedFile{Key: objects.Key(key), Modified: f.modified, Stamp: objects.SumOf(nil)}
+	}
 
 	var buffer [objects.MaxKey + 64]byte
 	text := append(append(buffer[:0], key...), 0)

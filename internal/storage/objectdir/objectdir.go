@@ -72,5 +72,6 @@ func List(ctx context.Context, store *objects.Store, prefix string, limit int, o
 	return list, opts.Cursor != "", nil
 }
 
-// HasSum reports whether a listing gave the object's checksum.
-func HasSum(listed objects.Info) bool { return !listed.Foreign && !listed.Damaged }
+// HasSum reports whether a listing gave the object's checksum. A linked file is listed with the stamp
+// of the last scan, which is neither a checksum nor current.
+func HasSum(listed objects.Info) bool { return !listed.Foreign && !listed.Damaged && !listed.Linked }

@@ -26,6 +26,8 @@ const (
 	recordKey      = recordPrefix + "key"
 	recordChecksum = recordPrefix + "checksum"
 	recordCRC      = recordPrefix + "crc32"
+	// recordLinked is present if recordChecksum is the stamp of a linked file.
+	recordLinked = recordPrefix + "linked"
 )
 
 // crcFile follows an object whose CRC-32 was not known when its header was written.
@@ -35,6 +37,9 @@ const blockSize = 512
 
 func headerOf(info objects.Info) *tar.Header {
 	records := map[string]string{recordKey: string(info.Key), recordChecksum: info.Sum.String()}
+	if info.Linked {
+		records[recordLinked] = "true"
+	}
 	if info.ContentType != "" {
 		records[recordPrefix+"content_type"] = info.ContentType
 	}

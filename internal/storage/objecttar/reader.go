@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -74,8 +75,8 @@ func (r *Reader) Next() (objects.Key, error) {
 	}
 }
 
-// Bytes returns the object that Next has found, and its checksum. The bytes are verified, and valid
-// until the next call.
+// Bytes returns the object that Next has found, and its checksum. The bytes are valid until the next
+// call. They are verified, unless the object is linked.
 //
 // Errors: ErrTooLarge above limit, ErrCorrupt, and those of the connection.
 func (r *Reader) Bytes(limit int64) ([]byte, objects.Sum, error) {
@@ -92,10 +93,20 @@ func (r *Reader) Bytes(limit int64) ([]byte, objects.Sum, error) {
 	if _, err := io.ReadFull(r.tar, r.data); err != nil {
 		return nil, sum, err
 	}
-	if objects.SumOf(r.data) != sum {
+	if _, isLinked := r.Linked(); !isLinked && objects.SumOf(r.data) != sum {
 		return nil, sum, wire.Errorf(wire.CodeCorrupt, "object %q was damaged on its way: checksum mismatch", key)
 	}
 	return r.data, sum, nil
+}
+
+// Linked reports whether the object that Next has found is a linked file, and when that was modified.
+func (r *Reader) Linked() (modified time.Time, isLinked bool) {
+	if r.current.PAXRecords[recordLinked] == "" {
+		return time.Time{}, false
+	}
+
+	modified, _ = time.Parse(time.RFC3339, r.current.PAXRecords[recordPrefix+"modified"]) // a missing time is zero
+	return modified, true
 }
 
 // Close ends the transfer.
