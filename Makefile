@@ -97,6 +97,7 @@ test-tools: setup
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
 	@deploy/dev/require.sh mkfs.ext4 e2fsprogs
+	@deploy/dev/require.sh rclone rclone
 
 .PHONY: test-servers
 test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
@@ -138,6 +139,7 @@ test-replicated: setup ## Kill agents and nodes of a replicated database and sto
 
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are
+	@deploy/dev/require.sh rclone rclone
 	@deploy/dev/parts.sh python-newest+python-oldest
 
 # They install nothing with apt-get, because they run beside Go's tests, and only one apt-get can run at a time.

@@ -10,6 +10,7 @@
 """
 
 from ._bucket_check import BucketCheck
+from ._bucket_links import LeftOut, Link, LinkScan
 from ._buckets import Bucket
 from ._cameras import Camera
 from ._consumer import Consumer
@@ -60,6 +61,9 @@ __all__ = [
     "JobItem",
     "JobStatus",
     "JobWork",
+    "LeftOut",
+    "Link",
+    "LinkScan",
     "Mapping",
     "NotFoundError",
     "ObjectInfo",

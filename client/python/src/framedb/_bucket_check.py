@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import http.client
-import json
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields
 from typing import Any
 
 from ._client import Client, path
-from ._errors import error_from_json
-from ._http import Agent, NoResponseError
-
-_HEARTBEAT = 15.0  # the longest pause between an agent's lines, in seconds
+from ._work import run_work
 
 
 @dataclass(frozen=True)
@@ -21,6 +16,7 @@ class BucketCheck:
 
     `objects` and `bytes` count what is intact. `first_damaged` and `first_unchecked` give the reasons for up to 100
     keys. Strays are files that belong to no object; they are kept. `incomplete` says why the check ended early.
+    `links` has the folders of the bucket's links, whose files have no checksums and were not read.
     """
 
     bucket: str
@@ -37,6 +33,7 @@ class BucketCheck:
     strays_unchecked: str = ""
     correction: int = 0
     incomplete: str = ""
+    links: list[str] = field(default_factory=list)
 
     @property
     def ok(self) -> bool:
@@ -54,28 +51,9 @@ class BucketCheck:
 
 def check_bucket(client: Client, name: str, progress: Callable[[int, int], object] | None) -> list[BucketCheck]:
     """Run a check. It begins again if its agent fails."""
-    target = path("buckets", name, "check")
 
-    def attempt(agent: Agent) -> list[BucketCheck]:
-        connection, response = agent.open("POST", target, None, {}, client.settings.timeout + _HEARTBEAT)
-        try:
-            while True:
-                line = _read_line(agent, response)
-                if "failure" in line:
-                    raise error_from_json(line["failure"])
-                if "result" in line:
-                    return [BucketCheck.of(report) for report in line["result"]]
-                if progress:
-                    progress(line["progress"]["bytes"], line["progress"]["total_bytes"])
-        finally:
-            connection.close()
+    def show(step: Mapping[str, int]) -> None:
+        if progress:
+            progress(step["bytes"], step["total_bytes"])
 
-    return client.run(attempt)
-
-
-def _read_line(agent: Agent, response: http.client.HTTPResponse) -> dict[str, Any]:
-    try:
-        line: dict[str, Any] = json.loads(response.readline())
-    except (OSError, http.client.HTTPException, ValueError) as e:
-        raise NoResponseError(agent, e, sent=True) from e
-    return line
+    return [BucketCheck.of(report) for report in run_work(client, path("buckets", name, "check"), None, show)]

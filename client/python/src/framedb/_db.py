@@ -9,6 +9,7 @@ from functools import cache
 from types import TracebackType
 from typing import Any, overload
 
+from ._bucket_links import LinkCalls
 from ._buckets import BucketCalls
 from ._cameras import CameraCalls
 from ._client import Client, path
@@ -71,7 +72,7 @@ class Group:
     forward: bool = False
 
 
-class FrameDB(BucketCalls, CameraCalls):
+class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     """A thread-safe client of a deployment, returned by `framedb.connect`."""
 
     def __init__(self, settings: Settings) -> None:

@@ -72,6 +72,7 @@ class JobItem:
 
         self._client = client
         self._data = data if fields.get("inline") else None
+        self._is_linked = fields.get("linked", False)
         self._objects: _WatchedObjects | None = None
         self._resources: contextlib.ExitStack | None = None
         self._paths: dict[bool, str] = {}  # by whether the path is unguarded
@@ -127,9 +128,9 @@ class JobItem:
 
     @property
     def path(self) -> str:
-        """The name of a file with the key's extension, also for child processes. No write to it changes the object.
+        """The name of a file with the key's extension, also for child processes; see `Objects.local`.
 
-        It may be a temporary copy; see `Objects.local`.
+        No write to it changes a stored object, so it may be a temporary copy. A linked file's path is the original.
         """
         return self._path(unguarded=False)
 
@@ -169,6 +170,9 @@ class JobItem:
 
         if self._data is None:
             return stack.enter_context(self._bucket().local(self.key, checksum=self.checksum, unguarded=unguarded))
+
+        if self._is_linked and (original := self._bucket()._original(self.key, self.checksum, stack)):
+            return original
 
         path = stack.enter_context(temporary_path(self.key))
         write(path, [self._data], self.size)

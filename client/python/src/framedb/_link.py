@@ -16,6 +16,10 @@ _UNREACHABLE = (
     "let it enter the agent's data directory, upgrade an agent of data format 6, "
     "or mount the agent's bodies and cache read-only at the agent's paths"
 )
+NO_ORIGINAL = (
+    "this program cannot open the linked file by its name: "
+    "let it read the link's directory, or mount that at the agent's path"
+)
 _UNSHARED = "other processes cannot open this program's descriptors: start it as its final user, with /proc"
 _LOGGED = "SQLite writes beside a database in WAL mode: store it with journal_mode=DELETE"
 
@@ -45,6 +49,17 @@ def link_target(descriptor: int, unguarded: bool, resources: contextlib.ExitStac
     if _has_write_ahead_log(own):
         raise NoLinkError(_LOGGED)
     return _shared_path(own)
+
+
+def name_of(descriptor: int) -> Path | None:
+    """Return the name by which this program can open the file of a descriptor."""
+    try:
+        own, name = _reopen(Path(f"/proc/self/fd/{descriptor}"))
+    except (NoLinkError, OSError):
+        return None
+
+    os.close(own)
+    return name
 
 
 def _shared_path(descriptor: int) -> str:

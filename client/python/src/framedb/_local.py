@@ -1,7 +1,8 @@
 """Paths for objects. Go's internal/storage/localfile does the same, and each removes the other's leftovers.
 
 Each path lies in a temporary folder of its own, and ends as its key does, because many libraries choose the format by
-the extension. It is a link to the agent's file if _link.py allows that, or else a copy.
+the extension. It is a link to the agent's file if _link.py allows that, or else a copy. A linked file that
+the agent passes as the original has its own path instead.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import IO
 
-from ._link import NoLinkError, link_target
+from ._link import NO_ORIGINAL, NoLinkError, link_target, name_of
 
 _PREFIX = "framedb-local-"
 _MOST_COPIED = 128 << 10  # such an object has no file on the node, so a link to it could not be resolved
@@ -52,8 +53,24 @@ def file_name(key: str) -> str:
     return name if name.strip(".") else "object"
 
 
+def original_path(file: IO[bytes], key: str, resources: contextlib.ExitStack) -> Path | None:
+    """Return the path of an original, or None if this program cannot open that by its name.
+
+    Behind a symbolic link, a file may have another extension than its key. Its path is then a temporary link, which
+    is valid while the resources are open.
+    """
+    name = name_of(file.fileno())
+    if name is None or name.name == key.rpartition("/")[2]:
+        return name
+
+    path = resources.enter_context(temporary_path(key))
+    with _explained():
+        path.symlink_to(name)
+    return path
+
+
 @contextlib.contextmanager
-def placed(file: IO[bytes], path: Path, unguarded: bool) -> Iterator[None]:
+def placed(file: IO[bytes], path: Path, unguarded: bool, is_original: bool = False) -> Iterator[None]:
     """Make the path lead to the bytes of a file, which must stay open. It becomes a link, a reflink or a copy."""
     size = os.fstat(file.fileno()).st_size
 
@@ -63,7 +80,7 @@ def placed(file: IO[bytes], path: Path, unguarded: bool) -> Iterator[None]:
                 raise NoLinkError
             target = link_target(file.fileno(), unguarded, resources)
         except NoLinkError as why:
-            _copy(file, path, size, str(why))
+            _copy(file, path, size, NO_ORIGINAL if is_original and size > _MOST_COPIED else str(why))
         else:
             with _explained():
                 path.symlink_to(target)

@@ -24,6 +24,7 @@ from ._values import header_text, header_value, meta_headers
 
 _CHUNK_SIZE = 1 << 20
 _FILE_BUFFER = 64 << 10
+_ORIGINAL_HEADER = "X-Framedb-Original"  # the passed file is the user's own, which a link shows
 
 Progress: TypeAlias = Callable[[int, "int | None"], None]
 """Called with the bytes that were moved so far, and the size of the object, None if it is not known."""
@@ -36,6 +37,9 @@ class ObjectInfo:
     """An object's metadata. Times are in RFC 3339; `checksum` is its xxh3-128.
 
     `damaged` is true in a listing if the object cannot be read. Restore, replace or delete it.
+
+    `linked` is true for a file that a link shows. It is read-only, and its `checksum` is a stamp of its key, size and
+    time, which says nothing about the bytes.
     """
 
     key: str
@@ -47,11 +51,12 @@ class ObjectInfo:
     expires: str = ""
     meta: Mapping[str, str] = field(default_factory=dict)
     damaged: bool = False
+    linked: bool = False
 
     @classmethod
     def of(cls, told: Mapping[str, Any]) -> ObjectInfo:
         """Read an agent's answer."""
-        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires", "damaged")
+        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires", "damaged", "linked")
         return cls(**{name: told[name] for name in names if name in told}, meta=told.get("user") or {})
 
 
@@ -159,7 +164,7 @@ class Objects:
 
         On the node of its bucket it is a real file, which has a `fileno()` and keeps its version. Elsewhere, only what
         is read is transferred, and a read raises ConflictError if the object was replaced since, or NotFoundError if
-        it was deleted.
+        it was deleted. The real file of a link is the original, which changes when somebody writes to it.
 
         Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
         """
@@ -180,6 +185,8 @@ class Objects:
         reach that file and cannot change it. Otherwise it is a temporary copy: for root, for the agent's user, in
         most containers, and without the agent's socket. So no write to it changes the object.
 
+        A linked file differs on a node that has its directory: the path is the original, which a write changes.
+
         `unguarded` avoids the copy for a caller that only reads, and does not resolve links. A write to such a path
         can destroy the stored object.
 
@@ -189,14 +196,24 @@ class Objects:
         from ._local import placed, temporary_path, write  # it imports tempfile, which few programs need
 
         found = self._find_file(key, checksum, "fetch")
-        with found.file or contextlib.nullcontext(), temporary_path(key) as local_path:
+        with found.file or contextlib.nullcontext(), contextlib.ExitStack() as resources:
+            if original := _original_path(found, key, resources):
+                yield original
+                return
+
+            local_path = resources.enter_context(temporary_path(key))
             if found.file is not None:
-                with placed(found.file, local_path, unguarded):
-                    yield str(local_path)
+                resources.enter_context(placed(found.file, local_path, unguarded, _ORIGINAL_HEADER in found.headers))
             else:
                 chunks = self._stream(key, found.headers["ETag"] if checksum else "", 0, None)
                 write(local_path, chunks, int(found.headers["Content-Length"]))
-                yield str(local_path)
+            yield str(local_path)
+
+    def _original(self, key: str, checksum: str, resources: contextlib.ExitStack) -> str:
+        """Return the path of a linked file if this node has its original, and otherwise an empty text."""
+        found = self._find_file(key, checksum, "present")
+        with found.file or contextlib.nullcontext():
+            return _original_path(found, key, resources)
 
     def _head(self, target: str, headers: Mapping[str, str]) -> Response:
         """Send a HEAD request. An older agent's refusal has no message, so a listing explains a bad instance."""
@@ -256,6 +273,7 @@ class Objects:
         }
         names = ("checksum", "created", "modified", "expires")
         fields: dict[str, Any] = {name: headers.get(f"X-Framedb-{name}", "") for name in names}
+        fields["linked"] = headers.get("X-Framedb-Linked") == "true"
         content_type = header_text(headers.get("Content-Type", ""))
         size = int(headers["Content-Length"])
         return ObjectInfo(key, size, content_type=content_type, meta=user, damaged=False, **fields)
@@ -308,6 +326,15 @@ class _CallerError(Exception):
 
     def __init__(self, error: Exception) -> None:
         self.error = error
+
+
+def _original_path(found: Response, key: str, resources: contextlib.ExitStack) -> str:
+    """Return the path of the file in an answer, or an empty text unless that is an original within reach."""
+    from ._local import original_path
+
+    if found.file is None or _ORIGINAL_HEADER not in found.headers:
+        return ""
+    return str(original_path(found.file, key, resources) or "")
 
 
 def _as_bytes(chunk: Any) -> memoryview:

@@ -47,7 +47,7 @@ def read_objects(read: Read) -> Iterator[tuple[dict[str, Any], bytes]]:
 
 def _read_object(read: Read, records: dict[str, str], size: int) -> tuple[dict[str, Any], bytes]:
     fields: dict[str, Any] = {name: records[_OURS + name] for name in _TEXTS if _OURS + name in records}
-    fields["size"] = size
+    fields["size"], fields["linked"] = size, _OURS + "linked" in records
     if user := records.get(_OURS + "user"):
         fields["user"] = json.loads(user)
     key = fields["key"]
