@@ -105,8 +105,6 @@ func (c *coordinator) summary() wire.Job {
 	return c.summaryLocked()
 }
 
-func (c *coordinator) workerCount() int { return c.summary().Workers }
-
 // askCoordinator sends noteInspect or noteRefresh to the agent that coordinates a job.
 func (s *Service) askCoordinator(ctx context.Context, ask note) (*activity, error) {
 	home, err := s.home(ask.Job.Bucket)

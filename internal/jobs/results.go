@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -64,9 +65,50 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: &wire.JobProgress{Left: missing}})
 }
 
+// sendResults reads the next page while the caller takes one. Each needs about as long as the other.
 func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	pages := make(chan []*jobwire.Message)
+	var readErr, sendErr error
+	go func() {
+		defer close(pages)
+		defer s.bucket.service.contain(ID{s.bucket.id, s.definition.Name}, func() {
+			readErr = wire.Errorf(wire.CodeInternal, "the results could not be read: see the agent's log")
+		})
+		readErr = s.readResults(ctx, pages)
+	}()
+
+	for page := range pages {
+		if sendErr == nil {
+			sendErr = sendAll(page, f)
+		}
+		if sendErr != nil {
+			cancel()
+		}
+	}
+	return cmp.Or(sendErr, readErr)
+}
+
+func sendAll(messages []*jobwire.Message, f func(*jobwire.Message) error) error {
+	for _, m := range messages {
+		if err := f(m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s selection) readResults(ctx context.Context, pages chan<- []*jobwire.Message) error {
 	var page []*bodies.Entry
 	var inline int64
+	flush := func() error {
+		items, err := s.bucket.itemsOf(ctx, page, false)
+		pages <- items
+		page, inline = nil, 0
+		return err
+	}
 
 	results := s.results
 	if s.definition.isOnRecordings() {
@@ -86,15 +128,15 @@ func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) err
 			continue
 		}
 
-		if err := s.bucket.sendPage(ctx, page, false, f); err != nil {
+		if err := flush(); err != nil {
 			return err
 		}
-		page, inline = nil, 0
 	}
-	return s.bucket.sendPage(ctx, page, false, f)
+	return flush()
 }
 
-func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, withMeta bool, f func(*jobwire.Message) error) error {
+// itemsOf returns a message for each object, with the bytes of the small ones.
+func (b bucket) itemsOf(ctx context.Context, page []*bodies.Entry, withMeta bool) (items []*jobwire.Message, err error) {
 	sums := map[objects.Key]objects.Sum{}
 	for _, result := range page {
 		if !result.HasBody {
@@ -103,7 +145,7 @@ func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, withMeta boo
 	}
 	small, err := b.readSmall(ctx, sums)
 	if err != nil {
-		return err
+		return nil, err
 	}
 
 	for _, result := range page {
@@ -114,9 +156,7 @@ func (b bucket) sendPage(ctx context.Context, page []*bodies.Entry, withMeta boo
 		if withMeta {
 			item.User = result.User
 		}
-		if err := f(&jobwire.Message{Op: jobwire.OpItem, Item: item, Data: data}); err != nil {
-			return err
-		}
+		items = append(items, &jobwire.Message{Op: jobwire.OpItem, Item: item, Data: data})
 	}
-	return nil
+	return items, nil
 }

@@ -61,7 +61,8 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 	}
 
 	for _, one := range sample {
-		if err := one.bucket.sendPage(ctx, []*bodies.Entry{&one.input}, true, f); err != nil {
+		items, err := one.bucket.itemsOf(ctx, []*bodies.Entry{&one.input}, true)
+		if err := cmp.Or(err, sendAll(items, f)); err != nil {
 			return err
 		}
 	}
