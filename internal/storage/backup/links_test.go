@@ -1,6 +1,7 @@
 package backup_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
@@ -66,4 +68,39 @@ func TestBackupLeavesLinksAlone(t *testing.T) {
 		t.Errorf("got %v, want an error that names in/0", err)
 	}
 	expect(t, store, "z", []byte("last"))
+}
+
+func TestResultsOfLinkedFilesCountAfterARestore(t *testing.T) {
+	t.Parallel()
+	var storeOf func(wire.FrameDBID) *objects.Store
+	a := apitest.StartWith(t, func(cfg *httpapi.Config) { storeOf = cfg.Objects.Store })
+	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	a.Bucket("lost", database)
+	a.Bucket("new", database)
+
+	origin := linktest.NewOrigin(t)
+	origin.Write("old", "1")
+	linkAndRun := func(bucket wire.FrameDBID) (called []objects.Key) {
+		a.Link(bucket, "in/", origin.Path)
+
+		_, err := a.Client().Job(bucket, "size").Run(t.Context(), client.JobOptions{Folder: "in/"},
+			func(_ context.Context, item *client.JobItem) (client.JobResult, error) {
+				called = append(called, item.Key)
+				return client.JobResult{Data: fmt.Append(nil, item.Size)}, nil
+			})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return called
+	}
+
+	linkAndRun("lost")
+	repo := open(t, target(startS3(t)))
+	mustBackUp(t, repo, storeOf("lost"), "results")
+	restore(t, repo, "results", storeOf("new"), backup.RestoreOptions{})
+
+	origin.Write("added", "22")
+	if got := fmt.Sprint(linkAndRun("new")); got != "[in/added]" {
+		t.Errorf("got calls for %s, want only in/added", got)
+	}
 }
