@@ -31,12 +31,13 @@ func (s *Service) admitToLink(c *gin.Context) (links.Served, url.Values, error) 
 	if err := key.Validate(); err != nil {
 		return links.Served{}, nil, err
 	}
-	index, err := web.ParseUint(query, "link", 0, 0, math.MaxUint64)
-	if err != nil {
+	index, indexErr := web.ParseUint(query, "link", 0, 0, math.MaxUint64)
+	seen, seenErr := web.ParseUint(query, "seen", 0, 0, math.MaxUint64)
+	if err := web.FirstError(indexErr, seenErr); err != nil {
 		return links.Served{}, nil, err
 	}
 
-	link, err := s.cfg.Buckets.Links().Serve(bucket.ID, key, index)
+	link, err := s.cfg.Buckets.Links().Serve(c.Request.Context(), bucket.ID, key, index, seen)
 	return link, query, err
 }
 

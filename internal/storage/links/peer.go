@@ -8,13 +8,18 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
 
-// maxAnswer limits the bytes that are read of a file's description, or of an error.
-const maxAnswer = 64 << 10
+const (
+	// maxAnswer limits the bytes that are read of a file's description, or of an error.
+	maxAnswer = 64 << 10
+	// lagLimit is how long a request waits for entries of Raft that its sender already has.
+	lagLimit = 5 * time.Second
+)
 
 // ScanLine is one line of the answer to another agent's scan. The last has Status or Failure.
 type ScanLine struct {
@@ -92,6 +97,7 @@ func (l *link) scanThere(ctx context.Context, req wire.ScanLinks, progress Progr
 
 	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, w *watch) (wire.LinkStatus, error) {
 		query.Set("key", l.Folder)
+		query.Set("seen", strconv.FormatUint(l.service.cfg.View().Index(), 10)) // the bucket may just have become ready
 		body, err := l.ask(ctx, http.MethodPost, "link-scan", query)
 		if err != nil {
 			return wire.LinkStatus{}, err
@@ -122,14 +128,29 @@ const FieldFile = "linked_file"
 type Served struct{ link *link }
 
 // Serve finds the link of a key or a folder for another agent, which knows it with this modify index.
+// It first waits a moment for that entry of Raft, and for the entry seen, because this agent may lag.
 //
 // Errors: ErrUnavailable, as long as the two agents know different links.
-func (s *Service) Serve(bucket wire.FrameDBID, key objects.Key, modifyIndex uint64) (Served, error) {
+func (s *Service) Serve(ctx context.Context, bucket wire.FrameDBID, key objects.Key, modifyIndex, seen uint64) (Served, error) {
+	s.awaitIndex(ctx, max(modifyIndex, seen))
+
 	l := s.linkOf(bucket, key)
 	if l == nil || l.ModifyIndex != modifyIndex || l.scanner != s.cfg.Node {
 		return Served{}, unavailable("the link has just been changed: retry")
 	}
 	return Served{l}, nil
+}
+
+func (s *Service) awaitIndex(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, lagLimit)
+	defer cancel()
+
+	for view := s.cfg.View(); view.Index() < index; view = s.cfg.View() {
+		view.WatchIndex()
+		if view.Changed(ctx) != nil {
+			return
+		}
+	}
 }
 
 // aboutFile marks an error as one that the other agent passes on.
