@@ -24,7 +24,12 @@ func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool)
 		if bucket, isS3 := t.(*s3Tree); isS3 {
 			return struct{}{}, checkPrefix(ctx, bucket)
 		}
-		return struct{}{}, s.checkNotWatched(t.(*directory))
+
+		d := t.(*directory)
+		if err := s.cfg.Origins.checkMovedSecrets(d); err != nil {
+			return struct{}{}, err
+		}
+		return struct{}{}, s.checkNotWatched(d)
 	})
 
 	if errors.Is(err, wire.ErrUnavailable) {

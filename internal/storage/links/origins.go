@@ -126,8 +126,7 @@ func (o *Origins) openDirectory(node wire.NodeName, path string, isGranted bool)
 
 	switch reserved := o.reservedAround(d); {
 	case reserved != "":
-		err = unavailable("%s cannot be linked, because it contains or lies in %s, which belongs to the system or to the agent of node %s: "+
-			"give a directory that has only your files", path, reserved, node)
+		err = errReserved(d, reserved)
 	case !isFree && !o.allows(d.real, entries):
 		err = o.errNotAllowed(node, fmt.Sprintf("%s leads to %s, which", path, d.real))
 	}
@@ -154,7 +153,29 @@ func (o *Origins) reservedAround(d *directory) string {
 	if d.isReserved(d.info) {
 		return "the agent's data"
 	}
+
+	for above := filepath.Dir(d.real); above != filepath.Dir(above); above = filepath.Dir(above) {
+		if info, err := os.Stat(above); err == nil && d.isReserved(info) {
+			return above
+		}
+	}
 	return ""
+}
+
+// checkMovedSecrets follows the symbolic links of the reserved paths again. Kubernetes puts each version
+// of a secret into a new directory.
+func (o *Origins) checkMovedSecrets(d *directory) error {
+	for _, path := range o.reserved {
+		if real := realPath(path); contains(real, d.real) || contains(d.real, real) {
+			return errReserved(d, real)
+		}
+	}
+	return nil
+}
+
+func errReserved(d *directory, reserved string) error {
+	return unavailable("%s cannot be linked, because it contains or lies in %s, which belongs to the system or to the agent of node %s: "+
+		"give a directory that has only your files", d.path, reserved, d.node)
 }
 
 func (o *Origins) errNotAllowed(node wire.NodeName, what string) error {

@@ -5,7 +5,10 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
 )
@@ -64,4 +67,45 @@ func TestOriginsBoundWhatALinkShows(t *testing.T) {
 			t.Errorf("%+v: got %v", c, err)
 		}
 	}
+}
+
+func TestOriginsKnowTheAgentsFilesUnderOtherNames(t *testing.T) {
+	o := linktest.NewOrigin(t)
+	o.WriteAll(map[string]string{"data/raft/log": "", "secret/..1/key": "", "nas/photos/a": ""})
+	o.Symlink("secret/..data", "..1")
+	o.Symlink("secret/key", "..data/key")
+
+	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{o.Path}, Reserved: []string{o.Join("data"), o.Join("secret/key")}})
+	must(t, err)
+	service := links.New(links.Config{Node: "n1", View: storetest.New().View, Origins: origins})
+
+	// A renamed directory looks like a second mount of it. Kubernetes renews a secret in a new directory.
+	o.Rename("data", "nas/second")
+	o.Write("secret/..2/key", "")
+	o.Remove("secret/..data")
+	o.Symlink("secret/..data", "..2")
+
+	check := func(name string) error {
+		return service.Check(t.Context(), wire.LinkSpec{Folder: "photos/", Origin: o.Join(name)}, false)
+	}
+	must(t, check("nas/photos"))
+	for _, name := range []string{"nas/second", "nas/second/raft", "secret/..data"} {
+		if err := check(name); err == nil || !strings.Contains(err.Error(), "cannot be linked") {
+			t.Errorf("%s: got %v, want a refusal", name, err)
+		}
+	}
+}
+
+func TestLinkNeedsUpgradedAgents(t *testing.T) {
+	api := apitest.StartWith(t, func(cfg *httpapi.Config) {
+		cfg.Features = func(level feature.Level) []wire.NodeName {
+			if level < feature.Links {
+				return nil
+			}
+			return []wire.NodeName{"n2"}
+		}
+	})
+
+	_, err := api.Client().CreateLink(t.Context(), "corpus", wire.LinkSpec{Folder: "photos/", Origin: linktest.NewOrigin(t).Path}, 0)
+	wantError(t, err, wire.ErrConflict, "the agents on n2")
 }
