@@ -8,7 +8,7 @@ import (
 )
 
 // ScanOnThisThread scans a link without its guard, so that a test can give the thread another user.
-func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, folder string) (wire.LinkScan, error) {
+func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, folder string, progress Progress) (wire.LinkScan, error) {
 	l := s.linksOf(bucket, folder)[0]
 	w := &watch{timer: time.AfterFunc(time.Hour, func() {}), limit: time.Hour}
 	defer w.timer.Stop()
@@ -23,6 +23,6 @@ func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, f
 	}
 	defer t.close()
 
-	result, err := l.scanTree(ctx, t, w, "", m, func(int64, int64) {})
+	result, err := l.scanTree(ctx, t, w, "", m, progress)
 	return result.report, err
 }

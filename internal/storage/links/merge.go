@@ -62,7 +62,7 @@ var _ visitor = (*merge)(nil)
 // unsettledFile has changed a moment ago, and may still be written.
 type unsettledFile struct {
 	file
-	hasRow bool
+	former *bodies.LinkedFile // nil for a new file
 }
 
 func (m *merge) run(dir string) error {
@@ -92,7 +92,10 @@ func (m *merge) visit(f file) error {
 	case former != nil && *former == row:
 		m.count(row)
 	case f.etag == "" && now.Sub(time.UnixMicro(f.modified)).Abs() < settleTime:
-		m.unsettled = append(m.unsettled, unsettledFile{f, former != nil})
+		if former != nil {
+			former = new(*former) // or it would hold its whole page
+		}
+		m.unsettled = append(m.unsettled, unsettledFile{f, former})
 	default:
 		m.put(row, former != nil)
 	}
@@ -257,16 +260,20 @@ func (m *merge) settle() error {
 		case m.ctx.Err() != nil:
 			return m.ctx.Err()
 		case err == nil && now == f.file:
-			m.put(m.link.rowOf(now), f.hasRow)
+			m.put(m.link.rowOf(now), f.former != nil)
 			continue
 		case err == nil:
 			m.leaveOut(f.name, wire.LeftOutBeingWritten)
 		case err != errMissing:
 			m.leaveOut(f.name, wire.LeftOutUnreadable)
+			if f.former != nil {
+				m.count(*f.former)
+			}
+			continue
 		}
 
-		if f.hasRow {
-			m.delete(objects.Key(m.link.Folder + f.name))
+		if f.former != nil {
+			m.delete(f.former.Key)
 		}
 	}
 

@@ -191,6 +191,10 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m mem
 
 			w.progress()
 			err := scan.run(dir)
+			if err == nil {
+				err = l.checkRootAfter(ctx, w, scan.report, m)
+			}
+
 			result = scanResult{report: scan.report, memory: l.memoryAfter(m, scan, dir == "")}
 			if err != nil {
 				return err
@@ -199,6 +203,22 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m mem
 		})
 	})
 	return result, err
+}
+
+// checkRootAfter tells unreadable names from a mount that has failed during the scan. A job fails for
+// the former, and waits for the latter.
+func (l *link) checkRootAfter(ctx context.Context, w *watch, report wire.LinkScan, m memory) error {
+	if !slices.ContainsFunc(report.LeftOut, func(left wire.LeftOut) bool { return left.Reason == wire.LeftOutUnreadable }) {
+		return nil
+	}
+
+	t, err := l.openTree(w)
+	if err != nil {
+		return err
+	}
+	defer t.close()
+
+	return l.checkRoot(ctx, t, m)
 }
 
 // beforeWrite makes sure that no row is stored without a witness, even if the first scan never ends.

@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,9 +18,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
@@ -31,6 +38,10 @@ func TestScan(t *testing.T) {
 		"never takes a missing mount for deleted":  scanSeesMissingMount,
 		"accepts another disk with the same files": scanAcceptsAnotherDisk,
 		"keeps the rows of what it cannot read":    scanKeepsUnreadable,
+		"keeps a changed file that it cannot see":  scanKeepsWhatItLosesSightOf,
+		"blames no file when the root goes away":   scanFailsWithItsRoot,
+		"sees a missing mount after half a scan":   scanLeavesWitnessesEarly,
+		"is forced only by an admin":               scanNeedsAdminToForce,
 		"leaves out a file that is being written":  scanWaitsForWriters,
 		"runs by itself only when it must":         upkeepScansAndForgets,
 	})
@@ -236,21 +247,116 @@ func scanKeepsUnreadable(fx *fixture) {
 	defer chmod(0o755, 0o755)
 	fx.origin.Remove("closed.txt")
 
-	var scan wire.LinkScan
-	var err error
-	var done sync.WaitGroup
-	done.Go(func() {
-		const nobody = 65534
-		runtime.LockOSThread()                                 // it ends with the goroutine
-		syscall.RawSyscall(syscall.SYS_SETFSUID, nobody, 0, 0) // no mode binds root
-		scan, err = fx.Buckets.Links().ScanOnThisThread(fx.t.Context(), "corpus", "photos/")
-	})
-	done.Wait()
+	scan, err := fx.scanAsNobody(func(int64, int64) {})
 	must(fx.t, err)
 
 	wantCounts(fx.t, scan, 5, 0, 0, 1)
 	wantLeftOut(fx.t, scan, map[wire.LeftOutReason][]string{wire.LeftOutUnreadable: {"closed/", "listed/"}})
 	fx.wantFiles("a", "closed/1", "closed/deep/2", "listed/3", "z")
+}
+
+func (fx *fixture) scanAsNobody(progress links.Progress) (scan wire.LinkScan, err error) {
+	var done sync.WaitGroup
+	done.Go(func() {
+		const nobody = 65534
+		runtime.LockOSThread()                                 // it ends with the goroutine
+		syscall.RawSyscall(syscall.SYS_SETFSUID, nobody, 0, 0) // no mode binds root
+		scan, err = fx.Buckets.Links().ScanOnThisThread(fx.t.Context(), "corpus", "photos/", progress)
+	})
+	done.Wait()
+	return scan, err
+}
+
+// scanWhileClosing makes a directory unreadable while a scan waits for the young file d/a.
+func (fx *fixture) scanWhileClosing(dir string) (scan wire.LinkScan, err error) {
+	fx.write("d/a")
+	fx.link()
+
+	// It runs on a thread of the test's own user.
+	chmod := func(mode os.FileMode) {
+		var done sync.WaitGroup
+		done.Go(func() { fx.origin.Change(func() error { return os.Chmod(fx.origin.Join(dir), mode) }) })
+		done.Wait()
+	}
+
+	// The scan reports its progress before it waits. On a busy machine, the file may be old by then.
+	polltest.Eventually(fx.t, func() error {
+		defer chmod(0o755)
+		fx.origin.Change(func() error { return os.Chtimes(fx.origin.Join("d/a"), time.Time{}, time.Now()) })
+
+		scan, err = fx.scanAsNobody(func(int64, int64) { chmod(0) })
+		return polltest.Holds(func() bool { return len(scan.LeftOut) > 0 })()
+	})
+	return scan, err
+}
+
+func scanKeepsWhatItLosesSightOf(fx *fixture) {
+	scan, err := fx.scanWhileClosing("d")
+	must(fx.t, err)
+
+	wantCounts(fx.t, scan, 1, 0, 0, 0)
+	wantLeftOut(fx.t, scan, map[wire.LeftOutReason][]string{wire.LeftOutUnreadable: {"d/a"}})
+	fx.wantFiles("d/a")
+}
+
+func scanFailsWithItsRoot(fx *fixture) {
+	_, err := fx.scanWhileClosing("")
+	wantError(fx.t, err, wire.ErrUnavailable, fx.origin.Path)
+	fx.wantFiles("d/a")
+}
+
+func scanLeavesWitnessesEarly(fx *fixture) {
+	var names []string
+	for i := range 2001 {
+		names = append(names, fmt.Sprint(i))
+	}
+	fx.write(names...)
+	must(fx.t, fx.tryLink(wire.LinkSpec{Folder: "photos/", Origin: fx.origin.Path}))
+
+	// The first scan ends after its first write.
+	ctx, cancel := context.WithCancel(fx.t.Context())
+	defer cancel()
+	writes := 0
+	_, err := fx.Buckets.Links().ScanOnThisThread(ctx, "corpus", "photos/", func(int64, int64) {
+		writes++
+		if writes == 2 {
+			cancel()
+		}
+	})
+	wantError(fx.t, err, context.Canceled, "")
+
+	fx.origin.Unmount()
+	fx.wantReadError("0", wire.ErrUnavailable)
+}
+
+func scanNeedsAdminToForce(fx *fixture) {
+	fx.write("a")
+	fx.link()
+
+	const writer = "wwwwwwwwwwwwwwww"
+	file := filepath.Join(fx.t.TempDir(), "tokens")
+	must(fx.t, os.WriteFile(file, []byte("ada admin aaaaaaaaaaaaaaaa\nbob writer "+writer+"\n"), 0o600))
+
+	tokens, err := httpapi.OpenTokens(file, fx.config.Logger)
+	must(fx.t, err)
+
+	cfg := fx.config
+	cfg.Tokens, cfg.Registerer = tokens, prometheus.NewRegistry()
+	server, err := httpapi.New(cfg)
+	must(fx.t, err)
+	defer server.Shutdown(context.Background())
+
+	for body, want := range map[string]int{`{}`: http.StatusOK, `{"force": true}`: http.StatusForbidden} {
+		req := httptest.NewRequest(http.MethodPost, "/v1/buckets/corpus/scan", strings.NewReader(body))
+		req.Header.Set("Authorization", "Bearer "+writer)
+		req.Header.Set("Content-Type", "application/json")
+
+		res := httptest.NewRecorder()
+		server.Handler().ServeHTTP(res, req)
+		if res.Code != want {
+			fx.t.Errorf("%s: got %d %s for a writer, want %d", body, res.Code, res.Body, want)
+		}
+	}
 }
 
 func scanWaitsForWriters(fx *fixture) {
