@@ -165,6 +165,7 @@ func (p *process) signalGroup(signal syscall.Signal) error {
 func (p *process) awaitExit() error {
 	err := p.cmd.Wait()
 	p.signalGroup(syscall.SIGKILL) // what it has left behind
+	reapKilled(p.cmd.Process.Pid)
 
 	exit, hasFailed := errors.AsType[*exec.ExitError](err)
 	if hasFailed && seemsInterrupted(exit) {

@@ -128,6 +128,7 @@ func (c *Copies) runOnce(ctx context.Context, command *Command, number int) (isB
 		awaitGroup(cmd.Process.Pid)
 	}
 	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // what it has left behind
+	reapKilled(cmd.Process.Pid)
 
 	streams.close()
 	return heard.Load(), err
@@ -139,6 +140,7 @@ func awaitGroup(id int) {
 	defer cancel()
 
 	for syscall.Kill(-id, 0) == nil && retry.Sleep(ctx, 50*time.Millisecond) {
+		reap(id) // a zombie is still a member
 	}
 }
 

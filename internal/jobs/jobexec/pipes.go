@@ -1,10 +1,13 @@
 package jobexec
 
 import (
+	"bytes"
 	"cmp"
+	"errors"
 	"io"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -25,7 +28,7 @@ func (p *pipes) open(read func(io.Reader)) *os.File {
 	}
 
 	p.readers, p.writers = append(p.readers, r), append(p.writers, w)
-	p.reading.Go(func() { read(r) })
+	p.reading.Go(func() { read(&pipeReader{pipe: r}) })
 	return w
 }
 
@@ -40,4 +43,35 @@ func (p *pipes) close() {
 	for _, r := range p.readers {
 		r.Close()
 	}
+}
+
+// maxPipeBytes is the most that an unprivileged program can make a pipe hold.
+const maxPipeBytes = 1 << 20
+
+// pipeReader ends at its pipe's deadline, but only after the bytes that are in the pipe by then.
+type pipeReader struct {
+	pipe *os.File
+	rest io.Reader // nil before the deadline
+}
+
+func (r *pipeReader) Read(buffer []byte) (int, error) {
+	if r.rest != nil {
+		return r.rest.Read(buffer)
+	}
+
+	n, err := r.pipe.Read(buffer)
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		return n, err
+	}
+
+	raw, err := r.pipe.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+
+	// Control ignores the deadline, and the descriptor does not block.
+	rest := make([]byte, maxPipeBytes)
+	raw.Control(func(descriptor uintptr) { n, _ = syscall.Read(int(descriptor), rest) })
+	r.rest = bytes.NewReader(rest[:max(n, 0)])
+	return r.rest.Read(buffer)
 }
