@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/jobtest"
@@ -38,6 +39,8 @@ type fixture struct {
 	database *mysqltest.Server
 	files    buckettest.Files
 	config   httpapi.Config
+	// spool is that of a second Service.
+	spool func() (*buckets.Spool, error)
 }
 
 // runCases gives each case a fixture. They share a database server.
@@ -50,7 +53,7 @@ func runCases(t *testing.T, cases map[string]func(*fixture)) {
 			t.Parallel()
 			fx := &fixture{t: t, database: database}
 			fx.API = apitest.StartWith(t, func(cfg *httpapi.Config) { fx.config = *cfg })
-			fx.files = fx.Bucket("corpus", database)
+			fx.files, fx.spool = fx.Bucket("corpus", database), fx.Buckets.Spool
 			test(fx)
 		})
 	}

@@ -50,7 +50,7 @@ func (c watchedCatalog) List(ctx context.Context, prefix, from string, limit int
 // secondService returns a Service that knows nothing of the API's, as that of another agent.
 func (fx *fixture) secondService(afterPage func(prefix string)) *jobs.Service {
 	s := jobs.New(jobs.Config{
-		Node: "n1", View: fx.config.Store.View, Spool: fx.Buckets.Spool, Logger: slog.New(slog.DiscardHandler),
+		Node: "n1", View: fx.config.Store.View, Spool: fx.spool, Logger: slog.New(slog.DiscardHandler),
 		Store: func(id wire.FrameDBID) *objects.Store { return fx.config.Objects.Store(id) },
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return fx.Buckets.Catalog(ctx, id, func(c bodies.Catalog) error { return f(watchedCatalog{c, afterPage}) })
@@ -67,6 +67,18 @@ func (fx *fixture) join(s *jobs.Service, hello jobwire.Hello) (send func(jobwire
 }
 
 func (fx *fixture) joinWithin(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello) (send func(jobwire.Message), next func() *jobwire.Message) {
+	send, receive := fx.pipeTo(s, scope, hello)
+
+	return send, func() *jobwire.Message {
+		for {
+			if m := receive(); m.Op != jobwire.OpProgress {
+				return m
+			}
+		}
+	}
+}
+
+func (fx *fixture) pipeTo(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello) (send func(jobwire.Message), receive func() *jobwire.Message) {
 	ours, theirs := net.Pipe()
 	ours.SetDeadline(time.Now().Add(polltest.Timeout))
 	fx.t.Cleanup(func() { ours.Close() })
@@ -83,18 +95,14 @@ func (fx *fixture) joinWithin(s *jobs.Service, scope jobs.Scope, hello jobwire.H
 		must(fx.t, jobwire.Write(out, &m))
 		must(fx.t, out.Flush())
 	}
-	next = func() *jobwire.Message {
-		for {
-			m, err := jobwire.Read(in)
-			must(fx.t, err)
-			if m.Op != jobwire.OpProgress {
-				return m
-			}
-		}
+	receive = func() *jobwire.Message {
+		m, err := jobwire.Read(in)
+		must(fx.t, err)
+		return m
 	}
 
 	send(jobwire.Message{Op: jobwire.OpHello, Hello: &hello})
-	return send, next
+	return send, receive
 }
 
 func testItemNeverHasOtherBytes(fx *fixture) {

@@ -29,7 +29,7 @@ type heldResult struct {
 	contentType string
 	size        int64
 	bytes       io.ReaderAt
-	// inMemory is true until the bytes are in a spool.
+	// inMemory is true while the bytes may move to a spool.
 	inMemory bool
 	// release frees the memory or the spool.
 	release func()
@@ -125,12 +125,11 @@ func (se *session) waitForRoom(l *lease, result *heldResult) {
 }
 
 // storeStream collects a result that arrives in parts, and then stores it. So no upload is open while a
-// slow program writes, and the result can wait for its bucket. If this node's disk is short, the result
-// goes straight to the bucket, and has only that one chance.
+// slow program writes, and the result can wait for its bucket.
 func (se *session) storeStream(l *lease, contentType string, parts io.Reader) error {
 	spool, err := se.service.cfg.Spool()
 	if err != nil {
-		return se.store(l, contentType, parts, -1)
+		return se.storeUnspooled(l, contentType, parts)
 	}
 	defer spool.Close()
 
@@ -145,9 +144,26 @@ func (se *session) storeStream(l *lease, contentType string, parts io.Reader) er
 	case err != nil:
 		return err
 	case rest != nil:
-		return se.store(l, contentType, io.MultiReader(io.NewSectionReader(spool, 0, size), rest), -1)
+		return se.storeUnspooled(l, contentType, io.MultiReader(io.NewSectionReader(spool, 0, size), rest))
 	}
 	return se.storePatiently(l, &heldResult{contentType: contentType, size: size, bytes: spool})
+}
+
+// storeUnspooled is for a node whose disk is short, as it often is when a bucket is full. A result that
+// does not fit into the session's memory goes straight to the bucket, and has only that one chance.
+func (se *session) storeUnspooled(l *lease, contentType string, parts io.Reader) error {
+	head, err := io.ReadAll(io.LimitReader(parts, maxResultBytes+1))
+	if err != nil {
+		return err
+	}
+
+	size := int64(len(head))
+	if size > maxResultBytes || !se.resultBytes.TryAcquire(size) {
+		return se.store(l, contentType, io.MultiReader(bytes.NewReader(head), parts), -1)
+	}
+
+	defer se.resultBytes.Release(size)
+	return se.storePatiently(l, &heldResult{contentType: contentType, size: size, bytes: bytes.NewReader(head)})
 }
 
 // fillSpool copies as much as the spool has room for. rest is nil if that was all. check, if not nil, gets

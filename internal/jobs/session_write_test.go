@@ -1,0 +1,44 @@
+package jobs
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+)
+
+func TestPrefetchIsBoundedInBytes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fetched := make(chan objects.Key, 10)
+		prefetch := func(_ context.Context, _ wire.FrameDBID, key objects.Key, _ objects.Sum) { fetched <- key }
+		se := &session{
+			service: &Service{cfg: Config{Prefetch: prefetch}}, hello: &jobwire.Hello{}, storing: t.Context(),
+			prefetches: newQueue[*lease](), advanced: make(chan struct{}, 1), leases: map[uint64]*lease{},
+		}
+
+		for id, mebibytes := range []int64{300, 128, 128, 1} {
+			l := &lease{id: uint64(id), task: schedule.Task{Size: mebibytes << 20}}
+			se.leases[l.id] = l
+			se.prefetches.push(l)
+		}
+		go se.prefetch()
+
+		want := func(count int, when string) {
+			t.Helper()
+			synctest.Wait()
+			if len(fetched) != count {
+				t.Errorf("got %d objects fetched %s, want %d", len(fetched), when, count)
+			}
+		}
+
+		want(1, "at first")
+		se.start([]uint64{0})
+		want(3, "after the first has started")
+		se.settle(se.leases[1], note{Kind: noteReturn})
+		want(4, "after the second is returned")
+	})
+}
