@@ -23,7 +23,7 @@ from jobs import BUCKET, Folder
 from test_local import flip_bit
 
 import framedb
-from framedb import JobCounts, JobItem, _http, _job_results, _job_worker, _settings
+from framedb import JobCounts, JobItem, _http, _job_results, _job_run, _job_worker, _settings
 
 LARGE = random.Random(1).randbytes(300_000)
 
@@ -89,7 +89,7 @@ def test_panic_fails_its_object_and_shows_its_traceback_at_once(folder: Folder, 
     assert logged == [0, 1, 1]
 
 
-def test_batch_that_is_too_large_is_halved_and_grows_again(folder: Folder, caplog: Any) -> None:
+def test_batch_that_is_too_large_is_halved(folder: Folder, caplog: Any) -> None:
     folder.fill(70)
     sizes = []
 
@@ -101,8 +101,18 @@ def test_batch_that_is_too_large_is_halved_and_grows_again(folder: Folder, caplo
 
     assert folder.job.run(function, batch=4).done == 70
     assert sizes[:6] == [4, 1, 1, 1, 1, 2]
-    assert sum(size > 2 for size in sizes) == 2
+    assert sum(size > 2 for size in sizes) <= 2  # how many batches are full depends on the bucket's speed
     assert (caplog.text.count("batches are halved"), "MemoryError: CUDA" in caplog.text) == (1, True)
+
+
+def test_batch_grows_again_after_twenty_full_ones() -> None:
+    batch = _job_run.BatchSize("job", 4)
+    batch.halve(4, "CUDA")
+
+    for batches, items, size in (40, 1, 2), (19, 2, 2), (1, 2, 4), (40, 4, 4):
+        for _ in range(batches):
+            batch.note_success(items)
+        assert batch.size == size
 
 
 def test_reordered_batch_stores_nothing_under_a_wrong_key(folder: Folder, caplog: Any) -> None:

@@ -149,6 +149,18 @@ def test_npz_has_the_bytes_of_numpy_and_zipfile() -> None:
         _npz.from_npy(_npz.to_npy(VECTOR)[:-1])
 
 
+@pytest.mark.parametrize("directory", [None, "/proc/none"])
+def test_generator_needs_no_temporary_directory(folder: Folder, monkeypatch: Any, directory: str | None) -> None:
+    """A container may have a read-only root."""
+    folder.put({"a": b""})
+    rows = [{"text": letter * (2 << 20)} for letter in "abcd"]
+
+    with monkeypatch.context() as patch:
+        patch.setattr("tempfile.tempdir", directory)
+        folder.job.run(lambda item: (row for row in rows))
+    assert folder.results() == {"a": rows}
+
+
 def test_generator_gives_a_row_for_each_dict(folder: Folder) -> None:
     def sentences(item: framedb.JobItem) -> Iterator[Any]:
         row: dict[str, Any] = {}

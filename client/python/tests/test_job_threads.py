@@ -67,6 +67,20 @@ def test_task_may_be_a_generator_or_fail(folder: Folder) -> None:
     assert folder.results() == {"a": [{"n": 1}, {"n": 2}]}
 
 
+def test_task_fails_with_an_exception_that_is_false(folder: Folder) -> None:
+    folder.fill(1)
+
+    class ListError(Exception):
+        def __len__(self) -> int:
+            return 0
+
+    async def function(item: JobItem) -> None:
+        raise ListError
+
+    with pytest.raises(framedb.JobFailedError, match="ListError"):
+        folder.job.run(function)
+
+
 @pytest.mark.parametrize("workers", [1, 2])
 def test_timeout_cancels_a_task(folder: Folder, workers: int) -> None:
     folder.fill(1)

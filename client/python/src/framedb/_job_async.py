@@ -75,7 +75,7 @@ def wait_for(awaitable: Awaitable[Any], is_unwanted: Callable[[], bool]) -> Any:
         task.is_done.wait(None if isinstance(e, TimedOut) else 1.0)  # for its cleanup
         raise
 
-    if task.error:
+    if task.error is not None:
         raise task.error
     return task.value
 

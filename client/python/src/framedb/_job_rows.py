@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import contextlib
+import io
 import tempfile
 from collections.abc import Generator
 from types import GeneratorType
-from typing import Any
+from typing import IO, Any
 
 from ._errors import InvalidArgumentError
 from ._job_forms import ROWS, encode_row
 
-_MAX_MEMORY = 4 << 20  # bytes; further lines go to a temporary file
+_MAX_MEMORY = 4 << 20  # bytes; further lines go to a temporary file, if there can be one
 
 
 class Rows:
@@ -21,12 +22,25 @@ class Rows:
         self.content_type = content_type
         self.error: InvalidArgumentError | None = None
         """Why a row cannot be stored. `read` raises it, so that it counts as with any other result."""
-        self._file = tempfile.SpooledTemporaryFile(_MAX_MEMORY)  # noqa: SIM115
+        self._file: IO[bytes] = io.BytesIO()
+        self._size = 0
         self._is_complete = False
 
     def add(self, line: bytes) -> None:
         """Append a line, which ends with a line break."""
-        self._file.write(line)
+        if self._size <= _MAX_MEMORY < self._size + len(line):
+            self._move_to_disk()
+        self._size += self._file.write(line)
+
+    def _move_to_disk(self) -> None:
+        try:
+            file = tempfile.TemporaryFile()  # noqa: SIM115
+        except OSError:  # a container may have a read-only root
+            return
+
+        memory, self._file = self._file, file
+        memory.seek(0)
+        file.write(memory.read())
 
     def read(self, size: int = -1) -> bytes:
         """Return the next bytes. No line may be added afterwards."""
