@@ -94,7 +94,8 @@ func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 	}
 
 	isForNewWorker := c.lastJoin > linked.began || !linked.isKnown
-	if linked.scan == nil && (isForNewWorker || p.isFollowed || linked.isStale || linked.owesLastLook) {
+	isLastLook := linked.owesLastLook && len(p.carried) == 0
+	if linked.scan == nil && (isForNewWorker || isLastLook || p.isFollowed || linked.isStale) {
 		linked.scan = p.startScanLocked()
 		linked.began, linked.isStale, linked.owesLastLook = p.began, false, isForNewWorker
 	}

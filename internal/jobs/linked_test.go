@@ -143,6 +143,20 @@ func linkedJobPauses(fx *fixture) {
 
 	origin.Mount()
 	w.finish(2, 0, "docs/b")
+
+	// A call that has succeeded is not repeated.
+	origin.Write("c", "c")
+	w = fx.connect("corpus/upper", docs)
+	m = w.take()
+	origin.Unmount()
+	w.Answer(m.ID, "C")
+	fx.awaitStatus("corpus/upper", func(job wire.Job) bool { return job.Paused != "" })
+	if got := fx.status("corpus/upper").Paused; strings.Contains(got, "cannot be stored") {
+		fx.t.Errorf("got the reason %q, want one that blames the mount and not the bucket", got)
+	}
+
+	origin.Mount()
+	w.finish(3, 0)
 }
 
 func linkedJobNamesFaults(fx *fixture) {

@@ -184,13 +184,13 @@ func (se *session) confirmInput(t *schedule.Task) error {
 	}
 
 	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, false)
-	if errors.Is(err, wire.ErrPrecondition) {
-		return wire.InField(fieldInput, err)
+	if known, hasCode := errors.AsType[*wire.Error](err); hasCode {
+		return &wire.Error{Code: known.Code, Message: known.Message, Field: fieldInput}
 	}
 	return err
 }
 
-// fieldInput marks the ErrPrecondition of a result whose linked file has changed.
+// fieldInput marks an error that concerns the linked file of a result, and not its bucket.
 const fieldInput = "input"
 
 func (se *session) resultKey(l *lease) objects.Key {
@@ -228,6 +228,9 @@ func (se *session) noteStored(l *lease) {
 }
 
 func pauseReason(l *lease, err error) string {
+	if e := wire.AsError(err); e.Field == fieldInput {
+		return "results wait until their linked files can be seen again: " + e.Message
+	}
 	return fmt.Sprintf("results cannot be stored in bucket %s: %s", l.task.Bucket, wire.AsError(err).Message)
 }
 
