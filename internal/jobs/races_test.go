@@ -49,14 +49,21 @@ func (c watchedCatalog) List(ctx context.Context, prefix, from string, limit int
 
 // secondService returns a Service that knows nothing of the API's, as that of another agent.
 func (fx *fixture) secondService(afterPage func(prefix string)) *jobs.Service {
-	s := jobs.New(jobs.Config{
+	return fx.newService(fx.serviceConfig(afterPage))
+}
+
+func (fx *fixture) serviceConfig(afterPage func(prefix string)) jobs.Config {
+	return jobs.Config{
 		Node: "n1", View: fx.config.Store.View, Spool: fx.spool, Logger: slog.New(slog.DiscardHandler),
 		Store: func(id wire.FrameDBID) *objects.Store { return fx.config.Objects.Store(id) },
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return fx.Buckets.Catalog(ctx, id, func(c bodies.Catalog) error { return f(watchedCatalog{c, afterPage}) })
 		},
-	})
+	}
+}
 
+func (fx *fixture) newService(cfg jobs.Config) *jobs.Service {
+	s := jobs.New(cfg)
 	fx.t.Cleanup(s.Close)
 	return s
 }

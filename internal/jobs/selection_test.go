@@ -2,8 +2,12 @@ package jobs_test
 
 import (
 	"bytes"
+	"context"
+	"io"
+	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -17,6 +21,7 @@ func TestJobResultBelongsToItsObjectAndVersion(t *testing.T) {
 		"SelectionHidesNothingFromOthers":   testSelectionHidesNothingFromOthers,
 		"SelectionsShareTheirCommonObjects": testSelectionsShareTheirCommonObjects,
 		"RetryStopsTheOtherVersionAtOnce":   testRetryStopsTheOtherVersionAtOnce,
+		"RetryStopsAWorkerThatIsCutOff":     testRetryStopsAWorkerThatIsCutOff,
 		"NewBucketKnowsSupersededVersions":  testNewBucketKnowsSupersededVersions,
 		"PruneDeletesOldResultsOfFailures":  testPruneDeletesOldResultsOfFailures,
 		"NarrowTokenChangesNoVersion":       testNarrowTokenChangesNoVersion,
@@ -92,6 +97,43 @@ func testRetryStopsTheOtherVersionAtOnce(fx *fixture) {
 
 	bad.refused("version", "superseded")
 	fx.wantResults("corpus/upper", map[string]string{"docs/a": "A", "docs/b": "B"})
+}
+
+// No coordinator can tell this worker's agent of the retry.
+func testRetryStopsAWorkerThatIsCutOff(fx *fixture) {
+	fx.putDocs("a")
+	fx.connect("corpus/upper", docsOf("good")).run()
+
+	ours, theirs := net.Pipe()
+	go fx.secondService(func(string) {}).ServeLink("corpus", theirs)
+
+	var isDialed atomic.Bool
+	cfg := fx.serviceConfig(func(string) {})
+	cfg.Alive = func(wire.NodeName) bool { return true }
+	cfg.Node, cfg.Dial = "n2", func(context.Context, wire.NodeName, wire.FrameDBID) (io.ReadWriteCloser, error) {
+		if isDialed.Swap(true) {
+			return nil, net.ErrClosed
+		}
+		return ours, nil
+	}
+
+	send, receive := fx.pipeTo(fx.newService(cfg), jobs.Scope{}, docsOf("bad"))
+	item := receive()
+	for item.Op != jobwire.OpItem {
+		item = receive()
+	}
+
+	ours.Close()
+	for m := receive(); m.Progress == nil || m.Progress.Paused == ""; {
+		m = receive()
+	}
+
+	fx.call(http.MethodPost, "/v1/jobs/corpus/upper/retry", `{"version": "good"}`)
+	send(jobwire.Message{Op: jobwire.OpResult, ID: item.ID, Data: []byte("wrong")})
+	send(jobwire.Message{Op: jobwire.OpBye})
+	for receive().Op != jobwire.OpEnd {
+	}
+	fx.wantResults("corpus/upper", map[string]string{"docs/a": "A"})
 }
 
 func testNewBucketKnowsSupersededVersions(fx *fixture) {

@@ -277,3 +277,33 @@ func TestPassingCauseGetsFurtherAttempts(t *testing.T) {
 		t.Errorf("got the calls %v, want further ones only for the cause that has passed for a0", calls)
 	}
 }
+
+func TestOutageUsesUpNoAttempt(t *testing.T) {
+	w := newWorld("n1")
+	w.offer("n1", "a", 30, false)
+	w.join(1, "n1", 1)
+
+	calls, afterwards := 0, 0
+	for w.Open("n1") > 0 {
+		w.sleep(time.Second)
+		if len(w.holds[1]) == 0 {
+			continue
+		}
+
+		ref := w.start(1, 1)[0]
+		switch calls++; {
+		case calls > 1 && calls <= 1+schedule.MinStreak:
+			w.Fail(1, ref, schedule.Cause{Message: "RateLimitError"})
+		case ref.Key == "a1":
+			afterwards++
+			w.Fail(1, ref, schedule.Cause{Message: "ValueError"})
+		default:
+			w.Answer(1, ref)
+			w.Stored(1, ref)
+		}
+	}
+
+	if afterwards != schedule.MaxAttempts {
+		t.Errorf("got %d attempts for the first object of the outage after its end, want %d", afterwards, schedule.MaxAttempts)
+	}
+}
