@@ -38,6 +38,12 @@ Link the same folder again to change its origin or its patterns.`,
 		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
 			bucket, folder := splitFolder(args[0])
 			spec.Folder = folder
+
+			namesFolder := folder != "" && bucket.Validate() == nil
+			if !namesFolder && isLocalDirectory(args[0]) && !isLocalDirectory(args[1]) {
+				return usagef(s.cmd, "%q is a directory: give BUCKET/FOLDER/ first, and then the origin", args[0])
+			}
+
 			if spec.Origin, err = originOf(args[1]); err != nil {
 				return err
 			}
@@ -56,6 +62,11 @@ Link the same folder again to change its origin or its patterns.`,
 func splitFolder(arg string) (wire.FrameDBID, string) {
 	bucket, folder, _ := strings.Cut(arg, "/")
 	return wire.FrameDBID(bucket), folder
+}
+
+func isLocalDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 // originOf makes a path absolute. NAME:PREFIX stays as it is, unless such a directory exists.

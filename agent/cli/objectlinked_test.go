@@ -48,7 +48,7 @@ func TestCommandsTakeLinkedFiles(t *testing.T) {
 	}{
 		{"describe", testLinkedFilesAreNamed}, {"change", testLinkedFilesAreReadOnly}, {"copy", testLinkedFilesAreCopied},
 		{"resume", testLinkedDownloadResumes}, {"folder", testLinkedFolderIsDownloaded}, {"job", testJobGetsOriginals},
-		{"apply", testLinksAreApplied}, {"node", testNodeOfALinkStays},
+		{"apply", testLinksAreApplied}, {"node", testNodeOfALinkStays}, {"order", testLinkNamesTheOrderOfArguments},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			fx.T = t
@@ -70,6 +70,13 @@ func testLinkedFilesAreNamed(fx linkedFixture) {
 	fx.run("object stat corpus/in/large.bin", 0, `stamp +[0-9a-f]{32}`, "it is a linked file")
 	fx.run("object ls corpus/in/", 0, `in/empty .* linked\n`)
 	fx.run("bucket check corpus", 0, "0 objects intact", "not checked: in/ is a link")
+}
+
+func testLinkNamesTheOrderOfArguments(fx linkedFixture) {
+	for _, directory := range []string{fx.origin.Path, ".", "../cli"} {
+		fx.run("bucket link "+directory+" corpus/swapped/", exitUsage, "give BUCKET/FOLDER/ first")
+	}
+	fx.run("bucket link corpus "+fx.origin.Path, exitUsage, "cannot take the whole bucket")
 }
 
 func testLinkedFilesAreReadOnly(fx linkedFixture) {
