@@ -177,8 +177,9 @@ func (s *Service) Findings() (list []wire.Finding) {
 			if problem := s.problems[l.key()]; problem != "" && l.scanner == s.cfg.Node {
 				list = append(list, wire.Finding{
 					Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: s.cfg.Node, Storage: p.ID,
-					What:    fmt.Sprintf("the link %q is unavailable: %s", l, problem),
-					Remedy:  "Its listing and its results stay, and its jobs wait. They go on when the origin is back.",
+					What: fmt.Sprintf("the link %q is unavailable: %s", l, problem),
+					Remedy: "Its listing and its results stay, and its jobs wait. They go on when the origin is back. " +
+						fmt.Sprintf("If the files have moved, give their new place: framedb bucket link %s ORIGIN", l),
 					Command: "framedb bucket list",
 				})
 			}
