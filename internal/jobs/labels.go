@@ -56,13 +56,15 @@ func valueOfNPZ(data []byte) []byte {
 	}
 	defer file.Close()
 
-	text, _ := io.ReadAll(io.LimitReader(file, maxSearched)) // a part is not valid JSON
+	// The client does not compress. A step counts the stored bytes, and a few can unpack to very many.
+	text, _ := io.ReadAll(io.LimitReader(file, int64(len(data)))) // a part is not valid JSON
 	var index struct{ Value json.RawMessage }
 	json.Unmarshal(withoutNaN(text), &index)
 	return index.Value
 }
 
-var stringOrNaN = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|NaN|-?Infinity`)
+// stringOrNaN also matches a string without an end, so that no byte is read twice.
+var stringOrNaN = regexp.MustCompile(`"(?:[^"\\]|\\.)*"?|NaN|-?Infinity`)
 
 // withoutNaN replaces the numbers that Python writes and JSON lacks with null.
 func withoutNaN(text []byte) []byte {

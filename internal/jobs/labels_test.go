@@ -3,6 +3,7 @@ package jobs
 import (
 	"archive/zip"
 	"bytes"
+	"strings"
 	"testing"
 )
 
@@ -28,5 +29,25 @@ func TestLabelsAreFoundInEachForm(t *testing.T) {
 		if got := hasLabel([]byte(result), "car"); got != want {
 			t.Errorf("%.80q: got %v, want %v", result, got, want)
 		}
+	}
+}
+
+func TestLabelsAreNotSoughtInMoreBytesThanAResultHas(t *testing.T) {
+	var npz bytes.Buffer
+	archive := zip.NewWriter(&npz)
+	index, _ := archive.Create(npzIndex)
+	index.Write([]byte(`{"value": {"label": "car"}` + strings.Repeat(" ", 1<<20) + `}`))
+	archive.Close()
+
+	if got := valueOfNPZ(npz.Bytes()); got != nil {
+		t.Errorf("got %s from an archive of %d bytes that unpacks to 1 MiB, want nothing", got, npz.Len())
+	}
+}
+
+// If each of its quotes could begin a string, the time would grow with the square of the length.
+func TestLabelsTakeACutOffStringAsOne(t *testing.T) {
+	const text = `{"note": "\"NaN\"NaN`
+	if got := string(withoutNaN([]byte(text))); got != text {
+		t.Errorf("got %s, want %s", got, text)
 	}
 }

@@ -16,6 +16,7 @@ func TestOutcomesAreFound(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"OfOneObject":   testOutcomesOfOneObject,
 		"InStepsOfASet": testOutcomesInStepsOfASet,
+		"InShortSteps":  testOutcomesInShortSteps,
 		"OfRunningJobs": testOnlyRunningJobsAreListed,
 	})
 }
@@ -82,6 +83,19 @@ func testOutcomesInStepsOfASet(fx *fixture) {
 		if status, answer := fx.request(http.MethodGet, "/v1/jobs/site/upper/outcomes?"+query, ""); status != http.StatusBadRequest && status != http.StatusUnprocessableEntity {
 			fx.t.Errorf("%s: got %d %s, want a refusal", query, status, answer)
 		}
+	}
+}
+
+func testOutcomesInShortSteps(fx *fixture) {
+	fx.putDocs("a")
+	fx.connect("corpus/upper", docs).run()
+	for i := range 201 {
+		fx.putDocs(fmt.Sprintf("left-%03d", i))
+	}
+
+	step := decode[jobs.Step](fx, http.MethodGet, "/v1/jobs/corpus/upper/outcomes?failed=true", "")
+	if step.Searched != 201 || step.Next != "corpus/docs/left-199" {
+		fx.t.Errorf("got %d inputs up to %q, want a step that ends after 200 without a result", step.Searched, step.Next)
 	}
 }
 
