@@ -1,6 +1,7 @@
 // Reads what the files of numpy and Parquet say about themselves. Each function throws if its file is broken.
 
 const maxListed = 40000; // elements of an array that may hold boxes
+const maxHeader = 10000; // bytes, as in numpy
 const elementTypes = {
 	f4: Float32Array, f8: Float64Array, i2: Int16Array, i4: Int32Array, i8: BigInt64Array, u2: Uint16Array, u4: Uint32Array,
 };
@@ -12,7 +13,7 @@ export const viewOf = (data) => new DataView(data.buffer, data.byteOffset, data.
 // readNpy returns the type and shape of an array in words, and the rows of a small one with two dimensions.
 export function readNpy(data) {
 	const [start, length] = data[6] === 1 ? [10, viewOf(data).getUint16(8, true)] : [12, viewOf(data).getUint32(8, true)];
-	const header = decode(data.subarray(start, start + length));
+	const header = decode(data.subarray(start, start + Math.min(length, maxHeader)));
 	const [, order, code = 'records'] = /'descr': '(.)([^']+)'/.exec(header) ?? [];
 	const shape = (/'shape': \((.*?)\)/.exec(header)[1].match(/\d+/g) ?? []).map(Number);
 
@@ -63,7 +64,8 @@ export function readParquetFooter(data) {
 		if (type === 12) return struct();
 		if (type === 9) {
 			const head = byte();
-			return Array.from({ length: Math.min(head >> 4 === 15 ? unsigned() : head >> 4, data.length) }, () => value(head & 15));
+			const element = () => ((head & 15) <= 2 ? byte() === 1 : value(head & 15)); // in a list, a boolean takes a byte
+			return Array.from({ length: Math.min(head >> 4 === 15 ? unsigned() : head >> 4, data.length) }, element);
 		}
 
 		const length = type === 7 ? 8 : unsigned();

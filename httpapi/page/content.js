@@ -59,7 +59,8 @@ async function describeTable(read, size) {
 	return `table of ${count(rows, 'row')} and ${count(columns, 'column')}, ${bytes(size)}`;
 }
 
-const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:"]+/g;
+// A string without an end is a token too, so that no character is read twice.
+const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{}[\],:]|[^\s{}[\],:"]+/g;
 
 // parse also takes Python's NaN and Infinity. It returns undefined for what is not JSON.
 function parse(text) {

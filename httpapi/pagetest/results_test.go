@@ -47,6 +47,7 @@ func TestPageShowsObjectsWithTheirResults(t *testing.T) {
 	checkFolderGrid(b)
 	checkSearchStops(n, b)
 	checkFormsOfResults(n, b)
+	checkParsersKeepToTheirBytes(b)
 	checkVideoWithBoxes(n, b)
 	checkLinkedFolder(n, b, origin)
 	checkNarrowToken(n, b)
@@ -268,6 +269,7 @@ func checkFormsOfResults(n *node, b *browser) {
 		"picture":   {picture(1), "pictures('.result')"},
 		"digits":    {`{"ns":1767225600123456789,"loss":NaN}`, reads("pre", "{\n  \"ns\": 1767225600123456789,\n  \"loss\": NaN\n}")},
 		"lines":     {"{\"a\":1}\n{\"a\":2}\n", reads("pre", "{\"a\":1}\n{\"a\":2}\n")},
+		"cut-off":   {`{"note": "` + strings.Repeat(`\"NaN`, 1<<20), "visible('.result pre')[0].textContent.endsWith('…')"},
 		"page.svg":  {script, reads("pre", script) + " && !window.ran"},
 		"label":     {`{"boxes":[{"box":[9,9,99,99],"label":` + quoted(hostile) + `}]}`, "said(visible('.shown text')[0]) === " + quoted(hostile)},
 		"broken":    {"PAR1\x00\x01", reads(".no", "Table of 6 B")},
@@ -294,6 +296,19 @@ func checkFormsOfResults(n *node, b *browser) {
 	b.waitUntil("a table is not a video", "visible('.shown .no')[0].textContent.startsWith('Table of 300 rows')")
 	b.click("picture")
 	b.waitUntil("a result is a picture", "pictures('.shown')")
+}
+
+// The work for a broken file must not grow faster than the file.
+func checkParsersKeepToTheirBytes(b *browser) {
+	for name, call := range map[string]string{
+		"a list of booleans without bytes": `readParquetFooter(new Uint8Array([0x19, 0x91, 0x19, 0x1c, 0x55, 2, 0, 0x16, 2]))`,
+		"an overlong header of an array": `readNpy(Uint8Array.from('\x93NUMPY\x01\0\xff\xff' + ' '.repeat(20000) + "'shape': (1,)",
+			(c) => c.charCodeAt(0)))`,
+	} {
+		if b.eval(`import('./page/arrays.js').then((arrays) => { try { arrays.`+call+` } catch { return true } })`) != true {
+			b.t.Errorf("%s is accepted, want an error", name)
+		}
+	}
 }
 
 var clipSpec = videotest.Spec{Name: "clip.mp4", Frames: 30, FPS: 10, Width: 320, Height: 180}
@@ -383,6 +398,14 @@ func checkNarrowToken(n *node, b *browser) {
 			if got, _ := n.request(http.MethodGet, "v1/framedbs/corpus/"+route+"?key="+url.QueryEscape(key), header, ""); got != want {
 				n.t.Errorf("%s of %s: got %d, want %d", route, key, got, want)
 			}
+		}
+	}
+
+	for _, query := range []string{"after=corpus/u", "after=corpus/u&label=seen"} {
+		text := b.eval(fmt.Sprintf("fetch(%s, {headers: {Authorization: %s}}).then((r) => r.text())",
+			quoted("v1/jobs/corpus/all/outcomes?"+query), quoted(header.Get("Authorization")))).(string)
+		if strings.Contains(text, "vault") || !strings.Contains(text, "videos/clip") {
+			n.t.Errorf("%s: got %s, want videos/clip and nothing of the other source", query, text)
 		}
 	}
 
