@@ -46,6 +46,11 @@ func (s *Server) LimitAnswerBudget(n int64) (restore func()) {
 	return reserve(s.answers, web.MaxAnswerBytes-n)
 }
 
+// TakeThumbnailTurns leaves no turn for a thumbnail.
+func (s *Server) TakeThumbnailTurns() (restore func()) {
+	return reserve(s.objects.Thumbnails, s.objects.Thumbnails.Left())
+}
+
 func reserve(b *web.Budget, taken int64) func() {
 	reserved, err := b.Take(taken)
 	if err != nil {

@@ -26,6 +26,7 @@ func TestThumbnailGoesByTheContent(t *testing.T) {
 	a, _ := withRedis(t, 1)
 	photo := string(solidJPEG(t, 640, 320))
 	clip := clipOf(t, videotest.Spec{Name: "clip.mp4", Frames: 20, FPS: 10, Width: 320, Height: 160})
+	wide := clipOf(t, videotest.Spec{Name: "wide.mp4", Frames: 1, Width: 4112, Height: 2320})
 	huge := string(binary.BigEndian.AppendUint64([]byte("\x89PNG\r\n\x1a\n\x00\x00\x00\x0dIHDR"), 60000<<32|60000)) + "\x08\x02\x00\x00\x00....\x00\x00\x00\x00IDAT...."
 
 	for name, c := range map[string]struct{ data, query, original, refusal string }{
@@ -36,6 +37,9 @@ func TestThumbnailGoesByTheContent(t *testing.T) {
 		"broken-video": {data: clip[:200], refusal: "the video is broken"},
 		"cut-off":      {data: photo[:1000], refusal: "the picture is broken"},
 		"huge":         {data: huge, refusal: "60000x60000 is too large"},
+		"above-4K":     {data: wide, refusal: "larger than 4K"},
+		"many-bytes":   {data: photo + strings.Repeat(" ", 64<<20), refusal: "larger than 64 MiB"},
+		"playlist":     {data: "#EXTM3U\n#EXTINF:2,\nvideo\n#EXT-X-ENDLIST\n", refusal: "not a picture or a video"},
 		"svg":          {data: `<svg xmlns="http://www.w3.org/2000/svg"/>`, refusal: "format is not supported"},
 		"empty":        {refusal: "not a picture or a video"},
 	} {
@@ -62,8 +66,11 @@ func TestThumbnailGoesByTheContent(t *testing.T) {
 	}
 
 	a.get("/v1/framedbs/real/thumbnail").refused(t, wire.CodeInvalidArgument, "key")
-	a.get("/v1/framedbs/real/thumbnail?key=none").refused(t, wire.CodeNotFound, "key")
 	a.get("/v1/framedbs/real/thumbnail?key=picture&width=1").refused(t, wire.CodeInvalidArgument, "width")
+
+	// The instance is asked before a turn is taken, so one that hangs keeps none.
+	defer a.server.TakeThumbnailTurns()()
+	a.get("/v1/framedbs/real/thumbnail?key=none").refused(t, wire.CodeNotFound, "key")
 }
 
 func TestThumbnailOfAVideoNeedsFFmpeg(t *testing.T) {

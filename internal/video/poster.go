@@ -17,11 +17,25 @@ const (
 	maxPosterAllocation = 128 << 20
 )
 
+// maxPosterMemory bounds ffmpeg as a whole, which decodes frames of each track when it opens a file.
+// Its memory is watched, because some of its libraries hang when an allocation is refused.
+const (
+	maxPosterMemory = 512 << 20
+	memoryInterval  = 20 * time.Millisecond
+)
+
+// ErrPosterMemory is returned when ffmpeg has been ended because of its memory.
+var ErrPosterMemory = fmt.Errorf("the video needs more than %d MiB to decode", maxPosterMemory>>20)
+
 // Poster returns the first frame at or after a position as an upright JPEG. It uses one core, and
 // reads only the ranges that ffmpeg needs. The caller bounds its time with ctx.
 //
-// Errors: ErrNoFFmpeg, ErrNotVideo, ErrUnreadable, ctx's.
+// Errors: ErrNoFFmpeg, ErrNotVideo, ErrUnreadable, ErrPosterMemory, ctx's.
 func Poster(ctx context.Context, program string, content *io.SectionReader, position time.Duration) ([]byte, error) {
+	return posterWithin(ctx, maxPosterMemory, program, content, position)
+}
+
+func posterWithin(ctx context.Context, memory int64, program string, content *io.SectionReader, position time.Duration) ([]byte, error) {
 	input := fmt.Sprintf("-max_alloc %d -max_pixels %d -threads 1 -filter_threads 1", maxPosterAllocation, maxPosterPixels)
 	if position > 0 {
 		input += fmt.Sprintf(" -ss %.3f", position.Seconds())
@@ -36,13 +50,35 @@ func Poster(ctx context.Context, program string, content *io.SectionReader, posi
 		return nil, err
 	}
 
+	wasKilled := p.killAbove(memory)
 	switch err := p.wait(); {
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
+	case wasKilled:
+		return nil, ErrPosterMemory
 	case errors.Is(err, ErrUnreadable):
 		return nil, err
 	case err != nil || jpeg.Len() == 0:
 		return nil, fmt.Errorf("%w: it is broken, is larger than 4K, or has no frame at that position", ErrNotVideo)
 	}
 	return jpeg.Bytes(), nil
+}
+
+// killAbove waits until the process ends, or kills it when it holds more memory. It reports whether it has.
+func (p *process) killAbove(memory int64) bool {
+	ticker := time.NewTicker(memoryInterval)
+	defer ticker.Stop()
+
+	for {
+		select {
+		case <-p.done:
+			return false
+		case <-ticker.C:
+		}
+
+		if privateMemory(p.pid) > memory {
+			p.kill()
+			return true
+		}
+	}
 }

@@ -103,3 +103,13 @@ func loadMeter(pid int) func() float64 {
 		return most.Seconds() / passed.Seconds()
 	}
 }
+
+// privateMemory returns the resident bytes of a process without those of its libraries, or 0 if they are unknown.
+func privateMemory(pid int) int64 {
+	var size, resident, shared int64 // in pages
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	if _, err := fmt.Sscan(string(text), &size, &resident, &shared); err != nil {
+		return 0
+	}
+	return (resident - shared) * int64(os.Getpagesize())
+}

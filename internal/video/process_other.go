@@ -18,3 +18,5 @@ func newPipe(_, _ bool) (io.ReadCloser, *os.File, error) { return os.Pipe() }
 func allThreadsSleep(int) (asleep, isKnown bool) { return false, false }
 
 func loadMeter(int) func() float64 { return func() float64 { return 1 } }
+
+func privateMemory(int) int64 { return 0 }

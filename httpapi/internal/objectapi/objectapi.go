@@ -44,7 +44,8 @@ type Service struct {
 	backupWork     *web.Budget // backups, restores and verifications
 	checks         *web.Budget // of buckets
 	scans          *web.Budget // of links
-	thumbnails     *web.Budget
+	// Thumbnails has a unit for each object that may be read for a thumbnail.
+	Thumbnails *web.Budget
 	// ProgressEvery is the interval between the progress lines of a backup.
 	ProgressEvery time.Duration
 }
@@ -52,5 +53,5 @@ type Service struct {
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
 	return &Service{cfg: cfg, objectListings: web.NewBudget(maxObjectListings), backupWork: web.NewBudget(maxBackupWork), checks: web.NewBudget(maxChecks),
-		thumbnails: web.NewBudget(maxThumbnails), scans: web.NewBudget(maxScans), ProgressEvery: progressInterval}
+		Thumbnails: web.NewBudget(maxThumbnails), scans: web.NewBudget(maxScans), ProgressEvery: progressInterval}
 }

@@ -69,8 +69,13 @@ func (s *Service) Thumbnail(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
+	// An instance that does not answer must not keep the turns from the others.
 	ctx := c.Request.Context()
-	turn, err := s.thumbnails.Wait(ctx, 1)
+	if _, err := req.store.Stat(ctx, req.key); err != nil {
+		return web.Reply{}, objectError(err)
+	}
+
+	turn, err := s.Thumbnails.Wait(ctx, 1)
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -149,6 +154,8 @@ func (s *Service) poster(ctx context.Context, content *io.SectionReader, positio
 	switch {
 	case errors.Is(err, video.ErrNoFFmpeg):
 		return nil, thumbnail.NoneFor("it is a video, and this agent has no ffmpeg")
+	case errors.Is(err, video.ErrPosterMemory):
+		return nil, thumbnail.NoneFor(err.Error())
 	case errors.Is(err, video.ErrNotVideo):
 		return nil, thumbnail.NoneFor("the video is broken, is larger than 4K, or ends before that position")
 	case errors.Is(err, errReadLimit), err != nil && limited.Err() != nil && ctx.Err() == nil:
