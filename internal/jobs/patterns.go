@@ -53,7 +53,7 @@ func isSelected(s wire.JobSelection, name string) bool {
 }
 
 func isExcluded(s wire.JobSelection, name string) bool {
-	return len(s.Exclude) > 0 && objectdir.Patterns(s.Exclude).Match(name)
+	return objectdir.Patterns(s.Exclude).Excludes(name)
 }
 
 // isOtherCase reports whether an object that is not selected would be, if include ignored letter case.

@@ -56,6 +56,10 @@ func testSelectionHidesNothingFromOthers(fx *fixture) {
 
 	fx.connect("corpus/other", jobwire.Hello{Folder: "docs/", JobSelection: including("*.TXT")}).refused("folder", "1 would in another letter case")
 	fx.connect("corpus/other", jobwire.Hello{Folder: "docs/", JobSelection: wire.JobSelection{Exclude: []string{"["}}}).refused("exclude", "not a pattern")
+
+	fx.putDocs("old/1/a", "new/old/b", "tmp/c", "new/tmp/d", "older")
+	folders := wire.JobSelection{Exclude: []string{"*.*", "old", "/tmp/"}}
+	fx.connect("corpus/other", jobwire.Hello{Folder: "docs/", JobSelection: folders}).finish(2, 0, "docs/new/tmp/d", "docs/older")
 }
 
 // The second worker has listed y.txt before the first has finished it.

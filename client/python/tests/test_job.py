@@ -203,4 +203,4 @@ def test_table_warns_of_objects_without_a_result(folder: Folder, caplog: pytest.
 
     folder.put({"late": b""})
     assert len(folder.job.table()) == 2
-    assert "lacks 1 objects, which are left or have failed" in caplog.text
+    assert "lacks objects that are left or have failed (1)" in caplog.text

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 // file is a file of an origin.
@@ -64,7 +65,7 @@ func (l *link) entryOf(info objects.Info) bodies.Entry {
 // selection says which names a link shows. Scans and reads share it.
 type selection struct {
 	folder  string
-	exclude []string
+	exclude objectdir.Patterns
 }
 
 func (l *link) selection() selection { return selection{l.Folder, l.Exclude} }
@@ -75,15 +76,8 @@ func (s selection) hides(name string) wire.LeftOutReason {
 	if strings.HasPrefix(base, ".") {
 		return wire.LeftOutHidden
 	}
-
-	for _, pattern := range s.exclude {
-		pattern, subject := strings.TrimSuffix(pattern, "/"), base
-		if strings.Contains(pattern, "/") {
-			pattern, subject = strings.TrimPrefix(pattern, "/"), name
-		}
-		if matches, _ := path.Match(pattern, subject); matches {
-			return wire.LeftOutExcluded
-		}
+	if s.exclude.ExcludesEntry(name) {
+		return wire.LeftOutExcluded
 	}
 	return ""
 }

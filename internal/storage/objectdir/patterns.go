@@ -36,3 +36,29 @@ func (p Patterns) Match(name string) bool {
 	}
 	return len(p) == 0
 }
+
+// Excludes reports whether a pattern matches a path, or a folder in which that lies. No patterns exclude nothing.
+func (p Patterns) Excludes(name string) bool {
+	for ; len(p) > 0 && name != ""; name = name[:max(strings.LastIndexByte(name, '/'), 0)] {
+		if p.ExcludesEntry(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// ExcludesEntry is like Excludes, for a file or a folder whose parents are known not to match.
+// A pattern may end with a slash. One that begins with a slash matches only at the top.
+func (p Patterns) ExcludesEntry(name string) bool {
+	for _, pattern := range p {
+		pattern, subject := strings.TrimSuffix(pattern, "/"), path.Base(name)
+		if strings.Contains(pattern, "/") {
+			pattern, subject = strings.TrimPrefix(pattern, "/"), name
+		}
+
+		if matches, _ := path.Match(pattern, subject); matches {
+			return true
+		}
+	}
+	return false
+}

@@ -317,7 +317,7 @@ class Job:
             status = self.status()
             missing = status.left + status.failed
         if warn and missing:
-            note = "the table of job %s lacks %d objects, which are left or have failed: see framedb job status %s %s"
+            note = "the table of job %s lacks objects that are left or have failed (%d): see framedb job status %s %s"
             _log.warning(note, self.name, missing, self.bucket, self.name)
 
     def _hello(self) -> Message:
