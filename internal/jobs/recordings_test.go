@@ -1,12 +1,15 @@
 package jobs_test
 
 import (
+	"encoding/json"
 	"fmt"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
@@ -14,6 +17,9 @@ func TestJobOnRecordings(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"SharesRelativePeriodsInStretches": testSharedPeriods,
 		"SelectsCamerasAndSettledSegments": testSegmentSelection,
+		"HasAFormatThatOlderAgentsRefuse":  testFormatOfFrames,
+		"HidesOtherCamerasFromNarrowToken": testKeptResultsOfOthers,
+		"PrunesNoResultThatOutlivesVideo":  testPruneOfRecordings,
 	})
 }
 
@@ -81,4 +87,48 @@ func testSegmentSelection(fx *fixture) {
 	fx.connect("corpus/people", onRecordings(wire.JobSelection{Cameras: "["})).refused("cameras", "not a pattern")
 	fx.connect("corpus/people", jobwire.Hello{Folder: "recordings/"}).refused("name", "has fps=1")
 	fx.connect("corpus/plain", jobwire.Hello{Folder: "recordings/", KeepMS: 1}).refused("folder", "for a job on recordings")
+}
+
+// An agent of data format 6 takes only framedb-job-1. It would prune the results that have outlived their video.
+func testFormatOfFrames(fx *fixture) {
+	keys := fx.putSegments("gate", time.Now().Add(-time.Hour).Truncate(time.Second), 1)
+	fx.connect("corpus/people", onRecordings(wire.JobSelection{})).finish(1, 0, keys...)
+
+	var definition struct{ Format string }
+	must(fx.t, json.Unmarshal(fx.call(http.MethodGet, objectPath("corpus/results/people.json"), ""), &definition))
+	if definition.Format != "framedb-job-2" {
+		fx.t.Errorf("got the format %q, want framedb-job-2", definition.Format)
+	}
+}
+
+func testKeptResultsOfOthers(fx *fixture) {
+	start := time.Now().Add(-time.Hour).Truncate(time.Second)
+	gate, vault := fx.putSegments("gate", start, 2), fx.putSegments("vault", start, 2)
+	fx.connect("corpus/people", onRecordings(wire.JobSelection{})).finish(4, 0, slices.Concat(gate, vault)...)
+	fx.remove("corpus/" + gate[0])
+	fx.remove("corpus/" + vault[0])
+
+	var got []string
+	people, scope := jobs.ID{Bucket: "corpus", Name: "people"}, jobs.Scope{Narrow: true, Sources: []string{"gate"}}
+	err := fx.secondService(func(string) {}).Results(fx.t.Context(), people, scope, wire.JobSelection{}, "", func(m *jobwire.Message) error {
+		if m.Op == jobwire.OpItem {
+			got = append(got, m.Item.Key)
+		}
+		return nil
+	})
+
+	if want := []string{"results/people/" + gate[0], "results/people/" + gate[1]}; err != nil || !slices.Equal(got, want) {
+		fx.t.Errorf("got %v (%v), want %v", got, err, want)
+	}
+}
+
+func testPruneOfRecordings(fx *fixture) {
+	keys := fx.putSegments("gate", time.Now().Add(-time.Hour).Truncate(time.Second), 1)
+	fx.connect("corpus/people", onRecordings(wire.JobSelection{})).finish(1, 0, keys...)
+	fx.remove("corpus/" + keys[0])
+
+	fx.call(http.MethodPost, "/v1/jobs/corpus/people/prune?force=true", "")
+	if !fx.exists("corpus/results/people/" + keys[0]) {
+		fx.t.Error("prune has deleted a result that cannot be computed again")
+	}
 }

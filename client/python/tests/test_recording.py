@@ -174,3 +174,8 @@ def test_recording_says_why_a_clip_is_cut_off(recorder: Agent, recorded: framedb
 
     with pytest.raises(framedb.UnavailableError, match="stopped sending it: segment"):
         b"".join(db.recording("yard").mp4(start, start + 31))
+
+
+def test_job_names_the_remedies_for_a_recording_that_is_not_in_a_bucket(recorded: framedb.FrameDB) -> None:
+    with pytest.raises(framedb.ConflictError, match=r"archive, which is not a bucket.*object cp.*recording replay"):
+        recorded.recording("gate").job("people", fps=1).run(print)

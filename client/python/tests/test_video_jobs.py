@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import dataclasses
 import io
 import itertools
@@ -18,7 +19,7 @@ from typing import Any
 import av
 import numpy as np
 import pytest
-from agents import Agent, eventually
+from agents import Agent, eventually, reserve_port
 from jobs import BUCKET, Folder
 from PIL import Image
 from test_examples import has_joined, remove_groups
@@ -123,7 +124,7 @@ def iso(when: float) -> str:
     return datetime.fromtimestamp(when, timezone.utc).isoformat().replace("+00:00", "Z")
 
 
-def record(folder: Folder, camera: str, video: Path, start: int, rotate: int = 0) -> list[str]:
+def record(folder: Folder, camera: str, video: Path, start: int, rotate: int | None = 0) -> list[str]:
     """Store a video as the recorder does, cut at each keyframe, and return the keys. Its stamps wrap after 2 s."""
     cut = f"-c copy -f segment -segment_time 0.1 -output_ts_offset {WRAP / 90_000 - 2}"
     ffmpeg("-i", video, *cut.split(), video.with_name("%03d.ts"))
@@ -135,7 +136,8 @@ def record(folder: Folder, camera: str, video: Path, start: int, rotate: int = 0
         begin, frames = start + frames / 25, frames + len(stamps)
 
         meta = {"start": iso(begin), "end": iso(start + frames / 25), "frames": len(stamps), "pts": min(stamps) % WRAP}
-        meta |= {"node": "n1", "connection": "c", "sequence": sequence, "rotate": rotate}
+        meta |= {"node": "n1", "connection": "c", "sequence": sequence}
+        meta |= {} if rotate is None else {"rotate": rotate}
         name = datetime.fromtimestamp(begin, timezone.utc).strftime("%Y-%m-%d/%H/%M-%S.%f")[:-3]
         keys.append(f"recordings/{camera}/{name}.ts")
         folder.objects.put(keys[-1], path.read_bytes(), meta=meta, ttl=3600)
@@ -155,6 +157,46 @@ def test_recording_job_gives_each_frame_once_and_upright(db: framedb.FrameDB, fo
     assert table["n"] == list(range(120))
     assert table["time"] == pytest.approx([start + n / 25 for n in range(120)], abs=0.002, rel=0)
     assert (table["restarted"], set(table["origin"])) == ([True] + [False] * 119, {camera})
+
+
+def test_recording_job_turns_an_older_segment_by_the_present_setting(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path
+) -> None:
+    start, camera = int(time.time()) - 600, f"{folder.name}-turned"
+    record(folder, camera, make(tmp_path / "v.mp4", filters="transpose=cclock"), start, rotate=None)
+
+    with reserve_port() as silent, contextlib.ExitStack() as cameras:
+        db.add_camera(camera, f"http://127.0.0.1:{silent.getsockname()[1]}/", rotate=90, wait=0)
+        cameras.callback(db.remove_camera, camera)
+
+        job = db.recording(camera).job(folder.name, fps=1)
+        job.run(numbers)
+        assert job.table()["n"].to_pylist() == [0, 25]
+
+        frames = db.recording(camera).frames(start, start + 2, fps=1, upright=True)
+        assert {frame.size for frame in frames} == {"128x72"}
+
+
+def test_recording_job_goes_through_each_bucket(
+    agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path
+) -> None:
+    start, name, video = int(time.time()) - 600, folder.name, make(tmp_path / "v.mp4")
+    db.create_bucket(name)
+    other = copy.copy(folder)
+    other.objects = db.objects(name)
+    record(folder, name, video, start)
+    record(other, name, video, start + 1)  # both have this second
+
+    job = db.recording(name).job(name, fps=1, keep=2 * 86400)
+    assert job.run(numbers, start=start + 2).stored == 1
+    assert job.run(numbers) == framedb.JobCounts(done=4, stored=3)
+    assert [result.time - start for result in db.recording(f"{name}.{name}").results(start, start + 3)] == [0, 1, 2]
+
+    expiries = [info.expires for info in other.objects.list(f"results/{name}/")]
+    assert iso(start + 2 * 86400) < min(expiries) <= max(expiries) < iso(start + 3 * 86400)
+    eventually(lambda: not job.status().workers, "the workers do not leave")
+    assert job.remove() == 4
+    agent.run("bucket", "remove", name, "--yes")
 
 
 def test_recording_job_is_found_by_time_and_outlives_its_video(
