@@ -1583,7 +1583,7 @@ paths:
       operationId: getRecordingJobs
       tags: [recordings]
       summary: Say in which buckets a job on a source's recording runs, and which jobs have results for it
-      description: The source may be a pattern, such as `gate-*`. The answer repeats `from` and `to` in RFC 3339.
+      description: The source may have * for any text, as in `gate-*`. The answer repeats `from` and `to` in RFC 3339.
       parameters: [*resultsFrom, *recordingTo]
       responses:
         '200':

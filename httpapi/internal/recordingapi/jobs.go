@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -28,11 +29,12 @@ type jobPlaces struct {
 	Unreachable []wire.FrameDBID `json:"unreachable,omitempty"`
 }
 
-// Jobs answers for the source of the path, which may be a pattern.
+// Jobs answers for the source of the path, which may have * for any text.
 func (s *Service) Jobs(c *gin.Context) (web.Reply, error) {
 	pattern := c.Param("source")
-	if _, err := path.Match(pattern, ""); err != nil {
-		return web.Reply{}, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument, "%q is not a pattern: give one such as gate-*", web.Clip(pattern)))
+	if wire.SourceID(strings.ReplaceAll(pattern, "*", "a")).Validate() != nil {
+		return web.Reply{}, wire.InField("source", wire.Errorf(wire.CodeInvalidArgument,
+			"%q is not a source: give a camera's name, or a pattern with *, such as gate-*", web.Clip(pattern)))
 	}
 	matches := func(camera string) bool {
 		isMatch, _ := path.Match(pattern, camera)
