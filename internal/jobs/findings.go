@@ -20,7 +20,7 @@ func (s *Service) Findings() (list []wire.Finding) {
 				Grade: wire.GradeWarning, Notice: true, Check: findings.Jobs, Node: s.cfg.Node, Storage: c.key.Bucket,
 				What:    fmt.Sprintf("job %s of %s has %s", c.key.Name, c.key.Bucket, findings.Count(int(failed), "failed object")),
 				Remedy:  "Look at the causes. The job tries such objects again for a day, and framedb job retry does so at once.",
-				Command: "framedb job status " + c.key.ID.String(),
+				Command: "framedb job status " + string(c.key.Bucket) + " " + string(c.key.Name),
 			})
 		}
 	}
