@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
@@ -25,7 +26,9 @@ func TestClientExamplesRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	camera := videotest.NewCamera(t, videotest.Spec{Frames: 250}, "")
-	program, names := buildExamples(t, camera.URL())
+	photos := linktest.NewOrigin(t)
+	photos.WriteAll(map[string]string{"1.jpg": "picture", "2.tmp": "left out"})
+	program, names := buildExamples(t, camera.URL(), photos.Path)
 	agent := agenttest.Start(t)
 	command := func(name string, args ...string) *exec.Cmd { return agent.Command(t.Context(), name, args...) }
 	run := func(name string, args ...string) string {
@@ -45,6 +48,7 @@ func TestClientExamplesRun(t *testing.T) {
 		"ExampleClient_Ingest": "camera-001.* durable\n", "ExampleClient_IngestStream": "",
 		"ExampleFrameDB_ViewFrames": "(12 bytes|the frame was deleted, or never written)\n", "ExampleClient_Objects": "person\ncar\n",
 		"ExampleClient_CreateBucket": "docs/cat.txt has 14 bytes\n",
+		"ExampleClient_CreateLink":   "the link shows 1 files\n" + regexp.QuoteMeta(photos.Join("1.jpg")) + "\n",
 		"ExampleClient_LocalObject":  "the cat sleeps\n",
 		"ExampleClient_Job":          "docs/cat.txt has 3 words\n",
 		"ExampleClient_AddCamera":    "gate is streaming\n",
@@ -88,8 +92,8 @@ func TestClientExamplesRun(t *testing.T) {
 }
 
 // buildExamples turns the client's examples into a program that runs the one that its argument names.
-// The camera of the examples becomes the one at cameraURL.
-func buildExamples(t *testing.T, cameraURL string) (program string, names []string) {
+// The camera of the examples becomes the one at cameraURL, and their linked directory that at photos.
+func buildExamples(t *testing.T, cameraURL, photos string) (program string, names []string) {
 	t.Helper()
 	paths, err := filepath.Glob("../../../client/*example_test.go")
 	if err != nil {
@@ -116,6 +120,7 @@ func buildExamples(t *testing.T, cameraURL string) (program string, names []stri
 
 		source := strings.Replace(string(text), "package client_test", "package main", 1)
 		source = regexp.MustCompile(`rtsp://[^"]+`).ReplaceAllLiteralString(source, cameraURL)
+		source = strings.ReplaceAll(source, "/mnt/photos", photos)
 		add(strings.TrimSuffix(filepath.Base(path), "_test.go"), source)
 
 		for _, found := range regexp.MustCompile(`(?m)^func (Example\w*)`).FindAllStringSubmatch(source, -1) {
