@@ -94,10 +94,12 @@ func wantsStoredBytes(r *http.Request) bool {
 }
 
 // takesStampsForChecksums reports whether r comes from a reststore version that predates links. It would
-// report each linked file as damaged. Go's plain HTTP client sends other headers.
+// report each linked file as damaged. Go's plain HTTP client sends the headers of the oldest version too,
+// but does not escape the slashes of a key.
 func takesStampsForChecksums(r *http.Request) bool {
 	isGo := strings.HasPrefix(r.UserAgent(), "Go-http-client/")
-	isReststore := wantsStoredBytes(r) || (isGo && r.Header.Get("Accept-Encoding") == "identity")
+	isOldest := wantsStoredBytes(r) && strings.Contains(r.URL.EscapedPath(), "%2F")
+	isReststore := isOldest || (isGo && r.Header.Get("Accept-Encoding") == "identity")
 	return isReststore && r.Header.Get(wire.HeaderLinked) == ""
 }
 
