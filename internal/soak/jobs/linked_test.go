@@ -21,12 +21,18 @@ type linkedFolder struct {
 	// vanished has the content of the files that can return as they were.
 	vanished map[place][]byte
 	// sums has the checksum of the content behind each stamp that the test has made.
-	sums map[objects.Sum]objects.Sum
+	sums map[fileVersion]objects.Sum
+}
+
+// fileVersion has the bucket, because different files of two buckets can have the same key, size and time.
+type fileVersion struct {
+	bucket string
+	stamp  objects.Sum
 }
 
 func (r *round) link() {
 	r.linked = linkedFolder{
-		prefix: r.folder + "linked/", origins: map[string]*linktest.Origin{}, vanished: map[place][]byte{}, sums: map[objects.Sum]objects.Sum{},
+		prefix: r.folder + "linked/", origins: map[string]*linktest.Origin{}, vanished: map[place][]byte{}, sums: map[fileVersion]objects.Sum{},
 	}
 
 	for _, member := range members {
@@ -61,7 +67,7 @@ func (r *round) write(at place, content []byte) {
 		origin.Write(name, string(content))
 		header, _ := r.request(http.MethodHead, at.path(), nil)
 		stamp, _ := objects.ParseSum(header.Get(wire.HeaderChecksum))
-		r.linked.sums[stamp] = objects.SumOf(content)
+		r.linked.sums[fileVersion{at.bucket, stamp}] = objects.SumOf(content)
 	}
 	r.contents[at] = content
 }

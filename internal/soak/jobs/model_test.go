@@ -255,7 +255,7 @@ func (r *round) checkStoredResults(count int) {
 		input, err := objects.ParseSum(header.Get(wire.HeaderMetaPrefix + "job-input"))
 		if header.Get(wire.HeaderMetaPrefix+"job-linked") != "" {
 			var isKnown bool
-			if input, isKnown = r.linked.sums[input]; !isKnown {
+			if input, isKnown = r.linked.sums[fileVersion{at.bucket, input}]; !isKnown {
 				continue // a scan has seen the file in the middle of a write
 			}
 		}
