@@ -13,8 +13,10 @@ from manual import Shell, Step, check, shell_with_agent
 PAGES = [
     "README.md",
     "docs/consumers.md",
+    "docs/details/runs.md",
     "docs/frames.md",
     "docs/ingestion.md",
+    "docs/instances.md",
     "docs/jobs.md",
     "docs/python.md",
     "docs/recording.md",
