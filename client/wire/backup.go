@@ -143,6 +143,10 @@ type RestoreReport struct {
 	FirstKept []string `json:"first_kept,omitempty"`
 	// Expired counts the objects that were skipped because they have expired.
 	Expired int64 `json:"expired"`
+	// Lost counts the objects that are damaged in the backup, or that the instance has refused.
+	// FirstLost lists the first few.
+	Lost      int64           `json:"lost,omitempty"`
+	FirstLost []SkippedObject `json:"first_lost,omitempty"`
 }
 
 // VerifyReport is the result of a verification.

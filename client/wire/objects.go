@@ -9,6 +9,9 @@ const (
 	// HeaderTTL is the lifetime of an uploaded object: a duration such as 90s or 24h, or a
 	// number of seconds.
 	HeaderTTL = "X-Framedb-Ttl"
+	// HeaderSize is the length of an upload that has no Content-Length, because its checksum follows in a
+	// trailer. It is optional.
+	HeaderSize = "X-Framedb-Size"
 	// HeaderMetaPrefix is the prefix of headers with user metadata. The rest of the header
 	// name is stored in lower case.
 	HeaderMetaPrefix = "X-Framedb-Meta-"
