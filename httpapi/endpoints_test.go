@@ -188,6 +188,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/backup-targets", path: "/v1/backup-targets", status: 200},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/bodies/:body", path: "/v1/framedbs/disk-1/bodies/00", status: 403},
 		{method: "PUT", route: "/v1/framedbs/:framedb_id/bodies/:body", path: "/v1/framedbs/disk-1/bodies/00", status: 403},
+		{method: "PUT", route: "/v1/framedbs/:framedb_id/bodies/:body/record", path: "/v1/framedbs/disk-1/bodies/00/record", status: 403},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/job-link", path: "/v1/framedbs/disk-1/job-link", status: 403},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/linked-file", path: "/v1/framedbs/disk-1/linked-file", status: 403},
 		{method: "POST", route: "/v1/framedbs/:framedb_id/link-scan", path: "/v1/framedbs/disk-1/link-scan", status: 403},

@@ -2001,6 +2001,20 @@ paths:
       responses:
         '204': {description: the file is synced; X-Framedb-Checksum has its checksum}
         default: *failure
+  /v1/framedbs/{framedb_id}/bodies/{body}/record:
+    put:
+      operationId: putBodyRecord
+      tags: [objects]
+      summary: Write the record of a bucket's file (only for agents)
+      description: The caller proves that it has the password of the bucket's database. Others get 403, whatever their token.
+      parameters:
+      - {name: framedb_id, in: path, required: true, description: a bucket whose files are on this node, schema: {$ref: '#/components/schemas/FrameDBID'}}
+      - {name: body, in: path, required: true, description: the name of the file, schema: {type: string}}
+      - {name: identity, in: query, required: true, description: that of the bucket, schema: {type: string}}
+      requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
+      responses:
+        '204': {description: the record is synced}
+        default: *failure
   /v1/framedbs/{framedb_id}/job-link:
     get:
       operationId: linkJob
@@ -4170,6 +4184,8 @@ components:
               stray_bytes: {type: integer}
               first_strays: {type: array, items: {type: string}}
               strays_unchecked: {type: string, description: why strays were not looked for}
+              records: {type: integer, description: 'files whose record was missing or damaged, and has been written again'}
+              records_unwritten: {type: string, description: why such a record could not be written}
               correction: {type: integer, description: what was added to the bucket's count of bytes}
               incomplete: {type: string, description: why the check ended early or did not begin}
         failure: {type: object, additionalProperties: true, description: the standard failure object}

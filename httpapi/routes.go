@@ -226,8 +226,9 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Reader.Get("/v1/session", s.status.Session).Narrow(web.AnyScope).ForConsumers(),
 		web.Reader.Get("/v1/events", s.resources.Events),
 		web.Anyone.Get("/v1/credentials", s.resources.Credentials),
-		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these five admit only agents
+		web.Anyone.Get("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.GetBody), // these six admit only agents
 		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body", s.bodies.PutBody),
+		web.Anyone.Put("/v1/framedbs/:framedb_id/bodies/:body/record", s.bodies.PutRecord),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/job-link", s.jobs.Link),
 		web.Anyone.Get("/v1/framedbs/:framedb_id/linked-file", s.bodies.GetLinkedFile),
 		web.Anyone.Post("/v1/framedbs/:framedb_id/link-scan", s.bodies.ScanLink),

@@ -57,7 +57,7 @@ var (
 	forAnyone = []string{"GET /healthz", "GET /readyz", "GET /metrics", "GET /openapi.json"}
 	// These need no token, and refuse every caller who lacks another proof.
 	withOwnGuard = []string{"GET /v1/credentials", "GET /v1/framedbs/:framedb_id/bodies/:body", "PUT /v1/framedbs/:framedb_id/bodies/:body", "GET /v1/framedbs/:framedb_id/job-link",
-		"GET /v1/framedbs/:framedb_id/linked-file", "POST /v1/framedbs/:framedb_id/link-scan"}
+		"GET /v1/framedbs/:framedb_id/linked-file", "POST /v1/framedbs/:framedb_id/link-scan", "PUT /v1/framedbs/:framedb_id/bodies/:body/record"}
 	forReaders = []string{
 		"POST /cluster/getClusterInfo",
 		"POST /discovery/getMaster", "POST /discovery/getSlaves", "POST /discovery/getClusterInfo", "POST /discovery/getClusterMaster",

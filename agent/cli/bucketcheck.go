@@ -54,6 +54,12 @@ func (s *session) bucketReport(r wire.BucketCheck) {
 	if r.Mended > 0 {
 		line("%s whole again", plural(int(r.Mended), "object"))
 	}
+	if r.Records > 0 {
+		line("wrote %s again", plural(int(r.Records), "record"))
+	}
+	if r.RecordsUnwritten != "" {
+		line("a rebuild would miss objects: %s", r.RecordsUnwritten)
+	}
 	if r.Correction != 0 {
 		line("corrected its count of bytes by %+d", r.Correction)
 	}

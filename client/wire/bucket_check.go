@@ -25,6 +25,11 @@ type BucketCheck struct {
 	// StraysUnchecked says why strays were not looked for, or is empty.
 	StraysUnchecked string `json:"strays_unchecked,omitempty"`
 
+	// Records counts the files whose record was missing or damaged, and has been written again.
+	Records int64 `json:"records,omitempty"`
+	// RecordsUnwritten says why such a record could not be written, or is empty.
+	RecordsUnwritten string `json:"records_unwritten,omitempty"`
+
 	// Correction is what was added to the bucket's count of bytes. It may be negative.
 	Correction int64 `json:"correction"`
 	// Incomplete says why the check ended early or did not begin, or is empty.

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -144,6 +145,27 @@ func (s *Service) PutBody(c *gin.Context) (web.Reply, error) {
 	}
 
 	c.Header(wire.HeaderChecksum, received.Sum().String())
+	return web.EmptyReply(c, http.StatusNoContent)
+}
+
+// PutRecord stores the record of a body.
+func (s *Service) PutRecord(c *gin.Context) (web.Reply, error) {
+	req, err := s.admit(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	data, err := io.ReadAll(io.LimitReader(web.NewUpload(c.Writer, c.Request), bodies.MaxRecord))
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if record, err := sqlstore.DecodeRecord(data); err != nil || record.Name() != req.name {
+		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "the request does not have a record of this file")
+	}
+
+	if err := req.dir.WriteRecord(c.Request.Context(), req.name, data); err != nil {
+		return web.Reply{}, diskError(err)
+	}
 	return web.EmptyReply(c, http.StatusNoContent)
 }
 

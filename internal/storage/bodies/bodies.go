@@ -75,6 +75,8 @@ type Bucket struct {
 	Creating bool
 
 	Store Store
+	// Recorder is nil if the bodies have no records.
+	Recorder Recorder
 	// Limit bounds the bytes of all objects. 0 means no limit.
 	Limit int64
 	// Keep is how long the body of a deleted object stays for its readers.

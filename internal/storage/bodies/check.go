@@ -16,6 +16,10 @@ type Checker interface {
 	// Errors: ErrCorrupt if the object is damaged, ErrNotFound if it was deleted or replaced meanwhile.
 	// Any other error says nothing about the object.
 	Verify(ctx context.Context, listed Entry, progress func(bytes int64)) error
+	// RecordOf returns the record of a listed object that has a body.
+	//
+	// Errors: ErrNotFound if it was deleted or replaced meanwhile, ErrCorrupt.
+	RecordOf(ctx context.Context, listed Entry) ([]byte, error)
 	// Damaged returns the first keys of the objects that are marked. It reads no other object's row.
 	Damaged(ctx context.Context, limit int) ([]objects.Key, error)
 

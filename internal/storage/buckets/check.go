@@ -39,9 +39,10 @@ func Check(ctx context.Context, catalog bodies.Checker, dir *Dir, progress func(
 		return wire.BucketCheck{}, err
 	}
 
-	c := &check{catalog: catalog, show: progress, report: wire.BucketCheck{Correction: totals.Correction}}
+	c := &check{show: progress, report: wire.BucketCheck{Correction: totals.Correction}}
+	c.catalog = Recording(catalog, dir, c.countRecord)
 	c.progress.TotalObjects, c.progress.TotalBytes = totals.Objects, totals.Bytes
-	if err := c.readAll(ctx); err != nil {
+	if err := eachEntry(ctx, catalog, func(entry bodies.Entry) error { return c.read(ctx, entry) }); err != nil {
 		return c.report, err
 	}
 
@@ -61,15 +62,16 @@ type check struct {
 	silence error // the last of those errors
 }
 
-func (c *check) readAll(ctx context.Context) error {
+// eachEntry calls f for each object, until it fails.
+func eachEntry(ctx context.Context, catalog bodies.Checker, f func(bodies.Entry) error) error {
 	for after := objects.Key(""); ; {
-		entries, err := c.catalog.Entries(ctx, after, checkPage)
+		entries, err := catalog.Entries(ctx, after, checkPage)
 		if err != nil || len(entries) == 0 {
 			return err
 		}
 
 		for _, entry := range entries {
-			if err := c.read(ctx, entry); err != nil {
+			if err := f(entry); err != nil {
 				return err
 			}
 			after = entry.Key
@@ -133,6 +135,14 @@ func (c *check) count(entry bodies.Entry, err error) {
 	case !isVerdict(err):
 		r.Unchecked++
 		r.FirstUnchecked = appendFirst(r.FirstUnchecked, wire.SkippedObject{Key: string(entry.Key), Why: wire.AsError(err).Message})
+	}
+}
+
+func (c *check) countRecord(_ bodies.Entry, err error) {
+	if err == nil {
+		c.report.Records++
+	} else {
+		c.report.RecordsUnwritten = err.Error()
 	}
 }
 

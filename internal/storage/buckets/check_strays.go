@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 
@@ -32,19 +33,8 @@ func (c *check) findStrays(ctx context.Context, dir *Dir) error {
 }
 
 func (c *check) findStraysIn(ctx context.Context, dir *Dir, path string) error {
-	folder, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return dir.explain(err)
-	}
-	defer folder.Close()
-
-	for {
-		files, err := folder.Readdirnames(checkPage)
-		if err == io.EOF {
-			return nil
-		} else if err != nil {
+	for files, err := range pagesOf(path) {
+		if err != nil {
 			return dir.explain(err)
 		}
 
@@ -63,6 +53,27 @@ func (c *check) findStraysIn(ctx context.Context, dir *Dir, path string) error {
 		}
 		for _, name := range unknown {
 			c.countStray(dir.pathOf(name))
+		}
+	}
+	return nil
+}
+
+// pagesOf yields the names in a folder. A missing folder has none.
+func pagesOf(path string) iter.Seq2[[]string, error] {
+	return func(yield func([]string, error) bool) {
+		folder, err := os.Open(path)
+		if err == nil {
+			defer folder.Close()
+		}
+
+		for err == nil {
+			var files []string
+			if files, err = folder.Readdirnames(checkPage); err == nil && !yield(files, nil) {
+				return
+			}
+		}
+		if err != io.EOF && !errors.Is(err, fs.ErrNotExist) {
+			yield(nil, err)
 		}
 	}
 }

@@ -26,6 +26,7 @@ const markerFile = "bucket"
 //	  bucket            the marker: "ID IDENTITY\n"
 //	  00/ to ff/        the first two digits of a name
 //	    NAME            mode 0444, so that a program can open it if it has learned the name from a descriptor
+//	  records/          see dir_records.go
 type Dir struct {
 	path    string
 	id      wire.FrameDBID
@@ -34,6 +35,8 @@ type Dir struct {
 	minFree int64
 	buffers *buffers.Pool
 	cache   *objectcache.Cache // gives way if it is on the same disk
+
+	unrecorded *unrecorded
 }
 
 var _ bodies.Store = (*Dir)(nil)
@@ -144,13 +147,15 @@ func (d *Dir) Remove(_ context.Context, names []bodies.Name) error {
 
 	changed := map[string]bool{}
 	for _, name := range names {
-		path := d.pathOf(name)
-		switch err := os.Remove(path); {
-		case err == nil:
-			changed[filepath.Dir(path)] = true
-		case !errors.Is(err, fs.ErrNotExist):
-			return d.explain(err)
+		for _, path := range []string{d.pathOf(name), d.RecordPath(name)} { // writeRecord relies on this order
+			switch err := os.Remove(path); {
+			case err == nil:
+				changed[filepath.Dir(path)] = true
+			case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR):
+				return d.explain(err)
+			}
 		}
+		d.unrecorded.remove(name)
 	}
 
 	// The caller forgets these names next, so no file may return after a power failure.

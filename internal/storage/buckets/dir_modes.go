@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -41,7 +42,7 @@ func withoutName(err error) error {
 		return err
 	}
 
-	if _, invalid := bodies.ParseName(filepath.Base(failed.Path)); invalid != nil {
+	if _, invalid := bodies.ParseName(strings.TrimSuffix(filepath.Base(failed.Path), recordSuffix)); invalid != nil {
 		return err
 	}
 	return &fs.PathError{Op: failed.Op, Path: "a file in " + filepath.Dir(failed.Path), Err: failed.Err}

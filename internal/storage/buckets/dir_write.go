@@ -78,8 +78,11 @@ func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64
 	}
 	if err != nil {
 		os.Remove(w.path) // if this fails too, the sweep removes the file
+		return err
 	}
-	return err
+
+	d.unrecorded.add(d.id, name)
+	return nil
 }
 
 // bodyWriter writes one file.

@@ -11,3 +11,14 @@ import (
 func startFlush(f *os.File, offset, n int64) {
 	unix.SyncFileRange(int(f.Fd()), offset, n, unix.SYNC_FILE_RANGE_WRITE)
 }
+
+// syncDisk syncs the file system of a folder. That is much faster than a sync of each of many files.
+func syncDisk(path string) error {
+	folder, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+
+	return unix.Syncfs(int(folder.Fd()))
+}

@@ -69,7 +69,14 @@ func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance,
 	if err := openOnce(ctx, bucket, at); err != nil || isMarked {
 		return err
 	}
-	return home.mark(ctx)
+	if err := home.mark(ctx); err != nil {
+		return err
+	}
+
+	if dir := s.Dir(p); dir != nil && s.allAgentsRecord() && !dir.hasBodies() {
+		return dir.markAllRecorded()
+	}
+	return nil
 }
 
 // checkHalves refuses a bucket that is created again with only one of its halves. An empty database

@@ -43,6 +43,7 @@ type Monitor struct {
 	mu      sync.Mutex
 	damaged map[wire.FrameDBID][]objects.Key // guarded by mu; replaced, never changed
 	orphans []orphan                         // likewise
+	passes  map[wire.FrameDBID]recordPass    // likewise
 }
 
 // NewMonitor returns a Monitor; it starts nothing.
@@ -71,6 +72,12 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 	})
 
+	slow.Go(func() {
+		for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
+			m.Record(ctx, time.Now())
+		}
+	})
+
 	for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
 		m.Look(ctx)
 	}
@@ -94,7 +101,8 @@ func (m *Monitor) Step(ctx context.Context, elapsed time.Duration) {
 		}
 
 		err := m.service.Catalog(ctx, p.ID, func(catalog bodies.Catalog) error {
-			return CheckSlowly(ctx, catalog, elapsed, func(entry bodies.Entry, err error) { m.observe(p.ID, entry, err) })
+			checker := Recording(catalog, m.service.Dir(p), func(entry bodies.Entry, err error) { m.observeRecord(p.ID, entry, err) })
+			return CheckSlowly(ctx, checker, elapsed, func(entry bodies.Entry, err error) { m.observe(p.ID, entry, err) })
 		})
 		if err != nil && ctx.Err() == nil {
 			m.log.Warn("the slow check of a bucket was interrupted, and will go on", "framedb_id", p.ID, "err", err)
@@ -164,12 +172,15 @@ func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys 
 // Findings returns what the last Look has seen.
 func (m *Monitor) Findings() (list []wire.Finding) {
 	m.mu.Lock()
-	damaged, orphans := m.damaged, m.orphans
+	damaged, orphans, passes := m.damaged, m.orphans, m.passes
 	m.mu.Unlock()
 
 	for _, p := range m.owned() {
 		if keys := damaged[p.ID]; len(keys) > 0 {
 			list = append(list, damageFinding(p.ID, keys))
+		}
+		if failure, isNamed := errors.AsType[unwrittenRecord](passes[p.ID].err); isNamed {
+			list = append(list, recordsFinding(p.ID, failure))
 		}
 	}
 	for _, o := range orphans {

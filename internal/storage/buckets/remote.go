@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -31,7 +32,7 @@ var _ bodies.Store = remote{}
 // Write implements bodies.Store. It reads nothing before the other agent has admitted the request.
 func (r remote) Write(ctx context.Context, name bodies.Name, body io.Reader, size int64) error {
 	sent := objects.NewSummer()
-	req, err := r.request(ctx, http.MethodPut, name, url.Values{}, io.TeeReader(body, sent))
+	req, err := r.request(ctx, http.MethodPut, name.String(), url.Values{}, io.TeeReader(body, sent))
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (r remote) Open(ctx context.Context, s bodies.Section) (io.ReadCloser, erro
 		query.Set(name, strconv.FormatInt(n, 10))
 	}
 
-	req, err := r.request(ctx, http.MethodGet, s.Name, query, nil)
+	req, err := r.request(ctx, http.MethodGet, s.Name.String(), query, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +75,33 @@ func (r remote) Remove(context.Context, []bodies.Name) error {
 	return wire.Errorf(wire.CodeForbidden, "only the agent of node %s removes the files of bucket %s", r.node, r.id)
 }
 
-func (r remote) request(ctx context.Context, method string, name bodies.Name, query url.Values, body io.Reader) (*http.Request, error) {
+// WriteRecord implements bodies.Recorder.
+func (r remote) WriteRecord(ctx context.Context, name bodies.Name, record []byte) error {
+	if !r.service.allAgentsRecord() {
+		return nil // the other agent may lack the route; it writes the missing records after the upgrade
+	}
+
+	req, err := r.request(ctx, http.MethodPut, name.String()+"/record", url.Values{}, bytes.NewReader(record))
+	if err != nil {
+		return err
+	}
+
+	res, err := r.send(req)
+	if err != nil {
+		return err
+	}
+	return res.Body.Close()
+}
+
+// request takes a path below the bucket's bodies.
+func (r remote) request(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Request, error) {
 	node, registered := r.service.cfg.View().Node(r.node)
 	if !registered {
 		return nil, wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are on node %s, which is not registered: start its agent", r.id, r.node)
 	}
 
 	query.Set("identity", r.identity)
-	address := fmt.Sprintf("http://%s/v1/framedbs/%s/bodies/%s?%s", node.Address, r.id, name, query.Encode())
+	address := fmt.Sprintf("http://%s/v1/framedbs/%s/bodies/%s?%s", node.Address, r.id, path, query.Encode())
 	return http.NewRequestWithContext(ctx, method, address, body)
 }
 

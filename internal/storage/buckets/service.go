@@ -53,6 +53,8 @@ type Service struct {
 	flights  *flights
 	verified verified
 	links    *links.Service
+
+	unrecorded unrecorded
 }
 
 const (
@@ -138,10 +140,13 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 		}
 		bucket.Store, bucket.Keep = folder.watched(), storeKeep
 	case s.cfg.Node:
-		bucket.Store = s.Dir(p)
+		dir := s.Dir(p)
+		bucket.Store, bucket.Recorder = dir, dir
 	default:
+		peer := remote{service: s, id: p.ID, identity: p.Bodies.Identity, node: node}
+		bucket.Recorder = peer
 		bucket.Store = watched{
-			store: remote{service: s, id: p.ID, identity: p.Bodies.Identity, node: node},
+			store: peer,
 			what:  fmt.Sprintf("node %s, which has the files of bucket %s,", node, p.ID),
 			limit: stallLimit,
 		}
@@ -161,6 +166,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		path:   filepath.Join(s.cfg.Dir, folderName(p)),
 		marker: markerOf(p),
 		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
+		unrecorded: &s.unrecorded,
 	}
 }
 

@@ -149,7 +149,7 @@ func (u *upload) commitBody(ctx context.Context, sums []byte) (objects.Info, err
 	m := u.meta()
 	m.chunks, m.chunkSize, m.crc = len(extents), extentSize, inBody
 
-	return u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
+	info, err := u.b.commit(ctx, u.key, &m, u.opts, false, func(ctx context.Context, tx *sql.Tx) error {
 		if err := u.claim(tx.StmtContext(ctx, u.b.stmt.finish).ExecContext(ctx, u.version[:])); err != nil {
 			return err
 		}
@@ -164,6 +164,10 @@ func (u *upload) commitBody(ctx context.Context, sums []byte) (objects.Info, err
 		_, err := tx.StmtContext(ctx, u.b.stmt.dropRow).ExecContext(ctx, string(u.key), len(u.key))
 		return err
 	})
+	if err == nil {
+		u.writeRecord(ctx, &m, sums)
+	}
+	return info, err
 }
 
 // abandonBody hands the body of a failed put to the next sweep.

@@ -58,6 +58,16 @@ func (b *Backend) stamp(ctx context.Context) error {
 			"Remove this bucket, which deletes none of them, and choose another name or another external database", b.bucket.ID)
 	}
 
+	if err := b.createBucketTables(ctx); err != nil {
+		return err
+	}
+
+	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
+	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (?, ?, ?)", stampInUse, string(b.bucket.ID), b.bucket.Identity)
+	return err
+}
+
+func (b *Backend) createBucketTables(ctx context.Context) error {
 	for _, create := range bucketTables {
 		if _, err := b.db.ExecContext(ctx, create); err != nil {
 			return err
@@ -68,10 +78,7 @@ func (b *Backend) stamp(ctx context.Context) error {
 			return err
 		}
 	}
-
-	// If another bucket is stamping at this moment, the insert fails, and the next attempt names that one.
-	_, err := b.db.ExecContext(ctx, "INSERT INTO framedb_bucket VALUES (?, ?, ?)", stampInUse, string(b.bucket.ID), b.bucket.Identity)
-	return err
+	return nil
 }
 
 // CatalogOf returns nil unless the database is that of a bucket. It is not a method, because a public

@@ -40,12 +40,16 @@ func keyArguments[T string | []byte](keys []objects.Key) []any {
 	return args
 }
 
-func (c catalog) selectEntries(ctx context.Context, condition string, args []any) ([]bodies.Entry, error) {
-	var metas []listed
-	err := c.b.withRetries(ctx, "list", func(ctx context.Context) (err error) {
-		metas, _, err = c.b.selectMeta(ctx, c.b.db, condition, args)
+func (b *Backend) metasWhere(ctx context.Context, condition string, args []any) (metas []listed, err error) {
+	err = b.withRetries(ctx, "list", func(ctx context.Context) (err error) {
+		metas, _, err = b.selectMeta(ctx, b.db, condition, args)
 		return err
 	})
+	return metas, err
+}
+
+func (c catalog) selectEntries(ctx context.Context, condition string, args []any) ([]bodies.Entry, error) {
+	metas, err := c.b.metasWhere(ctx, condition, args)
 
 	entries := make([]bodies.Entry, len(metas))
 	for i, m := range metas {

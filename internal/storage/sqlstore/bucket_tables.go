@@ -130,7 +130,7 @@ func (t bareTables) RemoveBodies(ctx context.Context, store bodies.Store) (int, 
 func (t bareTables) Drop(ctx context.Context) error {
 	const stampTable = "framedb_bucket"
 
-	names := []string{hiddenTables.rows, hiddenTables.metadata, tableOf(createRoom)}
+	names := []string{hiddenTables.rows, hiddenTables.metadata, tableOf(createRoom), tableOf(createRebuild)}
 	for _, create := range slices.Concat(tables[:], bucketTables[:], linkTables[:]) {
 		if name := tableOf(create); name != stampTable {
 			names = append(names, name)

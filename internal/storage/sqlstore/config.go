@@ -43,6 +43,8 @@ type Config struct {
 	Route *sqlconn.Route
 	// Bucket, if not nil, makes the database that of a bucket, which is always Exclusive.
 	Bucket *bodies.Bucket
+
+	rebuilding bool // see OpenRebuilder
 }
 
 // Timeouts and defaults of connections.
@@ -158,7 +160,7 @@ var (
 // whose keys the database does not compare by bytes.
 func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	b := newBackend(cfg)
-	if err := b.prepare(ctx); err != nil {
+	if err := b.prepare(ctx, cfg.rebuilding); err != nil {
 		b.db.Close()
 		return nil, err
 	}
@@ -189,14 +191,19 @@ func newBackend(cfg Config) *Backend {
 	return b
 }
 
-func (b *Backend) prepare(ctx context.Context) error {
+func (b *Backend) prepare(ctx context.Context, rebuilding bool) error {
+	claim := b.checkStamp
+	if rebuilding {
+		claim = b.beginRebuild
+	}
+
 	never := func() bool { return false }
 	err := b.retry(ctx, never, "connect", func(ctx context.Context) error {
 		if err := b.db.PingContext(ctx); err != nil {
 			return err
 		}
 		if b.bucket != nil {
-			if err := b.checkStamp(ctx); err != nil {
+			if err := claim(ctx); err != nil {
 				return err
 			}
 		}

@@ -17,6 +17,7 @@ class BucketCheck:
     `objects` and `bytes` count what is intact. `first_damaged` and `first_unchecked` give the reasons for up to 100
     keys. Strays are files that belong to no object; they are kept. `incomplete` says why the check ended early.
     `links` has the folders of the bucket's links, whose files have no checksums and were not read.
+    `records` counts the files whose record was written again, and `records_unwritten` says why one could not be.
     """
 
     bucket: str
@@ -34,6 +35,8 @@ class BucketCheck:
     correction: int = 0
     incomplete: str = ""
     links: list[str] = field(default_factory=list)
+    records: int = 0
+    records_unwritten: str = ""
 
     @property
     def ok(self) -> bool:

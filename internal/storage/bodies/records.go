@@ -1,0 +1,14 @@
+package bodies
+
+import "context"
+
+// MaxRecord bounds the bytes of a record. That of an object of 10 GiB has 1.3 MB.
+const MaxRecord = 2 << 20
+
+// Recorder keeps a record for each body, from which a lost database can be rebuilt. sqlstore/record.go
+// has the format. A Store with a Recorder removes a record together with its body.
+type Recorder interface {
+	// WriteRecord returns nil if the record survives a power failure, or if its body is gone. All
+	// records of one body are equal, so it may be repeated, also concurrently.
+	WriteRecord(ctx context.Context, name Name, record []byte) error
+}
