@@ -76,9 +76,16 @@ func (a *Actors) remove(ctx context.Context, l state.Leftover) error {
 }
 
 // removeStorage deletes the local data of a removed instance. It sets the database of a bucket aside
-// instead, because a leftover has no identity that could show whose database this is.
+// instead, because a leftover has no identity that could show whose database this is. One in a
+// bucket's folder is only stopped.
 func (a *Actors) removeStorage(ctx context.Context, id wire.FrameDBID) error {
 	driver := a.cfg.Storage.Driver
+	if folders, keepsFolders := driver.(deploy.FolderDriver); keepsFolders {
+		if err := folders.StopFolders(ctx, id); err != nil {
+			return err
+		}
+	}
+
 	seen, err := driver.ObserveStorage(ctx, id)
 	if err != nil {
 		return err

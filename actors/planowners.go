@@ -163,6 +163,10 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 		return p.waitsForNode(i)
 	}
 	reason := fmt.Sprintf("its data is on node %s, which %s", i.owner, cause)
+	if i.node != "" && !p.alive[i.owner] {
+		return reason + fmt.Sprintf("; if it will not return, put its disk or a copy of the bucket's folder into another node, "+
+			"and run `framedb bucket adopt %s` there", i.Storage)
+	}
 	if i.Cluster != "" && !p.alive[i.owner] {
 		reason += fmt.Sprintf("; if it will not return, `framedb node remove %s` recreates the cluster empty", i.owner)
 	}
@@ -174,7 +178,8 @@ func (p *ownersPlanner) waitsForNode(i *item) string {
 	node, registered := p.byName[i.node]
 	switch {
 	case i.Storage != "":
-		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: mend that, or remove the bucket", i.node, i.tag)
+		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: fix that. "+
+			"If the node is lost, put its disk or a copy of the bucket's folder into another, and run framedb bucket adopt %s there", i.node, i.tag, i.Storage)
 	case !registered:
 		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster", i.node)
 	case !p.alive[i.node]:

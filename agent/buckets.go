@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
@@ -32,6 +33,7 @@ func (a *agent) openBuckets(context.Context) error {
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
+		HasDatabase: a.hasDatabase, Features: a.features(),
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},
@@ -42,6 +44,23 @@ func (a *agent) openBuckets(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// hasDatabase implements buckets.Config.HasDatabase. Only its stamp can show that a database of data
+// format 6 is another bucket's.
+func (a *agent) hasDatabase(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error) {
+	folders, keepsFolders := a.storage.(deploy.FolderDriver)
+	if !keepsFolders {
+		return false, nil
+	}
+
+	var driver deploy.StorageDriver = folders
+	if inFolder {
+		driver = folders.InFolder(identity)
+	}
+
+	seen, err := driver.ObserveStorage(ctx, id)
+	return seen.Data.Bucket == identity || seen.Data.Bucket == deploy.UnknownBucket, err
 }
 
 // measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.

@@ -73,15 +73,23 @@ func (a *agent) watchSpace(context.Context) error {
 	return nil
 }
 
-func (s *spaceMonitor) disk() (sqlstore.Disk, error) {
+// dirOf returns a directory on the disk of an instance's database.
+func (s *spaceMonitor) dirOf(p *wire.PersistentInstance) string {
+	if folder := s.buckets.Dir(p); folder != nil && p.Status.InFolder {
+		return folder.Path()
+	}
+	return s.dir
+}
+
+func (s *spaceMonitor) disk(dir string) (sqlstore.Disk, error) {
 	var fs unix.Statfs_t
-	if err := unix.Statfs(s.dir, &fs); err != nil {
-		return sqlstore.Disk{}, fmt.Errorf("measure the free space in %s: %w", s.dir, err)
+	if err := unix.Statfs(dir, &fs); err != nil {
+		return sqlstore.Disk{}, fmt.Errorf("measure the free space in %s: %w", dir, err)
 	}
 	if fs.Blocks == 0 { // a file system without a size
 		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
 	}
-	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(s.dir), MinFree: s.minFree}, nil
+	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: s.minFree}, nil
 }
 
 func (s *spaceMonitor) measureAll(ctx context.Context) {
@@ -123,7 +131,7 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 
 // measure sets the room of one instance and returns its findings.
 func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
-	disk, err := s.disk()
+	disk, err := s.disk(s.dirOf(p))
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +142,7 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
-			Remedy: fullDiskRemedy(p), Command: "df -h " + s.dir})
+			Remedy: fullDiskRemedy(p), Command: "df -h " + s.dirOf(p)})
 	}
 	if p.Bodies != nil {
 		return found, nil // its size is not that of its database

@@ -33,7 +33,7 @@ func (d database) Prepare(ctx context.Context, at sqlstore.Server) error {
 		return err
 	}
 	defer b.Close()
-	disk, err := d.space.disk()
+	disk, err := d.space.disk(d.space.dir)
 	if err == nil {
 		_, err = b.SetRoom(ctx, disk)
 	}

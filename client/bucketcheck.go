@@ -15,7 +15,17 @@ import (
 // Errors: ErrCorrupt (objects are damaged), ErrUnavailable (some could not be checked), and those of
 // [Client.BucketsNamed].
 func (c *Client) CheckBucket(ctx context.Context, name wire.FrameDBID, progress func(wire.BackupProgress)) ([]wire.BucketCheck, error) {
-	reports, _, err := runJob[[]wire.BucketCheck](ctx, c, newRequest(http.MethodPost, bucketsPath).at(name).sub("check"), progress)
+	return c.checkBucket(ctx, newRequest(http.MethodPost, bucketsPath).at(name).sub("check"), progress)
+}
+
+// CheckBucketQuickly is like [Client.CheckBucket], but only looks whether the file of each object is on
+// the bucket's node, with its size. It marks no object as damaged. An agent of data format 6 makes a whole check.
+func (c *Client) CheckBucketQuickly(ctx context.Context, name wire.FrameDBID, progress func(wire.BackupProgress)) ([]wire.BucketCheck, error) {
+	return c.checkBucket(ctx, newRequest(http.MethodPost, bucketsPath).at(name).sub("check").with("quick", "true"), progress)
+}
+
+func (c *Client) checkBucket(ctx context.Context, r request, progress func(wire.BackupProgress)) ([]wire.BucketCheck, error) {
+	reports, _, err := runJob[[]wire.BucketCheck](ctx, c, r, progress)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,16 @@ func (c *Client) CreateBucket(ctx context.Context, spec wire.CreateBucket, wait 
 	return doJSON[wire.CreatedBuckets](ctx, c, newRequest(http.MethodPost, bucketsPath).json(spec).waiting(wait))
 }
 
+// AdoptBucket makes a bucket of its folder below a node's bodies_dir, and waits like [Client.CreateStorage].
+// It takes over a bucket with that folder's identity if that one's node is down. It may be repeated.
+// [Client.CheckBucketQuickly] then names the objects that a copy of a folder lacks.
+//
+// Errors: ErrNotFound (there is no such folder), ErrAlreadyExists (something else has the name),
+// ErrConflict (the bucket is live elsewhere, or the folder is not a whole bucket), ErrInvalidArgument.
+func (c *Client) AdoptBucket(ctx context.Context, name wire.FrameDBID, adopt wire.AdoptBucket, wait time.Duration) (wire.AdoptedBucket, error) {
+	return doJSON[wire.AdoptedBucket](ctx, c, newRequest(http.MethodPost, bucketsPath).at(name).sub("adopt").json(adopt).waiting(wait))
+}
+
 // UpdateBucket changes a bucket or all members of a set, and waits like [Client.CreateStorage].
 //
 // Errors: those of UpdateStorage; ErrConflict (the instance is not a bucket).
@@ -46,10 +56,11 @@ func (c *Client) RemoveBucket(ctx context.Context, name wire.FrameDBID, wait tim
 	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodDelete, bucketsPath).at(name).waiting(wait))
 }
 
-// ForgetBucket is like RemoveBucket, but leaves the bodies and an external database as they are.
-// It also ends a removal that cannot reach them. CreateBucket.Identity takes such data up again.
+// ForgetBucket is like RemoveBucket, but leaves a bucket's folder, its store and an external database as
+// they are. It also ends a removal that cannot reach them. [Client.AdoptBucket] takes a folder up again,
+// and CreateBucket.Identity a store.
 //
-// Errors: those of RemoveBucket; ErrConflict (the database is not external, and no removal has begun).
+// Errors: those of RemoveBucket; ErrConflict (its database would be lost, and no removal has begun).
 func (c *Client) ForgetBucket(ctx context.Context, name wire.FrameDBID, wait time.Duration) ([]wire.Bucket, error) {
 	return doJSON[[]wire.Bucket](ctx, c, newRequest(http.MethodDelete, bucketsPath).at(name).with("keep_data", "true").waiting(wait))
 }

@@ -36,6 +36,28 @@ type StorageKeeper interface {
 	SetAsideStorage(ctx context.Context, id wire.FrameDBID) (dir string, err error)
 }
 
+// DatabaseFolder is the name of the directory in a bucket's folder that has its database.
+const DatabaseFolder = "database"
+
+// FolderStorage is a StorageDriver whose instances are directories of this machine.
+type FolderStorage interface {
+	StorageDriver
+	StorageKeeper
+	// StopStorage returns when an instance's server has ended. Its files stay where they are, and
+	// ApplyStorage starts it again. It succeeds if the instance does not exist.
+	StopStorage(ctx context.Context, id wire.FrameDBID) error
+}
+
+// FolderDriver is a FolderStorage that can also keep the database of a bucket in that bucket's folder.
+// Such a database ends when the driver is closed, and may get another port at each start.
+type FolderDriver interface {
+	FolderStorage
+	// InFolder returns the driver for the database in the folder of the bucket with this identity.
+	InFolder(identity string) FolderStorage
+	// StopFolders stops the databases in all folders of buckets with this name.
+	StopFolders(ctx context.Context, id wire.FrameDBID) error
+}
+
 // StoragePassword is the desired password of a database. An empty password stands for the
 // deployment's.
 type StoragePassword struct {

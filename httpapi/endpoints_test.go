@@ -120,6 +120,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
 		{"PATCH", "/v1/buckets/:name", "/v1/buckets/nobody", `{"size":"20Gi","password":"x","backup":{"schedule":"@daily","target":"s3"}}`, nil, 404},
 		{method: "DELETE", route: "/v1/buckets/:name", path: "/v1/buckets/nobody", status: 404},
+		{"POST", "/v1/buckets/:name/adopt", "/v1/buckets/nobody/adopt", `{"node":"n1","identity":"0123456789abcdef","size":"1Gi","password":"x","single":true,"rebuild":false}`, nil, 400},
 		{method: "POST", route: "/v1/buckets/:name/check", path: "/v1/buckets/nobody/check", status: 404},
 		{"POST", "/v1/buckets/:name/links", "/v1/buckets/new/links", `{"folder":"a/","origin":"/a","node":"n1","shared":true,"exclude":["*.tmp"]}`, []string{"folder", "origin"}, 400},
 		{method: "DELETE", route: "/v1/buckets/:name/links", path: "/v1/buckets/nobody/links?folder=a/", status: 404},

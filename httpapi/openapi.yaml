@@ -932,7 +932,7 @@ paths:
       parameters: &removingStorage
         - {$ref: '#/components/parameters/wait'}
         - {$ref: '#/components/parameters/key'}
-        - {name: keep_data, in: query, schema: {type: boolean}, description: "leave a bucket's bodies and its external tables where they are; it also ends a removal that cannot reach them"}
+        - {name: keep_data, in: query, schema: {type: boolean}, description: "leave a bucket's folder, its bodies and its external tables where they are; it also ends a removal that cannot reach them"}
       responses: {'200': *oneStorage, default: *failure}
   /v1/buckets:
     get:
@@ -986,6 +986,45 @@ paths:
       summary: Remove a bucket or the members of a set with their objects, and wait until they are gone
       parameters: *removingStorage
       responses: {'200': *someBuckets, default: *failure}
+  /v1/buckets/{name}/adopt:
+    parameters:
+      - {name: name, in: path, required: true, description: the name that the bucket has had, schema: {$ref: '#/components/schemas/FrameDBID'}}
+    post:
+      operationId: adoptBucket
+      tags: [storage]
+      summary: Make a bucket of its folder below a node's bodies_dir
+      description: >-
+        It takes over a bucket with that folder's identity if that one's node is down, and refuses one that is live elsewhere.
+        A refused request changes nothing, and a repeated one is harmless. It needs data format 7.
+      parameters:
+        - {$ref: '#/components/parameters/wait'}
+        - {$ref: '#/components/parameters/key'}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                node: {$ref: '#/components/schemas/NodeName'}
+                identity: {type: string, description: chooses among several folders of the name}
+                size: {type: string, description: 'replaces the size that the bucket had; required for a folder of data format 6'}
+                password: {type: string, description: "that of an external database's user"}
+                single: {type: boolean, description: takes the bucket out of its set}
+                rebuild: {type: boolean, description: makes a new database from the records of the bodies}
+      responses:
+        '200':
+          description: the bucket, and the path of its folder
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [bucket, folder]
+                properties:
+                  bucket: {$ref: '#/components/schemas/Bucket'}
+                  folder: {type: string}
+        default: *failure
   /v1/buckets/{name}/check:
     parameters:
       - {name: name, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
@@ -996,6 +1035,8 @@ paths:
       description: >-
         Lines of progress come first, as for a backup. The last line has `result`, with a report for each bucket, or `failure`.
         Damage is no failure of the request. The check ends if the client disconnects.
+      parameters:
+        - {name: quick, in: query, schema: {type: boolean}, description: 'only look whether each file is there with its size, and mark nothing'}
       responses:
         '200': {description: 'lines, each a BucketCheckLine', content: {application/x-ndjson: {schema: {$ref: '#/components/schemas/BucketCheckLine'}}}}
         default: *failure
@@ -3727,7 +3768,9 @@ components:
             version: {type: string}
             url: {type: string, description: 'mysql://host:port, without credentials; of several external addresses, the active one'}
             address_reason: {type: string, description: 'which of several external addresses are down, and why'}
-            keep_data: {type: boolean, description: a bucket is being removed without its bodies and its external tables}
+            keep_data: {type: boolean, description: 'a bucket is being removed without its folder, its bodies and its external tables'}
+            in_folder: {type: boolean, description: "a bucket's database lies in its folder below bodies_dir"}
+            adoption: {type: string, enum: [as_is, rebuild], description: set from the adoption of a bucket until it is first ready}
             socket: {type: string, description: "the server's unix socket on node"}
             node: {$ref: '#/components/schemas/NodeName'}
             ready: {$ref: '#/components/schemas/StorageReplicas'}
@@ -4175,6 +4218,7 @@ components:
               bucket: {$ref: '#/components/schemas/FrameDBID'}
               objects: {type: integer, description: the intact objects}
               bytes: {type: integer, description: of the intact objects}
+              quick: {type: boolean, description: the check has only looked whether each file is there}
               mended: {type: integer, description: intact objects that had been marked as damaged}
               damaged: {type: integer}
               first_damaged: *leftOut

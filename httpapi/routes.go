@@ -111,6 +111,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/buckets/:name", s.resources.GetBucket),
 		web.Admin.Patch("/v1/buckets/:name", web.Strict(s.resources.UpdateBucket)),
 		web.Admin.Delete("/v1/buckets/:name", s.resources.RemoveBucket),
+		web.Admin.Post("/v1/buckets/:name/adopt", web.Strict(s.resources.AdoptBucket)),
 		web.Admin.Post("/v1/buckets/:name/check", s.objects.CheckBucket),
 		web.Admin.Post("/v1/buckets/:name/links", web.Strict(s.resources.CreateLink, "folder", "origin")),
 		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),

@@ -15,7 +15,7 @@ import (
 func damaged(dir string, err error) error {
 	return fmt.Errorf("%s is damaged: %w. If other agents have its data, move the directory away and start this agent with expect 0: it will copy their state. "+
 		"If it was the only agent, restore the directory from a copy, or move it away to begin empty. "+
-		"An empty log knows no buckets and instances: keep their folders, which a restored log uses again. If most voters are lost, see framedb raft recover", dir, err)
+		"An empty log knows no buckets and instances: keep their folders, and bring each bucket back with framedb bucket adopt. If most voters are lost, see framedb raft recover", dir, err)
 }
 
 // lockDir locks dir until unlockDir or the end of the process. Errors: ErrConflict.

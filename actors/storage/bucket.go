@@ -14,11 +14,15 @@ func (w *worker) isBucket(row *wire.PersistentInstance) bool {
 	return row.Bodies != nil && w.cfg.Buckets != nil
 }
 
-func (w *worker) prepare(ctx context.Context, row *wire.PersistentInstance, at sqlstore.Server) error {
+func (w *worker) prepare(ctx context.Context, in *Input, at sqlstore.Server) error {
+	row := &in.Row
 	if w.isBucket(row) {
 		if err := w.cfg.Buckets.PrepareBucket(ctx, row, at); err != nil {
 			return err
 		}
+	}
+	if in.Folder.HasDatabase {
+		return w.cfg.Buckets.LimitDatabase(ctx, row, at)
 	}
 	return w.cfg.Database.Prepare(ctx, at)
 }

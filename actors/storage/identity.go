@@ -45,33 +45,33 @@ func whyForeign(row *wire.PersistentInstance, data deploy.StorageData) string {
 }
 
 // removeData deletes the servers and the data of a row, unless they may be another bucket's.
-func (w *worker) removeData(ctx context.Context, row *wire.PersistentInstance, secret state.Secret) error {
+func (w *worker) removeData(ctx context.Context, row *wire.PersistentInstance, secret state.Secret) (isKept bool, err error) {
 	if row.External != nil {
-		return w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID) // its driver deletes nothing
+		return false, w.driver.RemoveStorage(ctx, w.cfg.ID) // its driver deletes nothing
 	}
 
-	seen, err := w.cfg.Driver.ObserveStorage(ctx, w.cfg.ID)
+	seen, err := w.driver.ObserveStorage(ctx, w.cfg.ID)
 	if err != nil {
-		return err
+		return false, err
 	}
 	fate := w.fateOf(ctx, row, secret, &seen)
 	if err := ctx.Err(); err != nil {
-		return err
+		return false, err
 	}
 
 	kept := seen.Data.Place
-	keeper, isKeeper := w.cfg.Driver.(deploy.StorageKeeper)
+	keeper, isKeeper := w.driver.(deploy.StorageKeeper)
 	switch {
 	case fate == buckets.SetAside && isKeeper:
 		if kept, err = keeper.SetAsideStorage(ctx, w.cfg.ID); err != nil {
-			return err
+			return false, err
 		}
 	case fate != buckets.Keep:
-		return w.cfg.Driver.RemoveStorage(ctx, w.cfg.ID)
+		return false, w.driver.RemoveStorage(ctx, w.cfg.ID)
 	}
 
 	w.cfg.Logger.Warn("the removal leaves a database that is not known to be its own", "framedb_id", w.cfg.ID, "place", kept)
-	return nil
+	return fate == buckets.Keep, nil
 }
 
 func (w *worker) fateOf(ctx context.Context, row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) buckets.Fate {

@@ -33,9 +33,10 @@ type Input struct {
 	// Changing says that the database may still have the former password.
 	Changing bool
 	// Bound means that the servers and their data are tied to one node.
-	Bound bool
-	Seen  Observation
-	Past  Past
+	Bound  bool
+	Folder Folder
+	Seen   Observation
+	Past   Past
 	// Backup is the backup state, if the instance has a backup plan.
 	Backup BackupState
 }
@@ -102,6 +103,9 @@ type Apply struct{}
 // Prepare creates the missing database and tables.
 type Prepare struct{}
 
+// Stop ends a server whose files are gone.
+type Stop struct{}
+
 // BackUp starts a backup.
 type BackUp struct{}
 
@@ -110,6 +114,7 @@ type Purge struct{}
 
 func (Apply) String() string   { return "deploy its servers" }
 func (Prepare) String() string { return "prepare its database" }
+func (Stop) String() string    { return "stop its server" }
 func (BackUp) String() string  { return "back it up" }
 func (Purge) String() string   { return "remove it" }
 
@@ -130,6 +135,11 @@ func MakePlan(in Input) Plan {
 		return Plan{nil, p.unobservedStatus(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
 	case isForeign(&in.Row, in.Seen.Data): // not even its password may change
 		return Plan{nil, p.foreignStatus()}
+	case p.lostDatabase():
+		if in.Seen.Running {
+			p.do(Stop{})
+		}
+		return Plan{p.actions, p.lostStatus()}
 	}
 	if p.wantsApply() && !p.vanished() && p.applyIsDue() {
 		p.do(Apply{})
@@ -172,7 +182,7 @@ func (p *planner) vanished() bool {
 func (p *planner) whyVanished() string {
 	if p.Bound && p.Row.Bodies != nil {
 		return fmt.Sprintf("nothing is left of it on %s: put its database back, which may be in storage/.set-aside-%s-TIME there. "+
-			"Otherwise remove and recreate it, which deletes its large objects", p.Row.Status.Owner, p.Row.ID)
+			"Otherwise run framedb bucket remove %[2]s, create it again, and restore a backup", p.Row.Status.Owner, p.Row.ID)
 	}
 	if p.Bound {
 		return fmt.Sprintf("nothing is left of it on %s: restore its files from a backup, or remove and recreate it", p.Row.Status.Owner)
@@ -216,8 +226,9 @@ func (p *planner) report() wire.StorageStatus {
 		s.Engine, s.Version = p.Seen.Engine, p.Seen.Version
 	}
 	if s.Reason == "" && p.isApplied() && p.prepared() {
-		s.ObservedGeneration = p.Row.Generation
+		s.ObservedGeneration, s.Adoption = p.Row.Generation, ""
 	}
+	s.InFolder = p.Folder.HasDatabase && (s.InFolder || p.Seen.Data.Place != "")
 	p.reportBackup(&s)
 	return s
 }
@@ -246,7 +257,7 @@ func (p *planner) problems() []string {
 	case p.vanished():
 		all = append(all, p.whyVanished())
 	case p.Past.Failure != "" && !(p.isApplied() && p.prepared() && seen.responds()):
-		all = append(all, p.Past.Failure)
+		all = append(all, p.withRebuildHint(p.Past.Failure))
 	case !seen.Exists:
 		all = append(all, "it is being created")
 	case seen.Reason != "":

@@ -24,11 +24,13 @@ const (
 	queryTimeout = 5 * time.Second
 )
 
-// worker runs rounds. It keeps nothing but its configuration.
+// worker runs rounds. It keeps nothing from one to the next.
 type worker struct {
 	cfg Config
 	ctx context.Context // the actor's context, under which backups run
 	now func() time.Time
+	// driver is Config.Driver, or its part for the folder of a bucket. Each round sets it.
+	driver deploy.StorageDriver
 }
 
 // round observes, plans and acts once. The caller must hold the instance's round.Turn.
@@ -46,6 +48,9 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 		return round.Outcome{Gone: true}
 	}
 	in := Input{Row: *row, Changing: secret.Changing, Bound: w.cfg.Driver.StorageNodeBound(), Past: w.cfg.Record.past}
+	if in.Folder, err = w.locate(limited, row); err != nil {
+		return round.Outcome{Err: err, Untold: err}
+	}
 	if row.Status.Phase != wire.PhaseRemoving {
 		in.Seen = w.observe(limited, row, secret)
 	}
@@ -106,7 +111,7 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 	if row.External != nil {
 		o.Storage, o.Err = w.observeExternal(ctx, row)
 	} else {
-		o.Storage, o.Err = w.cfg.Driver.ObserveStorage(ctx, w.cfg.ID)
+		o.Storage, o.Err = w.driver.ObserveStorage(ctx, w.cfg.ID)
 	}
 	if o.Err != nil || !o.Running {
 		return o
@@ -176,12 +181,14 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 	case Apply:
 		return w.apply(ctx, in, secret)
 	case Prepare:
-		err := w.prepare(ctx, &in.Row, w.login(&in.Row, secret, &in.Seen.Storage))
+		err := w.prepare(ctx, in, w.login(&in.Row, secret, &in.Seen.Storage))
 		past.failed(err)
 		if err == nil {
 			past.Prepared = in.Row.Generation
 		}
 		return err
+	case Stop:
+		return w.stop(ctx)
 	case BackUp:
 		w.backUp(*in.Row.Backup)
 		return nil
@@ -194,7 +201,7 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 func (w *worker) apply(ctx context.Context, in *Input, secret state.Secret) error {
 	past := &w.cfg.Record.past
 	*past = past.withAttempt(in.Now, in.Row.Generation)
-	err := w.cfg.Driver.ApplyStorage(ctx, w.cfg.ID, in.Row.StorageSpec, deploy.StoragePassword{
+	err := w.driver.ApplyStorage(ctx, w.cfg.ID, in.Row.StorageSpec, deploy.StoragePassword{
 		Password: secret.Password, Former: secret.Former, Changing: secret.Changing,
 	})
 	past.failed(err)
@@ -217,10 +224,7 @@ func (p *Past) failed(err error) {
 }
 
 func (w *worker) purge(ctx context.Context, in *Input, secret state.Secret) error {
-	if err := w.removeBucket(ctx, in, secret); err != nil {
-		return err
-	}
-	if err := w.removeData(ctx, &in.Row, secret); err != nil {
+	if err := w.dispose(ctx, in, secret); err != nil {
 		return err
 	}
 

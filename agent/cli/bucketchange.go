@@ -101,7 +101,23 @@ func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wa
 	if note := copiesNote(&created.Buckets[0]); note != "" {
 		s.note("%s", note)
 	}
+	for i := range created.Buckets {
+		if note := databaseNote(&created.Buckets[i]); note != "" {
+			s.note("%s", note)
+		}
+	}
 	return err
+}
+
+// databaseNote returns "" unless a new bucket on a node is more than its one folder.
+func databaseNote(b *wire.Bucket) string {
+	isOutside := b.Bodies.Node != "" && b.External == nil && b.Status.Engine == wire.EngineMariaDB && !b.Status.InFolder
+	if !isOutside || b.Status.Phase != wire.PhaseReady {
+		return ""
+	}
+
+	return fmt.Sprintf("the database of %s stays in the data directory of node %s, because bodies_dir is on a network file system, "+
+		"or not all agents are upgraded; it holds the names and the small objects", b.ID, b.Bodies.Node)
 }
 
 // printBuckets waits until the buckets of a name match their specs, and prints them.
@@ -174,11 +190,27 @@ func removeBuckets(ctx context.Context, s *session, names []string) error {
 
 		if keepsData(s.cmd) {
 			for _, b := range removed {
-				s.note("the files of %s stay %s, in the folder %[1]s.%[3]s, and an external database stays too", b.ID, placeOfBodies(b.Bodies), b.Bodies.Identity)
+				s.note("%s", keptNote(&b))
 			}
 		}
 		return bucketRemoval(ctx, c, name, removed)
 	})(ctx, s, names)
+}
+
+// keptNote says where the data of a bucket stays.
+func keptNote(b *wire.Bucket) string {
+	note := fmt.Sprintf("the files of %s stay %s, in the folder %[1]s.%[3]s", b.ID, placeOfBodies(b.Bodies), b.Bodies.Identity)
+	switch {
+	case b.External != nil || b.Bodies.Store != "":
+		note += ", and an external database stays too"
+	case !b.Status.InFolder:
+		note += fmt.Sprintf(", and its database in the data directory, as storage/%s", b.ID)
+	}
+
+	if b.Bodies.Store == "" {
+		note += fmt.Sprintf("; framedb bucket adopt %s brings it back", b.ID)
+	}
+	return note
 }
 
 // keepsData is false for a command that has no --keep-data.

@@ -11,7 +11,8 @@ import (
 )
 
 func (a *app) bucketCheck() *cobra.Command {
-	return &cobra.Command{
+	var isQuick bool
+	cmd := &cobra.Command{
 		Use:   "check NAME",
 		Short: "Read all objects of a bucket, and name those that are damaged",
 		Long: `Read all objects of a bucket, or of each member of a set, on the node that has
@@ -21,8 +22,13 @@ a check finds it whole again. Files that belong to no object are named and kept.
 		Example:           "  framedb bucket check corpus",
 		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+			check := s.client.CheckBucket
+			if isQuick {
+				check = s.client.CheckBucketQuickly
+			}
+
 			draw, done := s.progressBar("checking")
-			reports, err := s.client.CheckBucket(ctx, wire.FrameDBID(args[0]), draw)
+			reports, err := check(ctx, wire.FrameDBID(args[0]), draw)
 			done()
 			if reports == nil {
 				return err
@@ -36,6 +42,9 @@ a check finds it whole again. Files that belong to no object are named and kept.
 			return errors.Join(err, printed)
 		}),
 	}
+
+	cmd.Flags().BoolVar(&isQuick, "quick", false, "only look whether each file is there with its size, and mark nothing")
+	return cmd
 }
 
 func (s *session) bucketReport(r wire.BucketCheck) {
@@ -48,8 +57,13 @@ func (s *session) bucketReport(r wire.BucketCheck) {
 		}
 	}
 
+	state := "intact"
+	if r.Quick {
+		state = "present"
+	}
+
 	if r.Incomplete == "" || r.Objects > 0 {
-		line("%s intact, %s", plural(int(r.Objects), "object"), formatBytes(r.Bytes))
+		line("%s %s, %s", plural(int(r.Objects), "object"), state, formatBytes(r.Bytes))
 	}
 	if r.Mended > 0 {
 		line("%s whole again", plural(int(r.Mended), "object"))

@@ -4,6 +4,8 @@ package wire
 // of their kind.
 type BucketCheck struct {
 	Bucket FrameDBID `json:"bucket"`
+	// Quick says that the check has only looked whether each file is there with its size. It has marked nothing.
+	Quick bool `json:"quick,omitempty"`
 	// Objects and Bytes count the intact objects.
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`

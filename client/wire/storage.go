@@ -155,8 +155,12 @@ type StorageStatus struct {
 	URL string `json:"url,omitempty"`
 	// AddressReason names the external addresses that are down, and why, if there are several.
 	AddressReason string `json:"address_reason,omitempty"`
-	// KeepData says that a bucket is being removed without its bodies and its external tables.
+	// KeepData says that a bucket is being removed without its folder, its bodies and its external tables.
 	KeepData bool `json:"keep_data,omitempty"`
+	// InFolder says that a bucket's database lies in its folder below bodies_dir, and not in the data directory.
+	InFolder bool `json:"in_folder,omitempty"`
+	// Adoption is set from the adoption of a bucket until it is first ready. A removal deletes nothing meanwhile.
+	Adoption Adoption `json:"adoption,omitempty"`
 	// Socket is the server's unix socket on Node, empty where there is none.
 	Socket string `json:"socket,omitempty"`
 	// Node is the server's node, if it runs on a single one.

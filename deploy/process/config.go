@@ -46,6 +46,8 @@ type Config struct {
 	// StorageDir holds the files and data of persistent instances. Only one driver may use it
 	// at a time. Default: <Dir>/.storage.
 	StorageDir string
+	// FoldersDir holds the folders of buckets, which may have their databases. Default: <Dir>/.buckets.
+	FoldersDir string
 	// Password is the administrative password, with which the driver and the servers
 	// log in. To change it, list the previous one in Passwords. It must pass
 	// redisconf.CheckPassword.
@@ -134,6 +136,12 @@ func (c *Config) completeDirs() error {
 	if c.StorageDir, err = filepath.Abs(c.StorageDir); err != nil {
 		return wire.InField("storage_dir", err)
 	}
+	if c.FoldersDir == "" {
+		c.FoldersDir = filepath.Join(c.Dir, ".buckets") // not a valid cluster name
+	}
+	if c.FoldersDir, err = filepath.Abs(c.FoldersDir); err != nil {
+		return wire.InField("bodies_dir", err)
+	}
 	if c.SocketDir == "" {
 		c.SocketDir = filepath.Join(c.Dir, ".sockets") // not a valid cluster name
 	}
@@ -152,7 +160,7 @@ func (c *Config) completeDirs() error {
 		return wire.InField("dir", wire.Errorf(wire.CodeInvalidArgument,
 			"%s has a *, ? or [, which Redis reads as a pattern: choose another directory", c.Dir))
 	}
-	if strings.ContainsAny(c.Dir+c.StorageDir+c.SocketDir, "\n\r") {
+	if strings.ContainsAny(c.Dir+c.StorageDir+c.FoldersDir+c.SocketDir, "\n\r") {
 		return wire.InField("dir", wire.Errorf(wire.CodeInvalidArgument, "the path holds a line break"))
 	}
 	return nil

@@ -34,6 +34,8 @@ type Driver struct {
 	mu     sync.Mutex
 	locks  map[string]*dirLock // by directory
 	closed bool
+	// folders has the places in buckets' folders whose database may be running, with its port.
+	folders map[place]int
 }
 
 var _ deploy.Driver = (*Driver)(nil)
@@ -59,6 +61,7 @@ func New(cfg Config) (*Driver, error) {
 		sentinels: sentinel.New(sentinel.Config{Password: cfg.Password, Authority: local.Authority, Logger: cfg.Logger}).Using(local.TLS),
 		ports:     newPorts(),
 		locks:     map[string]*dirLock{},
+		folders:   map[place]int{},
 	}
 	if err := d.openDirs(); err != nil {
 		return nil, err

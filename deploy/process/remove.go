@@ -117,7 +117,7 @@ func discard(dir, quarantined string) error {
 }
 
 // Close stops the processes if Config.StopOnClose is set, and otherwise leaves them to the
-// next driver. It waits for calls in progress and takes at most 5 seconds. Later calls
+// next driver, apart from the databases in buckets' folders. It waits for calls in progress and takes at most 5 seconds. Later calls
 // fail with ErrUnavailable.
 func (d *Driver) Close(ctx context.Context) error {
 	d.mu.Lock()
@@ -131,9 +131,9 @@ func (d *Driver) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	if !d.cfg.StopOnClose {
-		return errors.Join(d.awaitCalls(ctx), d.sentinels.Close())
+		return errors.Join(d.awaitCalls(ctx), d.closeFolders(ctx), d.sentinels.Close())
 	}
-	return errors.Join(d.closeAll(ctx), d.sentinels.Close())
+	return errors.Join(d.closeFolders(ctx), d.closeAll(ctx), d.sentinels.Close())
 }
 
 func (d *Driver) closeAll(ctx context.Context) error {

@@ -57,6 +57,8 @@ type server struct {
 	// its readiness check.
 	program  string
 	responds func(context.Context) bool
+	// portable says that dir may be a copy, with the pid file of the original.
+	portable bool
 }
 
 func (s server) conf() string    { return s.file(".conf") }
@@ -94,6 +96,7 @@ func (s server) hasPIDFile() bool {
 func (d *Driver) find(s server) (id identity, running bool, reason string, err error) {
 	if readJSON(s.pidFile(), &id) == nil {
 		running, reason, err = d.alive(id)
+		running = running && !(s.portable && worksElsewhere(id.PID, s.dir))
 	}
 	for _, p := range s.procs {
 		if running || err != nil {

@@ -24,12 +24,16 @@ func (d *Driver) StorageNodeBound() bool { return true }
 
 // ObserveStorage implements deploy.StorageDriver.
 func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.Storage, error) {
-	t, err := d.takeStorage(ctx, id)
+	return d.observeStorage(ctx, d.placeOf(id))
+}
+
+func (d *Driver) observeStorage(ctx context.Context, at place) (deploy.Storage, error) {
+	t, err := d.takeStorage(ctx, at)
 	if err != nil {
 		return deploy.Storage{}, err
 	}
 	defer d.release(t)
-	s, err := d.loadObservedStorage(id)
+	s, err := d.loadObservedStorage(at)
 	if err != nil || !s.exists() {
 		return deploy.Storage{}, err
 	}
@@ -61,15 +65,23 @@ func (d *Driver) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.
 // RemoveStorage implements deploy.StorageDriver. Like Remove, it renames the directory
 // before deleting it.
 func (d *Driver) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
-	return d.removeStorage(ctx, id, stopGrace, func(dir string) error {
-		return discard(dir, filepath.Join(d.cfg.StorageDir, removedPrefix+string(id)))
+	return d.deleteStorage(ctx, d.placeOf(id))
+}
+
+func (d *Driver) deleteStorage(ctx context.Context, at place) error {
+	return d.removeStorage(ctx, at, stopGrace, func(dir string) error {
+		return discard(dir, filepath.Join(filepath.Dir(dir), removedPrefix+filepath.Base(dir)))
 	})
 }
 
 // SetAsideStorage implements deploy.StorageKeeper.
 func (d *Driver) SetAsideStorage(ctx context.Context, id wire.FrameDBID) (kept string, err error) {
-	err = d.removeStorage(ctx, id, restartGrace, func(dir string) error {
-		target := quarantinePath(d.cfg.StorageDir, string(id))
+	return d.setAsideStorage(ctx, d.placeOf(id))
+}
+
+func (d *Driver) setAsideStorage(ctx context.Context, at place) (kept string, err error) {
+	err = d.removeStorage(ctx, at, restartGrace, func(dir string) error {
+		target := quarantinePath(filepath.Dir(dir), filepath.Base(dir))
 		switch err := os.Rename(dir, target); {
 		case err == nil:
 			kept = target
@@ -81,9 +93,10 @@ func (d *Driver) SetAsideStorage(ctx context.Context, id wire.FrameDBID) (kept s
 	return kept, err
 }
 
-// removeStorage ends an instance's server, and then lets dispose take its directory away.
-func (d *Driver) removeStorage(ctx context.Context, id wire.FrameDBID, grace time.Duration, dispose func(dir string) error) error {
-	t, err := d.takeStorage(ctx, id)
+// removeStorage ends an instance's server, and then lets dispose take its directory away, unless that is nil.
+func (d *Driver) removeStorage(ctx context.Context, at place, grace time.Duration, dispose func(dir string) error) error {
+	id := at.id
+	t, err := d.takeStorage(ctx, at)
 	if err != nil {
 		return err
 	}
@@ -92,7 +105,7 @@ func (d *Driver) removeStorage(ctx context.Context, id wire.FrameDBID, grace tim
 	if err != nil {
 		return err
 	}
-	s, err := d.loadStorage(id, procs)
+	s, err := d.loadStorage(at, procs)
 	if err != nil {
 		return err
 	}
@@ -106,20 +119,27 @@ func (d *Driver) removeStorage(ctx context.Context, id wire.FrameDBID, grace tim
 			return fmt.Errorf("remove persistent instance %s: %w", id, err)
 		}
 	}
+	d.forgetFolder(at)
+	clear(t.reasons)
+	if dispose == nil {
+		return nil
+	}
+
 	if err := dispose(s.dir); err != nil {
 		return fmt.Errorf("remove persistent instance %s: %w", id, err)
 	}
-	d.ports.release(s.file.Port)
-	clear(t.reasons)
+	if !at.inFolder() {
+		d.ports.release(s.file.Port)
+	}
 	return nil
 }
 
 // takeStorage validates the ID and locks the persistent instance.
-func (d *Driver) takeStorage(ctx context.Context, id wire.FrameDBID) (*dirLock, error) {
-	if err := id.Validate(); err != nil {
+func (d *Driver) takeStorage(ctx context.Context, at place) (*dirLock, error) {
+	if err := at.id.Validate(); err != nil {
 		return nil, err
 	}
-	return d.takeDir(ctx, d.storageDir(id))
+	return d.takeDir(ctx, at.dir)
 }
 
 // openStorage reserves the ports of existing persistent instances.
@@ -131,12 +151,13 @@ func (d *Driver) openStorage() error {
 	if err != nil {
 		return err
 	}
+	d.rememberRunningFolders(procs)
 	ids, err := d.storageIDs(procs)
 	if err != nil {
 		return err
 	}
 	for _, id := range ids {
-		s, err := d.loadStorage(id, procs)
+		s, err := d.loadStorage(d.placeOf(id), procs)
 		if err != nil {
 			return err
 		}
@@ -158,7 +179,9 @@ func (d *Driver) storageIDs(procs table) ([]wire.FrameDBID, error) {
 		}
 	}
 	for conf := range procs {
-		known[wire.FrameDBID(filepath.Base(filepath.Dir(conf)))] = true
+		if dir := filepath.Dir(conf); filepath.Dir(dir) == d.cfg.StorageDir {
+			known[wire.FrameDBID(filepath.Base(dir))] = true
+		}
 	}
 	ids := make([]wire.FrameDBID, 0, len(known))
 	for id := range known {
@@ -178,12 +201,12 @@ func (d *Driver) closeAllStorage(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(parallel(ids, func(id wire.FrameDBID) error {
-		t, err := d.acquire(ctx, d.storageDir(id))
+		t, err := d.acquire(ctx, d.placeOf(id).dir)
 		if err != nil {
 			return err
 		}
 		defer d.release(t)
-		s, err := d.loadStorage(id, procs)
+		s, err := d.loadStorage(d.placeOf(id), procs)
 		if err != nil || !s.exists() {
 			return err
 		}

@@ -53,13 +53,17 @@ type database interface {
 // has changed. If the new configuration is invalid, the server keeps running with the old
 // one.
 func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.StorageSpec, password deploy.StoragePassword) error {
+	return d.applyStorage(ctx, d.placeOf(id), spec, password)
+}
+
+func (d *Driver) applyStorage(ctx context.Context, at place, spec wire.StorageSpec, password deploy.StoragePassword) error {
 	if err := spec.Validate(); err != nil {
 		return err
 	}
 	if spec.External != nil {
 		return wire.InField("external", wire.Errorf(wire.CodeInvalidArgument, "the process driver does not manage external servers"))
 	}
-	t, err := d.takeStorage(ctx, id)
+	t, err := d.takeStorage(ctx, at)
 	if err != nil {
 		return err
 	}
@@ -70,7 +74,7 @@ func (d *Driver) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.
 	if err != nil {
 		return err
 	}
-	if a.s, err = d.loadStorage(id, procs); err != nil {
+	if a.s, err = d.loadStorage(at, procs); err != nil {
 		return err
 	}
 	if err := a.run(ctx, accepted); err != nil {
@@ -187,7 +191,11 @@ func (a *storageApply) prepare(ctx context.Context) error {
 		}
 	}
 	file.Host = a.cfg.Host
-	if !file.Born || file.Port == 0 {
+	if a.s.inFolder() {
+		if err := a.ensureFolderPort(ctx, &file.Port); err != nil {
+			return err
+		}
+	} else if !file.Born || file.Port == 0 {
 		if err := a.ensurePort(ctx, a.s.server(), &file.Port, a.cfg.BaseStoragePort); err != nil {
 			return err
 		}

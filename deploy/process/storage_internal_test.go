@@ -15,7 +15,7 @@ import (
 // TestTiDBConfigContainsDefaultsAndParameters needs no TiDB.
 func TestTiDBConfigContainsDefaultsAndParameters(t *testing.T) {
 	t.Parallel()
-	s := &storage{id: "disk", dir: "/d/disk", socket: "/s/_disk.sock"}
+	s := &storage{place: place{id: "disk", dir: "/d/disk"}, socket: "/s/_disk.sock"}
 	spec := wire.StorageSpec{Parameters: wire.StorageParameters{
 		TiDB: []byte(`{"log": {"level": "warn"}, "performance": {"txn-total-size-limit": 104857600}, "lease": "45s", "x": [1, true]}`),
 	}}
@@ -49,7 +49,7 @@ func TestTiDBConfigContainsDefaultsAndParameters(t *testing.T) {
 // accepts misspelled settings, and --config-strict -V reports them.
 func TestTiDBRefusesParameters(t *testing.T) {
 	t.Parallel()
-	s := &storage{dir: t.TempDir()}
+	s := &storage{place: place{dir: t.TempDir()}}
 	const script = `#!/bin/sh
 [ "$#" = 3 ] && [ "$2 $3" = "--config-strict -V" ] || { echo "config check successful"; exit 0; }
 file=${1#--config=}

@@ -22,6 +22,8 @@ import (
 //	<id>/{mariadbd,tidb-server}.conf  written before each start, with .log and .pid beside it
 //	.removed-*                        directories that RemoveStorage is deleting
 //	.set-aside-*                      directories that SetAsideStorage has kept
+//
+// The database in a bucket's folder has the same files, with NAME.IDENTITY/database below FoldersDir for <id>.
 const (
 	storageName   = "storage.json"
 	dataName      = "data"
@@ -43,8 +45,7 @@ type storageFile struct {
 
 // storage is one persistent instance as its files and its process show it.
 type storage struct {
-	id            wire.FrameDBID
-	dir           string
+	place
 	socket        string // empty where its path would be too long
 	file          storageFile
 	reconstructed bool // storage.json was missing, so file is reconstructed
@@ -63,19 +64,18 @@ func (s *storage) setup() string { return filepath.Join(s.dir, setupName) }
 
 func (s *storage) server() server {
 	return server{
-		kind: s.file.Kind, dir: s.dir, socket: s.socket, procs: s.procs,
+		kind: s.file.Kind, dir: s.dir, socket: s.socket, procs: s.procs, portable: s.inFolder(),
 		Endpoint: wire.Endpoint{Host: s.file.Host, Port: s.file.Port},
 	}
 }
 
-func (d *Driver) storageDir(id wire.FrameDBID) string {
-	return filepath.Join(d.cfg.StorageDir, string(id))
-}
-
 // storageSocket returns the instance's socket path, or "" if it would be too long. The
-// name begins with '_', which no tag or member does.
-func (d *Driver) storageSocket(id wire.FrameDBID) string {
-	path := sockets.Path(d.cfg.SocketDir, "_"+id)
+// name begins with '_', which no tag or member does. Several folders may have one bucket's name.
+func (d *Driver) storageSocket(at place) string {
+	path := sockets.Path(d.cfg.SocketDir, "_"+at.id)
+	if at.inFolder() {
+		path = sockets.Path(d.cfg.SocketDir, wire.FrameDBID("__"+at.identity))
+	}
 	if len(path) > sockets.MaxPath {
 		return ""
 	}
@@ -83,8 +83,8 @@ func (d *Driver) storageSocket(id wire.FrameDBID) string {
 }
 
 // loadObservedStorage loads an instance. It scans the process table only if files are missing.
-func (d *Driver) loadObservedStorage(id wire.FrameDBID) (*storage, error) {
-	s, err := d.loadStorage(id, nil)
+func (d *Driver) loadObservedStorage(at place) (*storage, error) {
+	s, err := d.loadStorage(at, nil)
 	if err != nil || s.exists() && s.filesComplete() {
 		return s, err
 	}
@@ -92,12 +92,12 @@ func (d *Driver) loadObservedStorage(id wire.FrameDBID) (*storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.loadStorage(id, procs)
+	return d.loadStorage(at, procs)
 }
 
 // loadStorage reads an instance's files; a missing instance is not an error.
-func (d *Driver) loadStorage(id wire.FrameDBID, procs table) (*storage, error) {
-	s := &storage{id: id, dir: d.storageDir(id), socket: d.storageSocket(id)}
+func (d *Driver) loadStorage(at place, procs table) (*storage, error) {
+	s := &storage{place: at, socket: d.storageSocket(at)}
 	err := readJSON(filepath.Join(s.dir, storageName), &s.file)
 	if err != nil && !isLost(err) {
 		return nil, err
@@ -134,6 +134,9 @@ func (d *Driver) storageServerOf(argv []string) (server, bool) {
 	s := server{kind: kind(strings.TrimSuffix(file, ".conf")), dir: filepath.Clean(dir), Endpoint: wire.Endpoint{Host: value(argv[2]), Port: port}}
 	if err != nil || s.kind != mariadbServer && s.kind != tidbServer || !slices.Equal(argv[1:], s.args()) {
 		return server{}, false
+	}
+	if _, inFolder := placeInFolder(s.dir); inFolder && filepath.Dir(filepath.Dir(s.dir)) == d.cfg.FoldersDir {
+		return s, true
 	}
 	return s, wire.FrameDBID(filepath.Base(s.dir)).Validate() == nil && filepath.Dir(s.dir) == d.cfg.StorageDir
 }

@@ -17,7 +17,7 @@ var (
 	// basics belong to no subject.
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
-		"internal/destination", "internal/feature", "internal/findings", "internal/peerauth", "internal/reach",
+		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
 		"internal/retry", "internal/textfile", "internal/units", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}

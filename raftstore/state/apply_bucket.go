@@ -66,7 +66,7 @@ func (t *tx) checkSetNames(id wire.FrameDBID, spec *wire.StorageSpec) error {
 	}
 
 	for _, other := range t.BucketsOf(set) {
-		if other.Bodies.Node == spec.Bodies.Node {
+		if other.ID != id && other.Bodies.Node == spec.Bodies.Node {
 			return wire.InField("bodies.set", wire.Errorf(wire.CodeAlreadyExists, "set %q has the bucket %q on node %s already", set, other.ID, other.Bodies.Node))
 		}
 	}
@@ -80,13 +80,13 @@ func (t *tx) checkNotASet(name wire.FrameDBID) error {
 	return nil
 }
 
-// checkKeepData refuses to promise what a removal cannot keep: a database of FrameDB's own is always
-// deleted. That is the lesser evil once a removal is stuck.
-func checkKeepData(row *wire.PersistentInstance) error {
+// checkKeepData refuses to promise what a removal cannot keep: a database of FrameDB's own is deleted
+// unless its bucket can be adopted. That is the lesser evil once a removal is stuck.
+func checkKeepData(row *wire.PersistentInstance, isAdoptable bool) error {
 	switch {
 	case row.Bodies == nil:
 		return wire.InField("keep_data", wire.Errorf(wire.CodeInvalidArgument, "persistent instance %q is not a bucket: leave it out", row.ID))
-	case row.External == nil && row.Status.Phase != wire.PhaseRemoving:
+	case row.External == nil && !isAdoptable && row.Status.Phase != wire.PhaseRemoving:
 		return wire.InField("keep_data", wire.Errorf(wire.CodeConflict, "the names of bucket %q are in a database of FrameDB's own, "+
 			"which a removal deletes: back the bucket up, and remove it without this option", row.ID))
 	}

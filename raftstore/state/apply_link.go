@@ -176,7 +176,7 @@ func (c PutLink) apply(t *tx) (any, error) {
 func (t *tx) putLink(old *wire.PersistentInstance, link wire.Link) *wire.PersistentInstance {
 	row := *old
 	row.Links = slices.Clone(old.Links)
-	link.CreateIndex, link.ModifyIndex = t.index, t.index
+	link.CreateIndex, link.ModifyIndex = t.newLinkIndex(old.Links), t.index
 
 	i, exists := slices.BinarySearchFunc(row.Links, link.Folder, func(l wire.Link, folder string) int { return strings.Compare(l.Folder, folder) })
 	if exists {

@@ -127,7 +127,7 @@ func (t *tx) openStorage(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 func (c RemoveStorage) apply(t *tx) (any, error) {
 	old, err := t.storage(c.ID)
 	if err == nil && c.KeepData {
-		err = checkKeepData(old)
+		err = checkKeepData(old, c.Adoptable)
 	}
 	if err != nil || (old.Status.Phase == wire.PhaseRemoving && !c.KeepData) {
 		return old, err

@@ -270,6 +270,8 @@ type RemoveStorage struct {
 	ID wire.FrameDBID `json:"framedb_id"`
 	// KeepData leaves a bucket's data where it is, also if its removal has begun. It needs data format 6.
 	KeepData bool `json:"keep_data,omitempty"`
+	// Adoptable allows KeepData for a bucket with a database of FrameDB's own. It needs data format 7.
+	Adoptable bool `json:"adoptable,omitempty"`
 }
 
 // PurgeStorage deletes a persistent instance in PhaseRemoving, after it has stopped. Epoch

@@ -209,8 +209,9 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	SetPlaced{}.Type():          read[SetPlaced],
 
 	// Data format 7:
-	PutLink{}.Type():    read[PutLink],
-	RemoveLink{}.Type(): read[RemoveLink],
+	AdoptBucket{}.Type(): read[AdoptBucket],
+	PutLink{}.Type():     read[PutLink],
+	RemoveLink{}.Type():  read[RemoveLink],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {

@@ -11,8 +11,6 @@ import (
 
 func writerOf(string) writer { return writerUnknown }
 
-func isRemote(string) bool { return true }
-
 func openEvents() events { return nil }
 
 func endsWithWrite(os.FileInfo) bool { return false }

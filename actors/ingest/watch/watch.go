@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/ingest"
+	"github.com/framedb/framedb/internal/netfs"
 )
 
 // Timing.
@@ -227,7 +228,7 @@ func (d *Dir) list() error {
 		d.Close()
 		return err
 	}
-	if d.remote = d.cfg.remote || isRemote(d.cfg.Path); d.events == nil && !d.remote {
+	if d.remote = d.cfg.remote || netfs.IsRemote(d.cfg.Path); d.events == nil && !d.remote {
 		d.events = openEvents()
 	}
 	d.skipped = map[string]string{}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -137,9 +138,16 @@ func (s *Service) RemoveBuckets(c *gin.Context, name wire.FrameDBID) ([]wire.Buc
 		return nil, err
 	}
 
+	commands := make([]state.RemoveStorage, len(members))
+	for i, member := range members {
+		if commands[i], err = s.removalOf(member.ID, member, keepData); err != nil {
+			return nil, err
+		}
+	}
+
 	var removed []wire.Bucket
-	for _, member := range members {
-		row, _, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: member.ID, KeepData: keepData})
+	for _, cmd := range commands {
+		row, _, err := Propose[wire.PersistentInstance](s, c, cmd)
 		if err != nil {
 			return nil, err
 		}
@@ -195,6 +203,9 @@ func sizeOrNone(size string) string {
 	}
 	return size
 }
+
+// sizeOfBucket spells a size as the store does.
+func sizeOfBucket(size string) string { return units.Quantity(sizeOrNone(size)) }
 
 // bucketError names a field as /v1/buckets does.
 func bucketError(err error) error {

@@ -89,9 +89,9 @@ func (s *Service) forward(caller *http.Request, to wire.NodeName, method, uri st
 	return json.NewDecoder(response).Decode(answer)
 }
 
-// ForwardStream is like forwardTo, for a POST without a body whose response lasts until ctx ends.
-func (s *Service) ForwardStream(ctx context.Context, caller *http.Request, to wire.NodeName, path string) (io.ReadCloser, error) {
-	return s.sendTo(ctx, caller, to, http.MethodPost, path+"?local", nil)
+// ForwardStream is like forward, for a POST without a body whose response lasts until ctx ends.
+func (s *Service) ForwardStream(ctx context.Context, caller *http.Request, to wire.NodeName, uri string) (io.ReadCloser, error) {
+	return s.sendTo(ctx, caller, to, http.MethodPost, uri, nil)
 }
 
 // sendTo returns the body of a successful response.

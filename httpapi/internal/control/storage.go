@@ -160,7 +160,12 @@ func (s *Service) RemoveStorage(c *gin.Context, id wire.FrameDBID) (row wire.Per
 	if err != nil {
 		return row, false, err
 	}
-	row, index, err := Propose[wire.PersistentInstance](s, c, state.RemoveStorage{ID: id, KeepData: keepData})
+	old, _ := s.cfg.Store.View().Persistent(id)
+	cmd, err := s.removalOf(id, old, keepData)
+	if err != nil {
+		return row, false, err
+	}
+	row, index, err := Propose[wire.PersistentInstance](s, c, cmd)
 	if err != nil {
 		return row, false, err
 	}

@@ -36,6 +36,11 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
+	isQuick, err := web.ParseFlag(query, "quick")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
 	members, err := s.cfg.Control.BucketsNamed(c, name)
 	if err != nil {
 		return web.Reply{}, err
@@ -46,7 +51,10 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 
 	check := func(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
 		if node := p.Bodies.Node; node != "" && node != s.cfg.Node && !query.Has("local") {
-			return s.checkOnItsNode(ctx, c, p, progress)
+			return s.checkOnItsNode(ctx, c, p, isQuick, progress)
+		}
+		if isQuick {
+			return s.cfg.Buckets.CheckQuickly(ctx, p, progress)
 		}
 		return s.cfg.Buckets.Check(ctx, p, progress)
 	}
@@ -73,13 +81,18 @@ func (s *Service) CheckBucket(c *gin.Context) (web.Reply, error) {
 }
 
 // checkOnItsNode forwards the check to the agent that has the files.
-func (s *Service) checkOnItsNode(ctx context.Context, c *gin.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
+func (s *Service) checkOnItsNode(ctx context.Context, c *gin.Context, p *wire.PersistentInstance, isQuick bool, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watchdog := time.AfterFunc(maxSilence, cancel)
 	defer watchdog.Stop()
 
-	body, err := s.cfg.Control.ForwardStream(ctx, c.Request, p.Bodies.Node, "/v1/buckets/"+url.PathEscape(string(p.ID))+"/check")
+	uri := "/v1/buckets/" + url.PathEscape(string(p.ID)) + "/check?local"
+	if isQuick {
+		uri += "&quick=true"
+	}
+
+	body, err := s.cfg.Control.ForwardStream(ctx, c.Request, p.Bodies.Node, uri)
 	if err != nil {
 		return wire.BucketCheck{}, err
 	}

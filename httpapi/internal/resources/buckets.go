@@ -56,6 +56,16 @@ func (s *Service) CreateBucket(c *gin.Context, in *wire.CreateBucket) (web.Reply
 	return web.Created(created)
 }
 
+func (s *Service) AdoptBucket(c *gin.Context, in *wire.AdoptBucket) (web.Reply, error) {
+	name, err := web.PathName[wire.FrameDBID](c, "name")
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	adopted, err := s.cfg.Control.AdoptBucket(c, name, *in)
+	return web.Reply{Body: adopted}, err
+}
+
 func (s *Service) UpdateBucket(c *gin.Context, in *wire.UpdateBucket) (web.Reply, error) {
 	name, err := web.PathName[wire.FrameDBID](c, "name")
 	if err != nil {

@@ -74,6 +74,8 @@ type Bucket struct {
 	// Creating allows to stamp an empty database. Later, a missing stamp means that data was lost.
 	Creating bool
 
+	// Node has the bodies, unless they are in a store. An adoption changes it.
+	Node  wire.NodeName
 	Store Store
 	// Recorder is nil if the bodies have no records.
 	Recorder Recorder
@@ -91,7 +93,7 @@ func (b *Bucket) Same(other *Bucket) bool {
 		return b == other
 	}
 
-	return b.Identity == other.Identity && b.Limit == other.Limit
+	return b.Identity == other.Identity && b.Node == other.Node && b.Limit == other.Limit
 }
 
 // Entry is an object with the name of its version.

@@ -24,6 +24,9 @@ const markerFile = "bucket"
 //
 //	ID.IDENTITY/        mode 0700 or 0711, like its subfolders, so that only the agent can list names
 //	  bucket            the marker: "ID IDENTITY\n"
+//	  bucket.json       its Description
+//	  lock              locked by the agent that serves it
+//	  database/         mode 0700; the driver's files, unless those are in the data directory or external
 //	  00/ to ff/        the first two digits of a name
 //	    NAME            mode 0444, so that a program can open it if it has learned the name from a descriptor
 //	  records/          see dir_records.go
@@ -92,8 +95,11 @@ func (d *Dir) hasBodies() bool {
 	return false
 }
 
-// Destroy deletes the folder with all bodies.
-func (d *Dir) Destroy() error { return d.explain(os.RemoveAll(d.path)) }
+// Destroy deletes the folder with all bodies. The marker goes first, so that nobody adopts the rest.
+func (d *Dir) Destroy() error {
+	os.Remove(filepath.Join(d.path, markerFile)) // RemoveAll meets the same error
+	return d.explain(os.RemoveAll(d.path))
+}
 
 // File opens a body for reading. Its bytes are not verified.
 //

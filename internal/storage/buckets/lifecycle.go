@@ -46,11 +46,22 @@ func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
 // PrepareBucket creates the tables and then the marker of a new bucket. For any other, it checks
 // that the database is the bucket's own.
 func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if err := s.prepare(ctx, p, at); err != nil {
+		return err
+	}
+
+	if dir := s.Dir(p); dir != nil && dir.Probe() == nil {
+		s.keepUp(p)
+	}
+	return nil
+}
+
+func (s *Service) prepare(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
 	bucket, err := s.Bucket(p)
 	if err != nil {
 		return err
 	}
-	bucket.Creating = isNew(p)
+	bucket.Creating = isNew(p) && p.Status.Adoption == ""
 
 	home, err := s.homeOf(p)
 	if err != nil {
@@ -127,15 +138,20 @@ func withTables(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Ser
 	return f(tables, found)
 }
 
-// ProbeBucket returns why the bodies of a bucket cannot be reached, or nil.
+// ProbeBucket returns why the bodies of a bucket cannot be reached, or nil. It keeps the description in a folder up to date.
 func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) error {
 	home, err := s.homeOf(p)
-	if err != nil || home == nil || isNew(p) {
+	if err != nil || home == nil || (isNew(p) && p.Status.Adoption == "") {
 		return err
 	}
 
 	if folder, isStore := home.(*storeFolder); isStore {
 		return s.cfg.Stores.probe(ctx, p.Bodies.Identity, folder)
 	}
-	return home.probe(ctx)
+	if err := home.probe(ctx); err != nil || isNew(p) {
+		return err
+	}
+
+	s.keepUp(p)
+	return nil
 }

@@ -148,6 +148,7 @@ func (m *Monitor) Look(ctx context.Context) {
 	}
 
 	orphans = m.service.findOrphans(ctx, orphans)
+	m.service.locks.releaseIf(func(folder string) bool { return !m.service.serves(m.service.cfg.View(), folder) })
 
 	m.mu.Lock()
 	defer m.mu.Unlock()

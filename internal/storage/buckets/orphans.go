@@ -12,15 +12,19 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // remeasureAfter is how long the size of an orphan is reused. It may have a million files.
 const remeasureAfter = time.Hour
 
-// orphan is a folder of bodies without a bucket, as after a bucket was removed while its node was
-// down, or the Raft log was lost. It is never deleted: the agent may have been started with the wrong data directory.
+// orphan is a folder without a bucket on this node, as after a removal that has kept it, an adoption
+// elsewhere, or the loss of the Raft log. It is never deleted: the agent may have been started with the wrong data directory.
 type orphan struct {
-	path     string
+	Folder
+	isMarked bool
+	// namesake is the instance that has the folder's name in Raft, or nil.
+	namesake *wire.PersistentInstance
 	bytes    int64
 	measured time.Time
 }
@@ -31,33 +35,45 @@ func (s *Service) findOrphans(ctx context.Context, before []orphan) (orphans []o
 	folders, _ := os.ReadDir(s.cfg.Dir) // a node without buckets has no such directory
 	view := s.cfg.View()
 
-	for _, folder := range folders {
-		id, isBucket := bucketOfFolder(folder.Name())
-		if !isBucket || folder.Type().IsRegular() {
+	for _, entry := range folders {
+		id, identity, isBucket := bucketOfFolder(entry.Name())
+		if !isBucket || entry.Type().IsRegular() {
 			continue
 		}
 
-		path := filepath.Join(s.cfg.Dir, folder.Name())
-		if p, found := view.Persistent(id); found && s.Dir(p) != nil && s.Dir(p).path == path {
+		o := orphan{Folder: s.folderOf(id, identity)}
+		o.namesake, _ = view.Persistent(id)
+		if s.serves(view, o.path) {
 			continue
 		}
+		o.isMarked, _ = o.hasMarker()
 
-		i := slices.IndexFunc(before, func(o orphan) bool { return o.path == path && time.Since(o.measured) < remeasureAfter })
+		i := slices.IndexFunc(before, func(b orphan) bool { return b.path == o.path && time.Since(b.measured) < remeasureAfter })
 		if i >= 0 {
-			orphans = append(orphans, before[i])
-		} else if _, err := os.Stat(path); err == nil { // otherwise its bucket has just been removed
-			orphans = append(orphans, orphan{path: path, bytes: bytesBelow(ctx, path), measured: time.Now()})
+			o.bytes, o.measured = before[i].bytes, before[i].measured
+		} else if _, err := os.Stat(o.path); err == nil {
+			o.bytes, o.measured = bytesBelow(ctx, o.path), time.Now()
+		} else {
+			continue // its bucket has just been removed
 		}
+		orphans = append(orphans, o)
 	}
 	return orphans
 }
 
+// serves reports whether a folder is that of a bucket on this node.
+func (s *Service) serves(view *state.View, folder string) bool {
+	id, _, _ := bucketOfFolder(filepath.Base(folder))
+	p, found := view.Persistent(id)
+	return found && s.Dir(p) != nil && s.Dir(p).path == folder
+}
+
 // bucketOfFolder reads a name of the form ID.IDENTITY. Others, such as lost+found, are not ours.
-func bucketOfFolder(name string) (id wire.FrameDBID, ok bool) {
-	identity := strings.TrimPrefix(filepath.Ext(name), ".")
+func bucketOfFolder(name string) (id wire.FrameDBID, identity string, ok bool) {
+	identity = strings.TrimPrefix(filepath.Ext(name), ".")
 	id = wire.FrameDBID(strings.TrimSuffix(name, "."+identity))
 
-	return id, len(identity) == 16 && strings.Trim(identity, "0123456789abcdef") == "" && id.Validate() == nil
+	return id, identity, len(identity) == 16 && strings.Trim(identity, "0123456789abcdef") == "" && id.Validate() == nil
 }
 
 // bytesBelow adds up the files that it can see.
@@ -74,9 +90,24 @@ func bytesBelow(ctx context.Context, folder string) (bytes int64) {
 }
 
 func (o orphan) finding(node wire.NodeName) wire.Finding {
-	return wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: node,
-		What: fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to no bucket", o.path, node, float64(o.bytes)/(1<<20)),
-		Remedy: "Its bucket was removed while the node was down, or the Raft log was lost. Unless you are sure that nobody needs its objects, " +
-			"keep the folder, and the bucket's database below storage/ in the data directory.",
-		Command: "framedb bucket list"}
+	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: node,
+		What:    fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to no bucket", o.path, node, float64(o.bytes)/(1<<20)),
+		Command: fmt.Sprintf("framedb bucket adopt %s --node %s --identity %s", o.id, node, o.Identity)}
+
+	switch other := o.namesake; {
+	case !o.isMarked:
+		f.Remedy = "It lacks a bucket's marker, as after an interrupted copy or removal. Keep it unless you are sure that nobody needs its files."
+		f.Command = "framedb bucket list"
+	case other == nil:
+		f.Remedy = "It can be adopted, with its objects. Keep it unless you are sure that nobody needs them."
+	case other.Bodies == nil || other.Bodies.Identity != o.Identity:
+		f.Remedy = fmt.Sprintf("It can be adopted, with its objects, once nothing else has the name %s. "+
+			"Keep it unless you are sure that nobody needs them.", o.id)
+	default:
+		f.What = fmt.Sprintf("the folder %s on node %s has %.1f MiB, and is a copy of bucket %s, which is on node %s",
+			o.path, node, float64(o.bytes)/(1<<20), o.id, other.Bodies.Node)
+		f.Remedy = fmt.Sprintf("It lacks later changes. Adopt it if node %s is lost, and keep it until a check finds the bucket whole.", other.Bodies.Node)
+		f.Command = "framedb bucket check " + string(o.id)
+	}
+	return f
 }

@@ -133,6 +133,8 @@ func (r *removal) removeFiles() error {
 	if dir == nil || (isNew(r.row) && !r.hasBegun && dir.hasBodies()) {
 		return nil
 	}
+
+	r.service.locks.release(dir.path)
 	return dir.Destroy()
 }
 

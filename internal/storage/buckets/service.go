@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/links"
@@ -40,6 +41,10 @@ type Config struct {
 	Cache *objectcache.Cache
 	// Catalogs opens the databases of buckets. It comes from the pool that asks BucketOf.
 	Catalogs bodies.Catalogs
+	// HasDatabase reports whether the driver has the database of a bucket, in its folder or in the data
+	// directory. It and Features may be nil.
+	HasDatabase func(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error)
+	Features    feature.Gate
 	// Origins says what links may show. It and Logger may be nil.
 	Origins *links.Origins
 	Logger  *slog.Logger
@@ -55,6 +60,7 @@ type Service struct {
 	links    *links.Service
 
 	unrecorded unrecorded
+	locks      folderLocks
 }
 
 const (
@@ -87,6 +93,7 @@ func (s *Service) Close() {
 	s.peers.CloseIdleConnections()
 	s.cfg.Stores.close()
 	s.links.Close()
+	s.locks.releaseIf(func(string) bool { return true })
 }
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open
@@ -131,7 +138,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 		return nil, nil
 	}
 
-	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
+	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
 	switch node := p.Bodies.Node; node {
 	case "":
 		folder, err := s.storeFolder(p)

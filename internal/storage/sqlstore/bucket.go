@@ -36,7 +36,7 @@ func (b *Backend) checkStamp(ctx context.Context) error {
 		return b.stamp(ctx)
 	case found.claim == bodies.Unclaimed:
 		return wire.Errorf(wire.CodeUnavailable, "the database of bucket %s is not prepared. If the bucket has been ready before, "+
-			"its database was lost or replaced: restore that, or remove the bucket", b.bucket.ID)
+			"its database was lost or replaced: restore that", b.bucket.ID)
 	case found.claim == bodies.Foreign && !b.bucket.Creating:
 		return wire.Errorf(wire.CodeConflict, "the database of bucket %s belongs to another bucket, %.100q with the identity %.100q. %s",
 			b.bucket.ID, found.name, found.identity, bodies.RemedyForReplacedDatabase)

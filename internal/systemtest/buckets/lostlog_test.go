@@ -51,11 +51,16 @@ func TestRemovalAfterALostLogKeepsTheFormerBucket(t *testing.T) {
 			fillCorpus(a)
 			swapLog(a, "intact", "")
 
-			for _, noun := range []string{"bucket", "storage"} {
-				a.Execute(t.Context(), noun, "create", "corpus", "--wait", "0")
+			// A new bucket has a folder of its own. Only an older one's database is in the way of an instance.
+			a.Framedb("bucket create corpus", 0, "ready")
+			a.Framedb("bucket remove corpus", 0)
+			if writer == released {
+				a.Execute(t.Context(), "storage", "create", "corpus", "--wait", "0")
 				a.AwaitOutput("storage info corpus", 0, "another bucket", "deletes none of")
-				a.Framedb(noun+" remove corpus", 0)
+			} else {
+				a.Framedb("storage create corpus", 0)
 			}
+			a.Framedb("storage remove corpus", 0)
 
 			// A removal that does not wait for the database keeps it too.
 			a.KillServers()
@@ -76,8 +81,7 @@ func TestRemovalAfterALostLogKeepsTheFormerInstance(t *testing.T) {
 	agenttest.Must(t, putCorpus(a, "small", 100))
 	swapLog(a, "lost", "")
 
-	a.Execute(t.Context(), "bucket", "create", "corpus", "--wait", "0")
-	a.AwaitOutput("storage info corpus", 0, "already has objects", "deletes none of")
+	a.Framedb("bucket create corpus", 0, "ready")
 	a.Framedb("bucket remove corpus", 0)
 
 	a.Framedb("storage create corpus", 0)
@@ -112,7 +116,11 @@ func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			a := startWithOutdatedLog(t, writer)
-			a.AwaitOutput("storage info corpus", 0, "another bucket", "Put its own database back")
+			if writer == released {
+				a.AwaitOutput("storage info corpus", 0, "another bucket", "Put its own database back")
+			} else {
+				a.AwaitOutput("storage info corpus", 0, "the files of bucket corpus are not in")
+			}
 			a.Framedb("bucket remove corpus", 0)
 
 			swapLog(a, "outdated", "intact")

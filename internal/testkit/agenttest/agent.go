@@ -96,6 +96,17 @@ func (a *Agent) RedisSocket(name string) string { return filepath.Join(a.Dir, "s
 // ClusterDir returns the directory with the files of a cluster's processes.
 func (a *Agent) ClusterDir(name string) string { return filepath.Join(a.Dir, "process", name) }
 
+// BodiesDir returns the directory with the folders of buckets, as the agent's own variables set it.
+func (a *Agent) BodiesDir() string {
+	dir := filepath.Join(a.Dir, "bodies")
+	for _, entry := range a.Env {
+		if given, found := strings.CutPrefix(entry, "FRAMEDB_BODIES_DIR="); found {
+			dir = given
+		}
+	}
+	return dir
+}
+
 // PasswordFile returns the file from which the agent takes its password by default.
 func (a *Agent) PasswordFile() string { return filepath.Join(a.Dir, "password") }
 
@@ -205,7 +216,11 @@ func (a *Agent) end(sig syscall.Signal) error {
 
 // PIDs returns the IDs of the processes whose files are below the data directory, and whose
 // program's name contains the text. "redis" finds Sentinels too.
-func (a *Agent) PIDs(program string) []int { return proctest.Below(a.Dir, program) }
+func (a *Agent) PIDs(program string) []int {
+	pids := append(proctest.Below(a.Dir, program), proctest.Below(a.BodiesDir(), program)...)
+	slices.Sort(pids)
+	return slices.Compact(pids)
+}
 
 // RedisPIDs returns the process IDs of the agent's Redis servers, without Sentinels.
 func (a *Agent) RedisPIDs() []int {

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) bucketAdopt() *cobra.Command {
+	var adopt wire.AdoptBucket
+	var size, passwordFile string
+	var wait time.Duration
+
+	cmd := &cobra.Command{
+		Use:   "adopt NAME",
+		Short: "Make a bucket of its folder, after a loss or a move",
+		Long: `Make a bucket of its folder NAME.IDENTITY below a node's bodies_dir: after the loss
+of the Raft log, in a new deployment, or when its disk or a copy is in another
+server. Its objects, results, recordings, links and size are as before. A bucket
+that is live on another node is refused.
+
+The command then names each object whose file is missing, and fails if there is one.
+If --wait expires, the adoption continues and the exit code is 5.`,
+		Example: "  framedb bucket adopt corpus\n  framedb bucket adopt corpus --node n4\n  framedb bucket adopt corpus --rebuild",
+		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
+			if s.cmd.Flags().Changed("size") {
+				adopt.Size = &size
+			}
+			if passwordFile != "" {
+				if adopt.Password, err = readPassword(s.cmd, passwordFile); err != nil {
+					return err
+				}
+			}
+			return s.adoptBucket(ctx, wire.FrameDBID(args[0]), adopt, wait)
+		}),
+	}
+
+	f := cmd.Flags()
+	f.StringVar((*string)(&adopt.Node), "node", "", "the node that has the folder, if it is not the agent's")
+	f.StringVar(&adopt.Identity, "identity", "", "which of several folders of that name to take")
+	f.StringVar(&size, "size", "", "another limit for the bytes of all objects, such as 500Gi, or none")
+	f.StringVar(&passwordFile, "password-file", "", "a file with the password of an external database's user, - for stdin")
+	f.BoolVar(&adopt.Single, "single", false, "take the bucket out of its set")
+	f.BoolVar(&adopt.Rebuild, "rebuild", false, "make a new database from the files, because the bucket's is lost or damaged")
+	f.DurationVar(&wait, "wait", defaultWait, "how long to wait until it is ready")
+	return cmd
+}
+
+func (s *session) adoptBucket(ctx context.Context, name wire.FrameDBID, adopt wire.AdoptBucket, wait time.Duration) error {
+	adopted, err := s.client.AdoptBucket(ctx, name, adopt, 0)
+	if err != nil {
+		return err
+	}
+
+	s.note("adopting %s on node %s", adopted.Folder, adopted.Bucket.Bodies.Node)
+	if err := s.printBuckets(ctx, "adopting", name, []wire.Bucket{adopted.Bucket}, wait); err != nil {
+		return err
+	}
+	return s.nameMissingFiles(ctx, name)
+}
+
+// nameMissingFiles tells an operator that a copy of a folder is incomplete, before the original is deleted.
+func (s *session) nameMissingFiles(ctx context.Context, name wire.FrameDBID) error {
+	draw, done := s.progressBar("looking for missing files")
+	reports, err := s.client.CheckBucketQuickly(ctx, name, draw)
+	done()
+	if len(reports) != 1 || reports[0].Damaged == 0 {
+		return err
+	}
+
+	report := reports[0]
+	for _, object := range report.FirstDamaged {
+		s.note("%s: %s", printable(object.Key), printable(object.Why))
+	}
+	return wire.Errorf(wire.CodeCorrupt, "bucket %s is adopted, but %d of its %d objects cannot be read. "+
+		"Copy the missing files into its folder or restore a backup, and run framedb bucket check %[1]s",
+		name, report.Damaged, report.Objects+report.Damaged+report.Unchecked)
+}
