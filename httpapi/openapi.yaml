@@ -1884,6 +1884,75 @@ paths:
       responses:
         '200': {description: the tar, content: {application/x-tar: {schema: {type: string, contentMediaType: application/x-tar}}}}
         default: *failure
+  /v1/framedbs/{framedb_id}/get-many:
+    parameters: [*framedbParameter]
+    post:
+      operationId: getManyObjects
+      tags: [objects]
+      summary: Read the objects of up to 1,000 keys, in that order
+      description: >-
+        The answer has an entry for each key: a line with the JSON of an ObjectInfo, and then `size` bytes, which the agent has
+        verified. If a key cannot be read, its line has `key`, the `size` 0 and an `error`. That is `too_large` for an object
+        above 4 MiB, and `forbidden` for a key that the token does not allow. If the instance fails after the first entry, all
+        remaining keys get its error. More than 1,000 keys get 413. The limits on speed and concurrency are those of reading
+        an object.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [keys]
+              properties:
+                keys: {type: array, maxItems: 1000, items: {type: string}}
+      responses:
+        '200':
+          description: the entries
+          content: &objectStream
+            application/vnd.framedb.objects: {schema: {type: string, contentMediaType: application/octet-stream}}
+        default: *failure
+  /v1/framedbs/{framedb_id}/put-many:
+    parameters: [*framedbParameter]
+    post:
+      operationId: putManyObjects
+      tags: [objects]
+      summary: Store up to 1,000 objects of up to 128 KiB from one stream
+      description: |
+        Each entry of the body is a line of JSON with `key` and `size`, optionally `checksum` and `content_type`, and then `size`
+        bytes. Nothing separates the entries. X-Framedb-Meta-<name> and the headers below apply to each object. Of two
+        entries with one key, the later one is stored last.
+
+        The agent commits the objects in groups, and answers after the last sync. A stream is not atomic. An entry that is
+        refused, such as one whose key the token does not allow, does not affect the others. The agent stops at a malformed
+        entry, one above a limit, or an unavailable instance. If that is the first entry, the answer is a plain failure.
+        A body above 128 MiB gets 413.
+      parameters:
+      - {name: X-Framedb-Ttl, in: header, description: "time to live, such as 90s or 24h, or in seconds", schema: {type: string}}
+      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
+      requestBody: {content: *objectStream}
+      responses:
+        '200':
+          description: all objects are stored
+          content: &receipt
+            application/json:
+              schema:
+                type: object
+                required: [received, failed]
+                properties:
+                  received: {type: integer, description: so many entries are either stored or among `failed`; no later one is stored}
+                  failed:
+                    type: array
+                    items:
+                      type: object
+                      required: [index, key, error]
+                      properties:
+                        index: {type: integer, description: counts the entries from 0}
+                        key: {type: string}
+                        error: {$ref: '#/components/schemas/Error'}
+                  error: {$ref: '#/components/schemas/Error'}
+        '207': {description: 'an entry has failed, or `error` says why the agent has stopped early', content: *receipt}
+        default: *failure
   /v1/framedbs/{framedb_id}/thumbnail:
     parameters: [*framedbParameter]
     get:

@@ -178,6 +178,8 @@ func (s *Server) v1Routes() []web.Route {
 
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects", s.objects.ListObjects).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/tar", s.objects.GetTar).Narrow(web.InstanceInPath),
+		web.Reader.Post("/v1/framedbs/:framedb_id/get-many", web.Strict(s.objects.GetMany, "keys")).Narrow(web.InstanceInPath),
+		web.Writer.Post("/v1/framedbs/:framedb_id/put-many", s.objects.PutMany).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/thumbnail", s.objects.Thumbnail).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/outcomes", s.jobs.ObjectOutcomes).Narrow(web.InstanceInPath),
 		web.Reader.Get("/v1/framedbs/:framedb_id/objects/*key", s.objects.GetObject).Narrow(web.InstanceInPath),

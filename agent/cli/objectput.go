@@ -111,6 +111,9 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	}
 	t := s.newTransfer("writing", "written", len(sources), total)
 	put := func(ctx context.Context, src source) { t.end(s.putObject(ctx, at, src, o, stored, t)) }
+	if at.rest != nil {
+		sources = s.putSmallFiles(ctx, at.id, sources, o, stored, t)
+	}
 	if at.rest == nil && !s.cmd.Flags().Changed("parallel") {
 		each(ctx, smallParallel, slices.DeleteFunc(slices.Clone(sources), func(src source) bool { return !src.isSmall() }), put)
 		sources = slices.DeleteFunc(sources, source.isSmall)
@@ -188,10 +191,7 @@ func (s *session) putObject(ctx context.Context, at objectStore, src source, o o
 	if src.err != nil {
 		return m, src.err
 	}
-	opts := objects.PutOptions{ContentType: o.contentType, User: o.meta, TTL: o.ttl, Condition: objects.Condition{IfAbsent: o.ifAbsent}}
-	if opts.ContentType == "" {
-		opts.ContentType = typeByName(src)
-	}
+	opts := o.options(src)
 	var in io.Reader = s.cmd.InOrStdin()
 	if src.file != "-" {
 		f, err := os.Open(src.file)
@@ -222,6 +222,14 @@ func (s *session) putObject(ctx context.Context, at objectStore, src source, o o
 	}
 	m.Size, m.Sum = &info.Size, &info.Sum
 	return m, nil
+}
+
+func (o objectPut) options(src source) objects.PutOptions {
+	opts := objects.PutOptions{ContentType: o.contentType, User: o.meta, TTL: o.ttl, Condition: objects.Condition{IfAbsent: o.ifAbsent}}
+	if opts.ContentType == "" {
+		opts.ContentType = typeByName(src)
+	}
+	return opts
 }
 
 func typeByName(src source) string {

@@ -33,7 +33,7 @@ var anywhere = []string{"internal/retry", "internal/units"}
 var carried = []string{
 	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
-	"internal/storage/tikv",
+	"internal/storage/objectstream", "internal/storage/tikv",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire",
@@ -91,7 +91,7 @@ var layers = []layer{
 		"it gets store and actors as interfaces"},
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
-			"internal/jobs/jobexec", "internal/jobs/jobwire", "internal/frames", "internal/fleet"),
+			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/frames", "internal/fleet"),
 		"it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
 	{"agent", slices.Concat(subjects, basicsAnd("actors", "client", "cluster", "deploy", "httpapi", agentParts, "raftstore")),

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/thumbnail"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -44,6 +45,7 @@ type Service struct {
 	backupWork     *web.Budget // backups, restores and verifications
 	checks         *web.Budget // of buckets
 	scans          *web.Budget // of links
+	buffers        buffers.Pool
 	// Thumbnails has a unit for each object that may be read for a thumbnail.
 	Thumbnails *web.Budget
 	// ProgressEvery is the interval between the progress lines of a backup.

@@ -1,0 +1,261 @@
+package objectapi
+
+import (
+	"bufio"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/gin-gonic/gin"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/objectstream"
+)
+
+const (
+	// keysPerLookup is how many objects are found with one statement.
+	keysPerLookup = 128
+	// stepBytes bounds the objects that are read together.
+	stepBytes = objectstream.MaxGetObject
+	// parallelBodies is how many bodies of one step are read at once. Those in a store have a long latency.
+	parallelBodies = 8
+
+	answerBuffer = 64 << 10
+)
+
+// batchGet is one answer of GetMany.
+type batchGet struct {
+	*Service
+	c     *gin.Context
+	id    wire.FrameDBID
+	store *objects.Store
+
+	out    *bufio.Writer
+	stream *objectstream.Writer
+	sent   int // entries
+}
+
+// GetMany streams the objects of a list of keys, in that order. It reads those of a bucket in steps.
+// Whatever a step does not bring is read by itself, which also tells why it is missing.
+func (s *Service) GetMany(c *gin.Context, in *objectstream.Keys) (web.Reply, error) {
+	id, err := web.PathName[wire.FrameDBID](c, "framedb_id")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	if len(in.Keys) > objectstream.MaxObjects {
+		return web.Reply{}, wire.InField("keys", wire.Errorf(wire.CodeTooLarge,
+			"there are %d, and at most %d are allowed: ask for the others in another request", len(in.Keys), objectstream.MaxObjects))
+	}
+
+	sender := web.NewSender(c.Writer, func() { web.StartBody(c, http.StatusOK, objectstream.ContentType) })
+	out := bufio.NewWriterSize(sender, answerBuffer)
+	g := &batchGet{Service: s, c: c, id: id, store: s.cfg.Objects.Store(id), out: out, stream: objectstream.NewWriter(out)}
+
+	err = g.sendAll(c.Request.Context(), in.Keys)
+	switch {
+	case err != nil && g.sent == 0 && !sender.Begun():
+		return web.Reply{}, objectError(err)
+	case len(in.Keys) == 0:
+		return web.Reply{ContentType: objectstream.ContentType}, nil
+	case err != nil && out.Flush() == nil: // an error of the connection has no code, and would be logged as a bug
+		g.sendFailures(in.Keys[g.sent:], err)
+	}
+	return web.Reply{Written: true}, out.Flush()
+}
+
+func (g *batchGet) sendAll(ctx context.Context, all []objects.Key) error {
+	for keys := range slices.Chunk(all, keysPerLookup) {
+		found, err := g.lookUp(ctx, keys)
+		if err != nil {
+			return err
+		}
+
+		for len(keys) > 0 {
+			n, size := nextStep(keys, found)
+			if err := g.sendStep(ctx, keys[:n], found, size); err != nil {
+				return err
+			}
+			keys = keys[n:]
+		}
+	}
+	return nil
+}
+
+func (g *batchGet) checkKey(key objects.Key) error {
+	return web.FirstError(key.Validate(), web.ScopeOf(g.c).Key(key))
+}
+
+// lookUp returns the objects that a step can read.
+func (g *batchGet) lookUp(ctx context.Context, keys []objects.Key) (found map[objects.Key]bodies.Entry, err error) {
+	if !g.isBucket(g.id) {
+		return nil, nil
+	}
+
+	allowed := slices.DeleteFunc(slices.Clone(keys), func(key objects.Key) bool { return g.checkKey(key) != nil })
+	err = g.cfg.Buckets.Catalog(ctx, g.id, func(c bodies.Catalog) (err error) {
+		found, err = c.FindAll(ctx, allowed)
+		return err
+	})
+
+	maps.DeleteFunc(found, func(_ objects.Key, e bodies.Entry) bool { return e.Damaged || e.Size > stepBytes })
+	return found, err
+}
+
+func (s *Service) isBucket(id wire.FrameDBID) bool {
+	p, found := s.cfg.View().Persistent(id)
+	return found && p.Bodies != nil && s.cfg.Buckets != nil
+}
+
+// nextStep returns how many of the keys the next step takes, and the size of their objects.
+func nextStep(keys []objects.Key, found map[objects.Key]bodies.Entry) (n int, size int64) {
+	for n < len(keys) && size+found[keys[n]].Size <= stepBytes {
+		size += found[keys[n]].Size
+		n++
+	}
+	return n, size
+}
+
+func (g *batchGet) sendStep(ctx context.Context, keys []objects.Key, found map[objects.Key]bodies.Entry, size int64) error {
+	if err := g.checkStillWanted(g.c); err != nil {
+		return err
+	}
+
+	// The reader of a body holds up to twice its size, beside the copy.
+	reserved, err := g.cfg.Memory.Wait(ctx, answerBuffer+3*size)
+	if err != nil {
+		return err
+	}
+	defer reserved.Release()
+
+	data := g.readStep(ctx, keys, found)
+	reserved.Resize(answerBuffer + size) // it shrinks
+
+	for _, key := range keys {
+		if bytes, isRead := data[key]; isRead {
+			err = g.stream.Download(found[key].Info, bytes)
+		} else {
+			err = g.sendAlone(ctx, key)
+		}
+		if err != nil {
+			return err
+		}
+		g.sent++
+	}
+	return nil
+}
+
+// checkStillWanted ends a long request if the token or the agent goes away.
+func (s *Service) checkStillWanted(c *gin.Context) error {
+	switch {
+	case web.Revoked(c).Err() != nil:
+		return web.RetryableError(wire.CodeUnavailable, "the token has changed or was revoked: send the rest again")
+	case s.cfg.Stopping.Err() != nil:
+		return web.RetryableError(wire.CodeUnavailable, "the agent is stopping: send the rest again")
+	}
+	return nil
+}
+
+// readStep returns the bytes of the objects that still are as they were found.
+func (g *batchGet) readStep(ctx context.Context, keys []objects.Key, found map[objects.Key]bodies.Entry) map[objects.Key][]byte {
+	var linked, inBodies []objects.Info
+	var inRows []objects.Key
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) { // neighbors share pages and directories
+		switch e, isFound := found[key]; {
+		case !isFound:
+		case e.Linked:
+			linked = append(linked, e.Info)
+		case e.HasBody:
+			inBodies = append(inBodies, e.Info)
+		default:
+			inRows = append(inRows, key)
+		}
+	}
+
+	data := g.readBodies(ctx, inBodies)
+	if len(linked) > 0 {
+		maps.Copy(data, g.cfg.Buckets.Links().ReadSmall(ctx, g.id, linked))
+	}
+	for key, row := range g.readRows(ctx, inRows) {
+		if objects.SumOf(row) == found[key].Sum {
+			data[key] = row
+		}
+	}
+	return data
+}
+
+func (g *batchGet) readRows(ctx context.Context, keys []objects.Key) (rows map[objects.Key][]byte) {
+	if len(keys) == 0 {
+		return nil
+	}
+
+	// After an error, each object is read by itself. That names the one that spoils the statement.
+	_ = g.cfg.Buckets.Catalog(ctx, g.id, func(c bodies.Catalog) (err error) {
+		rows, err = c.ReadRows(ctx, keys)
+		return err
+	})
+	return rows
+}
+
+// readBodies gives up when the store is unavailable, so that a step waits for it only once.
+func (g *batchGet) readBodies(ctx context.Context, wanted []objects.Info) map[objects.Key][]byte {
+	var mu sync.Mutex
+	data := map[objects.Key][]byte{} // guarded by mu
+
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelBodies)
+	for _, want := range wanted {
+		group.Go(func() error {
+			bytes, got, err := g.store.ReadAll(ctx, want.Key, want.Size)
+			if err != nil && !objectstream.IsAboutOneObject(err) {
+				return err
+			}
+
+			if err == nil && got.Sum == want.Sum {
+				mu.Lock()
+				defer mu.Unlock()
+				data[want.Key] = bytes
+			}
+			return nil
+		})
+	}
+
+	group.Wait()
+	return data
+}
+
+// sendAlone sends an object or its own error. It returns an error that would hit the other keys too.
+func (g *batchGet) sendAlone(ctx context.Context, key objects.Key) error {
+	if err := g.checkKey(key); err != nil {
+		return g.stream.Failure(key, wire.AsError(err))
+	}
+
+	reserved, err := g.cfg.Memory.Wait(ctx, web.DownloadMemory+objectstream.MaxGetObject)
+	if err != nil {
+		return err
+	}
+	defer reserved.Release()
+
+	data, info, err := g.store.ReadAll(ctx, key, objectstream.MaxGetObject)
+	reserved.Resize(int64(len(data))) // it shrinks
+
+	switch {
+	case err == nil:
+		return g.stream.Download(info, data)
+	case objectstream.IsAboutOneObject(err):
+		return g.stream.Failure(key, wire.AsError(objectError(err)))
+	}
+	return err
+}
+
+func (g *batchGet) sendFailures(keys []objects.Key, cause error) {
+	failure := g.cfg.Web.ToWire(g.c, cause)
+	for _, key := range keys {
+		g.stream.Failure(key, failure) // the caller's Flush repeats an error
+	}
+}
