@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
 import subprocess
 import sys
 import textwrap
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import Any
 
 import framedb
@@ -55,3 +57,13 @@ def new_folder(db: framedb.FrameDB) -> Iterator[Folder]:
     folder = Folder(db)
     with folder.processes:
         yield folder
+
+
+def link_texts(folder: Folder, origin: Path, count: int) -> None:
+    """Make a folder a link to files like those of `Folder.fill`."""
+    for i in range(count):
+        (origin / f"{i:03}").write_text(f"{i:03}")
+        os.utime(origin / f"{i:03}", (1e9, 1e9))  # a scan waits for a new file
+
+    with framedb.connect(retry_for=120) as db:
+        db.create_link(folder.path, origin.resolve())

@@ -8,9 +8,9 @@ import pytest
 from agents import Agent
 from camera_example import check_one_person, run_stages
 from job_examples import check_embed, check_tiles, transcribe
-from jobs import Folder
+from jobs import Folder, link_texts
 
-from framedb import JobItem
+from framedb import JobItem, Objects
 
 
 def test_camera_example_follows_a_person(agent: Agent, source: str) -> None:
@@ -42,3 +42,64 @@ def test_job_takes_real_tensors_from_a_data_loader(folder: Folder) -> None:
     folder.fill(4)
     folder.job.run(function, batch=4)
     assert folder.job.table()["n"].to_pylist() == [[0], [1], [2], [3]]
+
+
+@pytest.fixture(params=["stored", "linked"])
+def labeled(request: pytest.FixtureRequest, folder: Folder, tmp_path: Path) -> Any:
+    """A data set of the numbers below 30, whose labels are their squares."""
+    import framedb.torch
+
+    if request.param == "stored":
+        folder.fill(30)
+    else:
+        link_texts(folder, tmp_path, 30)
+    folder.job.run(lambda item: {"square": int(item.text()) ** 2})
+    return framedb.torch.Objects(folder.path, labels=folder.job, transform=int)
+
+
+def epoch(loader: Any) -> list[int]:
+    numbers = []
+    for values, labels in loader:
+        assert labels["square"].tolist() == (values**2).tolist()
+        numbers += values.tolist()
+    return numbers
+
+
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("start", ["fork", "spawn"])
+def test_objects_are_shuffled_by_a_data_loader(labeled: Any, start: str) -> None:
+    from torch.utils.data import DataLoader
+
+    assert labeled[3] == (3, {"square": 9})  # a forked worker inherits this connection
+    loader = DataLoader(labeled, 4, True, num_workers=2, multiprocessing_context=start, persistent_workers=True)
+
+    first, second = epoch(loader), epoch(loader)
+    assert sorted(first) == sorted(second) == list(range(30))
+    assert first != second
+
+
+@pytest.mark.filterwarnings("ignore")
+def test_objects_are_sharded_by_a_distributed_sampler(labeled: Any, folder: Folder) -> None:
+    from torch.utils.data import DataLoader, DistributedSampler
+
+    import framedb.torch
+
+    shards = []
+    for rank in range(3):  # each rank makes its own data set
+        data = framedb.torch.Objects(folder.path, labels=folder.job, transform=int)
+        sampler = DistributedSampler(data, num_replicas=3, rank=rank)
+        sampler.set_epoch(7)
+        shards.append(epoch(DataLoader(data, 4, sampler=sampler, num_workers=1)))
+        assert shards[-1] == list(sampler)
+
+    assert sorted(number for shard in shards for number in shard) == list(range(len(labeled)))
+
+
+def test_objects_read_a_batch_in_one_request(labeled: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    from torch.utils.data import DataLoader, Subset
+
+    sizes, get_many = [], Objects.get_many
+    monkeypatch.setattr(Objects, "get_many", lambda objects, keys: sizes.append(len(keys)) or get_many(objects, keys))
+
+    assert epoch(DataLoader(Subset(labeled, range(10, 20)), 8)) == list(range(10, 20))
+    assert sizes == [8, 2]

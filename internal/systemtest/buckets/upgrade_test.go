@@ -81,11 +81,13 @@ func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
 	}
 
 	exchange("released")
+	checkManyObjects(t, other, "released")
 	for _, a := range d.Agents {
 		a.MustStop()
 		a.Binary = agenttest.Binary()
 		d.StartReady()
 		exchange("after-" + string(a.Name))
+		checkManyObjects(t, a, "after-"+string(a.Name))
 	}
 
 	other.Framedb("bucket remove corpus --yes", 0)

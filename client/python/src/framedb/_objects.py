@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import http.client
 import io
@@ -17,6 +18,7 @@ from urllib.parse import quote
 from ._client import Client, path
 from ._errors import Error, invalid
 from ._folder import Folder
+from ._get_many import get_many
 from ._http import DESCRIPTOR_HEADER, Agent, Response, read_body
 from ._object_file import ObjectFile
 from ._settings import read_token
@@ -70,6 +72,7 @@ class Objects:
         self._client = client
         self._base = path("framedbs", framedb_id, "objects")
         self._tar = path("framedbs", framedb_id, "tar")
+        self._get_many = path("framedbs", framedb_id, "get-many")
 
     def _object_path(self, key: str) -> str:
         if not key or any(part in (".", "..") for part in key.split("/")):
@@ -131,6 +134,14 @@ class Objects:
     def get(self, key: str) -> bytes:
         """Return an object. Raises NotFoundError."""
         return b"".join(self.stream(key))
+
+    def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
+        """Return the objects of some keys, in that order. One request brings up to 1,000 of them.
+
+        A key that cannot be read has its error in its place, such as a NotFoundError. An error that concerns all keys
+        is raised.
+        """
+        return get_many(self._client, self._get_many, keys, self.get)
 
     def download(self, key: str, target: os.PathLike[str] | IO[bytes], progress: Progress | None = None) -> None:
         """Write an object to a path or an open file.

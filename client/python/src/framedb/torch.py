@@ -1,4 +1,4 @@
-"""Frames for PyTorch: `framedb.torch.Frames` is a data set whose workers are consumers of one group.
+"""Data sets for PyTorch: `Objects` has a stored folder, and the workers of `Frames` are consumers of one group.
 
 A DataLoader reads ahead, and discards those batches at the end of an epoch. It has no interface that reports which
 batches reached the program. So this module wraps two of its methods: the one that builds a batch, and the one that
@@ -27,8 +27,9 @@ from types import FrameType
 from typing import Any
 
 import torch
-from torch.utils.data import IterableDataset, get_worker_info
+from torch.utils.data import Dataset, IterableDataset, get_worker_info
 
+from ._dataset import ObjectDataset
 from ._db import consume
 from ._frame import Frame
 from ._ledger import Ledger, Receipt, close_ledgers
@@ -40,6 +41,24 @@ _log = logging.getLogger("framedb")
 _WORKER, _LOADER = "torch.utils.data._utils.worker", "torch.utils.data.dataloader"
 _BATCH_PATIENCE = 1.0  # seconds without a frame after which an incomplete batch stops holding up a run
 _CUT = (object(),)  # an item that ends a batch early
+
+
+class Objects(ObjectDataset, Dataset[Any]):  # type: ignore[misc]  # where torch is missing
+    """The objects of a folder, stored or linked, in the order of their keys. Samplers shuffle and shard it.
+
+        data = framedb.torch.Objects("corpus/photos/", labels=job, transform=decode, include="*.jpg")
+        for pictures, labels in DataLoader(data, batch_size=64, shuffle=True, num_workers=4):
+            ...
+
+    An item is an object's bytes, or what `transform` makes of them in the worker. With `labels`, it is a pair of that
+    and the job's result for the object. Objects without a result are then left out, with a warning. `include`
+    selects objects as in a job. `db` defaults to the connection of `labels`, and else to `framedb.connect()`.
+
+    The keys and the labels are read once, and stay in memory. A batch's bytes are read in one request, so an object
+    that was deleted meanwhile raises NotFoundError. Workers may be forked or spawned.
+
+    Raises NotFoundError if there are no objects.
+    """
 
 
 class Frames(IterableDataset[tuple[Any, ...]]):  # type: ignore[misc]  # where torch is missing

@@ -1,0 +1,169 @@
+"""The objects of a folder by their indices. `framedb.torch.Objects` adds only PyTorch's base class."""
+
+from __future__ import annotations
+
+import logging
+import operator
+from array import array
+from collections.abc import Callable, Iterable, Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+
+from ._db import FrameDB, connect
+from ._errors import Error, NotFoundError, invalid
+from ._job import Job, _patterns
+from ._job_forms import decode_result
+from ._objects import Objects
+
+_log = logging.getLogger("framedb")
+
+_OWN_FOLDERS = ("results/", "recordings/")
+
+
+class _Packed:
+    """A list of byte strings in two buffers.
+
+    A forked worker would copy the pages of a plain list's items, because reading an item changes its reference count.
+    """
+
+    def __init__(self) -> None:
+        self._data, self._ends = bytearray(), array("Q", [0])
+
+    def append(self, item: bytes) -> None:
+        self._data += item
+        self._ends.append(len(self._data))
+
+    def __len__(self) -> int:
+        return len(self._ends) - 1
+
+    def __getitem__(self, index: int) -> bytes:
+        return bytes(self._data[self._ends[index] : self._ends[index + 1]])
+
+
+class ObjectDataset:
+    """See `framedb.torch.Objects`."""
+
+    def __init__(
+        self,
+        folder: str,
+        *,
+        labels: Job | None = None,
+        transform: Callable[[bytes], Any] | None = None,
+        include: str | Sequence[str] = (),
+        db: FrameDB | None = None,
+    ) -> None:
+        if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
+            raise invalid("folder", f'{folder!r:.100} names no bucket: give BUCKET/FOLDER/, such as "corpus/photos/"')
+        if labels is not None and not isinstance(labels, Job):
+            raise invalid("labels", f"{labels!r:.100} is not a job on a folder: give what framedb.job returns")
+        if transform is not None and not callable(transform):
+            raise invalid("transform", f"{transform!r:.100} cannot be called: give a function that takes bytes")
+        patterns = _checked_patterns(include)
+
+        bucket, _, prefix = folder.partition("/")
+        if prefix and not prefix.endswith("/"):
+            prefix += "/"
+        if db is not None:
+            self._objects = db.objects(bucket)
+        elif labels is not None:
+            self._objects = Objects(labels._client, bucket)
+        else:
+            self._objects = connect().objects(bucket)
+
+        self._transform = transform
+        self._keys = _Packed()
+        self._labels = None if labels is None else _Packed()  # each is a content type, a line break, and a result
+
+        keys = self._list(prefix, patterns)
+        if not keys:
+            remedy = "check the name and include; a link shows the files of its last scan"
+            raise NotFoundError(f"the folder {folder!r} has no such objects", field="folder", remedy=remedy)
+
+        if labels is None:
+            for key in sorted(keys):
+                self._keys.append(key.encode())
+        else:
+            self._add_labeled(bucket, keys, labels)
+
+    def _list(self, prefix: str, patterns: Sequence[str]) -> set[str]:
+        keys = set()
+        for info in self._objects.list(prefix):
+            is_own = not prefix and info.key.startswith(_OWN_FOLDERS)
+            if not is_own and not info.key.endswith("/") and _matches(info.key[len(prefix) :], patterns):
+                keys.add(info.key)
+        return keys
+
+    def _add_labeled(self, bucket: str, keys: set[str], job: Job) -> None:
+        """Keep the keys that have a result. Results come in the order of their keys."""
+        assert self._labels is not None
+        for found_in, key, content_type, data in job._read_results():
+            if found_in == bucket and key in keys:
+                self._keys.append(key.encode())
+                self._labels.append(content_type.encode() + b"\n" + data)
+
+        if not self._keys:
+            remedy = "run that job on this folder first"
+            raise NotFoundError(f"job {job.name} has no result for these objects", field="labels", remedy=remedy)
+        if missing := len(keys) - len(self._keys):
+            _log.warning("the data set leaves out objects without a result of job %s (%d)", job.name, missing)
+
+    def __len__(self) -> int:
+        return len(self._keys)
+
+    def key(self, index: int) -> str:
+        """Return the key of an item's object."""
+        return self._keys[self._position(index)].decode()
+
+    def __getitem__(self, index: int) -> Any:
+        return self._read([index])[0]
+
+    def __getitems__(self, indices: Iterable[int]) -> list[Any]:
+        """Return the items of a batch, which takes one request."""
+        if type(self).__getitem__ is not ObjectDataset.__getitem__:  # a DataLoader would bypass a subclass's method
+            return [self[index] for index in indices]
+        return self._read(indices)
+
+    def _position(self, index: int) -> int:
+        position = operator.index(index)
+        if not -len(self) <= position < len(self):
+            raise IndexError(f"the index {position} is out of range: the data set has {len(self)} objects")
+        return position % len(self)
+
+    def _read(self, indices: Iterable[int]) -> list[Any]:
+        positions = [self._position(index) for index in indices]
+        keys = [self._keys[position].decode() for position in positions]
+        return list(map(self._item, positions, keys, self._objects.get_many(keys)))
+
+    def _item(self, position: int, key: str, data: bytes | Error) -> Any:
+        if isinstance(data, Error):
+            raise data
+
+        try:
+            value = data if self._transform is None else self._transform(data)
+        except Exception as e:
+            _log.error("the transform has failed for the object %r: %s", key, e)  # its traceback lacks the key
+            raise
+        if self._labels is None:
+            return value
+
+        content_type, _, result = self._labels[position].partition(b"\n")
+        return value, decode_result(key, content_type.decode(), result)
+
+
+def _checked_patterns(include: str | Sequence[str]) -> Sequence[str]:
+    patterns = _patterns("include", include)
+    for pattern in patterns:
+        if not pattern or "**" in pattern:
+            raise invalid("include", f'{pattern!r:.100} is not a pattern: one such as "*.jpg" matches at any depth')
+    return [pattern.replace("[^", "[!") for pattern in patterns]  # a job's patterns are those of Go
+
+
+def _matches(name: str, patterns: Sequence[str]) -> bool:
+    """Compare a pattern that has a slash with the path below the folder, and any other with its last element."""
+    parts = name.split("/")
+    for pattern in patterns:
+        wanted = pattern.split("/")
+        given = parts if len(wanted) > 1 else parts[-1:]
+        if len(given) == len(wanted) and all(map(fnmatchcase, given, wanted)):
+            return True
+    return not patterns
