@@ -24,7 +24,7 @@ REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
 TIMEOUT = 1800  # seconds for all tests with one Python
-USAGE = "usage: check.py bench | lint | models | page FILE [COMMAND] | test newest|oldest [pytest's arguments]"
+USAGE = "usage: check.py bench [torch] | lint | models | page FILE [COMMAND] | test newest|oldest [pytest's arguments]"
 
 
 def pythons():
@@ -145,8 +145,9 @@ def test():
 
 
 def bench():
-    """Print the path of a Python that has the peers of bench.py."""
-    print(environment(*pythons()[-1], HERE / "bench-requirements.txt"))
+    """Print the path of a Python that has the peers of bench.py, or of the one that has PyTorch."""
+    requirements = "models-requirements.txt" if sys.argv[2:] == ["torch"] else "bench-requirements.txt"
+    print(environment(*pythons()[-1], HERE / requirements))
     return 0
 
 

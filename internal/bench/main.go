@@ -37,7 +37,7 @@ var groups = []group{
 	{"lookup", measureLookup}, {"ingest", measureIngest}, {"consumers", measureConsumers}, {"video", measureVideo}, {"stages", measureStages},
 	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
-	{"links", measureLinks}, {"recording", measureRecording}, {"busy", measureBusy},
+	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first
@@ -97,7 +97,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.StringVar(&b.pythonDir, "python-dir", "client/python", "the Python client")
 	f.StringVar(&b.binary, "agent", "bin/framedb", "the framedb binary")
 	f.StringVar(&b.releasePython, "release-python", "", "the folder client/python of a release, with which the group job compares table()")
-	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the groups delivery and hops compare")
+	f.StringVar(&b.release, "release", "", "the framedb binary of a release, with which the groups delivery, hops and files compare")
 	f.StringVar(&b.tidbServer, "tidb-server", "", "the path of a tidb-server that replaces MariaDB in the group objects")
 	f.StringVar(&b.bufferPool, "buffer-pool", "64M", "MariaDB's buffer pool; the default is the process driver's")
 	f.IntVar(&b.rounds, "rounds", 15, "rounds of each comparison")
@@ -108,7 +108,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the groups recording and busy, 1 to 64")
 	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
-	f.BoolVar(&b.small, "small", false, "give the groups job, links, s3, local and busy little data, to check that they work; their figures then mean nothing")
+	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, s3, local and busy little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
 	f.Parse(args)
 	for name := range strings.SplitSeq(*run, ",") {
