@@ -3,6 +3,7 @@ package agent
 import (
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,5 +27,28 @@ func TestVersionNamesTheDataFormatOfTheManual(t *testing.T) {
 		if err := root.Execute(); err != nil || out.String() != want {
 			t.Errorf("%s prints %q, %v; want %q", arg, out.String(), err, want)
 		}
+	}
+}
+
+func TestHelpBeginsWithFilesAndEndsWithLowerLevels(t *testing.T) {
+	t.Parallel()
+	root := cli.NewRoot("")
+	AddCommands(root)
+	var out strings.Builder
+	root.SetOut(&out)
+	root.SetArgs([]string{"--help"})
+	if code := cli.Execute(t.Context(), root); code != 0 {
+		t.Fatalf("got the exit code %d, want 0", code)
+	}
+
+	_, list, _ := strings.Cut(out.String(), "framedb [command]\n")
+	var names []string
+	for _, match := range regexp.MustCompile(`(?m)^  (\w+) `).FindAllStringSubmatch(list, -1) {
+		names = append(names, match[1])
+	}
+
+	got := strings.Join(slices.Concat(names[:3], []string{"..."}, names[len(names)-6:]), " ")
+	if want := "bucket job object ... frame ingestion lease resolve source storage"; got != want {
+		t.Errorf("got %s, want %s; each command needs a heading in cli/tasks.go", got, want)
 	}
 }

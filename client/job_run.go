@@ -316,7 +316,7 @@ func (r *jobRun) logFailure(item *JobItem, failure *jobwire.Message) {
 }
 
 func (r *jobRun) warn(text string) {
-	r.job.client.log.Warn("a job's function has trouble", "job", r.job.name, "what", text)
+	r.job.client.log.Warn("a job's function has a problem", "job", r.job.name, "what", text)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -41,7 +41,7 @@ tags:
 - {name: leases, description: references that are released if their holder dies}
 - {name: recordings, description: video that sources have recorded in persistent instances}
 - {name: objects, description: "objects by key in any instance, in-memory or persistent; programs that can reach Redis or the database use it directly"}
-- {name: jobs, description: "programs that process the objects of a bucket, and whose results lie beside those"}
+- {name: jobs, description: "programs that process the objects of a bucket, and whose results are stored beside those"}
 - {name: backups, description: 'copies of the objects of an instance in S3-compatible storage'}
 - {name: nodes}
 - {name: agent}

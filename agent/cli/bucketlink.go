@@ -169,7 +169,7 @@ func describeLeftOut(left wire.LeftOut) string {
 
 	text := fmt.Sprintf("  left out %s (%s): %s", grouped(left.Count), left.Reason.Describe(), examples)
 	if left.Reason.IsFault() {
-		text += ". A job on this folder fails for that: mend it, or link the folder again with --exclude"
+		text += ". A job on this folder fails for that: fix it, or link the folder again with --exclude"
 	}
 	return text
 }

@@ -66,9 +66,10 @@ func (a *app) ingestCommand() *cobra.Command {
 	o := ingestFlags{format: ingestFormat(filerun.FormatAuto)}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
-		Short: "Send videos, pictures or any files to the agent, or show its backlog",
+		Short: "Send videos or pictures to consumers as frames, or show the agent's backlog",
 		Long: `Send frames of a source to the agent. The agent writes them to the source's target,
-and spools them on disk while the target is down or slow.
+and spools them on disk while the target is down or slow. To get a stored result for
+each file or video, use a job instead: see framedb job run.
 
 A file, or - for stdin, may hold several concatenated pictures (JPEG, PNG, WebP, GIF,
 PNM, BMP), as video tools write them. With --size, each file is stored unchanged as one
@@ -112,7 +113,7 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.Int64Var(&o.count, "count", 0, "reference count of each frame (default: the source's setting)")
 	f.DurationVar(&o.ttl, "ttl", 0, "time until a frame expires, regardless of its reference count (default: the source's setting)")
 	f.BoolVar(&o.watch, "watch", false, "without --source: refresh every second")
-	f.StringArrayVar(&o.objects, "objects", nil, "send the object ID/KEY, or the objects below ID/PREFIX/; may be repeated")
+	f.StringArrayVar(&o.objects, "objects", nil, "send the object BUCKET/KEY, or the objects below BUCKET/PREFIX/; may be repeated")
 	f.BoolVarP(&o.recursive, "recursive", "r", false, "also send the subdirectories of a directory or prefix")
 	f.Var((*position)(&o.period.From), "from", "begin each video at this position, in seconds or as [h:]m:s")
 	f.Var((*position)(&o.period.To), "to", "end each video before this position")

@@ -31,8 +31,8 @@ the agent's user can, or cannot reach it, as in most containers.
 
 Start it as often, and on as many nodes, as you like. It ends when the objects of its
 start are done, with the exit code 1 if some have failed. While the command fails for all
-objects, it pauses and blames none; after two minutes it stops. Ctrl-C, SIGTERM and --timeout
-end the commands and blame no object; the next run goes on from there.`
+objects, it pauses and counts none as failed; after two minutes it stops. Ctrl-C, SIGTERM and
+--timeout end the commands and fail no object; the next run goes on from there.`
 
 // jobRunFlags are the flags of job run.
 type jobRunFlags struct {
@@ -47,7 +47,7 @@ func (a *app) jobRun() *cobra.Command {
 		Use:   "run BUCKET/FOLDER NAME -- COMMAND...",
 		Short: "Run a command for each object of a folder that has no result yet",
 		Long:  jobRunHelp,
-		Example: "  framedb job run corpus/talks/ sound -j 4 -- ffmpeg -v error -i {} -f wav -\n" +
+		Example: "  framedb job run corpus/talks/ sound -j 4 -- ffmpeg -v error -i {} -vn -f ogg -\n" +
 			"  framedb job run corpus/docs/ words --include '*.txt' --content-type application/json -- wc -w",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),

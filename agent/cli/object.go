@@ -14,18 +14,18 @@ import (
 )
 
 func (a *app) objectCommand() *cobra.Command {
-	cmd := group("object", "Put, get, list, copy and delete objects in any instance",
+	cmd := group("object", "Put, get, list, copy and delete the objects of a bucket",
 		a.objectPut(), a.objectGet(), a.objectStat(), a.objectList(), a.objectRemove(), a.objectCopy())
-	cmd.Long = `Put, get, list, copy and delete objects in any instance, in memory or persistent.
+	cmd.Long = `Put, get, list, copy and delete the objects of a bucket.
 
-An object is named <framedb-id>/<key>. The ID names a bucket, another persistent
-instance, a cluster, or a member of a cluster. The key is used literally and may
-contain slashes. A key that ends with a slash, or is empty, stands for all objects
-with that prefix, like a directory. It does not stand for the frames that share the
-instance, unless you give --frames.
+An object is named BUCKET/KEY. The key is used literally and may contain slashes. A key
+that ends with a slash, or is empty, stands for all objects with that prefix, like a
+directory. To use your files without a copy, see framedb bucket link.
 
-A bucket's objects always go through the agent. For other instances, a command on
-a node goes to Redis or the database directly.`
+In place of BUCKET you can name any other instance: one of storage create, a cluster, or
+a member of a cluster. A prefix does not stand for the frames there, unless you give
+--frames. A command on a node goes to such an instance directly, while a bucket's objects
+always go through the agent.`
 	return cmd
 }
 
@@ -40,7 +40,7 @@ func (s *session) oneObject(arg string) (objectdir.Name, error) {
 
 func (a *app) objectStat() *cobra.Command {
 	return &cobra.Command{
-		Use:               "stat ID/KEY",
+		Use:               "stat BUCKET/KEY",
 		Short:             "Show an object's metadata",
 		ValidArgsFunction: a.completeObjects(1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -94,7 +94,7 @@ func formatTime(t time.Time) string {
 func (a *app) objectList() *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
-		Use:               "ls ID[/PREFIX]",
+		Use:               "ls BUCKET[/PREFIX]",
 		Aliases:           []string{"list"},
 		Short:             "List objects whose keys begin with a prefix",
 		Example:           "  framedb object ls corpus/crops/\n  framedb object ls corpus -o json",

@@ -20,7 +20,7 @@ func (a *app) objectRemove() *cobra.Command {
 	var recursive bool
 	var parallel int
 	cmd := &cobra.Command{
-		Use:               "rm ID/KEY...",
+		Use:               "rm BUCKET/KEY...",
 		Aliases:           []string{"remove"},
 		Short:             "Delete objects",
 		Long:              "Delete objects. With -r a KEY that ends with a slash, or is empty, deletes all\nobjects below it. Only -r asks for confirmation." + confirmHelp,
@@ -107,14 +107,14 @@ func (a *app) objectCopy() *cobra.Command {
 	var ifAbsent bool
 	var parallel int
 	cmd := &cobra.Command{
-		Use:   "cp FROM-ID/KEY TO-ID/KEY",
-		Short: "Copy objects within an instance or to another one",
+		Use:   "cp FROM-BUCKET/KEY TO-BUCKET/KEY",
+		Short: "Copy objects within a bucket or to another one",
 		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
 an instance or to any other. Metadata and what is left of the time to live are
 copied, too. In a directory, an object that already exists with the same bytes is
 skipped, so an interrupted copy can be repeated. A linked file becomes an ordinary
 object. It has no checksum to compare, so it is never skipped.`,
-		Example:           "  framedb object cp cameras-redis-node-0/crop corpus/crops/7.png\n  framedb object cp corpus/ archive/2026/",
+		Example:           "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/",
 		ValidArgsFunction: a.completeObjects(2, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if err := s.checkParallel(parallel); err != nil {

@@ -21,7 +21,7 @@ import (
 func (a *app) objectGet() *cobra.Command {
 	var parallel int
 	cmd := &cobra.Command{
-		Use:   "get ID/KEY [FILE]",
+		Use:   "get BUCKET/KEY [FILE]",
 		Short: "Read an object, or all below a key, into files or stdout",
 		Long: `Read an object into a file, or to stdout (-, or no FILE). With a KEY that ends
 with a slash all objects below it go into the directory FILE (default: this one).

@@ -83,9 +83,9 @@ func testLinkedFilesAreReadOnly(fx linkedFixture) {
 	file := write(fx.T, filepath.Join(fx.TempDir(), "file"), []byte("stored"))
 	fx.run("object put corpus/a-stored "+file, 0)
 
-	fx.run("object put corpus/in/new "+file, exitFailed, "lies in the link")
-	fx.run("object cp corpus/a-stored corpus/in/new", exitFailed, "lies in the link")
-	fx.run("object rm corpus/in/empty", exitFailed, "lies in the link")
+	fx.run("object put corpus/in/new "+file, exitFailed, "is in the link")
+	fx.run("object cp corpus/a-stored corpus/in/new", exitFailed, "is in the link")
+	fx.run("object rm corpus/in/empty", exitFailed, "is in the link")
 	fx.run("object rm -r corpus/", exitFailed, "nothing was deleted.*framedb bucket unlink")
 	fx.run("object stat corpus/a-stored", 0, "checksum")
 }

@@ -32,7 +32,7 @@ type objectPut struct {
 func (a *app) objectPut() *cobra.Command {
 	var o objectPut
 	cmd := &cobra.Command{
-		Use:   "put ID/KEY [FILE]",
+		Use:   "put BUCKET/KEY [FILE]",
 		Short: "Store a file, a directory or stdin",
 		Long: `Store a file, stdin (-, or no FILE) or all files below a directory, whose paths are
 appended to KEY. A file goes to a KEY that ends with a slash under its own name. An

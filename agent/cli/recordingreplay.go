@@ -25,7 +25,10 @@ func (a *app) recordingReplay() *cobra.Command {
 		Long: `Write the frames of a period to another source, with their original times. This is a run, like
 that of a video file: the awaited groups get every frame, and then its end. Gaps are skipped and printed.
 
-Recorded frames keep their meta, and their bytes unless other sizes or pixels are needed.`,
+Recorded frames keep their meta, and their bytes unless other sizes or pixels are needed.
+
+Use it to pass a recording through several stages. For one function, a job on the recording
+needs less, and resumes by itself: see recording(SOURCE).job in Python.`,
 		Example:           "  framedb recording replay gate --from 10:00 --to 10:05 --source again --wait-for detector",
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

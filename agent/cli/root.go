@@ -12,22 +12,26 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-const rootHelp = `FrameDB stores large files on the machines where your models process them, and hands
-the pictures of live cameras to your programs. First start its server, the agent:
+const rootHelp = `FrameDB runs your model on the files of a folder, on videos, and on live cameras and
+their past. First start its server, the agent:
 
   framedb agent --dev
 
-A bucket keeps files on disk. A job runs your program on each, and stores the results:
+Link a folder into a bucket, without a copy. A job runs your program on each file, and
+stores the results in that bucket:
 
-  framedb bucket create corpus
-  framedb object put corpus/texts/ ./texts
+  framedb bucket link corpus/texts/ ./texts
   framedb job run corpus/texts/ words --content-type application/json -- wc -w
   framedb job results corpus words
 
-A camera is decoded once for all programs. Its frames stay in memory:
+A camera is decoded once for all programs, and can be recorded:
 
-  framedb camera add gate rtsp://192.0.2.7/main
+  framedb camera add gate rtsp://192.0.2.7/main --record corpus
   framedb consume gate --jpeg --count 1 > now.jpg
+  framedb recording get gate clip.mp4 --from -1m
+
+In Python, one function serves the frames of videos, of a recording and of a camera:
+see framedb.job with fps, and framedb.consume.
 
 The agent is found by --addr, else ` + client.EnvAddr + `, else its unix socket on this
 machine, else ` + client.DefaultAddr + `. If agents use TLS, ` + client.EnvCACert + `

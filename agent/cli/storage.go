@@ -13,8 +13,14 @@ import (
 )
 
 func (a *app) storageCommand() *cobra.Command {
-	return group("storage", "Create, inspect, change and remove persistent instances",
+	cmd := group("storage", "Manage databases whose objects programs read by SQL",
 		a.storageCreate(), a.storageUpdate(), a.storageScale(), a.storagePassword())
+	cmd.Long = `To store files, use a bucket: see framedb bucket create.
+
+These commands manage persistent instances. One of storage create keeps all bytes as rows,
+so that your programs can read them by SQL. Its large objects cost several times the
+processor time of a bucket's. list, info and update also cover the database of a bucket.`
+	return cmd
 }
 
 func (s *session) storageTable(all []wire.PersistentInstance) {

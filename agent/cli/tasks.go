@@ -7,14 +7,18 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// groupByTask sorts the commands of the top-level help under headings. Cobra lists the others last.
+// groupByTask sorts the commands of the top-level help under headings. What a newcomer needs comes
+// first. Cobra would list a command without a heading last.
 func groupByTask(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+
 	for _, task := range []struct{ title, commands string }{
-		{"Bring frames in:", "camera ingest ingestion source"},
-		{"Run models and stages on them:", "consume group job frame lease"},
-		{"Keep video and files:", "recording bucket storage object backup"},
+		{"Process and store files:", "bucket object job"},
+		{"Process and record cameras:", "camera consume group recording ingest"},
 		{"See what happens:", "status doctor events demo"},
-		{"Run a deployment:", "agent cluster node raft resolve export apply certs deploy"},
+		{"Run a deployment:", "agent backup cluster node raft export apply certs deploy"},
+		{"About this program:", "help completion version"},
+		{"Lower-level commands:", "source storage frame lease ingestion resolve"},
 	} {
 		root.AddGroup(&cobra.Group{ID: task.title, Title: task.title})
 		for _, cmd := range root.Commands() {

@@ -164,7 +164,7 @@ func (c *coordinator) errLeftOutLocked() *wire.Error {
 
 	progress := c.summaryLocked().JobProgress
 	return wire.InField("folder", wire.Errorf(wire.CodeConflict,
-		"the job may have missed files: %s. Mend that, or link the folder again with --exclude, and run the job again. "+
+		"the job may have missed files: %s. Fix that, or link the folder again with --exclude, and run the job again. "+
 			"Of the other files, %d are done and %d have failed", clip(strings.Join(faults, "; "), maxMessage), progress.Done, progress.Failed))
 }
 

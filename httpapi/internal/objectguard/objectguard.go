@@ -132,7 +132,7 @@ func (g *Guard) isAmongForeignResults(scope *web.Scope, id wire.FrameDBID, key o
 func (g *Guard) CheckNotLinked(id wire.FrameDBID, key objects.Key) error {
 	for _, folder := range g.cfg.View().LinkFolders(id) {
 		if strings.HasPrefix(string(key), folder) {
-			return wire.Errorf(wire.CodeForbidden, "%q lies in the link %q, which FrameDB only reads: use another folder", key, string(id)+"/"+folder)
+			return wire.Errorf(wire.CodeForbidden, "%q is in the link %q, which FrameDB only reads: use another folder", key, string(id)+"/"+folder)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func (l Links) within(s Selection) Links {
 func (l Links) refuseKeys(keys []objects.Key) error {
 	for _, key := range keys {
 		if folder := l.folderOf(key); folder != "" {
-			return invalid("keys", "%q lies in the link %q, whose files are not backed up: leave it out, or copy it with framedb object cp", key, folder)
+			return invalid("keys", "%q is in the link %q, whose files are not backed up: leave it out, or copy it with framedb object cp", key, folder)
 		}
 	}
 	return nil

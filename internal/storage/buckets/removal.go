@@ -49,7 +49,7 @@ func (s *Service) remove(ctx context.Context, p *wire.PersistentInstance, databa
 		return nil // it has no data of its own, and a wrong address must not keep it for ever
 	}
 
-	return wire.Errorf(wire.CodeUnavailable, "its data cannot be deleted: %s. The removal goes on when that is mended. "+
+	return wire.Errorf(wire.CodeUnavailable, "its data cannot be deleted: %s. The removal goes on when that is fixed. "+
 		"To leave the data where it is, run framedb bucket remove %s --keep-data", wire.AsError(err).Message, p.ID)
 }
 

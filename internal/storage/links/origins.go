@@ -174,7 +174,7 @@ func (o *Origins) checkMovedSecrets(d *directory) error {
 }
 
 func errReserved(d *directory, reserved string) error {
-	return unavailable("%s cannot be linked, because it contains or lies in %s, which belongs to the system or to the agent of node %s: "+
+	return unavailable("%s cannot be linked, because it contains or is in %s, which belongs to the system or to the agent of node %s: "+
 		"give a directory that has only your files", d.path, reserved, d.node)
 }
 

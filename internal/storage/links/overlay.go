@@ -23,7 +23,7 @@ func (s *Service) Overlay(bucket wire.FrameDBID) bodies.Overlay {
 }
 
 func errReadOnly(l *link, key objects.Key) error {
-	return wire.Errorf(wire.CodeForbidden, "%q lies in the link %q, which FrameDB only reads: use another folder, or change the file in %s",
+	return wire.Errorf(wire.CodeForbidden, "%q is in the link %q, which FrameDB only reads: use another folder, or change the file in %s",
 		key, l, l.Origin)
 }
 

@@ -23,7 +23,7 @@ func Parse(arg string) (Name, error) {
 	id, key, _ := strings.Cut(arg, "/")
 	n := Name{wire.FrameDBID(id), key}
 	if err := n.ID.Validate(); err != nil {
-		return n, fmt.Errorf("%q is not <framedb-id>/<key>: %w", arg, err)
+		return n, fmt.Errorf("%q is not BUCKET/KEY: %w", arg, err)
 	}
 	return n, nil
 }

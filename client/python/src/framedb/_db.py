@@ -270,7 +270,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
             job = db.job("corpus/docs/", "embed", version="minilm")
             job.run(lambda doc: {"vector": model.encode(doc.text())})
 
-        `folder` begins with a bucket, or with the name of a set of buckets. The results lie in that bucket, below
+        `folder` begins with a bucket, or with the name of a set of buckets. The results are in that bucket, below
         "results/NAME/". A new `version` processes everything again. `include` selects objects by one or more
         patterns, such as "*.txt", and `exclude` leaves some out. Both apply to what this handle processes and reads.
         Nothing is stored before `Job.run`.

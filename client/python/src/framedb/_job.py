@@ -178,7 +178,7 @@ class Job:
         Any number of programs may call this at the same time. It returns when the objects of its start are done.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
 
-        An exception fails its object, after three attempts. While all calls fail, the run pauses and blames no object.
+        An exception fails its object, after three attempts. While all calls fail, the run pauses, and no object fails.
         Ctrl-C and SIGTERM keep the finished results.
 
         Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,

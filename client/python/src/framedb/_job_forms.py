@@ -343,7 +343,7 @@ def decode_result(key: str, content_type: str, data: bytes, for_table: bool = Fa
         return decode(content_type, data, for_table)
     except (ValueError, EOFError, OSError, zipfile.BadZipFile) as e:
         message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
-        raise InvalidArgumentError(message, remedy="mend the job's program, and run it with a new version") from e
+        raise InvalidArgumentError(message, remedy="fix the job's program, and run it with a new version") from e
 
 
 def _from_frame_line(line: bytes) -> Any:

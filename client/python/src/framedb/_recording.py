@@ -326,7 +326,7 @@ class Recording:
 
         `fps`, `size` and `version` are as in `FrameDB.job`. The results are those of the source "people.gate", like
         a stage's. They outlive the video for `keep` seconds, by default as long as that stage's, or 30 days.
-        `bucket` takes only the part of the recording that lies there.
+        `bucket` takes only the part of the recording that is stored there.
         """
         return RecordingJob(self._client, self._source, name, version, fps, size, keep, bucket)
 
