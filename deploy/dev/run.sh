@@ -29,7 +29,7 @@ fi
 
 addr="unix://$data/agent.sock"
 status=0 SECONDS=0
-echo "The demo's first half, a job on stored files:"
+echo "The demo's first half, a job on a linked folder:"
 FRAMEDB_ADDR=$addr deploy/dev/demo-job.sh || status=$?
 printf "\nThe demo's second half, the frames of a camera:\n"
 bin/framedb demo --addr "$addr" "$@" || status=$?
@@ -42,6 +42,8 @@ The agent stays up, and shows itself in a browser at http://${FRAMEDB_LISTEN:-12
     bin/framedb status
     bin/framedb consume demo-cam --last 1 --count 1 > now.jpg
     make stop
+
+README.md goes on with your own function: on a folder, on videos, and on a camera and its past.
 EOF
 s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
 [[ -z $s3_url ]] || cat <<EOF
