@@ -178,6 +178,12 @@ func (l *linkedFiles) noteChange(key objects.Key) {
 	l.isStale = true
 }
 
+// awaitsStampLocked reports whether a file has changed, and the scan that finds its new stamp is still running.
+// Offered with the former stamp again, it would count as changed once more.
+func (p *pass) awaitsStampLocked(key objects.Key) bool {
+	return p.awaited != nil && p.linked.changes[key] > 0
+}
+
 // obstacleLocked returns why a linked file is not offered again, or "". A job that follows its folder
 // gives it new chances when it changes once more.
 func (p *pass) obstacleLocked(key objects.Key) string {

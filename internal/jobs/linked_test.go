@@ -22,6 +22,7 @@ func TestJobOnALink(t *testing.T) {
 		"pauses while the mount is missing":            linkedJobPauses,
 		"fails for a name that it cannot show":         linkedJobNamesFaults,
 		"begins while the scan runs":                   linkedJobBeginsEarly,
+		"counts an edit before its scan only once":     linkedJobAwaitsEditedFile,
 		"ends while files keep arriving":               linkedJobEnds,
 		"is not created for an empty folder":           linkedJobRefusesEmptyFolder,
 	})
@@ -198,6 +199,48 @@ func linkedJobBeginsEarly(fx *fixture) {
 
 	if m := fx.connect("corpus/upper", docs).take(); m.Item.Key != "docs/0" {
 		fx.t.Errorf("got %+v, want the first file", m.Item)
+	}
+}
+
+func linkedJobAwaitsEditedFile(fx *fixture) {
+	origin := linktest.NewOrigin(fx.t)
+	origin.Write("a", "old")
+	fx.call(http.MethodPost, "/v1/buckets/corpus/links", fmt.Sprintf(`{"folder": "docs/in/", "origin": %q}`, origin.Path))
+	fx.call(http.MethodPost, "/v1/buckets/corpus/scan", "{}")
+	origin.Write("a", "edited")
+
+	// The job's scan waits for this one, so the listing keeps the former stamp.
+	var scan sync.WaitGroup
+	defer scan.Wait()
+	isHeld, held := make(chan struct{}), make(chan struct{})
+	hold, release := sync.OnceFunc(func() { close(isHeld); <-held }), sync.OnceFunc(func() { close(held) })
+	defer release()
+
+	scan.Go(func() {
+		fx.Buckets.Links().Scan(fx.t.Context(), "corpus", wire.ScanLinks{}, func(_, _ int64) { hold() })
+	})
+	<-isHeld
+
+	// Each stored object that arrives shows that another pass has gone by the file.
+	w := fx.connect("corpus/upper", jobwire.Hello{Folder: "docs/", Follow: true})
+	hasTried := false
+	for stored := 0; stored < 4 || !hasTried; stored++ {
+		fx.putDocs(fmt.Sprint("stored", stored))
+
+		m := w.take()
+		for ; m.Item.Linked; m = w.take() {
+			if hasTried {
+				fx.t.Fatalf("got %+v again, want it only after the scan", m.Item)
+			}
+			hasTried = true
+			w.Answer(m.ID, "done")
+		}
+		w.Answer(m.ID, "done")
+	}
+
+	release()
+	if m := w.take(); string(m.Data) != "edited" {
+		fx.t.Errorf("got %+v with %q, want the edited file", m.Item, m.Data)
 	}
 }
 

@@ -219,6 +219,10 @@ func (p *pass) flush(v verdict) {
 	}
 
 	for _, candidate := range pending {
+		if p.awaitsStampLocked(candidate.input.Key) {
+			continue
+		}
+
 		task := p.definition.taskOf(p.member, candidate, v)
 		if v == verdictLast && candidate.failure.User[metaRun] == p.runID {
 			task.FailingSince = timeOf(candidate.failure, metaSince)
