@@ -76,6 +76,10 @@ func TestComposeFollowsTheManual(t *testing.T) {
 	d.run(d.framedb+" version", d.run(*files+"/out/usr/bin/framedb version"))
 	d.run(d.framedb + " status --check")
 
+	d.fillFolder("files")
+	d.follow("install.md", "Link a folder", "./docs:", "./files:")
+	d.wantLinked()
+
 	// A camera, a job and a second container.
 	d.follow("install.md", "Your program beside it", cameraOfTheManual, d.startCameraOnBridge())
 	d.await("docker compose logs app", "measured files: 1", "gate: 640x360")
@@ -94,6 +98,7 @@ func TestComposeFollowsTheManual(t *testing.T) {
 
 	d.run("docker compose kill framedb && docker compose up -d --wait framedb")
 	d.wantWorking()
+	d.wantLinked()
 
 	d.run(d.framedb + " demo --frames 25 --replicas 1")
 
@@ -104,6 +109,7 @@ func TestComposeFollowsTheManual(t *testing.T) {
 	d.await(d.framedb+" doctor || true", "would be killed")
 
 	d.follow("install.md", "Remove it")
+	d.run("cat files/small", "two words")
 	filter := " --quiet --filter label=com.docker.compose.project=" + project
 	if left := d.run("docker ps --all" + filter + "; docker volume ls" + filter); left != "" {
 		t.Errorf("got %q after the removal, want no container and no volume", strings.Fields(left))

@@ -102,10 +102,13 @@ func (s *shell) finally(line string) {
 	})
 }
 
-var codeBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
+var (
+	codeBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
+	namedFile = regexp.MustCompile("(?s)```\\w+\n# ([\\w.]+)\n(.*?)```")
+)
 
-// follow runs the first block of commands below a heading of the tree's manual. edits are pairs of old and new text.
-func (s *shell) follow(page, heading string, edits ...string) {
+// section returns the text below a heading of the tree's manual.
+func (s *shell) section(page, heading string) string {
 	s.t.Helper()
 	text, err := os.ReadFile(filepath.Join(s.dir, "docs", page))
 	if err != nil {
@@ -113,13 +116,28 @@ func (s *shell) follow(page, heading string, edits ...string) {
 	}
 
 	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
+	section, _, _ = strings.Cut(section, "\n##")
+	return section
+}
+
+// follow runs the first block of commands below a heading of the tree's manual. edits are pairs of old and new text.
+// Before that, it saves each fence there whose first line is a comment with the name of a file.
+func (s *shell) follow(page, heading string, edits ...string) {
+	s.t.Helper()
+	section := strings.NewReplacer(edits...).Replace(s.section(page, heading))
+	for _, file := range namedFile.FindAllStringSubmatch(section, -1) {
+		if err := os.WriteFile(filepath.Join(s.dir, file[1]), []byte(file[2]), 0o644); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+
+	section = namedFile.ReplaceAllString(section, "")
 	block := codeBlock.FindString(section)
 	if block == "" {
 		s.t.Fatalf("%s has no commands below the heading %q", page, heading)
 	}
 
-	for line := range strings.Lines(strings.NewReplacer(edits...).Replace(block)) {
+	for line := range strings.Lines(block) {
 		s.run(strings.TrimSpace(line))
 	}
 }

@@ -53,11 +53,18 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 	d := newServer(t)
 	d.wantSame("ss --listening --tcp --udp --numeric --no-header", install+*files+"/framedb.deb")
 	d.run("systemctl enable --now framedb && framedb status")
+
+	d.finally("rm -rf /srv/framedb-deploytest")
+	d.fillFolder("/srv/framedb-deploytest/docs")
+	d.follow("servers.md", "Link a folder", "/srv/data", "/srv/framedb-deploytest")
+	d.wantLinked()
+
 	d.giveWork("bucket")
 	d.runProgram("cd /; runuser -u nobody -- env PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
 
 	d.wantSame(servers, "systemctl restart framedb")
 	d.wantWorking()
+	d.wantLinked()
 	d.run("framedb status --check")
 	t.Log(d.run("systemd-analyze security --threshold 35 framedb | tail -n 1"))
 

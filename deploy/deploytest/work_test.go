@@ -42,6 +42,19 @@ func (d deployment) storeObject() {
 	d.run(largeObject + " | " + d.framedb + " object put archive/inbox/large -")
 }
 
+// fillFolder writes the files of the folder that the manual links. An agent passes the large one as a descriptor.
+func (d deployment) fillFolder(dir string) {
+	d.t.Helper()
+	d.run("mkdir -p " + dir + " && echo two words >" + dir + "/small && " + largeObject + " >" + dir + "/large")
+}
+
+// wantLinked waits until the files of fillFolder can be read, and have the results of the manual's job.
+func (d deployment) wantLinked() {
+	d.t.Helper()
+	d.await(d.framedb + " object get corpus/docs/large - | cmp - <(" + largeObject + ")")
+	d.await(d.framedb+" job results corpus words", `{"key":"docs/large","value":300000}`, `{"key":"docs/small","value":2}`)
+}
+
 // wantWorking waits until the stored object is there, and the camera "gate" delivers and has a recording.
 func (d deployment) wantWorking() {
 	d.t.Helper()

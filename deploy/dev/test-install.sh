@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs the last commit in the two ways that need no checkout, and runs the main job with each:
-# the README's job on a bucket, and the tutorial.
+# the README's jobs on linked folders, and the tutorial with its camera.
 # It unpacks the .deb into a temporary directory, so it needs no root and starts no service.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -23,7 +23,7 @@ main_job() {
 
 echo "go install, and pip from a git URL:"
 GOBIN=$work/go go install ./agent/cmd/framedb
-main_job "$work/go/framedb" "framedb[images] @ git+file://localhost$work/clone#subdirectory=client/python"
+main_job "$work/go/framedb" "framedb[images,video] @ git+file://localhost$work/clone#subdirectory=client/python"
 
 echo "The .deb and the wheel:"
 deploy/build.sh "$version" "$work/framedb"
@@ -31,4 +31,4 @@ deploy/package/deb.sh "$version" "$(go env GOARCH)" "$work/framedb" "$work"
 dpkg-deb --extract "$work"/framedb_*.deb "$work/deb"
 "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work" ./client/python
 wheels=("$work"/framedb-*.whl)
-main_job "$work/deb/usr/bin/framedb" "${wheels[0]}[images]"
+main_job "$work/deb/usr/bin/framedb" "${wheels[0]}[images,video]"

@@ -17,7 +17,7 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 		b.call("Emulation.setDeviceMetricsOverride", map[string]any{"width": 1200, "height": height, "deviceScaleFactor": 1, "mobile": false}, nil)
 	}
 
-	b.visit(url + "#/sources/classifier.gate")
+	b.visit(url + "#/sources/cars.gate")
 	b.waitUntil("the chart has a minute of rates", "performance.now() > 60000")
 	b.waitUntil("a car has left", "!"+threeCars)
 	b.waitUntil("three cars have their labels", threeCars)
@@ -25,11 +25,11 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 
 	setHeight(440)
 	b.goTo("Sources")
-	b.waitUntil("the tiles have pictures and boxes", "pictures('main') >= 2 && visible('main svg rect').length >= 3")
+	b.waitUntil("the tile has a picture and boxes", "pictures('main') >= 1 && visible('main svg rect').length >= 3")
 	b.screenshot("sources")
 
 	b.goTo("Groups")
-	b.waitUntil("the stages are listed", "document.body.innerText.includes('classifier')")
+	b.waitUntil("the stage is listed", "document.body.innerText.includes('cars')")
 	b.screenshot("groups")
 
 	setHeight(640)

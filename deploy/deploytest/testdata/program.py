@@ -30,6 +30,11 @@ with framedb.connect(retry_for=120) as db:
 
     assert db.job("archive/inbox/", name).run(measure).stored > 0
 
+    # A container does not see the linked folder, and gets its files from the agent.
+    linked = db.job("corpus/docs/", name)
+    linked.run(lambda item: len(Path(item.path).read_bytes().split()))
+    assert dict(linked.results()) == {"docs/large": 300000, "docs/small": 2}
+
     db.map(name)
     key = db.put(name, {"1x1": b"the frame"})
     assert bytes(db.get(key).data) == b"the frame"

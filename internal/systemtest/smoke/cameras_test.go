@@ -53,10 +53,10 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 	p := agenttest.Start(t)
 
 	add := strings.Replace(readmeCommand(t, "camera add"), "rtsp://192.0.2.7/main", server.URL(), 1)
-	p.Framedb(add+" --wait 2m", 0, "created the cluster cameras", "camera-001 is streaming "+size, "raw pixels (bgr24) in shared memory")
+	p.Framedb(add+" --wait 2m", 0, "created the cluster cameras", "gate is streaming "+size, "raw pixels (bgr24) in shared memory")
 	p.Framedb("camera list", 0, "bgr24, local")
 
-	consumer, err := p.Client().Consume(t.Context(), client.Consume{Sources: []string{"camera-001"}})
+	consumer, err := p.Client().Consume(t.Context(), client.Consume{Sources: []string{"gate"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 		return nil
 	})
 
-	byKey := "/v1/frames/camera-001/" + url.PathEscape(held.Key) + "?"
+	byKey := "/v1/frames/gate/" + url.PathEscape(held.Key) + "?"
 	for _, c := range []struct {
 		query, accept string
 		jpeg          bool
@@ -83,7 +83,7 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 		{"", "image/jpeg;q=0", false},
 		{"", "text/html, image/gif, image/jpeg, */*; q=0.2", false},
 	} {
-		for _, path := range []string{byKey, "/v1/consume?source=camera-001&count=1&"} {
+		for _, path := range []string{byKey, "/v1/consume?source=gate&count=1&"} {
 			kind, body := fetchFrame(p, path+c.query, c.accept)
 			if (kind == "image/jpeg") != c.jpeg || (len(body) != rawBytes) != c.jpeg {
 				t.Errorf("%s: got %d bytes of %s, want %+v", path, len(body), kind, c)
@@ -95,7 +95,7 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 	}
 
 	var first bytes.Buffer
-	live := "http://" + p.Addr() + "/v1/consume?source=camera-001&count=3"
+	live := "http://" + p.Addr() + "/v1/consume?source=gate&count=3"
 	if err := video.Run(t.Context(), "", nil, &first, "-i", live, "-frames:v", "1", "-pix_fmt", "bgr24", "-f", "rawvideo", "-"); err != nil {
 		t.Fatalf("ffmpeg got no picture from plain HTTP: %v", err)
 	}
@@ -110,7 +110,7 @@ func TestCameraOfReadmeGivesRawFramesAndPictures(t *testing.T) {
 	}
 
 	p.Framedb(readmeCommand(t, "consume"), 0, "\xff\xd8\xff")
-	p.Framedb("consume camera-001 --jpeg --count 2 --dir "+filepath.Join(t.TempDir(), "out"), 0, ".jpg")
-	p.Framedb("camera remove camera-001", 0)
-	p.Framedb("source show camera-001", 3)
+	p.Framedb("consume gate --jpeg --count 2 --dir "+filepath.Join(t.TempDir(), "out"), 0, ".jpg")
+	p.Framedb("camera remove gate", 0)
+	p.Framedb("source show gate", 3)
 }
