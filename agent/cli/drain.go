@@ -32,8 +32,11 @@ nodes move to a spare node, or else only give up the master role.
 The command waits until the groups that have consumers have finished the frames that
 were left behind, and the node has no vote in Raft and owns nothing that another
 agent could manage. It also waits for the video and the frames that the node has yet
-to send from its disk. It then lists what stays, including buckets and other
-persistent instances, with the command that moves it.
+to send from its disk. It then lists what stays, with the command that moves it.
+
+Buckets and linked files stay. For a maintenance, leave them there: they are unavailable
+while the node is off. To retire the node, copy a bucket's folder to another one, run
+bucket remove --keep-data, copy what has changed, and run bucket adopt there.
 
 If --wait expires, the drain continues and the exit code is 5.`,
 		Example:           "  framedb node drain node-3 && framedb node drain node-3 --undo",
@@ -152,18 +155,35 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 			d.Stays = append(d.Stays, i)
 		}
 	}
-	return s.print(d, func() {
-		if len(d.Staying) == 0 {
-			fmt.Fprintf(s.out, "%s is drained\n", d.Name)
+
+	var work, stored []wire.DrainItem
+	for _, item := range d.Staying {
+		if item.Instance == "" {
+			work = append(work, item)
 		} else {
+			stored = append(stored, item)
+		}
+	}
+
+	return s.print(d, func() {
+		switch {
+		case len(work) > 0:
 			fmt.Fprintf(s.out, "%s has moved what it can, but is still in use\n", d.Name)
+		case len(stored) > 0:
+			fmt.Fprintf(s.out, "%s is drained, except for its data\n", d.Name)
+		default:
+			fmt.Fprintf(s.out, "%s is drained\n", d.Name)
 		}
 		if d.Voter {
 			fmt.Fprintln(s.out, "it keeps its vote in Raft: no other agent can take it")
 		}
-		if len(d.Staying) > 0 {
+		if len(work) > 0 {
 			fmt.Fprintln(s.out)
-			s.stayingTable(d.Staying)
+			s.stayingTable(work, "REMEDY")
+		}
+		if len(stored) > 0 {
+			fmt.Fprintln(s.out, "\nfor a maintenance, leave this data there; it is unavailable while the node is off, and jobs wait for it:")
+			s.stayingTable(stored, "ONLY TO RETIRE THE NODE")
 		}
 		if len(d.Stays) > 0 {
 			fmt.Fprintln(s.out, "\n"+d.instancesHeading())
@@ -221,8 +241,8 @@ func drainedNodes(ctx context.Context, c *client.Client, st *wire.Status) map[wi
 // maxStayingRows keeps the output of a drain on one screen.
 const maxStayingRows = 30
 
-func (s *session) stayingTable(items []wire.DrainItem) {
-	t := newTable(s.out, "STAYS", "BECAUSE", "REMEDY")
+func (s *session) stayingTable(items []wire.DrainItem, commandHeading string) {
+	t := newTable(s.out, "STAYS", "BECAUSE", commandHeading)
 	for _, item := range items[:min(len(items), maxStayingRows)] {
 		t.row(drainSubject(item), item.Reason, item.Command)
 	}

@@ -59,6 +59,26 @@ func TestDrainReportsRemainingWork(t *testing.T) {
 	}
 }
 
+func TestDrainAsksNoRemedyForDataInAMaintenance(t *testing.T) {
+	t.Parallel()
+	bucket := wire.DrainItem{Instance: "corpus", Reason: "only here", Command: "move-bucket"}
+	source := wire.DrainItem{Source: "badges", Reason: "not placed", Command: "move-source"}
+
+	for want, staying := range map[string][]wire.DrainItem{
+		`^node1 is drained, except for its data\n.*\n\nfor a maintenance.*\n.*RETIRE THE NODE\ncorpus `: {bucket},
+		`still in use\n.*\n\n.*REMEDY\nbadges .*\n\nfor a maintenance.*\n.*\ncorpus `:                   {bucket, source},
+	} {
+		f := newFakeAPI(t)
+		f.answer("PUT /v1/nodes/node1/drain", wire.Node{Name: "node1", Draining: true})
+		f.answer("GET /v1/nodes/node1/drain", wire.DrainStatus{Staying: staying})
+
+		got := cliFixture{api: f}.run(t, "node", "drain", "node1").stdout
+		if !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("got\n%s\nwant %s", got, want)
+		}
+	}
+}
+
 func TestDrainWaitsOnlyForMovableWork(t *testing.T) {
 	t.Parallel()
 	st := status()

@@ -24,7 +24,15 @@ func (p *Planner) DataOnlyOn(v *state.View, name wire.NodeName) (instances []*wi
 
 func (r *drainReport) addInstances(instances []*wire.PersistentInstance) {
 	for _, in := range instances {
-		r.Staying = append(r.Staying, wire.DrainItem{Instance: in.ID, Reason: "its data is only on the node", Command: fmt.Sprintf("framedb object cp %s/ NEW/", in.ID)})
+		item := wire.DrainItem{Instance: in.ID, Reason: "its data is only on the node"}
+		item.Command = fmt.Sprintf("framedb object cp %s/ NEW/", in.ID)
+
+		// An adoption keeps the bucket's name, its jobs and its recordings.
+		if in.Bodies != nil && in.Bodies.Node == r.name && in.Status.Engine != wire.EngineTiDB {
+			item.Reason += ", in a folder that you can copy to another"
+			item.Command = fmt.Sprintf("framedb bucket adopt %s --node NEW", in.ID)
+		}
+		r.Staying = append(r.Staying, item)
 	}
 }
 

@@ -20,14 +20,14 @@ func TestDrainStatusNamesDataThatIsOnlyOnTheNode(t *testing.T) {
 		s.Must(t, state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
 	}
 
-	var got []wire.FrameDBID
+	var got []string
 	for _, item := range s.mover.Planner.DrainStatus(t.Context(), s.View(), "n1").Staying {
 		if item.Instance != "" {
-			got = append(got, item.Instance)
+			got = append(got, item.Command)
 		}
 	}
-	if fmt.Sprint(got) != "[bucket rows]" {
-		t.Errorf("got %v, want bucket and rows", got)
+	if want := "[framedb bucket adopt bucket --node NEW framedb object cp rows/ NEW/]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
 	}
 }
 

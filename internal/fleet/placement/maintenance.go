@@ -38,7 +38,7 @@ func ExplainMaintenance(v *state.View, status *wire.Status, list []wire.Finding)
 			f := &list[i]
 			switch {
 			case f.What == m.Gone() && !isNeeded(v, m.Name, nodeBound):
-				explainAgent(f, &m)
+				explainAgent(f, &m, len(v.StorageOwnedBy(m.Name)) > 0)
 			case f.Check == findings.FrameDBs && f.Grade == wire.GradeWrong:
 				if c, found := v.Cluster(f.Cluster); found && nodeOf(c) == m.Name && isDrained(v, c, nodeBound) {
 					explainCluster(f, m.Name)
@@ -49,21 +49,24 @@ func ExplainMaintenance(v *state.View, status *wire.Status, list []wire.Finding)
 	return list
 }
 
-// isNeeded reports whether a draining node still has an input, a database or a cluster in use.
+// isNeeded reports whether a draining node still has an input or a cluster in use.
 func isNeeded(v *state.View, name wire.NodeName, nodeBound bool) bool {
 	r := drainReport{fleet: &fleet{view: v}, name: name}
 	r.addInputs(nodeBound)
-	if len(r.Staying) > 0 || len(v.StorageOwnedBy(name)) > 0 || len(v.ClustersPlacedOn(name)) > 0 {
+	if len(r.Staying) > 0 || len(v.ClustersPlacedOn(name)) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(v.ClustersOwnedBy(name), func(c *wire.Cluster) bool { return !isDrained(v, c, nodeBound) })
 }
 
-func explainAgent(f *wire.Finding, m *wire.Member) {
-	f.Notice = !m.Voter
+func explainAgent(f *wire.Finding, m *wire.Member, hasData bool) {
+	f.Notice = !m.Voter && !hasData
 	f.Remedy = "It is drained, so no source needs it."
 	if m.Voter {
 		f.Remedy = "It is drained, but it still has a vote in Raft: keep the other voters up."
+	}
+	if hasData {
+		f.Remedy += " The objects that only it has are unavailable meanwhile."
 	}
 
 	f.Remedy += " When it is back, end the drain."

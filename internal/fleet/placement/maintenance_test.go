@@ -112,7 +112,7 @@ func TestMaintenanceExplainsOnlyWhatIsDrained(t *testing.T) {
 		{"drain", "no source needs it", false, 0},
 		{"drain", "keep the other voters up", true, 1},
 		{"pin drain", "Start it", false, 1},
-		{"database drain", "Start it", false, 1},
+		{"database drain", "unavailable meanwhile. When it is back", false, 1},
 		{"owner drain", "Start it", false, 1},
 		{"member drain", "Start it", false, 1},
 		{"queue drain", "Start it", false, 2},
