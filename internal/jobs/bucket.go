@@ -5,12 +5,12 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 const (
@@ -144,9 +144,6 @@ func (c *cursor) find(ctx context.Context, key string) (*bodies.Entry, error) {
 // after returns the lowest text above a key.
 func after(key objects.Key) string { return string(key) + "\x00" }
 
-// beyond returns the lowest text above all keys of a folder.
-func beyond(folder string) string { return strings.TrimSuffix(folder, "/") + string(rune('/'+1)) }
-
 // entries is a sequence of objects in the order of their keys. An error ends it.
 type entries = iter.Seq2[*bodies.Entry, error]
 
@@ -168,7 +165,7 @@ func (b bucket) objects(ctx context.Context, prefix, from string, skip func(key 
 
 			if skip != nil {
 				if folder := skip(string(entry.Key)); folder != "" {
-					next = beyond(folder)
+					next = listing.Beyond(folder)
 					continue
 				}
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/listing"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
@@ -88,7 +89,7 @@ func (s selection) ofCameras(ctx context.Context, folder, prefix string) entries
 			case !isInFolder:
 				next = after(entry.Key)
 			case !s.definition.selectsCamera(camera) || key > last:
-				next = folder + beyond(recording.Folder+camera+"/")
+				next = folder + listing.Beyond(recording.Folder+camera+"/")
 			case key < first:
 				next = folder + first
 			case yield(entry, nil):

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/listing"
 )
 
 const (
@@ -156,7 +157,7 @@ func (m *merge) keep(name string) { m.kept = append(m.kept, m.link.Folder+name) 
 
 // isKept must get its keys in order. It forgets the names that they have passed.
 func (m *merge) isKept(key objects.Key) bool {
-	for len(m.kept) > 0 && beyond(m.kept[0]) <= string(key) {
+	for len(m.kept) > 0 && listing.Beyond(m.kept[0]) <= string(key) {
 		m.kept = m.kept[1:]
 	}
 

@@ -165,7 +165,7 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entr
 			entries = append(entries, slices.DeleteFunc(stored, func(e bodies.Entry) bool { return string(e.Key) >= l.Folder })...)
 		}
 
-		end := beyond(l.Folder)
+		end := listing.Beyond(l.Folder)
 		if from < end && len(entries) < limit {
 			rows, err := c.Links().Files(ctx, l.id(), max(prefix, l.Folder), from, limit-len(entries))
 			if err != nil {
@@ -188,9 +188,6 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entr
 	}
 	return append(entries, stored...), err
 }
-
-// beyond returns the lowest text above all keys of a folder.
-func beyond(folder string) string { return strings.TrimSuffix(folder, "/") + string(rune('/'+1)) }
 
 // FindAll finds linked files as a listing shows them.
 func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {

@@ -94,6 +94,9 @@ func End(prefix string) string {
 	return prefix + strings.Repeat(string(utf8.MaxRune), (room+utf8.UTFMax-1)/utf8.UTFMax)
 }
 
+// Beyond returns the lowest text above all keys of a folder.
+func Beyond(folder string) string { return strings.TrimSuffix(folder, "/") + string(rune('/'+1)) }
+
 // entry returns the folder that contains key, or else the key itself.
 func entry(opts objects.ListOptions, key string) (name string, isFolder bool) {
 	rest, ok := strings.CutPrefix(key, opts.Prefix)
