@@ -60,7 +60,8 @@ func (c *Client) CreateBackup(ctx context.Context, id wire.FrameDBID, in wire.Cr
 }
 
 // RestoreBackup writes the objects of a backup to the original instance or another one.
-// Progress and retries are as for [Client.CreateBackup].
+// Progress and retries are as for [Client.CreateBackup]. If objects are damaged or refused, all others
+// are restored, and the error comes with a report that lists them.
 //
 // Errors: ErrNotFound with Field "backup", "to", "framedb_id" or "keys",
 // ErrCorrupt, those of Backups.
@@ -91,12 +92,14 @@ func runJob[Report any](ctx context.Context, c *Client, r request, progress func
 		return report, false, r.err
 	}
 	pauses := newBackoff(c.cfg.RetryFor, maxPause)
+	var record headway
 	for {
 		tries, after := 1, time.Duration(0)
 		agent, err := c.agents.current(ctx)
 		if err == nil {
-			var progressed, shouldRetry bool
-			report, progressed, err = runJobAt[Report](ctx, c, agent, r, progress)
+			var reached wire.BackupProgress
+			var shouldRetry bool
+			report, reached, err = runJobAt[Report](ctx, c, agent, r, progress)
 			if err == nil {
 				return report, cut, nil
 			}
@@ -104,7 +107,7 @@ func runJob[Report any](ctx context.Context, c *Client, r request, progress func
 				return report, cut, err
 			}
 			cut = cut || mayHaveApplied(err)
-			if progressed {
+			if record.note(reached) {
 				pauses = newBackoff(c.cfg.RetryFor, maxPause)
 			}
 			c.log.Info("long-running request interrupted", "path", r.path, "agent", agent.addr, "err", err)
@@ -116,30 +119,55 @@ func runJob[Report any](ctx context.Context, c *Client, r request, progress func
 	}
 }
 
-// runJobAt makes one attempt at one agent and reports whether it made progress.
-func runJobAt[Report any](ctx context.Context, c *Client, a *agent, r request, progress func(wire.BackupProgress)) (report Report, progressed bool, err error) {
+// maxSetbacks is how many attempts in a row may count as progress without getting further than an earlier one.
+const maxSetbacks = 3
+
+// headway is how far the attempts at a job have come. Each begins at the start, so one that always
+// fails at the same object shows progress each time.
+type headway struct {
+	objects, bytes int64
+	setbacks       int
+}
+
+// note reports whether an attempt counts as progress.
+func (h *headway) note(reached wire.BackupProgress) bool {
+	switch {
+	case reached.Objects > h.objects || reached.Bytes > h.bytes:
+		*h = headway{objects: max(h.objects, reached.Objects), bytes: max(h.bytes, reached.Bytes)}
+		return true
+	case reached.Objects == 0 && reached.Bytes == 0:
+		return false
+	}
+
+	h.setbacks++
+	return h.setbacks <= maxSetbacks
+}
+
+// runJobAt makes one attempt at one agent, and returns its last progress.
+func runJobAt[Report any](ctx context.Context, c *Client, a *agent, r request, progress func(wire.BackupProgress)) (report Report, reached wire.BackupProgress, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	dead := time.AfterFunc(c.maxSilence, cancel) // agents send a heartbeat every 15 s
 	defer dead.Stop()
 	req, err := http.NewRequestWithContext(ctx, r.method, r.url(a.base), bytes.NewReader(r.body))
 	if err != nil {
-		return report, false, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
+		return report, reached, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
 	req.Header.Set("Content-Type", r.media)
+	req.Header.Set("Accept", wire.MediaLines)
 	res, err := a.do(req)
 	if err != nil {
-		return report, false, newTransportError(a.addr, err)
+		return report, reached, newTransportError(a.addr, err)
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return report, false, errorOfResponse(a, res)
+		return report, reached, errorOfResponse(a, res)
 	}
 	lines := json.NewDecoder(res.Body)
 	for {
 		var line wire.BackupLine[Report]
 		if err := lines.Decode(&line); err != nil {
-			return report, progressed, &transportError{addr: a.addr, err: err, sent: true}
+			return report, reached, &transportError{addr: a.addr, err: err, sent: true}
 		}
 		dead.Reset(c.maxSilence)
 		if line.Result != nil {
@@ -149,11 +177,11 @@ func runJobAt[Report any](ctx context.Context, c *Client, a *agent, r request, p
 		case line.Failure != nil:
 			e := line.Failure.Error
 			e.RetryAfter = time.Duration(line.Failure.RetryAfterMS) * time.Millisecond
-			return report, progressed, &e
+			return report, reached, &e
 		case line.Result != nil:
-			return report, progressed, nil
+			return report, reached, nil
 		case line.Progress != nil:
-			progressed = progressed || line.Progress.Bytes > 0 || line.Progress.Objects > 0
+			reached = *line.Progress
 			if progress != nil {
 				progress(*line.Progress)
 			}

@@ -1,11 +1,14 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
@@ -57,4 +60,18 @@ func TestBackupRetriesUnderSameName(t *testing.T) {
 	if done, err := newClient(t, client.Config{}, f).RestoreBackup(ctx, "disk", "b", wire.RestoreBackup{Target: "s3"}, nil); err != nil || done.Objects != 2 {
 		t.Errorf("restored %+v, %v", done, err)
 	}
+}
+
+func TestRestoreThatAlwaysFailsAtOneObjectEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork(t)
+		n.add(addrA, respondWith(progressLine+`{"failure":{"success":false,"code":"unavailable","message":"m","retry_after_ms":1000}}`))
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		_, err := n.client(t, client.Config{}, addrA).RestoreBackup(ctx, "disk", "b", wire.RestoreBackup{Target: "s3"}, nil)
+		if ctx.Err() != nil || !errors.Is(err, wire.ErrUnavailable) {
+			t.Errorf("got %v, want the agent's error before the context ends", err)
+		}
+	})
 }

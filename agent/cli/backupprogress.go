@@ -54,14 +54,18 @@ func (a *app) backupRestore() *cobra.Command {
 		Long: `Restore the objects of a backup into their original instance, or with --to into any
 other. Existing objects that differ are kept unless --overwrite is given; objects
 that are not in the backup stay as they are. Repeat an interrupted restore to resume
-it.`,
+it. Objects that are damaged in the backup are named, and the command fails after it
+has restored all others.`,
 		Example: "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
 		draw, done := s.progressBar("restoring")
 		report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
 		done()
-		return s.result(report, err, func() { s.restored(report) })
+		if err != nil && report.Lost == 0 {
+			return err
+		}
+		return errors.Join(err, s.print(report, func() { s.restored(report) }))
 	})
 	cmd.Flags().StringVar((*string)(&in.To), "to", "", "the instance to restore into (default: ID)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
@@ -78,7 +82,17 @@ func (s *session) restored(r wire.RestoreReport) {
 	if r.Expired > 0 {
 		fmt.Fprintf(s.out, "; %d skipped because they have expired", r.Expired)
 	}
+	if r.Lost > 0 {
+		fmt.Fprintf(s.out, "; %d lost", r.Lost)
+	}
 	fmt.Fprintln(s.out)
+
+	for _, lost := range r.FirstLost {
+		fmt.Fprintln(s.out, printable(fmt.Sprintf("lost: %s: %s", lost.Key, lost.Why)))
+	}
+	if r.Lost > int64(len(r.FirstLost)) && len(r.FirstLost) > 0 {
+		s.note("the agent's log names all lost objects whose keys are known")
+	}
 	if r.Kept > 0 {
 		s.note("%s kept with different content, the first is %s: --overwrite replaces them", plural(int(r.Kept), "object"), r.FirstKept[0])
 	}

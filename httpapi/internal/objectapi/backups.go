@@ -219,6 +219,7 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)
 		return wire.RestoreReport{
 			Objects: done.Objects, Bytes: done.Bytes, Same: done.Same, Kept: done.Kept, FirstKept: texts(done.FirstKept), Expired: done.Expired,
+			Lost: done.Lost, FirstLost: skippedRows(done.FirstLost),
 		}, err
 	})
 }

@@ -49,16 +49,30 @@ func streamWork[Report any](s *Service, budget *web.Budget, c *gin.Context, name
 	}
 	line := wire.BackupLine[Report]{Result: &report}
 	if err != nil {
-		if err = backupError(err); !out.begun {
+		// A client that asks for lines gets the names of the bad objects however early the job has ended.
+		isPartial := hasBadObjects(report)
+		wantsNames := isPartial && c.GetHeader("Accept") == wire.MediaLines
+		if err = backupError(err); !out.begun && !wantsNames {
 			return web.Reply{}, err
 		}
 		failure := wire.FailureOf(s.cfg.Web.ToWire(c, err))
 		line.Failure = &failure
-		if failure.Code != wire.CodeCorrupt {
-			line.Result = nil // only a failed verification has a result
+		if failure.Code != wire.CodeCorrupt && !isPartial {
+			line.Result = nil
 		}
 	}
 	return web.Reply{Written: true}, out.write(line)
+}
+
+// hasBadObjects reports whether a restore or a verification has gone on behind some objects.
+func hasBadObjects(report any) bool {
+	switch r := report.(type) {
+	case wire.RestoreReport:
+		return r.Lost > 0
+	case wire.VerifyReport:
+		return r.Damaged > 0
+	}
+	return false
 }
 
 // workStream writes the response of a job.

@@ -17,7 +17,7 @@ type Options struct {
 	Name Name
 	// Selection chooses the objects. The zero value selects all.
 	Selection Selection
-	// SkipDamaged omits damaged objects and counts them in the Summary. Otherwise a damaged
+	// SkipDamaged omits damaged and unreadable objects, and counts them in the Summary. Otherwise such an
 	// object fails the backup, unless the damage is in its metadata.
 	SkipDamaged bool
 	// Links are left out. The Summary lists each selected one as skipped.
@@ -124,6 +124,8 @@ type backupRun struct {
 	tracker tracker
 	skipped skipList
 	gone    atomic.Int64
+	// unreadable counts the objects that fail alone.
+	unreadable atomic.Int64
 }
 
 func (br *backupRun) make(ctx context.Context) (Report, error) {
@@ -180,6 +182,10 @@ func (br *backupRun) prepare(ctx context.Context) (*guard, error) {
 			br.repo.log.Warn("cannot read the latest backup's manifest; large objects will be read again", "framedb", br.id, "backup", latest.Name, "error", err)
 		}
 	}
+
+	// The manifest of an unchanged instance has the pieces of the one before.
+	br.index.drop(br.location.rot.take())
+
 	if br.opts.Progress != nil {
 		err = br.list(ctx, func(it item) error {
 			br.tracker.progress.TotalObjects++

@@ -1,6 +1,8 @@
 package backup_test
 
 import (
+	"errors"
+	"os"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -84,4 +86,24 @@ func testRepairWithoutOverwrite(t *testing.T, database *mysqltest.Server, place 
 	expect(t, store, "body", data["body"])
 	expect(t, store, "metadata", data["metadata"])
 	expect(t, store, "changed", []byte("newer"))
+}
+
+func TestBackupSkipsAFileThatCannotBeOpened(t *testing.T) {
+	t.Parallel()
+	repo := open(t, target(startS3(t)))
+	b := buckettest.New(t, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
+	for _, key := range []objects.Key{"bad", "good"} {
+		put(t, b.Store, key, content(string(key), bodies.MaxInline+1), objects.PutOptions{})
+	}
+
+	// Not even root can open a link to itself.
+	path := b.PathOf(t, "bad")
+	if err := errors.Join(os.Remove(path), os.Symlink(path, path)); err != nil {
+		t.Fatal(err)
+	}
+
+	report, err := repo.Backup(t.Context(), source, b.Store, backup.Options{Name: "one", SkipDamaged: true})
+	if err != nil || report.Objects != 1 || report.SkippedDamaged != 1 || report.FirstSkipped[0].Key != "bad" {
+		t.Errorf("got %+v and %v, want the good object, and the name of the other", report, err)
+	}
 }

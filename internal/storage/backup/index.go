@@ -105,7 +105,7 @@ func (ix *index) drop(marked map[piece]bool) (invalidated bool) {
 	return invalidated
 }
 
-// mark is a file that lists pieces that a sweep found unused.
+// mark is a file that lists pieces that were found unused or damaged.
 type mark struct {
 	key      string
 	modified time.Time
@@ -114,7 +114,7 @@ type mark struct {
 
 func (l location) markDir() string { return l.dir + "marks/" }
 
-// marks reads all marks.
+// marks reads all marks. It leaves out what is damaged in them: a sweep marks an unused piece again.
 func (l location) marks(ctx context.Context) ([]mark, error) {
 	var all []mark
 	for o, err := range l.s3.list(ctx, l.markDir()) {
@@ -127,10 +127,13 @@ func (l location) marks(ctx context.Context) ([]mark, error) {
 		if wire.CodeOf(err) == wire.CodeNotFound {
 			continue // another sweep has removed it
 		}
-		if err != nil {
-			return nil, err
+		if err == nil {
+			m.pieces, err = decodeMark(data)
 		}
-		if m.pieces, err = decodeMark(data); err != nil {
+		if wire.CodeOf(err) == wire.CodeCorrupt {
+			l.log.Warn("a mark of backups is damaged; a sweep will replace it", "key", m.key, "error", err)
+			m.modified = o.modified
+		} else if err != nil {
 			return nil, err
 		}
 		all = append(all, m)
@@ -165,16 +168,16 @@ func (l location) putMark(ctx context.Context, pieces []piece) error {
 	return err
 }
 
-func decodeMark(data []byte) ([]piece, error) {
-	var pieces []piece
+// decodeMark returns the pieces of all valid lines, also with an ErrCorrupt.
+func decodeMark(data []byte) (pieces []piece, err error) {
 	for line := range bytes.Lines(data) {
-		p, ok := parsePiece(string(bytes.TrimSuffix(line, []byte("\n"))))
-		if !ok {
-			return nil, wire.Errorf(wire.CodeCorrupt, "a sweep's mark file has the invalid line %.200q", line)
+		if p, ok := parsePiece(string(bytes.TrimSuffix(line, []byte("\n")))); ok {
+			pieces = append(pieces, p)
+		} else {
+			err = wire.Errorf(wire.CodeCorrupt, "it has the invalid line %.200q", line)
 		}
-		pieces = append(pieces, p)
 	}
-	return pieces, nil
+	return pieces, err
 }
 
 // runs returns the time of the last heartbeat of each run.

@@ -53,27 +53,7 @@ func (l Links) nextPage(prefix string, page objects.Page) objects.ListOptions {
 // linkedReason is why a Summary lists the folder of a link as skipped.
 const linkedReason = "it is a link, whose files are not backed up"
 
-// refusedEntries are the objects of a backup that a restore cannot store, because their keys lie in links.
-type refusedEntries struct {
-	count int64
-	first []objects.Key
-}
-
-// maxRefused bounds the keys that an error names.
-const maxRefused = 5
-
-func (r *refusedEntries) add(key objects.Key) {
-	r.count++
-	if len(r.first) < maxRefused {
-		r.first = append(r.first, key)
-	}
-}
-
-func (r *refusedEntries) err(links Links) error {
-	if r.count == 0 {
-		return nil
-	}
-
-	return wire.Errorf(wire.CodeConflict, "%d of the objects were not restored, because a link is read-only; the first are %q. "+
-		"All others are restored. Restore the rest into another bucket, or first unlink %q", r.count, r.first, links.folderOf(r.first[0]))
+// errInLink is why an object of a backup cannot be restored into the folder of a link.
+func errInLink(folder string) error {
+	return wire.Errorf(wire.CodeConflict, "the link %q is read-only: restore the object into another bucket, or first unlink that", folder)
 }

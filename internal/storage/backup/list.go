@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -74,7 +75,7 @@ func (l location) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) 
 		case code == wire.CodeNotFound && wire.AsError(err).Field == "":
 			continue // deleted meanwhile
 		case code == wire.CodeCorrupt, code == wire.CodeConflict:
-			h = head{Summary: Summary{Name: name, FrameDB: id, Damaged: err.Error()}}
+			h = head{Summary: Summary{Name: name, FrameDB: id, Damaged: err.Error()}, isNewer: code == wire.CodeConflict}
 		case err != nil:
 			return nil, err
 		}
@@ -115,7 +116,8 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 // Retain deletes the old backups of a job and returns their names. keep is the number of
 // recent backups to retain. Backups that are empty or that skipped damaged objects are
 // counted separately against the same limit, so they never displace a full backup. Retain
-// ignores manual backups, unreadable backups and backups of other jobs.
+// ignores manual backups, unreadable backups and backups of other jobs. It goes on behind a
+// backup that S3 refuses to delete.
 //
 // Errors: ErrInvalidArgument with Field "keep" or "job".
 func (r *Repository) Retain(ctx context.Context, id wire.FrameDBID, job JobName, keep int) ([]Name, error) {
@@ -129,14 +131,22 @@ func (r *Repository) Retain(ctx context.Context, id wire.FrameDBID, job JobName,
 	if err != nil {
 		return nil, err
 	}
+
 	var deleted []Name
+	var first error
 	for _, s := range surplus(all, job, keep) {
-		if err := r.Delete(ctx, id, s.Name); err != nil && wire.CodeOf(err) != wire.CodeNotFound {
-			return deleted, err
+		err := r.Delete(ctx, id, s.Name)
+		if err == nil || wire.CodeOf(err) == wire.CodeNotFound {
+			deleted = append(deleted, s.Name)
+			continue
 		}
-		deleted = append(deleted, s.Name)
+
+		first = cmp.Or(first, fmt.Errorf("backup %q: %w", s.Name, err))
+		if isServerFault(err) || ctx.Err() != nil {
+			break
+		}
 	}
-	return deleted, nil
+	return deleted, first
 }
 
 // surplus decides what Retain deletes.

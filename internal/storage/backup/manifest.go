@@ -65,6 +65,8 @@ type head struct {
 	Run runID `json:"run"`
 	// Body lists gzip pieces that hold complete entries, one JSON object per line.
 	Body []piece `json:"body"`
+
+	isNewer bool // Damaged is set only because a later version has written it
 }
 
 // maxHead bounds the size of a head in bytes.
@@ -115,7 +117,7 @@ func (l location) headKey(name Name) string { return l.dir + "backups/" + string
 //
 // Errors: ErrNotFound, those of decodeHead.
 func (l location) readHead(ctx context.Context, id wire.FrameDBID, name Name) (head, error) {
-	data, _, err := l.s3.get(ctx, l.headKey(name), nil, maxHead)
+	data, err := l.read(ctx, l.headKey(name), nil, maxHead)
 	if wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "" {
 		return head{}, wire.Errorf(wire.CodeNotFound, "there is no backup %q of %q", name, id)
 	}
@@ -185,14 +187,28 @@ func (w *bodyWriter) flushLocked(ctx context.Context) error {
 	return nil
 }
 
-// entries calls f for each object of a backup. It returns nil only if the whole body is
-// intact.
+// manifestDamage is an ErrCorrupt of entries after which all readable entries have been visited.
+type manifestDamage struct {
+	error
+	objects int64 // those whose entries are lost
+}
+
+func (d manifestDamage) Unwrap() error { return d.error }
+
+// entries calls f for each object of a backup. It goes on behind a damaged piece of the body, and
+// returns nil only if the whole body is intact.
 //
-// Errors: ErrCorrupt, or the error that f returns.
+// Errors: manifestDamage, another ErrCorrupt, or the error that f returns.
 func (l location) entries(ctx context.Context, h head, f func(Entry) error) error {
 	var n, size int64
+	var damage error
 	for _, part := range h.Body {
 		gz, err := l.getPiece(ctx, part, nil)
+		if wire.CodeOf(err) == wire.CodeCorrupt {
+			damage = err
+			continue
+		}
+
 		if err == nil {
 			err = eachEntry(gz, func(e Entry) error {
 				n++
@@ -203,6 +219,12 @@ func (l location) entries(ctx context.Context, h head, f func(Entry) error) erro
 		if err != nil {
 			return fmt.Errorf("the manifest of the backup %q of %q: %w", h.Name, h.FrameDB, err)
 		}
+	}
+
+	if lost := h.Objects - n; damage != nil {
+		err := fmt.Errorf("the manifest of the backup %q of %q has lost the keys of %d of its %d objects: %w",
+			h.Name, h.FrameDB, lost, h.Objects, damage)
+		return manifestDamage{err, lost}
 	}
 	if n != h.Objects || size != h.Bytes {
 		return wire.Errorf(wire.CodeCorrupt, "the manifest of the backup %q of %q has %d objects of %d bytes, it should have %d of %d",

@@ -39,9 +39,12 @@ type piece struct {
 }
 
 // key is the name of the piece below data/.
-func (p piece) key() string {
-	sum := p.Sum.String()
-	return fmt.Sprintf("%s/%s-%d-%s", sum[:2], sum[2:], p.Size, p.Run)
+func (p piece) key() string { return p.content.keyPrefix() + p.Run.String() }
+
+// keyPrefix begins the keys of all pieces with this content.
+func (c content) keyPrefix() string {
+	sum := c.Sum.String()
+	return fmt.Sprintf("%s/%s-%d-", sum[:2], sum[2:], c.Size)
 }
 
 // id returns the piece without its ETag, for use as a map key.
@@ -81,12 +84,20 @@ func (l location) putPiece(ctx context.Context, run runID, c content, data []byt
 }
 
 // getPiece reads a piece into buf and verifies it. It retries a mismatch once, in case the
-// damage happened in transit.
+// damage happened in transit. It notes a damaged piece for markRotten.
 //
 // Errors: ErrCorrupt if the piece is missing or damaged.
 func (l location) getPiece(ctx context.Context, p piece, buf []byte) ([]byte, error) {
+	data, err := l.readVerified(ctx, p, buf)
+	if wire.CodeOf(err) == wire.CodeCorrupt {
+		l.rot.add(p)
+	}
+	return data, err
+}
+
+func (l location) readVerified(ctx context.Context, p piece, buf []byte) ([]byte, error) {
 	for range 2 {
-		data, _, err := l.s3.get(ctx, l.data()+p.key(), buf, maxPiece)
+		data, err := l.read(ctx, l.data()+p.key(), buf, maxPiece)
 		switch {
 		case wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "":
 			return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is missing in S3: %s", l.data()+p.key())

@@ -81,18 +81,22 @@ func (r *Repository) Check(ctx context.Context) error {
 //	backups/<name>                         the head of a backup
 //	data/<2 digits>/<sum>-<size>-<run>     a piece
 //	runs/<run>                             the heartbeat of a run
-//	marks/<run>                            pieces that are going to be dropped
+//	marks/<run>                            pieces that no new backup may use: unused or damaged ones
 //	clock                                  written to read the server's time
+//
+// Each operation has a location of its own.
 type location struct {
 	s3  *bucket
 	dir string // ends with '/'
+	log *slog.Logger
+	rot *rot
 }
 
 func (r *Repository) locationOf(id wire.FrameDBID) (location, error) {
 	if err := id.Validate(); err != nil {
 		return location{}, wire.InField("framedb_id", err)
 	}
-	return location{s3: r.s3, dir: r.root + string(id) + "/"}, nil
+	return location{s3: r.s3, dir: r.root + string(id) + "/", log: r.log.With("framedb", id), rot: newRot()}, nil
 }
 
 // now returns the S3 server's time. Ages are measured with it, so the agents' clocks do

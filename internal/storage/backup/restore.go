@@ -1,9 +1,13 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,15 +44,19 @@ type Restored struct {
 	FirstKept []objects.Key
 	// Expired counts the objects that were skipped because they have expired.
 	Expired int64
+	// Lost counts the objects that could not be restored. FirstLost lists up to maxSkipped of
+	// them, apart from those whose keys a damaged manifest has lost.
+	Lost      int64
+	FirstLost []Skipped
 }
 
 // Restore writes the objects of a backup into any instance. Each object appears intact or
-// not at all; damage causes an error that names the object. Objects that are not in the
-// backup are left alone. After an error or a crash, call Restore again: it skips what was
-// restored.
+// not at all. One that is damaged, or that the instance refuses, causes an error only after all
+// others are restored. Objects that are not in the backup are left alone.
+// After an error or a crash, call Restore again: it skips what was restored.
 //
 // Errors: ErrNotFound (the backup, or one of Selection.Keys in it), ErrCorrupt, ErrInvalidArgument,
-// ErrConflict (all was restored but what lies in a link), those of the store, and those of Repository.
+// that of the first lost object (ErrConflict if it lies in a link), those of the store, and those of Repository.
 func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, to *objects.Store, opts RestoreOptions) (_ Restored, err error) {
 	defer func() { err = withTimeoutCode(err); r.metrics.countRun("restore", err) }()
 	loc, h, err := r.open(ctx, id, name)
@@ -64,16 +72,14 @@ func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, 
 	x := &restoreRun{repo: r, location: loc, head: h, store: to, opts: opts}
 	x.tracker.report = opts.Progress
 	if err := x.measure(ctx); err != nil {
-		return Restored{}, err
+		return Restored{}, loc.withRotMarked(ctx, err)
 	}
 	err = each(ctx, opts.Parallel, func(send func(Entry) error) error {
 		return loc.entries(ctx, h, x.selected(send))
 	}, x.transfer)
-	if err == nil {
-		err = x.refused.err(opts.Links)
-	}
+	err = loc.withRotMarked(ctx, x.conclude(err))
 	r.log.Info("restored", "framedb", id, "backup", name, "objects", x.result.Objects, "bytes", x.result.Bytes,
-		"same", x.result.Same, "kept", x.result.Kept, "expired", x.result.Expired, "error", err)
+		"same", x.result.Same, "kept", x.result.Kept, "expired", x.result.Expired, "lost", x.result.Lost, "error", err)
 	return x.result, err
 }
 
@@ -85,10 +91,10 @@ type restoreRun struct {
 	store    *objects.Store
 	opts     RestoreOptions
 	tracker  tracker
-	refused  refusedEntries // set by measure
 
 	mu     sync.Mutex
 	result Restored // under mu until all transfers have ended
+	loss   error    // why the first object was lost; likewise
 }
 
 func (r *restoreRun) selected(f func(Entry) error) func(Entry) error {
@@ -109,16 +115,13 @@ func (r *restoreRun) measure(ctx context.Context) error {
 	}
 	err := r.location.entries(ctx, r.head, r.selected(func(e Entry) error {
 		delete(missing, e.Key)
-		if r.opts.Links.folderOf(e.Key) != "" {
-			r.refused.add(e.Key)
-			return nil
-		}
-
 		r.tracker.progress.TotalObjects++
 		r.tracker.progress.TotalBytes += e.Size
 		return nil
 	}))
-	if err != nil {
+
+	// A damaged manifest may be the reason why a key is missing. Otherwise it is reported at the end.
+	if _, isDamaged := errors.AsType[manifestDamage](err); err != nil && (!isDamaged || len(missing) > 0) {
 		return err
 	}
 	for k := range missing {
@@ -138,8 +141,10 @@ const (
 )
 
 func (r *restoreRun) transfer(ctx context.Context, e Entry) error {
-	if r.opts.Links.folderOf(e.Key) != "" {
-		return nil // measure has noted it
+	if folder := r.opts.Links.folderOf(e.Key); folder != "" {
+		r.lose(e.Key, errInLink(folder))
+		r.tracker.add(Progress{Objects: 1, Bytes: e.Size})
+		return nil
 	}
 
 	var o outcome
@@ -156,12 +161,55 @@ func (r *restoreRun) transfer(ctx context.Context, e Entry) error {
 	if ctx.Err() != nil && err != nil {
 		return context.Cause(ctx)
 	}
-	if err != nil {
+
+	switch {
+	case err == nil:
+		r.count(e, o)
+	case concernsOneObject(err):
+		r.lose(e.Key, err)
+	default:
 		return objectError(e.Key, err)
 	}
-	r.count(e, o)
 	r.tracker.add(Progress{Objects: 1, Bytes: e.Size - read})
 	return nil
+}
+
+// concernsOneObject reports whether other objects may be restored after this error.
+func concernsOneObject(err error) bool {
+	switch wire.CodeOf(err) {
+	case wire.CodeCorrupt, wire.CodeChecksum, wire.CodeTooLarge:
+		return true
+	case wire.CodeInvalidArgument, wire.CodeConflict:
+		return slices.Contains([]string{"", "key", "content_type", "user", "ttl", "size"}, wire.AsError(err).Field)
+	}
+	return false
+}
+
+func (r *restoreRun) lose(key objects.Key, cause error) {
+	r.location.log.Warn("an object could not be restored", "backup", r.head.Name, "key", key, "error", cause)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.result.Lost++
+	r.loss = cmp.Or(r.loss, cause)
+	if len(r.result.FirstLost) < maxSkipped {
+		r.result.FirstLost = append(r.result.FirstLost, Skipped{Key: key, Why: cause.Error()})
+	}
+}
+
+// conclude returns the error of a restore whose transfers have ended with err.
+func (r *restoreRun) conclude(err error) error {
+	if damage, ok := errors.AsType[manifestDamage](err); ok {
+		r.result.Lost += damage.objects
+		return fmt.Errorf("%w. All others that are intact were restored", err)
+	}
+	if err != nil || r.loss == nil {
+		return err
+	}
+
+	return fmt.Errorf("%d of the objects could not be restored, and all others were; the first is %q: %w",
+		r.result.Lost, r.result.FirstLost[0].Key, r.loss)
 }
 
 func (r *restoreRun) count(e Entry, o outcome) {
@@ -197,7 +245,7 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	cond := objects.Condition{IfAbsent: !r.opts.Overwrite}
 	existing, err := r.store.Stat(ctx, e.Key)
 	switch {
-	case err == nil && matchesBackup(existing, e.Info):
+	case err == nil && matchesBackup(existing, e.Info) && !r.needsRepair(ctx, e):
 		return outcomeSame, nil
 	case err == nil && !r.opts.Overwrite:
 		return outcomeKept, nil
@@ -218,6 +266,22 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 		return outcomeKept, nil // created since Stat
 	}
 	return outcomeWritten, err
+}
+
+// needsRepair reads an object that is to be overwritten by its key. Stat does not see all damage.
+func (r *restoreRun) needsRepair(ctx context.Context, e Entry) bool {
+	if _, isNamed := slices.BinarySearch(r.opts.Selection.Keys, e.Key); !isNamed || !r.opts.Overwrite {
+		return false
+	}
+
+	existing, err := r.store.Get(ctx, e.Key, objects.GetOptions{})
+	if err != nil {
+		return true
+	}
+	defer existing.Close()
+
+	_, err = existing.WriteTo(io.Discard)
+	return err != nil || existing.Info().Sum != e.Sum
 }
 
 // whileDamaged returns a condition that holds until another writer replaces a damaged object. Such
@@ -281,7 +345,7 @@ func (p *pieceReader) next() (err error) {
 	if p.buf == nil {
 		p.buf = p.run.repo.bufs.Get().(*[]byte)
 	}
-	if p.rest, err = p.run.location.getPiece(p.ctx, p.pieces[0], *p.buf); err != nil {
+	if p.rest, err = p.run.location.getPieceOrTwin(p.ctx, p.pieces[0], *p.buf); err != nil {
 		return err
 	}
 	p.pieces = p.pieces[1:]

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -56,12 +57,10 @@ func Run(ctx context.Context, j Job) (Report, error) {
 		return Report{}, err
 	}
 	if j.Keep > 0 {
-		if _, err := j.Repository.Retain(ctx, j.FrameDB, j.Name, j.Keep); err != nil {
-			return report, err
-		}
+		_, err = j.Repository.Retain(ctx, j.FrameDB, j.Name, j.Keep)
 	}
-	_, err = j.Repository.Sweep(ctx, j.FrameDB)
-	return report, err
+	_, sweepErr := j.Repository.Sweep(ctx, j.FrameDB)
+	return report, cmp.Or(err, sweepErr)
 }
 
 // backup makes the job's backup unless it already exists.

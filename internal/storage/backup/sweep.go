@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -30,7 +31,7 @@ type Swept struct {
 // number of agents. It uses about 150 bytes of memory per piece in S3.
 //
 // Errors: ErrCorrupt if a backup is unreadable. Its pieces are then unknown, so nothing is
-// freed until that backup is deleted.
+// freed until that backup is deleted. That of a piece that S3 refuses to delete, after all others are gone.
 func (r *Repository) Sweep(ctx context.Context, id wire.FrameDBID) (Swept, error) {
 	return r.sweep(ctx, id, Abandoned, Grace)
 }
@@ -52,22 +53,68 @@ func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, gr
 		}
 		s.Marked += len(batch)
 	}
-	err = each(ctx, DefaultParallel, func(send func(piece) error) error { return sendAll(toDrop, send) },
-		func(ctx context.Context, pc piece) error { return loc.s3.Delete(ctx, loc.data()+pc.key()) })
+	kept, err := loc.drop(ctx, toDrop)
 	if err != nil {
 		return s, err
 	}
-	s.Dropped = len(toDrop)
 	for _, pc := range toDrop {
-		s.Bytes += pc.Size
+		if kept[pc] == nil {
+			s.Dropped++
+			s.Bytes += pc.Size
+		}
 	}
 	if s.Marked+s.Dropped > 0 {
 		r.log.Info("swept backups", "framedb", id, "marked", s.Marked, "dropped", s.Dropped, "bytes", s.Bytes)
 	}
 	// Remove marks after their pieces, so that an interrupted sweep can be resumed.
+	done = view.withoutMarksOf(kept, done)
 	err = each(ctx, DefaultParallel, func(send func(string) error) error { return sendAll(done, send) },
 		func(ctx context.Context, key string) error { return loc.s3.Delete(ctx, loc.dir+key) })
-	return s, err
+	if err != nil {
+		return s, err
+	}
+
+	for _, pc := range toDrop {
+		if refusal := kept[pc]; refusal != nil {
+			return s, fmt.Errorf("%d of %d unused pieces could not be deleted: %w", len(kept), len(toDrop), refusal)
+		}
+	}
+	return s, nil
+}
+
+// drop deletes pieces. It returns those that S3 has refused to delete, as it does for a locked object.
+func (l location) drop(ctx context.Context, pieces []piece) (kept map[piece]error, err error) {
+	var mu sync.Mutex
+	kept = map[piece]error{}
+
+	dropOne := func(ctx context.Context, pc piece) error {
+		err := l.s3.Delete(ctx, l.data()+pc.key())
+		if err == nil {
+			l.rot.countRequest(false)
+			return nil
+		}
+		if isServerFault(err) && (!l.answers(ctx) || l.rot.countRequest(true) > maxFaults) {
+			return err
+		}
+
+		mu.Lock()
+		defer mu.Unlock()
+		kept[pc] = err
+		return nil
+	}
+
+	err = each(ctx, DefaultParallel, func(send func(piece) error) error { return sendAll(pieces, send) }, dropOne)
+	return kept, err
+}
+
+// withoutMarksOf takes the marks that list one of the pieces out of a result of plan.
+func (s sweepState) withoutMarksOf(pieces map[piece]error, done []string) []string {
+	for _, m := range s.marks {
+		if slices.ContainsFunc(m.pieces, func(pc piece) bool { return pieces[pc] != nil }) {
+			done = slices.DeleteFunc(done, func(key string) bool { return s.dir+key == m.key })
+		}
+	}
+	return done
 }
 
 func sendAll[T any](all []T, send func(T) error) error {
@@ -93,6 +140,9 @@ type sweepState struct {
 	dir    string
 }
 
+const damagedBackupRemedy = "If S3 cannot be repaired, first restore what you need of that backup or make a new one, " +
+	"and only then delete it"
+
 func (l location) readSweepState(ctx context.Context, id wire.FrameDBID) (v sweepState, err error) {
 	v = sweepState{used: map[piece]bool{}, dir: l.dir}
 	if v.now, err = l.now(ctx); err != nil {
@@ -117,8 +167,10 @@ func (l location) readSweepState(ctx context.Context, id wire.FrameDBID) (v swee
 		return v, err
 	}
 	for _, h := range heads {
-		if h.Damaged != "" {
-			return v, fmt.Errorf("cannot free space: %w", wire.Errorf(wire.CodeCorrupt, "%s: delete that backup", h.Damaged))
+		if h.isNewer {
+			return v, wire.Errorf(wire.CodeCorrupt, "cannot free space: %s", h.Damaged)
+		} else if h.Damaged != "" {
+			return v, wire.Errorf(wire.CodeCorrupt, "cannot free space: %s. %s", h.Damaged, damagedBackupRemedy)
 		}
 		if err := v.markUsed(ctx, l, h); err != nil {
 			return v, err
@@ -142,6 +194,8 @@ func (s *sweepState) markUsed(ctx context.Context, loc location, h head) error {
 		return nil
 	case wire.CodeOf(gone) == wire.CodeNotFound && wire.AsError(gone).Field == "":
 		return nil // deleted while it was read
+	case wire.CodeOf(err) == wire.CodeCorrupt:
+		return fmt.Errorf("cannot free space: %w. %s", err, damagedBackupRemedy)
 	}
 	return fmt.Errorf("cannot free space: %w", err)
 }

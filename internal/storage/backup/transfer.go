@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"sync"
 
@@ -127,11 +128,29 @@ func (br *backupRun) transfer(ctx context.Context, it item) error {
 		br.skipped.add(key, err)
 	case code == wire.CodeCorrupt && (br.opts.SkipDamaged || lacksMetadata(it.info)):
 		br.skipped.add(key, err)
+	case br.opts.SkipDamaged && ours && br.failsAlone(ctx, it, err):
+		br.skipped.add(key, wire.Errorf(wire.CodeCorrupt, "it cannot be read: %v", err))
+	case code == wire.CodeCorrupt:
+		return fmt.Errorf("%w. To back up all other objects, give --skip-damaged", objectError(key, err))
 	default:
 		return objectError(key, err)
 	}
 	br.tracker.add(Progress{Objects: 1, Bytes: it.info.Size})
 	return nil
+}
+
+// failsAlone reports whether an object keeps failing while its instance answers, as a file does that
+// cannot be opened. More than maxFaults of those in one backup are an outage.
+func (br *backupRun) failsAlone(ctx context.Context, it item, err error) bool {
+	if !transient(err) || wire.AsError(err).RetryAfter > 0 {
+		return false
+	}
+
+	if _, err := br.store.List(ctx, objects.ListOptions{Limit: 1}); err != nil {
+		return false
+	}
+	_, again := br.entry(ctx, it.info)
+	return again != nil && wire.CodeOf(again) == wire.CodeOf(err) && br.unreadable.Add(1) <= maxFaults
 }
 
 // entry uploads the current version of an object, if S3 lacks it, and returns its manifest

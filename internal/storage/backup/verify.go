@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"sync"
 
 	"github.com/zeebo/xxh3"
@@ -25,7 +26,8 @@ type Verified struct {
 	FirstDamaged []Skipped
 }
 
-// Verify reads all bytes of a backup and compares them with what was stored.
+// Verify reads all bytes of a backup and compares them with what was stored. It marks the damaged
+// pieces, so that the next backup uploads their bytes again.
 //
 // Errors: ErrCorrupt if objects are damaged (Verified lists them), ErrNotFound, and those
 // of Repository.
@@ -42,12 +44,15 @@ func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, o
 	v.tracker.report = opts.Progress
 	v.tracker.progress.TotalObjects, v.tracker.progress.TotalBytes = h.Objects, h.Bytes
 	err = each(ctx, opts.Parallel, func(send func(Entry) error) error { return loc.entries(ctx, h, send) }, v.verifyObject)
-	if err == nil && v.result.Damaged > 0 {
+
+	if damage, ok := errors.AsType[manifestDamage](err); ok {
+		v.result.Damaged += damage.objects
+	} else if err == nil && v.result.Damaged > 0 {
 		first := v.result.FirstDamaged[0]
-		err = wire.Errorf(wire.CodeCorrupt, "%d objects of the backup %q of %q are damaged, the first is %q: %s",
-			v.result.Damaged, name, id, first.Key, first.Why)
+		err = wire.Errorf(wire.CodeCorrupt, "%d objects of the backup %q of %q are damaged, the first is %q: %s. "+
+			"Make a new backup, which uploads again what the instance still has", v.result.Damaged, name, id, first.Key, first.Why)
 	}
-	return v.result, err
+	return v.result, loc.withRotMarked(ctx, err)
 }
 
 type verifyRun struct {
@@ -73,6 +78,7 @@ func (v *verifyRun) verifyObject(ctx context.Context, e Entry) error {
 		v.result.Bytes += e.Size
 		return nil
 	}
+	v.location.log.Warn("an object of a backup is damaged", "key", e.Key, "error", err)
 	v.result.Damaged++
 	if len(v.result.FirstDamaged) < maxSkipped {
 		v.result.FirstDamaged = append(v.result.FirstDamaged, Skipped{Key: e.Key, Why: err.Error()})
@@ -84,13 +90,22 @@ func (v *verifyRun) read(ctx context.Context, e Entry) error {
 	buf := v.repo.bufs.Get().(*[]byte)
 	defer v.repo.bufs.Put(buf)
 	hash := xxh3.New128()
+
+	// All pieces are read, because the next backup would use a damaged one that is not marked.
+	var damage error
 	for _, p := range e.Pieces {
 		data, err := v.location.getPiece(ctx, p, *buf)
-		if err != nil {
+		if wire.CodeOf(err) == wire.CodeCorrupt {
+			damage = err
+		} else if err != nil {
 			return err
 		}
 		v.repo.metrics.addBytes("verify", int64(len(data)))
 		hash.Write(data)
+	}
+
+	if damage != nil {
+		return damage
 	}
 	if objects.Sum(hash.Sum128().Bytes()) != e.Sum {
 		return wire.Errorf(wire.CodeCorrupt, "its pieces are intact, but do not match the object's checksum in the manifest")

@@ -1,0 +1,149 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+const (
+	// maxFaults is how many keys in a row may fail at a server that answers. More are an outage.
+	maxFaults = 16
+	// markTimeout bounds the marking of rotten pieces, which also follows an interruption.
+	markTimeout = 30 * time.Second
+)
+
+// rot is the damage that one operation has found in S3. It is safe for concurrent use.
+type rot struct {
+	mu     sync.Mutex
+	pieces map[piece]bool // not marked yet; guarded by mu
+	faults int            // the failed requests since the last good one; guarded by mu
+}
+
+func newRot() *rot { return &rot{pieces: map[piece]bool{}} }
+
+func (r *rot) add(p piece) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.pieces[p.id()] = true
+}
+
+// take returns the pieces, and forgets them.
+func (r *rot) take() map[piece]bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	pieces := r.pieces
+	r.pieces = map[piece]bool{}
+	return pieces
+}
+
+// countRequest returns how many requests in a row have failed.
+func (r *rot) countRequest(hasFailed bool) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.faults++
+	if !hasFailed {
+		r.faults = 0
+	}
+	return r.faults
+}
+
+// read is like bucket.get. Servers with checksums of their own answer for rotten bytes with an error of
+// the 500s. So it returns an ErrCorrupt if the key fails twice, while the server lists backups each time.
+func (l location) read(ctx context.Context, key string, buf []byte, limit int64) (data []byte, err error) {
+	for range 2 {
+		data, _, err = l.s3.get(ctx, key, buf, limit)
+		if err == nil {
+			l.rot.countRequest(false)
+		}
+		if !isServerFault(err) || !l.answers(ctx) {
+			return data, err
+		}
+	}
+
+	if l.rot.countRequest(true) > maxFaults {
+		return nil, err
+	}
+	return nil, wire.Errorf(wire.CodeCorrupt, "S3 cannot read %s, although it answers other requests: %s", key, wire.AsError(err).Message)
+}
+
+func isServerFault(err error) bool {
+	return wire.CodeOf(err) == wire.CodeUnavailable || wire.CodeOf(err) == wire.CodeOverloaded
+}
+
+// answers reports whether the server lists the backups.
+func (l location) answers(ctx context.Context) bool {
+	for _, err := range l.s3.list(ctx, l.headKey("")) {
+		return err == nil
+	}
+	return ctx.Err() == nil
+}
+
+// markRotten marks the pieces that were found damaged. No backup of any version uses a marked piece, so
+// the next one uploads its bytes again. A sweep keeps the piece and the mark while an older backup has it.
+func (l location) markRotten(ctx context.Context) error {
+	rotten := l.rot.take()
+	if len(rotten) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markTimeout)
+	defer cancel()
+
+	marked, err := l.marked(ctx)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(rotten, func(p piece, _ bool) bool { return marked[p] })
+
+	for batch := range slices.Chunk(slices.Collect(maps.Keys(rotten)), maxMark) {
+		if err := l.putMark(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withRotMarked calls markRotten, and adds its failure to the outcome of an operation.
+func (l location) withRotMarked(ctx context.Context, outcome error) error {
+	err := l.markRotten(ctx)
+	if err == nil {
+		return outcome
+	}
+
+	l.log.Warn("damaged pieces of a backup could not be marked, so later backups may use them", "error", err)
+	if outcome == nil {
+		return nil
+	}
+	return fmt.Errorf("%w. Later backups may use the damaged pieces, because they could not be marked: %v", outcome, err)
+}
+
+// getPieceOrTwin is like getPiece. For a damaged piece, it tries those with the same content that
+// other runs have uploaded.
+func (l location) getPieceOrTwin(ctx context.Context, p piece, buf []byte) ([]byte, error) {
+	data, damage := l.getPiece(ctx, p, buf)
+	if wire.CodeOf(damage) != wire.CodeCorrupt {
+		return data, damage
+	}
+
+	prefix := p.content.keyPrefix()
+	for o, err := range l.s3.list(ctx, l.data()+prefix) {
+		if err != nil {
+			return nil, err
+		}
+		if twin, ok := parsePiece(prefix + o.key); ok && twin != p.id() {
+			if data, err := l.getPiece(ctx, twin, buf); wire.CodeOf(err) != wire.CodeCorrupt {
+				return data, err
+			}
+		}
+	}
+	return nil, damage
+}
