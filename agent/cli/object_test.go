@@ -219,6 +219,12 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 		if o := s.ok("cp", "corpus/tree/", "mem/tree/"); !strings.Contains(o.stdout, "5 there already") {
 			t.Errorf("cp again: %s", o.stdout)
 		}
+		write(t, filepath.Join(dir, "a.txt"), []byte("c"))
+		for _, args := range [][]string{{"put", "corpus/tree/", dir}, {"cp", "corpus/tree/", "mem/tree/"}, {"get", "corpus/tree/", back}} {
+			if o := s.ok(args...); !strings.HasSuffix(o.stdout, "; 4 there already; 1 replaced\n") {
+				t.Errorf("%s over other bytes: got %q, want that it counts the replaced one", args[0], o.stdout)
+			}
+		}
 		if o := s.ok("rm", "-r", "corpus/tree/sub/"); o.stdout != "3 objects deleted\n" {
 			t.Errorf("rm -r: %s", o.stdout)
 		}

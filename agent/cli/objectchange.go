@@ -112,8 +112,9 @@ func (a *app) objectCopy() *cobra.Command {
 		Long: `Copy an object, or with a key that ends with a slash all objects below it, within
 an instance or to any other. Metadata and what is left of the time to live are
 copied, too. In a directory, an object that already exists with the same bytes is
-skipped, so an interrupted copy can be repeated. A linked file becomes an ordinary
-object. It has no checksum to compare, so it is never skipped.`,
+skipped, so an interrupted copy can be repeated. One with other bytes is replaced
+and counted, unless --if-absent is given. A linked file becomes an ordinary object.
+It has no checksum to compare, so it is never skipped.`,
 		Example:           "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/",
 		ValidArgsFunction: a.completeObjects(2, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -176,6 +177,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 		return err
 	}
 	t := s.newTransfer("copying", "copied", len(list), totalSize(list))
+	t.noteStored(dst.ID, stored)
 	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
 		m := transferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}

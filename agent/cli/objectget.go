@@ -153,6 +153,7 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 	}
 	list = slices.DeleteFunc(list, func(o objects.Info) bool { return objectdir.IsFolder(o) && makeFolder(o.Key, from.Key, dir) == nil })
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
+	t.noteFiles(from, dir, list)
 	list = s.getSmallObjects(ctx, from, dir, list, parallel, t)
 	each(ctx, parallel, list, func(ctx context.Context, info objects.Info) {
 		m, err := getBelow(ctx, at, info, from.Key, dir, t)
@@ -162,6 +163,19 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 		t.end(m, err)
 	})
 	return t.finish(ctx)
+}
+
+// noteFiles notes the listed objects for which dir has a file.
+func (t *transfer) noteFiles(from objectdir.Name, dir string, list []objects.Info) {
+	for _, o := range list {
+		path, err := pathBelow(o.Key, from.Key, dir)
+		if err != nil {
+			continue
+		}
+		if _, err := os.Lstat(path); err == nil {
+			t.taken[string(from.ID)+"/"+string(o.Key)] = true
+		}
+	}
 }
 
 // pathBelow returns the path of an object of a directory. It validates the key, because

@@ -110,6 +110,7 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 		}
 	}
 	t := s.newTransfer("writing", "written", len(sources), total)
+	t.noteStored(at.id, stored)
 	put := func(ctx context.Context, src source) { t.end(s.putObject(ctx, at, src, o, stored, t)) }
 	if at.rest != nil {
 		sources = s.putSmallFiles(ctx, at.id, sources, o, stored, t)

@@ -42,6 +42,8 @@ type transferResult struct {
 	Sum *objects.Sum `json:"checksum,omitempty"`
 	// Skipped is true if an identical copy already existed.
 	Skipped bool `json:"skipped,omitempty"`
+	// Replaced is true if the destination, a directory, had something else under this name.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // transfer tracks the objects of one command with a single progress bar. The bar counts
@@ -52,6 +54,8 @@ type transfer struct {
 	total int64  // bytes; negative when not known
 	files int
 	start time.Time
+	// taken has the results' Object where the destination had something before. It is set before the first transfer.
+	taken map[string]bool
 
 	mu      sync.Mutex
 	bar     *progress        // guarded by mu
@@ -61,7 +65,14 @@ type transfer struct {
 }
 
 func (s *session) newTransfer(label, verb string, files int, total int64) *transfer {
-	return &transfer{s: s, verb: verb, total: total, files: files, bar: s.progress(label), start: time.Now()}
+	return &transfer{s: s, verb: verb, total: total, files: files, bar: s.progress(label), start: time.Now(), taken: map[string]bool{}}
+}
+
+// noteStored notes the objects that the destination has.
+func (t *transfer) noteStored(id wire.FrameDBID, stored map[objects.Key]objects.Info) {
+	for key := range stored {
+		t.taken[string(id)+"/"+string(key)] = true
+	}
 }
 
 // count adds n bytes to the progress. A negative n undoes a failed attempt.
@@ -96,6 +107,7 @@ func (t *transfer) end(m transferResult, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {
+		m.Replaced = !m.Skipped && t.taken[m.Object]
 		t.results = append(t.results, m)
 		t.draw()
 		return
@@ -149,6 +161,8 @@ func (t *transfer) summary() {
 		verb := t.verb
 		if m.Skipped {
 			verb = "there already"
+		} else if m.Replaced {
+			verb += "; it has replaced another"
 		}
 		if m.Size != nil {
 			verb = formatBytes(*m.Size) + "  " + verb
@@ -157,13 +171,16 @@ func (t *transfer) summary() {
 		return
 	}
 	var bytes int64
-	skipped, sized := 0, false
+	skipped, replaced, sized := 0, 0, false
 	for _, m := range t.results {
 		switch {
 		case m.Skipped:
 			skipped++
 		case m.Size != nil:
 			bytes += *m.Size
+		}
+		if m.Replaced {
+			replaced++
 		}
 		sized = sized || m.Size != nil
 	}
@@ -173,6 +190,9 @@ func (t *transfer) summary() {
 	}
 	if skipped > 0 {
 		fmt.Fprintf(t.s.out, "; %d there already", skipped)
+	}
+	if replaced > 0 {
+		fmt.Fprintf(t.s.out, "; %d replaced", replaced)
 	}
 	fmt.Fprintln(t.s.out)
 }
