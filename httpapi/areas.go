@@ -57,7 +57,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 			Transport:     &peerauth.Transport{Passwords: cfg.passwords, Next: &http.Transport{IdleConnTimeout: idleTimeout, DialContext: cfg.dialOther}},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // agents never redirect, and the token must not leak
 		},
-		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewBudget(web.MaxTransferMemory),
+		frameMemory: web.NewBudget(maxFrameBytes), objectMemory: web.NewGradedBudget(web.MaxTransferMemory),
 		answers: web.NewBudget(web.MaxAnswerBytes), listings: web.NewBudget(maxListings),
 	}
 	s.stopping, s.stop = context.WithCancel(context.Background())

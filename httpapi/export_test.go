@@ -64,3 +64,21 @@ func (s *Server) TransferMemory() int64 { return web.MaxTransferMemory - s.objec
 
 // SetProgressEvery changes the interval of the progress lines of backups.
 func (s *Server) SetProgressEvery(d time.Duration) { s.objects.ProgressEvery = d }
+
+// TakeTransferMemory reserves all that transfers of objects can get.
+func (s *Server) TakeTransferMemory() (release func()) {
+	var shares []interface{ Release() }
+	for {
+		share, err := s.objectMemory.Take(web.LeastMemory)
+		if err != nil {
+			break
+		}
+		shares = append(shares, share)
+	}
+
+	return func() {
+		for _, share := range shares {
+			share.Release()
+		}
+	}
+}

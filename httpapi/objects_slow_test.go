@@ -177,11 +177,11 @@ func TestStalledDownloadsTimeOut(t *testing.T) {
 	}
 }
 
-// takeTransferMemory starts uploads of unknown length until they hold all memory. release ends them.
+// takeTransferMemory starts uploads of unknown length until no other finds memory. release ends them.
 func takeTransferMemory(t *testing.T, dial func() net.Conn) (release func()) {
 	t.Helper()
 	var conns []net.Conn
-	for range 16 {
+	for range 14 {
 		c := dial()
 		conns = append(conns, c)
 		send(t, c, "PUT "+zerosPath+"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n")
@@ -194,17 +194,29 @@ func takeTransferMemory(t *testing.T, dial func() net.Conn) (release func()) {
 	}
 }
 
-// Memory limits the concurrent transfers; further ones are told to retry.
+// Memory limits the large transfers; further ones are told to retry. Small ones go on.
 func TestTransfersAreBounded(t *testing.T) {
-	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
+	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, z zeros) {
 		release := takeTransferMemory(t, dial)
-		for _, method := range []string{"PUT", "GET"} {
-			r := a.do(method, "/v1/framedbs/zeros/objects/zeros", "")
-			r.want(t, 429).refused(t, wire.CodeOverloaded, "")
-			if r.header.Get("Retry-After") == "" {
-				t.Errorf("%s: header %v", method, r.header)
-			}
+		r := a.do("PUT", "/v1/framedbs/zeros/objects/zeros", string(make([]byte, 20<<20)))
+		r.want(t, 429).refused(t, wire.CodeOverloaded, "")
+		if r.header.Get("Retry-After") == "" {
+			t.Errorf("header %v", r.header)
 		}
+
+		a.get("/v1/framedbs/zeros/objects/one").want(t, 200)
+		a.do("PUT", "/v1/framedbs/zeros/objects/zeros", "x").want(t, 201)
+		<-z.stored
+
+		// The Go client announces its length in this way.
+		small := dial()
+		defer small.Close()
+		send(t, small, "PUT "+zerosPath+wire.HeaderSize+": 1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n")
+		if status, err := bufio.NewReader(small).ReadString('\n'); !strings.Contains(status, "201") {
+			t.Fatalf("got %q, %v, want 201", status, err)
+		}
+		<-z.stored
+
 		release()
 		synctest.Wait()
 		if n := a.server.TransferMemory(); n != 0 {
@@ -214,15 +226,18 @@ func TestTransfersAreBounded(t *testing.T) {
 	})
 }
 
-// The Go client names no length, so sixteen of its uploads take all memory, however small they are.
+// An upload without a length, and a copy, must reckon with a large object.
 func TestUploadsAndCopiesQueueForMemory(t *testing.T) {
-	for name, header := range map[string]string{"upload": "", "copy": wire.HeaderCopySource + ": zeros/one\r\n"} {
+	for name, rest := range map[string]string{
+		"upload": "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
+		"copy":   wire.HeaderCopySource + ": zeros/one\r\nContent-Length: 0\r\n\r\n",
+	} {
 		t.Run(name, func(t *testing.T) {
 			withZeros(t, func(t *testing.T, _ *api, dial func() net.Conn, _ zeros) {
 				release := takeTransferMemory(t, dial)
 				late := dial()
 				defer late.Close()
-				send(t, late, "PUT "+zerosPath+header+"Content-Length: 0\r\n\r\n")
+				send(t, late, "PUT "+zerosPath+rest)
 				synctest.Wait()
 				release()
 				if status, err := bufio.NewReader(late).ReadString('\n'); !strings.Contains(status, "201") {
@@ -260,7 +275,7 @@ func TestDownloadsQueueForMemory(t *testing.T) {
 			t.Errorf("a small range holds %d bytes", a.server.TransferMemory())
 		}
 		var slow net.Conn
-		for i := 0; i < 256 || a.server.TransferMemory() <= 384<<20-640<<10; i++ {
+		for i := 0; i < 256 || a.server.TransferMemory() <= 384<<20-3*640<<10; i++ {
 			if i == 256 {
 				a.do("PUT", "/v1/framedbs/zeros/objects/zeros", strings.Repeat("x", 8<<20)).want(t, 201)
 			}

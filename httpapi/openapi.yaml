@@ -2069,6 +2069,7 @@ paths:
       parameters:
       - {name: X-Framedb-Checksum, in: header, description: 'xxh3-128 (seed 0) of the body', schema: {$ref: '#/components/schemas/Checksum'}}
       - {name: X-Framedb-Ttl, in: header, description: "time to live, such as 90s or 24h, or in seconds", schema: {type: string}}
+      - {name: X-Framedb-Size, in: header, description: 'the length of a chunked body, so that it can be refused before it is sent', schema: {type: integer, minimum: 0}}
       - {name: X-Framedb-Copy-Source, in: header, description: '<framedb_id>/<percent-encoded key>', schema: {type: string}}
       - *ifMatch
       - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
@@ -4270,6 +4271,8 @@ components:
             kept: {type: integer, description: existing objects that differ and were kept}
             first_kept: {type: array, items: {type: string}}
             expired: {type: integer, description: objects skipped because they have expired}
+            lost: {type: integer, description: 'of a restore: how many objects are damaged or were refused; all others are restored'}
+            first_lost: *leftOut
             damaged: {type: [integer, string], description: 'of a verification: how many objects cannot be restored'}
             first_damaged: *leftOut
         failure: {type: object, additionalProperties: true, description: the standard failure object}

@@ -277,7 +277,7 @@ func (zeros) ListSorted(context.Context, objects.ListOptions) (objects.Page, err
 
 func TestTarHasTheLimitsOfATransfer(t *testing.T) {
 	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
-		release := takeTransferMemory(t, dial)
+		release := a.server.TakeTransferMemory()
 		a.get(zerosTar).want(t, 429).refused(t, wire.CodeOverloaded, "")
 		release()
 

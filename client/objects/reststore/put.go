@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strconv"
 	"sync"
 
 	"github.com/framedb/framedb/client/objects"
@@ -27,6 +28,9 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	req.Trailer = http.Header{wire.HeaderChecksum: nil}
 	body.trailer = req.Trailer
 	putHeaders(req.Header, opts)
+	if size := src.Announced(); size >= 0 {
+		req.Header.Set(wire.HeaderSize, strconv.FormatInt(size, 10))
+	}
 	res, err := b.send(req)
 	ended, failed := body.stop()
 	switch {

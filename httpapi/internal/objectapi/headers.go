@@ -3,6 +3,7 @@ package objectapi
 import (
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
@@ -33,10 +34,11 @@ func putOptions(r *http.Request) (opts objects.PutOptions, err error) {
 	if opts.Condition, err = conditionOf(r); err != nil {
 		return opts, err
 	}
-	if r.ContentLength >= 0 {
-		if opts.Size = &r.ContentLength; r.ContentLength > objects.MaxSize {
-			return opts, web.TooLarge(objects.MaxSize)
-		}
+	if opts.Size, err = uploadSize(r); err != nil {
+		return opts, err
+	}
+	if opts.Size != nil && *opts.Size > objects.MaxSize {
+		return opts, web.TooLarge(objects.MaxSize)
 	}
 	sum, err := oneHeader(r.Header, wire.HeaderChecksum)
 	if err != nil {
@@ -63,6 +65,24 @@ func putOptions(r *http.Request) (opts objects.PutOptions, err error) {
 		opts.User[wire.MetaContentEncoding] = encoding
 	}
 	return opts, nil
+}
+
+// uploadSize returns nil if the request does not announce its length.
+func uploadSize(r *http.Request) (*int64, error) {
+	if r.ContentLength >= 0 {
+		return &r.ContentLength, nil
+	}
+
+	text, err := oneHeader(r.Header, wire.HeaderSize)
+	if err != nil || text == "" {
+		return nil, err
+	}
+
+	size, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || size < 0 {
+		return nil, badHeader(wire.HeaderSize, "is not a number of bytes: give the length of the body, or leave it out")
+	}
+	return &size, nil
 }
 
 func checksumOf(s string) (*objects.Sum, error) {

@@ -176,7 +176,11 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), web.UploadMemory(c.Request.ContentLength))
+	size := int64(-1)
+	if opts.Size != nil {
+		size = *opts.Size
+	}
+	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), s.uploadMemory(c, size))
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -187,16 +191,18 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	if _, announced := c.Request.Trailer[wire.HeaderChecksum]; announced {
 		opts.ChecksumAtEnd = func() (*objects.Sum, error) { return trailerChecksum(c.Request) }
 	}
-	room, err := s.reserveRoom(c, c.Request.ContentLength)
+	room, err := s.reserveRoom(c, size)
 	if err != nil {
 		return web.Reply{}, err
 	}
 	defer room.Release()
 	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(web.NewUpload(c.Writer, c.Request)), opts)
-	if errors.Is(err, wire.ErrDiskFull) || errors.Is(err, wire.ErrUnavailable) {
-		web.DiscardUpload(c.Writer, c.Request)
-	}
 	return objectStored(c, info, err)
+}
+
+// uploadMemory returns what a write to the instance of the path needs. A negative size means unknown.
+func (s *Service) uploadMemory(c *gin.Context, size int64) int64 {
+	return web.UploadMemory(s.cfg.View(), wire.FrameDBID(c.Param("framedb_id")), size)
 }
 
 // reserveRoom admits a write to the instance of the path. A negative size means unknown.
@@ -251,7 +257,7 @@ func (s *Service) copyObject(c *gin.Context, to objectRef) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), web.UploadMemory(-1)+web.DownloadMemory)
+	reserved, err := s.cfg.Memory.Wait(c.Request.Context(), s.uploadMemory(c, -1)+web.DownloadMemory)
 	if err != nil {
 		return web.Reply{}, err
 	}

@@ -120,7 +120,7 @@ func (c *call) joinParts(parts []part, want digests) error {
 	if opts.Condition, err = c.writeCondition(); err != nil {
 		return err
 	}
-	if err := c.reserve(copyMemory(size)); err != nil {
+	if err := c.reserve(c.copyMemory(size)); err != nil {
 		return err
 	}
 	joined := &partsReader{ctx: c.ctx, store: c.store.Hidden(), parts: parts}

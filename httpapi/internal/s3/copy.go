@@ -68,7 +68,7 @@ func (c *call) openOriginal(bucket string, key objects.Key, part *objects.Range)
 	if err := cmp.Or(err, c.allowKey(key)); err != nil {
 		return nil, about(err, bucket, key)
 	}
-	if err := c.reserve(copyMemory(-1)); err != nil {
+	if err := c.reserve(c.copyMemory(-1)); err != nil {
 		return nil, err
 	}
 	reader, err := store.Get(c.ctx, key, objects.GetOptions{Range: part})
@@ -81,7 +81,7 @@ func (c *call) openOriginal(bucket string, key objects.Key, part *objects.Range)
 		err = preconditionFailed.errorf("the object to copy has not changed")
 	}
 	if err == nil {
-		err = c.reserve(copyMemory(info.Size))
+		err = c.reserve(c.copyMemory(info.Size))
 	}
 	if err != nil {
 		reader.Close()

@@ -1,6 +1,9 @@
 package s3
 
-import "github.com/framedb/framedb/httpapi/internal/web"
+import (
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/web"
+)
 
 // listMemory covers one page of a listing and its XML.
 const listMemory = 4 << 20
@@ -33,8 +36,13 @@ func (c *call) release() {
 	}
 }
 
+// uploadMemory covers an upload into the call's bucket. A negative size means unknown.
+func (c *call) uploadMemory(size int64) int64 {
+	return web.UploadMemory(c.cfg.Store.View(), wire.FrameDBID(c.bucket), size)
+}
+
 // copyMemory covers a reader and an upload. A negative size means unknown.
-func copyMemory(size int64) int64 { return web.DownloadMemory + web.UploadMemory(size) }
+func (c *call) copyMemory(size int64) int64 { return web.DownloadMemory + c.uploadMemory(size) }
 
 // documentMemory covers an XML body and its parsed form. A negative size means unknown.
-func documentMemory(size int64) int64 { return web.UploadMemory(8 * size) }
+func documentMemory(size int64) int64 { return web.BufferMemory(8 * size) }

@@ -2,7 +2,6 @@ package s3
 
 import (
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/httpapi/internal/web"
 )
 
 func (c *call) putObject() error {
@@ -35,7 +34,7 @@ func (c *call) storeBody(store *objects.Store, key objects.Key, opts objects.Put
 	if body.size >= 0 {
 		opts.Size = &body.size
 	}
-	if err := c.reserve(web.UploadMemory(body.size)); err != nil {
+	if err := c.reserve(c.uploadMemory(body.size)); err != nil {
 		return err
 	}
 	var d digests

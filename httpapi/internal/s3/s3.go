@@ -80,6 +80,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if err := c.run(); err != nil {
 		c.fail(c.explain(err))
+		c.release()
+		web.LingerAfterRefusal(w, r, c.status)
 	} else if c.status == 0 {
 		c.writeHeader(http.StatusOK)
 	}

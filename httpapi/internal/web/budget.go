@@ -11,6 +11,9 @@ import (
 
 // Budget is a weighted semaphore. Take fails at once if it is exhausted, and Wait queues first.
 type Budget struct {
+	// headroom is how many times its own size a share must leave free.
+	headroom int64
+
 	mu    sync.Mutex
 	left  int64     // guarded by mu
 	queue []*waiter // guarded by mu; at most maxQueue
@@ -30,6 +33,13 @@ const (
 
 // NewBudget returns a budget of limit units.
 func NewBudget(limit int64) *Budget { return &Budget{left: limit} }
+
+// NewGradedBudget returns a budget in which each share leaves twice its size free. So large requests,
+// however many, never keep out the much smaller ones.
+func NewGradedBudget(limit int64) *Budget { return &Budget{left: limit, headroom: 2} }
+
+// fitsLocked reports whether a share may grow from held to n units.
+func (b *Budget) fitsLocked(held, n int64) bool { return n <= held || n-held+b.headroom*n <= b.left }
 
 // Take reserves n units, or returns ErrOverloaded with a retry delay.
 func (b *Budget) Take(n int64) (*share, error) {
@@ -64,7 +74,7 @@ func (b *Budget) Wait(ctx context.Context, n int64) (*share, error) {
 // grantLocked serves the waiters that fit, the oldest first.
 func (b *Budget) grantLocked() {
 	b.queue = slices.DeleteFunc(b.queue, func(w *waiter) bool {
-		if w.n > b.left {
+		if !b.fitsLocked(0, w.n) {
 			return false
 		}
 		b.left -= w.n
@@ -92,7 +102,7 @@ func (s *share) Resize(n int64) error {
 	b := s.from
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if n-s.held > b.left {
+	if !b.fitsLocked(s.held, n) {
 		return overloaded()
 	}
 	b.left -= n - s.held

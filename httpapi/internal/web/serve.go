@@ -101,6 +101,7 @@ func (s *Server) fail(c *gin.Context, r Route, err error) {
 		e = &retryable
 	}
 	writeFailure(c, e)
+	LingerAfterRefusal(c.Writer, c.Request, c.Writer.Status())
 }
 
 // ToWire converts err to a wire error. An error without a code is a server bug, and its

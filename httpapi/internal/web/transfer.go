@@ -11,6 +11,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/leanread"
+	"github.com/framedb/framedb/internal/storage/s3client"
+	"github.com/framedb/framedb/raftstore/state"
 )
 
 // Memory limits of one object transfer and of all together. They include the buffers of
@@ -20,17 +22,33 @@ const (
 	DownloadMemory    = objects.MaxBuffered
 	maxUploadMemory   = 24 << 20
 	MaxTransferMemory = 384 << 20
+	// An upload into a bucket holds its first bytes, and one piece of a file or two parts for a store.
+	fileUploadMemory  = 640 << 10
+	storeUploadMemory = 2*s3client.PartSize + fileUploadMemory
 	// leanBelow is the free memory below which further downloads of large objects buffer little.
 	// It has room for 256 of them and for several uploads.
 	leanBelow = MaxTransferMemory / 4 * 3
 )
 
-// UploadMemory returns the memory that an upload needs. A negative length means unknown.
-func UploadMemory(length int64) int64 {
+// BufferMemory returns the memory for a body that is buffered, as far as an upload does that. A negative
+// length means unknown.
+func BufferMemory(length int64) int64 {
 	if length < 0 || length > maxUploadMemory {
 		return maxUploadMemory
 	}
 	return length + LeastMemory
+}
+
+// UploadMemory returns the memory that an upload into an instance needs. A negative length means unknown.
+func UploadMemory(v *state.View, into wire.FrameDBID, length int64) int64 {
+	p, isPersistent := v.Persistent(into)
+	switch {
+	case !isPersistent || p.Bodies == nil:
+		return BufferMemory(length)
+	case p.Bodies.Store != "":
+		return min(BufferMemory(length), storeUploadMemory)
+	}
+	return min(BufferMemory(length), fileUploadMemory)
 }
 
 // Download calls open and reserves what its reader buffers. If that is not available, it
@@ -119,7 +137,7 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Limits of DiscardUpload.
+// Limits of DiscardUpload. The timeout also applies to LingerAfterRefusal.
 const (
 	maxDiscarded   = 8 << 20
 	discardTimeout = 10 * time.Second
@@ -135,6 +153,21 @@ func DiscardUpload(w http.ResponseWriter, r *http.Request) {
 
 	http.NewResponseController(Unwrap(w)).SetReadDeadline(time.Now().Add(discardTimeout))
 	io.Copy(io.Discard, r.Body)
+}
+
+// LingerAfterRefusal is like DiscardUpload, for a PUT of any length. It sends the refusal first, which must
+// have been written with its length, and then reads the body until the client gives up.
+func LingerAfterRefusal(w http.ResponseWriter, r *http.Request, status int) {
+	isBadRequest := status == http.StatusBadRequest || status == http.StatusUnauthorized || status == http.StatusRequestEntityTooLarge
+	if r.Method != http.MethodPut || r.ContentLength == 0 || isBadRequest {
+		return
+	}
+
+	control := http.NewResponseController(Unwrap(w))
+	control.SetReadDeadline(time.Now().Add(discardTimeout))
+	if control.Flush() == nil {
+		io.Copy(io.Discard, r.Body)
+	}
 }
 
 // sender writes the body of a GET and calls begin before the first bytes.
