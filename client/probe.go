@@ -95,11 +95,17 @@ func markDead(ctx context.Context, deadAfter map[*agent]time.Time) {
 // guard returns a context that is canceled with errSilent if c becomes unresponsive.
 // It checks every interval until release is called.
 func (a *agents) guard(ctx context.Context, c *agent, interval time.Duration) (guarded context.Context, release func()) {
+	return a.guardTransfer(ctx, c, interval, nil)
+}
+
+// guardTransfer is like guard, but takes moving bytes for a response.
+func (a *agents) guardTransfer(ctx context.Context, c *agent, interval time.Duration, bytes *flow) (guarded context.Context, release func()) {
 	guarded, cancel := context.WithCancelCause(ctx)
 	var checks sync.WaitGroup
 	checks.Go(func() {
 		for retry.Sleep(guarded, interval) {
-			if a.unresponsive(guarded, c) {
+			// The bytes may move again while the probe waits.
+			if !bytes.isMoving() && a.unresponsive(guarded, c) && !bytes.isMoving() {
 				cancel(errSilent)
 			}
 		}

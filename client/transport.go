@@ -68,13 +68,15 @@ func (t agentTransport) try(a *agent, original *http.Request, body *upload) (*ht
 		return nil, wire.Errorf(wire.CodeInvalidArgument, "%v", err)
 	}
 
+	moved := &flow{longest: t.client.cfg.Timeout}
+	ctx, release := t.client.agents.guardTransfer(original.Context(), a, guardInterval, moved)
+
 	// The copy shares the trailer, which the caller fills at the end of the body.
-	ctx, release := t.client.agents.guard(original.Context(), a, guardInterval)
 	req := original.WithContext(ctx)
 	req.URL, req.Host, req.Header = target, "", original.Header.Clone()
 	t.client.written.setMinIndex(req)
 	if body != nil {
-		body.lend(req)
+		body.lend(req, moved)
 	}
 
 	res, err := a.do(req)
@@ -84,7 +86,7 @@ func (t agentTransport) try(a *agent, original *http.Request, body *upload) (*ht
 		return nil, err
 	}
 	if res.StatusCode < http.StatusBadRequest {
-		res.Body = guardedBody{ReadCloser: res.Body, release: release}
+		res.Body = guardedBody{ReadCloser: res.Body, moved: moved, release: release}
 		return res, nil
 	}
 
@@ -120,7 +122,16 @@ func refusalOf(a *agent, res *http.Response) error {
 // guardedBody ends the watch over an agent when its response is closed.
 type guardedBody struct {
 	io.ReadCloser
+	moved   *flow
 	release func()
+}
+
+func (b guardedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n > 0 {
+		b.moved.noteReceived()
+	}
+	return n, err
 }
 
 func (b guardedBody) Close() error {
@@ -146,19 +157,19 @@ var errBodyBegun = errors.New("the upload has begun, and cannot be repeated")
 
 // lend gives req the body. The agent asks for it once it has admitted the request and reached the
 // database, so a refusal leaves it unread.
-func (u *upload) lend(req *http.Request) {
+func (u *upload) lend(req *http.Request, moved *flow) {
 	req.Header.Set("Expect", "100-continue")
-	req.Body = u.newLoan()
+	req.Body = u.newLoan(moved)
 	req.GetBody = func() (io.ReadCloser, error) {
 		if !u.takeBack() {
 			return nil, errBodyBegun
 		}
-		return u.newLoan(), nil
+		return u.newLoan(moved), nil
 	}
 }
 
-func (u *upload) newLoan() *bodyLoan {
-	loan := &bodyLoan{body: u.body}
+func (u *upload) newLoan(moved *flow) *bodyLoan {
+	loan := &bodyLoan{body: u.body, moved: moved}
 	u.loan.Store(loan)
 	return loan
 }
@@ -186,6 +197,7 @@ const (
 // bodyLoan is the body of one attempt. net/http reads it in a goroutine that may outlive the attempt.
 type bodyLoan struct {
 	body  io.ReadCloser
+	moved *flow
 	state atomic.Int32
 }
 
@@ -198,7 +210,10 @@ func (l *bodyLoan) Read(p []byte) (int, error) {
 	if !l.settle(loanRead) {
 		return 0, http.ErrBodyReadAfterClose
 	}
-	return l.body.Read(p)
+
+	n, err := l.body.Read(p)
+	l.moved.noteSent(n)
+	return n, err
 }
 
 func (l *bodyLoan) Close() error {
