@@ -80,6 +80,7 @@ type segment struct {
 	ended     time.Time // like written, but by the clock that zero was taken from
 	taken     bool      // by an uploader; guarded by Recorder.mu
 	afterLoss bool      // guarded by Recorder.mu, and constant while it is taken
+	refusals  int       // failures that concern only this segment; guarded by Recorder.mu
 	sequence  int
 }
 

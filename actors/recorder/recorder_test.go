@@ -138,6 +138,7 @@ func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
 		"with a bucket's full disk": testBucketFullDisk, "discarding": testDiscarded, "with a doubtful clock": testDoubtfulClock,
 		"with a folder that was unreadable": testUnlistedSegment, "with a clock that is set after the last frame": testClockSetAfterLastFrame,
 		"with a slow database": testSlowDatabase, "with frames that end while they are measured": testMeasuredWriter,
+		"with a file that cannot be opened": testUnopenedSegment,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -154,6 +155,25 @@ func testLeftovers(fx *fixture) {
 		fx.Fatalf("%d segments are closed", len(killed.waiting))
 	}
 	New(fx.cfg).Flush(fx.Context())
+	fx.awaitStored(0, 1, 2)
+}
+
+func testUnopenedSegment(fx *fixture) {
+	r := New(fx.cfg)
+	fx.writeSegments(r, wire.IngestRecord{Instance: "archive"}, 3).End()
+
+	// Not even root can open a link to itself.
+	oldest := r.waiting[0].path
+	check(fx.T, os.Rename(oldest, oldest+"@aside"))
+	check(fx.T, os.Symlink(oldest, oldest))
+
+	fx.run(r, spool.NewQuota(1<<30))
+	fx.awaitFinding(r, oldest)
+	if got := fx.storedIn("archive"); !slices.Equal(got, []int{1, 2}) {
+		fx.Errorf("got the segments %v, want the two others", got)
+	}
+
+	check(fx.T, os.Rename(oldest+"@aside", oldest))
 	fx.awaitStored(0, 1, 2)
 }
 

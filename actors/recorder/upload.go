@@ -119,6 +119,8 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 			pauses.Reset()
 			r.withdraw(key)
 			continue
+		} else if concernsOneSegment(err) && r.noteRefusal(s) == 1 {
+			continue // the others go first
 		} else if !persist {
 			return
 		}
@@ -135,22 +137,53 @@ func (r *Recorder) drain(ctx context.Context, id wire.FrameDBID, persist bool) {
 	}
 }
 
-// next takes the oldest segment that is now meant for an instance or a set. If it returns nil, the uploader must end.
+// concernsOneSegment reports whether other segments may be stored after this error of upload.
+func concernsOneSegment(err error) bool {
+	failed, isOfFile := errors.AsType[*fs.PathError](err)
+	if isOfFile && failed.Op == "open" {
+		return !errors.Is(err, unix.EMFILE) && !errors.Is(err, unix.ENFILE)
+	}
+	return errors.Is(err, wire.ErrTooLarge) || errors.Is(err, wire.ErrInvalidArgument) || errors.Is(err, wire.ErrForbidden)
+}
+
+// noteRefusal returns how often a segment has failed by itself.
+func (r *Recorder) noteRefusal(s *segment) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	s.refusals++
+	return s.refusals
+}
+
+// next takes the oldest segment that is now meant for an instance or a set, among those with the fewest
+// refusals. If it returns nil, the uploader must end.
 func (r *Recorder) next(id wire.FrameDBID, wanted bool) *segment {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	routes := r.routes()
-	i := slices.IndexFunc(r.waiting, func(s *segment) bool {
+
+	var best *segment
+	for _, s := range r.waiting {
 		name, exists := routes.of(s)
 		_, unwanted := routes.whyUnwanted(s)
-		return name == id && exists && !s.taken && !unwanted && !routes.isHeld(s)
-	})
-	if i < 0 || !wanted {
+		if name != id || !exists || s.taken || unwanted || routes.isHeld(s) {
+			continue
+		}
+
+		if best == nil || s.refusals < best.refusals {
+			best = s
+		}
+		if best.refusals == 0 {
+			break
+		}
+	}
+
+	if best == nil || !wanted {
 		delete(r.busy, id)
 		return nil
 	}
-	r.waiting[i].taken = true
-	return r.waiting[i]
+	best.taken = true
+	return best
 }
 
 // attempt uploads a segment and deletes its file. After an error, the segment waits again.

@@ -117,7 +117,7 @@ func resultsLast(segments []storedSegment, room int64) []storedSegment {
 
 // oldestFirst lists the segments of all sources and the jobs' results for them. It adds up the other objects among the former.
 func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, others int64, err error) {
-	err = in.each(ctx, root, "", func(o *objects.Info) bool {
+	err = in.eachStored(ctx, root, "", func(o *objects.Info) bool {
 		if s, ok := segmentOf(in.ID, o); ok {
 			segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, isResults(s)})
 		} else {
@@ -131,7 +131,7 @@ func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, o
 
 	jobs, err := in.folders(ctx, jobRoot)
 	for _, job := range jobs {
-		err = errors.Join(err, in.each(ctx, jobRoot+job+"/"+root, "", func(o *objects.Info) bool {
+		err = errors.Join(err, in.eachStored(ctx, jobRoot+job+"/"+root, "", func(o *objects.Info) bool {
 			if _, ok := jobResultOf(in.ID, o); ok {
 				segments = append(segments, storedSegment{o.Key, o.Size, o.Modified, true})
 			}
@@ -141,6 +141,11 @@ func (in Instance) oldestFirst(ctx context.Context) (segments []storedSegment, o
 
 	slices.SortStableFunc(segments, func(a, b storedSegment) int { return a.at.Compare(b.at) })
 	return segments, others, err
+}
+
+// eachStored is like each, without linked files. They take none of the instance's room, and cannot be deleted.
+func (in Instance) eachStored(ctx context.Context, prefix, after string, f func(*objects.Info) bool) error {
+	return in.each(ctx, prefix, after, func(o *objects.Info) bool { return o.Linked || f(o) })
 }
 
 // deleteFirst deletes the first segments, until they add up to bytes.
@@ -163,7 +168,7 @@ func (in Instance) deleteFirst(ctx context.Context, segments []storedSegment, by
 func (in Instance) bytesOfOthers(ctx context.Context) (bytes int64, err error) {
 	const afterRoot = "recordings0" // "0" follows "/"
 	for _, after := range []string{"", afterRoot} {
-		err = errors.Join(err, in.each(ctx, "", after, func(o *objects.Info) bool {
+		err = errors.Join(err, in.eachStored(ctx, "", after, func(o *objects.Info) bool {
 			if after == "" && o.Key >= root {
 				return false
 			}
