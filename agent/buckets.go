@@ -66,6 +66,7 @@ func (a *agent) hasDatabase(ctx context.Context, id wire.FrameDBID, identity str
 // measureBucket returns the findings of a bucket that this node owns, apart from those of its database's disk.
 func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInstance) (found []wire.Finding, err error) {
 	if dir := s.buckets.Dir(p); dir != nil {
+		found = s.unwritable(p, dir.Path())
 		if room, err := dir.Room(); err == nil && room < minRoom {
 			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 				What:   fmt.Sprintf("bucket %s refuses large objects: its disk on node %s is full, apart from storage_min_free", p.ID, s.node),
@@ -85,4 +86,16 @@ func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInst
 			Remedy: "Delete objects, or raise --size.", Command: findings.DoubleSize(p)})
 	}
 	return found, err
+}
+
+// unwritable returns a finding if an instance cannot make files in its folder, although there may be space.
+func (s *spaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []wire.Finding {
+	why, remedy := buckets.WhyUnwritable(folder)
+	if why == "" {
+		return nil
+	}
+
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
+		What:   fmt.Sprintf("%s cannot make new files, so puts fail: %s on node %s %s", findings.NameOf(p), folder, s.node, why),
+		Remedy: remedy, Command: "df -i " + folder}}
 }

@@ -135,9 +135,13 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if err != nil {
 		return nil, err
 	}
+	if !p.Status.InFolder { // measureBucket looks at the folder
+		found = s.unwritable(p, s.dir)
+	}
+
 	room, err := s.objects.SetRoom(ctx, p.ID, disk)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,

@@ -178,6 +178,8 @@ func (d *Dir) explain(err error) error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(err, syscall.ENOSPC) && lacksInodes(d.path):
+		return wire.Errorf(wire.CodeDiskFull, "the disk of bucket %s on node %s has no free inodes: enlarge it, or move files off it", d.id, d.node)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return d.diskFull()
 	}

@@ -40,10 +40,11 @@ type Monitor struct {
 	damagedObjects *prometheus.GaugeVec
 	checkedBytes   *prometheus.CounterVec
 
-	mu      sync.Mutex
-	damaged map[wire.FrameDBID][]objects.Key // guarded by mu; replaced, never changed
-	orphans []orphan                         // likewise
-	passes  map[wire.FrameDBID]recordPass    // likewise
+	mu       sync.Mutex
+	damaged  map[wire.FrameDBID][]objects.Key // guarded by mu; replaced, never changed
+	orphans  []orphan                         // likewise
+	passes   map[wire.FrameDBID]recordPass    // likewise
+	refusals []wire.Finding                   // likewise
 }
 
 // NewMonitor returns a Monitor; it starts nothing.
@@ -149,10 +150,12 @@ func (m *Monitor) Look(ctx context.Context) {
 
 	orphans = m.service.findOrphans(ctx, orphans)
 	m.service.locks.releaseIf(func(folder string) bool { return !m.service.serves(m.service.cfg.View(), folder) })
+	refusals := m.service.findRefusals(ctx)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.damaged, m.orphans = damaged, orphans
+	m.refusals = refusals
 }
 
 func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys []objects.Key, err error) {
@@ -174,6 +177,7 @@ func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys 
 func (m *Monitor) Findings() (list []wire.Finding) {
 	m.mu.Lock()
 	damaged, orphans, passes := m.damaged, m.orphans, m.passes
+	list = append(list, m.refusals...)
 	m.mu.Unlock()
 
 	for _, p := range m.owned() {

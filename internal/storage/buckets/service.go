@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -61,6 +62,8 @@ type Service struct {
 
 	unrecorded unrecorded
 	locks      folderLocks
+	// refused has the IDs of the buckets whose stores have failed to take a body.
+	refused sync.Map
 }
 
 const (
@@ -145,6 +148,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 		if err != nil {
 			return nil, err
 		}
+		folder.onRefusal = func() { s.refused.Store(p.ID, true) }
 		bucket.Store, bucket.Keep = folder.watched(), storeKeep
 	case s.cfg.Node:
 		dir := s.Dir(p)

@@ -37,6 +37,8 @@ type storeFolder struct {
 	id     wire.FrameDBID
 	prefix string // ends with '/'
 	marker string
+	// onRefusal is called when a body could not be stored. It may be nil.
+	onRefusal func()
 }
 
 var _ bodies.Store = (*storeFolder)(nil)
@@ -90,7 +92,12 @@ func (f *storeFolder) Write(ctx context.Context, name bodies.Name, r io.Reader, 
 	if source, isWatched := r.(*watchedSource); isWatched {
 		upload.Progress = source.progress
 	}
-	return f.explain(f.client.Upload(ctx, upload))
+
+	err := f.client.Upload(ctx, upload)
+	if err != nil && f.onRefusal != nil {
+		f.onRefusal()
+	}
+	return f.explain(err)
 }
 
 // Open implements bodies.Store.

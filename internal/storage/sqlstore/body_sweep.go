@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 const (
@@ -24,20 +23,29 @@ func (b *Backend) sweepBucket(ctx context.Context, rules sweepRules, s *objects.
 		}
 	}
 
+	removal := bodyRemoval{b: b, store: b.bucket.Store, swept: s}
 	for {
-		dead, err := b.versionsOlder(ctx, true, min(rules.Replaced, b.bucket.Keep))
-		if err != nil || len(dead) == 0 {
+		dead, err := b.versionsOlder(ctx, true, min(rules.Replaced, b.bucket.Keep), removal.stuck)
+		if err != nil {
 			return err
 		}
-		if err := b.removeBodies(ctx, b.bucket.Store, dead, s); err != nil {
+		if len(dead) == 0 {
+			break
+		}
+		if err := removal.remove(ctx, dead); err != nil {
 			return err
 		}
 	}
+
+	if removal.stuck > 0 && !rules.Quick {
+		b.log.Warn("bodies of deleted objects still take space", "bucket", b.bucket.ID, "bodies", removal.stuck, "first", removal.cause)
+	}
+	return nil
 }
 
 // giveUpUploads marks silent uploads as dead. Their commits fail from then on.
 func (b *Backend) giveUpUploads(ctx context.Context, age time.Duration) error {
-	silent, err := b.versionsOlder(ctx, false, age)
+	silent, err := b.versionsOlder(ctx, false, age, 0)
 	if err != nil || len(silent) == 0 {
 		return err
 	}
@@ -48,28 +56,7 @@ func (b *Backend) giveUpUploads(ctx context.Context, age time.Duration) error {
 }
 
 // versionsOlder returns versions of framedb_uploads, as arguments for a statement.
-func (b *Backend) versionsOlder(ctx context.Context, dead bool, age time.Duration) ([]any, error) {
-	const query = "SELECT version FROM framedb_uploads WHERE dead = ? AND touched <= " + nowMS + " - ? ORDER BY touched LIMIT ?"
-	return list[any](ctx, b, query, dead, milliseconds(age), sweepBodies)
-}
-
-func (b *Backend) removeBodies(ctx context.Context, store bodies.Store, versions []any, s *objects.Swept) error {
-	names := make([]bodies.Name, len(versions))
-	for i, v := range versions {
-		column, _ := v.([]byte)
-		copy(names[i][:], column)
-	}
-	if err := store.Remove(ctx, names); err != nil {
-		return err
-	}
-
-	extents, err := b.change(ctx, "DELETE FROM framedb_chunks WHERE version "+inList(versions), versions...)
-	if err != nil {
-		return err
-	}
-	s.Chunks += int(extents)
-
-	uploads, err := b.change(ctx, "DELETE FROM framedb_uploads WHERE dead = 1 AND version "+inList(versions), versions...)
-	s.Uploads += int(uploads)
-	return err
+func (b *Backend) versionsOlder(ctx context.Context, dead bool, age time.Duration, skip int) ([]any, error) {
+	const query = "SELECT version FROM framedb_uploads WHERE dead = ? AND touched <= " + nowMS + " - ? ORDER BY touched, version LIMIT ? OFFSET ?"
+	return list[any](ctx, b, query, dead, milliseconds(age), sweepBodies, skip)
 }

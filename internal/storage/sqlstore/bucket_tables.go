@@ -108,23 +108,40 @@ func (t bareTables) BeginRemoval(ctx context.Context) error {
 	return err
 }
 
+// RemoveBodies fails for a body that the store refuses to delete only when no other is left.
 func (t bareTables) RemoveBodies(ctx context.Context, store bodies.Store) (int, error) {
+	removal := bodyRemoval{b: t.b, store: store, swept: &objects.Swept{}}
 	for _, table := range versionTables {
-		versions, err := list[any](ctx, t.b, "SELECT DISTINCT version FROM "+table+" ORDER BY version LIMIT ?", sweepBodies)
+		if removed, err := t.removeBatch(ctx, table, &removal); err != nil || removed > 0 {
+			return removed, err
+		}
+	}
+	return 0, removal.cause
+}
+
+// removeBatch removes the first bodies of a table that are not stuck, and returns their number.
+func (t bareTables) removeBatch(ctx context.Context, table string, removal *bodyRemoval) (int, error) {
+	query := "SELECT DISTINCT version FROM " + table + " ORDER BY version LIMIT ? OFFSET ?"
+	for skip := 0; ; skip += sweepBodies {
+		versions, err := list[any](ctx, t.b, query, sweepBodies, skip)
 		if err != nil && !noSuchTable(err) {
 			return 0, err
 		}
 		if len(versions) == 0 {
-			continue
+			return 0, nil
 		}
 
 		// An upload that is marked as dead cannot commit, and the sweep's step forgets only those.
 		if _, err := t.b.change(ctx, "UPDATE framedb_uploads SET dead = 1 WHERE version "+inList(versions), versions...); err != nil {
 			return 0, err
 		}
-		return len(versions), t.b.removeBodies(ctx, store, versions, &objects.Swept{})
+
+		before := removal.stuck
+		err = removal.remove(ctx, versions)
+		if removed := len(versions) - (removal.stuck - before); err != nil || removed > 0 {
+			return removed, err
+		}
 	}
-	return 0, nil
 }
 
 func (t bareTables) Drop(ctx context.Context) error {

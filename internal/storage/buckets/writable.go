@@ -1,0 +1,86 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/storage/s3client"
+)
+
+// probeFile is written to a store that has refused a body, and deleted at once.
+const probeFile = "probe"
+
+// WhyUnwritable returns why no file can be made in a folder, and what helps. It writes nothing, and
+// ignores the free bytes. Both texts are empty if it sees no reason, or no folder.
+func WhyUnwritable(path string) (why, remedy string) {
+	switch err := unix.Access(path, unix.W_OK); {
+	case errors.Is(err, unix.EROFS):
+		return "is on a read-only file system", "Look for errors of the disk in the kernel's log, and mount it for writing."
+	case errors.Is(err, fs.ErrPermission):
+		return "may not be written by the agent", "Give the folder and all below it to the agent's user."
+	}
+
+	if lacksInodes(path) {
+		return "is on a file system without free inodes", "Enlarge that file system, or move files off it."
+	}
+	return "", ""
+}
+
+func lacksInodes(path string) bool {
+	var disk unix.Statfs_t
+	return unix.Statfs(path, &disk) == nil && disk.Files > 0 && disk.Ffree == 0
+}
+
+// probeWrite stores and deletes a small object. It returns nil if the store has no marker, which has a
+// finding of its own.
+func (f *storeFolder) probeWrite(ctx context.Context) error {
+	if f.probe(ctx) != nil {
+		return nil
+	}
+
+	key := f.prefix + probeFile
+	if err := f.client.Upload(ctx, s3client.Upload{Key: key, Source: strings.NewReader(f.marker), Size: int64(len(f.marker))}); err != nil {
+		return f.explain(err)
+	}
+
+	_ = f.client.Delete(ctx, key) // a refusal does not hinder puts
+	return nil
+}
+
+// findRefusals returns a finding for each store that has refused a body of this agent, and refuses a probe too.
+func (s *Service) findRefusals(ctx context.Context) (list []wire.Finding) {
+	for key := range s.refused.Range {
+		id := key.(wire.FrameDBID)
+		if err := s.probeWrite(ctx, id); err == nil {
+			s.refused.Delete(id)
+		} else {
+			list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: s.cfg.Node, Storage: id,
+				What:   fmt.Sprintf("bucket %s refuses large objects on node %s: %s", id, s.cfg.Node, wire.AsError(err).Message),
+				Remedy: "Check the store's free space, and that the agent's key may write."})
+		}
+	}
+	return list
+}
+
+func (s *Service) probeWrite(ctx context.Context, id wire.FrameDBID) error {
+	p, found := s.cfg.View().Persistent(id)
+	if !found || p.Bodies == nil || p.Bodies.Store == "" || p.Status.Phase == wire.PhaseRemoving {
+		return nil
+	}
+
+	folder, err := s.storeFolder(p)
+	if err != nil {
+		return nil // a store that the agent does not know has a finding of its own
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	return folder.probeWrite(ctx)
+}
