@@ -181,11 +181,11 @@ func (p *ownersPlanner) waitsForNode(i *item) string {
 		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: fix that. "+
 			"If the node is lost, put its disk or a copy of the bucket's folder into another, and run framedb bucket adopt %s there", i.node, i.tag, i.Storage)
 	case !registered:
-		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster", i.node)
+		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster if the node will not return", i.node)
 	case !p.alive[i.node]:
 		return fmt.Sprintf("its node %s is gone; if it will not return, `framedb node remove %[1]s` removes the cluster", i.node)
 	case !node.Carries(i.tag):
-		return fmt.Sprintf("its node %s does not carry %s any more: give it the tag again, or remove the cluster", i.node, i.tag)
+		return fmt.Sprintf("its node %s does not carry %s any more: give it the tag again, or remove the cluster if nobody needs its frames", i.node, i.tag)
 	}
 	return fmt.Sprintf("its node %s is draining", i.node)
 }

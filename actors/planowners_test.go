@@ -116,7 +116,7 @@ func TestPlanOwners(t *testing.T) {
 		{"and to no other", onN2(ownersOf("x", "n1:a ~n2:a")), "x: its node n2 is draining"},
 		{"it stays during a drain", onN2(ownersOf("x@n2", "n1:a ~n2:a")), ""},
 		{"it waits for its dead node", onN2(ownersOf("x@n2", "n1:a -n2:a")), "x: its node n2 is gone; if it will not return, `framedb node remove n2` removes the cluster"},
-		{"it waits for the tag", onN2(ownersOf("x@n2", "n1:a n2:b")), "x: its node n2 does not carry a any more: give it the tag again, or remove the cluster"},
+		{"it waits for the tag", onN2(ownersOf("x@n2", "n1:a n2:b")), "x: its node n2 does not carry a any more: give it the tag again, or remove the cluster if nobody needs its frames"},
 		{"another node may remove it", onN2(ownersOf("x@n2!", "n1:a -n2:a")), "x>n1@4"},
 		{"to end one needs no tag", ownersOf("x@n1!", "-n1:a n2:b").unfitFor(past), "x>n2@4"},
 		{"one with the tag is preferred", ownersOf("x@n1!", "-n1:a n2:b n3:a").unfitFor(past), "x>n3@4"},

@@ -126,7 +126,7 @@ func (d *TiDBDesign) build(s *tidbView) (objects []*unstructured.Unstructured, p
 func (v *tidbView) mayApply(d *TiDBDesign, foreign []kind) error {
 	if len(foreign) > 0 {
 		return wire.InField("framedb_id", wire.Errorf(wire.CodeConflict,
-			"there is a %s %s in namespace %s that FrameDB did not create: remove it, or choose another ID", foreign[0], d.ID, d.Layout.Namespace))
+			"there is a %s %s in namespace %s that FrameDB did not create: choose another ID", foreign[0], d.ID, d.Layout.Namespace))
 	}
 	for _, k := range tidbKinds {
 		if o := v.objects[k]; o != nil && o.GetDeletionTimestamp() != nil {

@@ -157,7 +157,7 @@ func mayReplace(link string) error {
 	case err != nil:
 		return fmt.Errorf("inspect %s: %w", link, err)
 	case info.Mode()&fs.ModeSymlink == 0:
-		return wire.Errorf(wire.CodeConflict, "%s exists and is not a link: remove it, use another name, or set another socket_dir", link)
+		return wire.Errorf(wire.CodeConflict, "%s exists and is not a link: move it away, use another name, or set another socket_dir", link)
 	}
 	return nil
 }

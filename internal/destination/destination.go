@@ -126,7 +126,7 @@ func MakeDir(name string, mode fs.FileMode) error {
 // choose where bytes go. So the caller does not use [Find], and its rename replaces a link.
 func CheckEntry(path string) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() && !info.IsDir() {
-		return fmt.Errorf("%s is not a regular file: remove it, or give another directory", path)
+		return fmt.Errorf("%s is not a regular file: move it away, or give another directory", path)
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func (d *definition) refuses(id ID, wanted *definition) error {
 	switch {
 	case d.Folder != wanted.Folder:
 		return wire.InField("name", wire.Errorf(wire.CodeConflict,
-			"job %s processes the folder %q, not %q: give this job another name, or delete the other with framedb job remove %s", id.Name, d.Folder, wanted.Folder, id))
+			"job %s processes the folder %q, not %q: give this job another name, or delete the other and all its results with framedb job remove %s", id.Name, d.Folder, wanted.Folder, id))
 	case slices.Contains(d.Former, wanted.Version):
 		return errSuperseded(id, wanted.Version, d.Version)
 	}

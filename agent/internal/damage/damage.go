@@ -125,8 +125,9 @@ func (o *Objects) Findings(isPersistent func(wire.FrameDBID) bool) (list []wire.
 		for _, key := range all[id] {
 			list = append(list, wire.Finding{
 				Grade: wire.GradeWrong, Check: findings.FrameDBs, Storage: id,
-				What:    fmt.Sprintf("object %q of persistent instance %s is damaged, and cannot be read", key, id),
-				Remedy:  "Restore it from a backup with --overwrite, replace it or delete it. Check the database's log and its disk: other objects may be damaged too.",
+				What: fmt.Sprintf("object %q of persistent instance %s is damaged, and cannot be read", key, id),
+				Remedy: "Replace it, delete it, or restore it alone: give backup restore both --key and --overwrite. " +
+					"Check the database's log and its disk: other objects may be damaged too.",
 				Command: "framedb backup list " + string(id),
 			})
 		}
