@@ -13,10 +13,11 @@ func (a *agent) monitorBuckets(context.Context) error {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("bucket monitor", func() error {
-		var links sync.WaitGroup
-		defer links.Wait()
+		var loops sync.WaitGroup
+		defer loops.Wait()
 
-		links.Go(func() { a.buckets.Links().Run(ctx) })
+		loops.Go(func() { a.buckets.Links().Run(ctx) })
+		loops.Go(func() { a.watchVersions(ctx) })
 		a.bucketMonitor.Run(ctx)
 		return nil
 	})

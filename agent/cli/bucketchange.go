@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // bucketFlags are the flags that bucket create and update share.
@@ -101,6 +102,7 @@ func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wa
 	if note := copiesNote(&created.Buckets[0]); note != "" {
 		s.note("%s", note)
 	}
+	s.noteStore(ctx, &created.Buckets[0])
 	for i := range created.Buckets {
 		if note := databaseNote(&created.Buckets[i]); note != "" {
 			s.note("%s", note)
@@ -118,6 +120,20 @@ func databaseNote(b *wire.Bucket) string {
 
 	return fmt.Sprintf("the database of %s stays in the data directory of node %s, because bodies_dir is on a network file system, "+
 		"or not all agents are upgraded; it holds the names and the small objects", b.ID, b.Bodies.Node)
+}
+
+// noteStore prints what `status` says about the store of a new bucket.
+func (s *session) noteStore(ctx context.Context, b *wire.Bucket) {
+	if b.Bodies.Store == "" {
+		return
+	}
+
+	all, _ := s.client.Findings(ctx) // the bucket exists, with or without them
+	for _, f := range all {
+		if f.Check == findings.Stores && f.Storage == b.ID {
+			s.note("%s. %s", f.What, f.Remedy)
+		}
+	}
 }
 
 // printBuckets waits until the buckets of a name match their specs, and prints them.

@@ -25,6 +25,7 @@ const (
 	TLS       = "tls"       // a certificate expires
 	Security  = "security"  // tokens, secret files and passwords
 	FrameDBs  = "framedbs"  // a cluster or persistent instance is unhealthy
+	Stores    = "stores"    // a bucket's store keeps what is deleted
 	Backups   = "backups"   // a scheduled backup fails
 	Frames    = "frames"    // a cluster has lost its frames
 	Ingest    = "ingest"    // frames cannot be fetched or stored

@@ -122,7 +122,12 @@ func checkTarget(t backup.Target, isDuplicate bool) error {
 	if isDuplicate {
 		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is already the name of another target", t.Name))
 	}
-	for _, f := range []struct{ key, path string }{{"access_key_file", t.AccessKeyFile}, {"secret_key_file", t.SecretKeyFile}} {
+	for _, f := range []struct{ key, path string }{
+		{"access_key_file", t.AccessKeyFile}, {"secret_key_file", t.SecretKeyFile}, {"session_token_file", t.SessionTokenFile},
+	} {
+		if f.path == "" {
+			continue
+		}
 		if err := checkReadable(f.path); err != nil {
 			return wire.InField(f.key, asInvalid(err))
 		}

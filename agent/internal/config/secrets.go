@@ -64,7 +64,7 @@ func ReadPasswords(c *Config) (p redisacl.Passwords, err error) {
 func SecretFiles(c *Config) []string {
 	files := []string{c.PasswordFile, c.FormerPasswordFile, c.AppPasswordFile, c.APITokensFile, c.NarrowTokensFile, c.GossipKeyFile, c.TLSKeyFile, c.RedisTLSKeyFile}
 	for _, t := range slices.Concat(c.BackupTargets, c.Stores, c.s3Origins()) {
-		files = append(files, t.SecretKeyFile)
+		files = append(files, t.SecretKeyFile, t.SessionTokenFile)
 	}
 	return files
 }

@@ -5,9 +5,13 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/lag"
 )
 
 // SweepAfter is Sweep with other ages.
 func (r *Repository) SweepAfter(ctx context.Context, id wire.FrameDBID, abandoned, grace time.Duration) (Swept, error) {
 	return r.sweep(ctx, id, abandoned, grace)
 }
+
+// LimitLag sets how long a missing piece is waited for.
+func (r *Repository) LimitLag(limit time.Duration) { r.s3.lag = lag.NewWaiter(limit) }

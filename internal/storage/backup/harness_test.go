@@ -48,6 +48,7 @@ func open(t testing.TB, target backup.Target) *backup.Repository {
 		t.Fatal(err)
 	}
 	t.Cleanup(repo.Close)
+	repo.LimitLag(0)
 	return repo
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
@@ -41,7 +42,7 @@ func New(t Target, cfg Config) (*Repository, error) {
 		return nil, err
 	}
 	r := &Repository{
-		s3: &bucket{client}, root: client.Root,
+		s3: &bucket{Client: client, lag: lag.NewWaiter(lag.Limit)}, root: client.Root,
 		log: cfg.Logger, metrics: cfg.Metrics,
 	}
 	if r.log == nil {
@@ -61,7 +62,7 @@ func (r *Repository) Check(ctx context.Context) error {
 	if _, err := r.s3.put(ctx, key, data, false); err != nil {
 		return err
 	}
-	got, _, err := r.s3.get(ctx, key, nil, int64(len(data)))
+	got, _, err := r.s3.getStored(ctx, key, nil, int64(len(data)))
 	if err == nil && !bytes.Equal(got, data) {
 		err = wire.Errorf(wire.CodeCorrupt, "S3 returned wrong data for a test object: %q", got)
 	}
@@ -106,7 +107,7 @@ func (l location) now(ctx context.Context) (time.Time, error) {
 	if _, err := l.s3.put(ctx, key, nil, false); err != nil {
 		return time.Time{}, err
 	}
-	_, now, err := l.s3.get(ctx, key, nil, 0)
+	_, now, err := l.s3.getStored(ctx, key, nil, 0)
 	return now, err
 }
 

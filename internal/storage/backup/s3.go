@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
@@ -23,7 +25,10 @@ const requestTries = 12
 // bucket reads and writes whole S3 objects. Each upload is small (see PieceSize) and
 // carries its MD5, so S3 rejects damage in transit. There are no multipart uploads, so
 // none can be abandoned.
-type bucket struct{ *s3client.Client }
+type bucket struct {
+	*s3client.Client
+	lag *lag.Waiter
+}
 
 // stored is one object of a listing.
 type stored struct {
@@ -83,10 +88,39 @@ func parseETag(tag string) (m entityTag) {
 // bodyTries limits the attempts to read an object whose body is interrupted.
 const bodyTries = 4
 
-// get reads an object of at most limit bytes into buf, growing it if needed.
+// get reads an object of at most limit bytes into buf, growing it if needed. It waits for a
+// missing piece, because only a piece that was stored is ever asked for.
 //
 // Errors: ErrNotFound; ErrCorrupt when it is larger than limit.
 func (b *bucket) get(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error) {
+	if isPieceKey(key) {
+		return b.getStored(ctx, key, buf, limit)
+	}
+	return b.getNow(ctx, key, buf, limit)
+}
+
+func isPieceKey(key string) bool {
+	parts := strings.Split(key, "/")
+	_, isPiece := parsePiece(strings.Join(parts[max(len(parts)-2, 0):], "/"))
+	return isPiece
+}
+
+// getStored is like get for a key that the server has acknowledged, and may not show yet.
+func (b *bucket) getStored(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error) {
+	isMissing := func() bool {
+		data, modified, err = b.getNow(ctx, key, buf, limit)
+		return s3client.IsMissing(err)
+	}
+
+	if isMissing() {
+		if interrupted := b.lag.Await(ctx, time.Time{}, isMissing); interrupted != nil {
+			err = b.Fail(ctx, key, interrupted)
+		}
+	}
+	return data, modified, err
+}
+
+func (b *bucket) getNow(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error) {
 	for range bodyTries {
 		var complete bool
 		if data, modified, complete, err = b.getOnce(ctx, key, buf, limit); complete || ctx.Err() != nil {
@@ -149,6 +183,6 @@ func (b *bucket) folders(ctx context.Context, prefix string) ([]string, error) {
 	return names, nil
 }
 
-// retryableCodes holds the 409 codes with which S3 asks for a retry. The S3 client does not
-// retry them, and they do not imply that the key exists.
-var retryableCodes = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true}
+// retryableCodes holds the codes that call for a retry, which the S3 client does not make. The
+// two conflicts do not imply that the key exists.
+var retryableCodes = map[string]bool{"ConditionalRequestConflict": true, "OperationAborted": true, "IncompleteBody": true}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/lag"
 )
 
 // MaxInline is the size of the largest object that stays in the database.
@@ -45,6 +46,12 @@ type Section struct {
 	// Check asks for the bytes of the disk or the store. Caches are neither used nor changed.
 	Check bool
 }
+
+// MissingError wraps the ErrCorrupt of a store that does not show a body. See Bucket.Lag.
+type MissingError struct{ Err error }
+
+func (e MissingError) Error() string { return e.Err.Error() }
+func (e MissingError) Unwrap() error { return e.Err }
 
 // Store is a place for bodies. It is safe for concurrent use.
 //
@@ -83,6 +90,8 @@ type Bucket struct {
 	Limit int64
 	// Keep is how long the body of a deleted object stays for its readers.
 	Keep time.Duration
+	// Lag decides when a MissingError is damage. If it is nil, that is so at once.
+	Lag *lag.Waiter
 	// Overlay may be nil.
 	Overlay Overlay
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/units"
@@ -150,6 +151,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 		}
 		folder.onRefusal = func() { s.refused.Store(p.ID, true) }
 		bucket.Store, bucket.Keep = folder.watched(), storeKeep
+		bucket.Lag = lag.NewWaiter(lag.Limit)
 	case s.cfg.Node:
 		dir := s.Dir(p)
 		bucket.Store, bucket.Recorder = dir, dir

@@ -56,7 +56,12 @@ func (f *storeFolder) keyOf(name bodies.Name) string { return f.prefix + name.St
 
 func (f *storeFolder) mark(ctx context.Context) error {
 	upload := s3client.Upload{Key: f.prefix + markerFile, Source: strings.NewReader(f.marker), Size: int64(len(f.marker))}
-	return f.explain(f.client.Upload(ctx, upload))
+	if err := f.client.Upload(ctx, upload); err != nil {
+		return f.explain(err)
+	}
+
+	f.client.AwaitWritten(ctx, upload.Key)
+	return nil
 }
 
 func (f *storeFolder) unmark(ctx context.Context) error {
@@ -114,7 +119,7 @@ func (f *storeFolder) Open(ctx context.Context, s bodies.Section) (io.ReadCloser
 		return nil, err
 	}
 	if isMissing {
-		return nil, wire.Errorf(wire.CodeCorrupt, "its body %s is missing in store %s", key, f.store)
+		return nil, bodies.MissingError{Err: wire.Errorf(wire.CodeCorrupt, "its body %s is missing in store %s", key, f.store)}
 	}
 	return nil, wire.Errorf(wire.CodeCorrupt, "in store %s, its body %s", f.store, wire.AsError(err).Message)
 }

@@ -118,7 +118,7 @@ func (s *Service) storeFolder(p *wire.PersistentInstance) (*storeFolder, error) 
 	return &storeFolder{client: client, store: p.Bodies.Store, id: p.ID, prefix: client.Root + folderName(p) + "/", marker: markerOf(p)}, nil
 }
 
-// CheckStore writes, reads and deletes an object in the store of a new bucket.
+// CheckStore writes, reads and deletes an object in the store of a new bucket, and renews VersionFindings.
 //
 // Errors: ErrInvalidArgument.
 func (s *Service) CheckStore(ctx context.Context, name string) error {
@@ -133,16 +133,25 @@ func (s *Service) CheckStore(ctx context.Context, name string) error {
 		return wire.Errorf(wire.CodeInvalidArgument, "node %s cannot write, read and delete in store %s; check it and the agent's setting stores: %s",
 			s.cfg.Node, name, wire.AsError(err).Message)
 	}
+
+	client.AskVersions(ctx)
 	return nil
 }
 
 func roundTrip(ctx context.Context, client *s3client.Client) error {
 	text := rand.Text()
 	key, size := client.Root+".check-"+text, int64(len(text))
+
+	// A bucket must be able to tell that its marker or a body is missing.
+	if _, err := client.ReadSmall(ctx, key, 0); err != nil && !s3client.IsMissing(err) {
+		return err
+	}
+
 	if err := client.Upload(ctx, s3client.Upload{Key: key, Source: strings.NewReader(text), Size: size, Patience: time.Second}); err != nil {
 		return err
 	}
 
+	client.AwaitWritten(ctx, key)
 	got, readErr := client.ReadSmall(ctx, key, size+1)
 	deleteErr := client.Delete(ctx, key)
 	switch {

@@ -21,6 +21,8 @@ type Client struct {
 	Root string
 
 	transport *http.Transport
+	versions  *versions
+	rights    string // that the key needs
 }
 
 // New returns a client without connecting. The caller must close it. tries limits the attempts at
@@ -32,12 +34,15 @@ func New(t Target, tries int) (*Client, error) {
 		return nil, err
 	}
 
-	core, transport, err := t.client(tries)
+	transport, err := t.transport()
 	if err != nil {
 		return nil, err
 	}
 
-	c := &Client{Core: core, Bucket: t.Bucket, transport: transport}
+	c := &Client{Bucket: t.Bucket, transport: transport, versions: &versions{next: transport}, rights: writerRights}
+	if c.Core, err = t.client(c.versions, tries); err != nil {
+		return nil, err
+	}
 	if t.Prefix != "" {
 		c.Root = strings.TrimSuffix(t.Prefix, "/") + "/"
 	}

@@ -10,6 +10,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// The rights that a key needs. Without s3:ListBucket, AWS answers for a missing key as for a forbidden one.
+const (
+	readerRights = "s3:ListBucket on the bucket, and s3:GetObject on its objects"
+	writerRights = "s3:ListBucket on the bucket, and s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload on its objects"
+)
+
 // fault is the translation of an S3 error code.
 type fault struct {
 	code    wire.Code
@@ -20,10 +26,13 @@ type fault struct {
 // faults translates known error codes; byStatus handles the rest. Only NoSuchKey means
 // that an object is missing, because servers also use 404 for other errors.
 var faults = map[string]fault{
-	"InvalidAccessKeyId":           {wire.CodeForbidden, "access_key_file", "S3 does not know this access key"},
+	"InvalidAccessKeyId":           {wire.CodeForbidden, "access_key_file", "S3 does not know this access key; a temporary one needs session_token_file"},
 	"XAdminUserNotFound":           {wire.CodeForbidden, "access_key_file", "S3 does not know this access key"}, // versitygw
 	"SignatureDoesNotMatch":        {wire.CodeForbidden, "secret_key_file", "the secret key does not match the access key"},
-	"ExpiredToken":                 {wire.CodeForbidden, "access_key_file", "the access key is no longer valid"},
+	"ExpiredToken":                 {wire.CodeForbidden, "session_token_file", "the temporary keys have expired: write new ones into their files"},
+	"TokenRefreshRequired":         {wire.CodeForbidden, "session_token_file", "the temporary keys have expired: write new ones into their files"},
+	"InvalidToken":                 {wire.CodeForbidden, "session_token_file", "the session token does not match the access key"},
+	"InvalidTokenId":               {wire.CodeForbidden, "session_token_file", "the session token does not match the access key"}, // MinIO
 	"AccessDenied":                 {wire.CodeForbidden, "access_key_file", "this access key lacks permission"},
 	"AllAccessDisabled":            {wire.CodeForbidden, "bucket", "S3 has disabled this bucket"},
 	"NoSuchBucket":                 {wire.CodeNotFound, "bucket", "the bucket does not exist: create it first"},
@@ -42,6 +51,11 @@ var faults = map[string]fault{
 	"BadDigest":                    {wire.CodeChecksum, "", "the upload to S3 was damaged in transit"},
 	"SlowDown":                     {wire.CodeOverloaded, "endpoint", "S3 asks for fewer requests"},
 	"InternalError":                {wire.CodeUnavailable, "endpoint", "S3 failed"},
+	"RequestTimeout":               {wire.CodeUnavailable, "endpoint", "a request did not reach S3 in time"},
+	"IncompleteBody":               {wire.CodeUnavailable, "endpoint", "only a part of a request has reached S3"},
+	"NoSuchUpload":                 {wire.CodeUnavailable, "endpoint", "S3 does not know the upload that it has begun"},
+	"Throttling":                   {wire.CodeOverloaded, "endpoint", "S3 asks for fewer requests"},
+	"RequestLimitExceeded":         {wire.CodeOverloaded, "endpoint", "S3 asks for fewer requests"},
 
 	"XMinioAdminBucketQuotaExceeded": {wire.CodeDiskFull, "bucket", "the quota of the bucket is used up"},
 }
@@ -56,7 +70,9 @@ func byStatus(status int) fault {
 		return faults["PreconditionFailed"]
 	case status == http.StatusTooManyRequests, status == http.StatusServiceUnavailable:
 		return faults["SlowDown"]
-	case status >= 500:
+	case status == http.StatusRequestTimeout, status == 499: // nginx's status for a request that was given up
+		return faults["RequestTimeout"]
+	case status >= 500, status == http.StatusOK: // a slow request gets its status before its result
 		return faults["InternalError"]
 	}
 	return fault{wire.CodeInvalidArgument, "endpoint", "S3 refused; is the endpoint an S3 server?"}
@@ -78,6 +94,10 @@ func (c *Client) translate(key string, err error) error {
 	case errors.As(err, &untrusted):
 		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
 	}
+	if f == faults["AccessDenied"] {
+		f.message += "; it needs " + c.rights
+	}
+
 	e := wire.Errorf(f.code, "%s (bucket %q, key %q: %v)", f.message, c.Bucket, key, err)
 	if f.field == "" {
 		return e

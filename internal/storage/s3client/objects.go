@@ -6,10 +6,12 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/lag"
 )
 
 // IsMissing reports whether the server has said that a key does not exist in a bucket that does.
@@ -27,6 +29,19 @@ func (c *Client) ReadSmall(ctx context.Context, key string, limit int64) ([]byte
 
 	data, err := io.ReadAll(io.LimitReader(body, limit))
 	return data, c.Fail(ctx, key, err)
+}
+
+// AwaitWritten waits until the server shows a key that it has just acknowledged. It reports no failure,
+// which the caller's next read will meet.
+func (c *Client) AwaitWritten(ctx context.Context, key string) {
+	isMissing := func() bool {
+		_, err := c.ReadSmall(ctx, key, 0)
+		return IsMissing(err)
+	}
+
+	if isMissing() {
+		_ = lag.NewWaiter(lag.Limit).Await(ctx, time.Now(), isMissing)
+	}
 }
 
 // OpenRange returns n bytes from off of an object that is known to have size bytes.

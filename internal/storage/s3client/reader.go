@@ -32,6 +32,8 @@ func NewReader(t Target, tries int) (*Reader, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	client.rights = readerRights
 	return &Reader{client}, nil
 }
 

@@ -1,7 +1,6 @@
 package s3client
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"net"
@@ -39,6 +38,8 @@ type Target struct {
 	// space around the key is ignored.
 	AccessKeyFile string `json:"access_key_file"`
 	SecretKeyFile string `json:"secret_key_file"`
+	// SessionTokenFile is the path of a file that holds the token of temporary keys; empty for none.
+	SessionTokenFile string `json:"session_token_file,omitempty"`
 	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
 	CAFile string `json:"ca_file,omitempty"`
 	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
@@ -49,7 +50,6 @@ type Target struct {
 const (
 	defaultRegion = "us-east-1"
 	maxPrefix     = 512
-	maxKeyFile    = 4 << 10
 )
 
 var (
@@ -71,7 +71,7 @@ func (t Target) Validate() error {
 	case t.Region != "" && !regionName.MatchString(t.Region):
 		return invalid("region", "%q is not the name of a region, such as %s", t.Region, defaultRegion)
 	case t.AccessKeyFile == "":
-		return invalid("access_key_file", "give the path of a file that holds the access key")
+		return invalid("access_key_file", "give the path of a file that holds the access key; instance roles are not supported")
 	case t.SecretKeyFile == "":
 		return invalid("secret_key_file", "give the path of a file that holds the secret key")
 	case t.CAFile != "" && t.Insecure:
@@ -116,33 +116,37 @@ func invalid(field, format string, args ...any) error {
 	return wire.InField(field, wire.Errorf(wire.CodeInvalidArgument, format, args...))
 }
 
-// client makes the S3 client; it does not dial.
-func (t Target) client(tries int) (*minio.Core, *http.Transport, error) {
+func (t Target) transport() (*http.Transport, error) {
 	transport, err := minio.DefaultTransport(!t.Insecure)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if t.CAFile != "" {
 		pool, err := t.roots()
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 		if transport.TLSClientConfig == nil {
 			transport.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
 		}
 		transport.TLSClientConfig.RootCAs = pool
 	}
+	return transport, nil
+}
+
+// client makes the S3 client; it does not dial.
+func (t Target) client(transport http.RoundTripper, tries int) (*minio.Core, error) {
 	region := t.Region
 	if region == "" {
 		region = defaultRegion
 	}
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
-		Creds: credentials.New(keyFiles{t}), Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
+		Creds: credentials.New(&keyFiles{target: t}), Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
 	})
 	if err != nil {
-		return nil, nil, invalid("endpoint", "%v", err)
+		return nil, invalid("endpoint", "%v", err)
 	}
-	return core, transport, nil
+	return core, nil
 }
 
 func (t Target) roots() (*x509.CertPool, error) {
@@ -159,39 +163,3 @@ func (t Target) roots() (*x509.CertPool, error) {
 	}
 	return pool, nil
 }
-
-// keyFiles reads the keys for each request.
-type keyFiles struct{ target Target }
-
-func (k keyFiles) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return k.Retrieve()
-}
-
-func (k keyFiles) Retrieve() (credentials.Value, error) {
-	access, err := readKey("access_key_file", k.target.AccessKeyFile)
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	secret, err := readKey("secret_key_file", k.target.SecretKeyFile)
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	return credentials.Value{AccessKeyID: access, SecretAccessKey: secret, SignerType: credentials.SignatureV4}, nil
-}
-
-// IsExpired always returns true, so that the S3 client reads the keys for each request.
-func (k keyFiles) IsExpired() bool { return true }
-
-func readKey(field, path string) (string, error) {
-	data, err := textfile.Read(path)
-	if err != nil {
-		return "", invalid(field, "%v", err)
-	}
-	word := bytes.TrimSpace(data)
-	if len(data) > maxKeyFile || len(word) == 0 || bytes.ContainsFunc(word, notInKey) {
-		return "", invalid(field, "%s does not hold one word of printable ASCII", path)
-	}
-	return string(word), nil
-}
-
-func notInKey(r rune) bool { return r <= ' ' || r > '~' }

@@ -28,14 +28,15 @@ const (
 
 // Upload describes an object to store.
 type Upload struct {
+	// Key must be new if the object is larger than PartSize.
 	Key    string
 	Source io.Reader
 	// Size is -1 if it is unknown.
 	Size int64
-	// Patience is how long a request is repeated while the server fails. The source cannot be read
+	// Patience is how long a request is repeated after its first failure. The source cannot be read
 	// again, so the caller could not do that.
 	Patience time.Duration
-	// Progress is called whenever bytes are sent, from any goroutine. It may be nil.
+	// Progress is called whenever the upload advances, from any goroutine. It may be nil.
 	Progress func()
 }
 
@@ -146,11 +147,7 @@ func (u *uploader) putParts(ctx context.Context, part []byte) error {
 		part, spare = next, part
 	}
 
-	c := u.client
-	return u.repeat(ctx, func() error {
-		_, err := c.Core.CompleteMultipartUpload(ctx, c.Bucket, u.Key, u.id, u.parts, minio.PutObjectOptions{})
-		return err
-	})
+	return u.complete(ctx)
 }
 
 func (u *uploader) putPart(ctx context.Context, data []byte) error {
@@ -186,15 +183,15 @@ func md5Of(data []byte) string {
 
 // repeat sends a request until it succeeds, fails for good, or has used up the patience.
 func (u *uploader) repeat(ctx context.Context, request func() error) error {
+	err := u.client.Fail(ctx, u.Key, request())
+
+	// The patience begins only now, because a server may take as long to report a timeout.
 	end := time.Now().Add(u.Patience)
 	pause := retry.NewBackoff(50*time.Millisecond, time.Second)
-
-	for {
-		err := u.client.Fail(ctx, u.Key, request())
-		if !MayPass(err) || time.Now().After(end) || !pause.Sleep(ctx) {
-			return err
-		}
+	for isPatient := u.Patience > 0; isPatient && MayPass(err) && pause.Sleep(ctx); isPatient = time.Now().Before(end) {
+		err = u.client.Fail(ctx, u.Key, request())
 	}
+	return err
 }
 
 // MayPass reports whether a request that has failed with an error of Fail is worth repeating.

@@ -6,6 +6,7 @@ import (
 	"database/sql"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -112,11 +113,11 @@ func (o *bodyObject) Next(ctx context.Context) ([]byte, error) {
 }
 
 // try calls f with an open body. It opens the body again after a broken connection. It does the same
-// once after wrong bytes, which may come from the network or a cache.
+// once after wrong bytes, which may come from the network or a cache, and waits for a body that a store
+// may not show yet.
 func (o *bodyObject) try(ctx context.Context, f func() error) error {
-	var err error
-	for _, doubt := range []bool{false, true} {
-		err = o.b.awaitStore(ctx, func() error {
+	attempt := func(doubt bool) error {
+		return o.b.awaitStore(ctx, func() error {
 			err := o.open(ctx, doubt)
 			if err == nil {
 				err = f()
@@ -126,22 +127,53 @@ func (o *bodyObject) try(ctx context.Context, f func() error) error {
 			}
 			return err
 		})
+	}
+
+	err := attempt(false)
+	if errors.Is(err, wire.ErrCorrupt) {
+		err = attempt(true)
+	}
+	if !errors.Is(err, wire.ErrCorrupt) {
+		return err
+	}
+
+	if isMissing(err) && o.b.bucket.Lag != nil {
+		if swept := o.checkVersion(ctx); swept != nil {
+			return swept
+		}
+
+		interrupted := o.b.bucket.Lag.Await(ctx, time.UnixMilli(o.meta.modified), func() bool {
+			err = attempt(true)
+			return isMissing(err)
+		})
+		if interrupted != nil {
+			return contextError(ctx, nil)
+		}
 		if !errors.Is(err, wire.ErrCorrupt) {
 			return err
 		}
 	}
-
 	return o.explainDamage(ctx, err)
+}
+
+func isMissing(err error) bool {
+	_, is := errors.AsType[bodies.MissingError](err)
+	return is
+}
+
+// checkVersion fails if the object has been replaced or deleted, so that its body may have been swept.
+func (o *bodyObject) checkVersion(ctx context.Context) error {
+	now, err := o.b.statRow(ctx, o.key)
+	if err == nil && now.meta.version != o.meta.version {
+		return errReplaced
+	}
+	return err
 }
 
 // explainDamage tells a damaged body from one that was swept, and marks it.
 func (o *bodyObject) explainDamage(ctx context.Context, cause error) error {
-	now, err := o.b.statRow(ctx, o.key)
-	if err != nil {
+	if err := o.checkVersion(ctx); err != nil {
 		return err
-	}
-	if now.meta.version != o.meta.version {
-		return errReplaced
 	}
 
 	damage := wire.Errorf(wire.CodeCorrupt, "object %q is damaged: %s; restore, replace or delete it", o.key, wire.AsError(cause).Message)

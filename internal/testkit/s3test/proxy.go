@@ -94,3 +94,24 @@ func Refuse(w http.ResponseWriter, status int, code, message string) {
 	w.WriteHeader(status)
 	fmt.Fprintf(w, `<?xml version="1.0" encoding="UTF-8"?><Error><Code>%s</Code><Message>%s</Message></Error>`, code, message)
 }
+
+// Lag returns a fault that denies a written key to its next three reads, if the key's path is affected.
+func Lag(isAffected func(path string) bool) Fault {
+	var mu sync.Mutex
+	denials := map[string]int{}
+
+	return func(w http.ResponseWriter, r *http.Request) bool {
+		mu.Lock()
+		defer mu.Unlock()
+
+		if r.Method == http.MethodPut && isAffected(r.URL.Path) {
+			denials[r.URL.Path] = 3
+		}
+		isHidden := r.Method == http.MethodGet && denials[r.URL.Path] > 0
+		if isHidden {
+			denials[r.URL.Path]--
+			Refuse(w, http.StatusNotFound, "NoSuchKey", "")
+		}
+		return isHidden
+	}
+}

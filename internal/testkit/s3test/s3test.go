@@ -104,6 +104,12 @@ func (s *Server) MakeBucket(name string) {
 	s.must(s.store.CreateBucket(name))
 }
 
+// KeepVersions turns a bucket's versioning on.
+func (s *Server) KeepVersions(bucket string) {
+	s.t.Helper()
+	s.must(s.store.SetVersioningConfiguration(bucket, gofakes3.VersioningConfiguration{Status: gofakes3.VersioningEnabled}))
+}
+
 // Keys returns the keys in a bucket that contain substr.
 func (s *Server) Keys(bucket, substr string) (keys []string) {
 	s.t.Helper()

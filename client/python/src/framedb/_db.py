@@ -507,6 +507,7 @@ def connect(
     `password` is the Redis password; by default it comes from FRAMEDB_PASSWORD_FILE or from the agent.
 
     `timeout` limits one attempt, and `retry_for` the retries after the first failure. Both are in seconds.
+    An upload of an object waits longer for its result, while the agent answers other requests.
     A running job waits for its agent as long as it takes, unless you give `retry_for`.
     """
     return FrameDB(

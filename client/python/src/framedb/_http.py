@@ -15,6 +15,7 @@ from typing import Any, TypeAlias
 from urllib.parse import unquote
 
 from ._errors import Error, UnavailableError, error_from_json
+from ._patience import patient_response
 from ._settings import Address, Settings, dial_unix, read_token
 
 Body: TypeAlias = "bytes | bytearray | memoryview | Iterable[bytes | memoryview] | None"
@@ -23,6 +24,7 @@ DESCRIPTOR_HEADER = "X-Framedb-Descriptor"  # asks for an object's file, on the 
 
 _AGENT_NAME = "framedb-agent"  # in each agent's certificate, whatever its address
 _CONNECT_TIMEOUT = 1.0
+_ALIVE_TIMEOUT = 5.0
 _MAX_IDLE = 8
 _STATUS_CODES = {401: "unauthorized", 403: "forbidden", 404: "not_found", 413: "too_large", 429: "overloaded"}
 
@@ -224,7 +226,7 @@ class Agent:
                     # The agent refused a long body before its end: the answer says why.
                 if DESCRIPTOR_HEADER in headers:
                     connection.file = _peek_file(connection.sock)
-                return connection, connection.getresponse()
+                return connection, connection.getresponse() if _repeatable(body) else self._await_upload(connection)
             except (OSError, http.client.HTTPException) as e:
                 connection.close()
                 # The agent may have closed a kept connection before it got the request.
@@ -234,6 +236,21 @@ class Agent:
             except BaseException:
                 connection.close()
                 raise
+
+    def _await_upload(self, connection: _Connection) -> http.client.HTTPResponse:
+        """Return the answer to an upload. The timeout ends the wait only if the agent answers nothing else."""
+        connection.response_class = patient_response(self._is_alive)
+        try:
+            return connection.getresponse()
+        finally:
+            del connection.response_class
+
+    def _is_alive(self) -> bool:
+        try:
+            self.request("GET", "/v1/status?brief=true", timeout=_ALIVE_TIMEOUT)
+        except Error as e:
+            return not isinstance(e, NoResponseError)
+        return True
 
     def has_new_token(self) -> bool:
         """Read the token's file again, and report whether it holds another one."""
