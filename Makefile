@@ -134,9 +134,10 @@ test-tidb: setup ## Run the tests of persistent instances on the tidb-server in 
 	deploy/dev/test-tidb.sh
 
 .PHONY: test-replicated
-test-replicated: setup ## Kill agents and nodes of a replicated database and store during puts, with Galera and SeaweedFS
+test-replicated: setup ## Follow docs/replication.md on three servers that lose disks and power (sudo); kill nodes of Galera and SeaweedFS during puts
+	@deploy/dev/with-server.sh garage=2.2.0 deploy/deploytest/replicated.sh
 	@deploy/dev/require.sh /usr/lib/galera/libgalera_smm.so galera-4
-	deploy/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated ./internal/systemtest/replicated
+	deploy/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated -skip TestRecipe ./internal/systemtest/replicated
 
 .PHONY: python
 python: setup python-agent ## Test the Python package alone, with the oldest and the newest Python that there are

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
 	"sync"
 	"testing"
 	"time"
@@ -33,6 +32,7 @@ func sizeOf(n int) int {
 type writer struct {
 	name  string
 	store *objects.Store
+	pause time.Duration // between two puts
 
 	mu           sync.Mutex
 	acknowledged int           // guarded by mu
@@ -44,16 +44,17 @@ func (w *writer) key(n int) objects.Key { return objects.Key(fmt.Sprintf("%s/%06
 
 func (w *writer) content(n int) []byte { return noisetest.Bytes(string(w.key(n)), sizeOf(n)) }
 
-func (w *writer) run(ctx context.Context) {
-	for n := 0; retry.Sleep(ctx, 20*time.Millisecond); n++ {
-		if err := w.put(n); err != nil {
+// run puts until running ends. The end of puts also interrupts the put in progress.
+func (w *writer) run(running, puts context.Context) {
+	for n := 0; retry.Sleep(running, w.pause); n++ {
+		if err := w.put(puts, n); err != nil {
 			return
 		}
 	}
 }
 
-func (w *writer) put(n int) error {
-	ctx, cancel := context.WithTimeout(context.Background(), polltest.Timeout)
+func (w *writer) put(ctx context.Context, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, polltest.Timeout)
 	defer cancel()
 
 	// The condition makes a put fail that is applied twice.
@@ -77,24 +78,36 @@ func (w *writer) progress() (acknowledged int, err error) {
 
 // writers is a writer for each way to reach an instance.
 type writers struct {
-	t    *testing.T
-	all  []*writer
-	stop func()
+	t   *testing.T
+	all []*writer
+	// stop waits for the puts in progress, and interrupt does not.
+	stop, interrupt func()
 }
 
 func startWriters(t *testing.T, stores map[string]*objects.Store) *writers {
-	ctx, cancel := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	ws := &writers{t: t, stop: func() {
-		cancel()
-		running.Wait()
-	}}
-	t.Cleanup(ws.stop)
+	return startWritersEvery(t, 20*time.Millisecond, stores)
+}
+
+func startWritersEvery(t *testing.T, pause time.Duration, stores map[string]*objects.Store) *writers {
+	puts, endPuts := context.WithCancel(t.Context())
+	running, end := context.WithCancel(puts)
+	var group sync.WaitGroup
+
+	ws := &writers{t: t}
+	ws.stop = func() {
+		end()
+		group.Wait()
+	}
+	ws.interrupt = func() {
+		endPuts()
+		group.Wait()
+	}
+	t.Cleanup(ws.interrupt)
 
 	for name, store := range stores {
-		w := &writer{name: name, store: store}
+		w := &writer{name: name, store: store, pause: pause}
 		ws.all = append(ws.all, w)
-		running.Go(func() { w.run(ctx) })
+		group.Go(func() { w.run(running, puts) })
 	}
 	return ws
 }
@@ -121,15 +134,15 @@ func (ws *writers) verify() {
 
 	for _, w := range ws.all {
 		agenttest.Must(ws.t, w.err)
-		for n := range w.acknowledged {
-			r, err := w.store.Get(ws.t.Context(), w.key(n), objects.GetOptions{})
-			agenttest.Must(ws.t, err)
-			got, err := io.ReadAll(r)
-			r.Close()
-			if want := w.content(n); err != nil || !bytes.Equal(got, want) {
-				ws.t.Fatalf("%s: got %d bytes and %v, want its %d bytes", w.key(n), len(got), err, len(want))
-			}
-		}
+		w.verify(ws.t, w.store)
 		ws.t.Logf("%s: all %d objects are right; puts paused for %.1f s", w.name, w.acknowledged, w.longest.Seconds())
+	}
+}
+
+// verify reads each acknowledged object of a writer that has ended.
+func (w *writer) verify(t *testing.T, store *objects.Store) {
+	t.Helper()
+	for n := range w.acknowledged {
+		agenttest.Must(t, readBack(store, w, n))
 	}
 }
