@@ -8,6 +8,8 @@ const (
 	install = "DEBIAN_FRONTEND=noninteractive apt-get install -y "
 	// servers prints the process IDs of the agent's Redis servers and databases.
 	servers = "pgrep -u framedb 'redis-server|mariadbd'"
+	// redisServers leaves out the databases, because that of a bucket stops with its agent.
+	redisServers = "pgrep -u framedb redis-server"
 )
 
 // newServer returns a shell of root on a machine without FrameDB, and leaves it so when the test ends.
@@ -62,7 +64,7 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 	d.giveWork("bucket")
 	d.runProgram("cd /; runuser -u nobody -- env PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
 
-	d.wantSame(servers, "systemctl restart framedb")
+	d.wantSame(redisServers, "systemctl restart framedb")
 	d.wantWorking()
 	d.wantLinked()
 	d.run("framedb status --check")
