@@ -196,22 +196,25 @@ func (d *definition) refuses(id ID, wanted *definition) error {
 	return d.refusesFrames(id, wanted)
 }
 
-// checkUnused refuses a new job whose folders somebody else has filled.
+// checkUnused refuses a new job whose folders somebody else has filled. It accepts results without a
+// definition, which is what the rebuild of a bucket leaves of a job.
 func (b bucket) checkUnused(ctx context.Context, name wire.JobName) error {
 	for _, folder := range []string{jobwire.ResultsFolder(name), jobwire.FailuresFolder(name)} {
-		isEmpty, err := b.isEmpty(ctx, folder)
-		if err != nil {
-			return err
-		}
-		if isEmpty {
-			continue
-		}
+		for entry, err := range b.objects(ctx, folder, "", nil) {
+			if err != nil {
+				return err
+			}
+			if entry.User[metaInput] != "" && entry.User[metaVersion] != "" {
+				continue
+			}
 
-		// Another coordinator may have created the job, and stored its first result, just now.
-		if _, err := b.definition(ctx, name); err == nil {
-			return wire.Errorf(wire.CodeUnavailable, "job %s is just being created", name)
+			// Another coordinator may have created the job just now.
+			if _, err := b.definition(ctx, name); err == nil {
+				return wire.Errorf(wire.CodeUnavailable, "job %s is just being created", name)
+			}
+			return wire.InField("name", wire.Errorf(wire.CodeConflict,
+				"%s/%s has objects that no job has stored: give the job another name, or move them", b.id, folder))
 		}
-		return wire.InField("name", wire.Errorf(wire.CodeConflict, "%s/%s has objects that no job has stored: give the job another name, or move them", b.id, folder))
 	}
 	return nil
 }

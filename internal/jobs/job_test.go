@@ -20,6 +20,7 @@ func TestJobFindsItsWork(t *testing.T) {
 		"OnlyWhatHasNoResult":       testOnlyWhatHasNoResult,
 		"NewVersionSupersedes":      testNewVersionSupersedes,
 		"WrongRequestStoresNothing": testWrongRequestStoresNothing,
+		"ResultsOutliveDefinition":  testResultsOutliveTheirDefinition,
 		"WholeBucketSkipsResults":   testWholeBucketSkipsResults,
 		"LaterJobTakesResults":      testLaterJobTakesResults,
 		"FollowerGetsNewObjects":    testFollowerGetsNewObjects,
@@ -69,6 +70,22 @@ func testNewVersionSupersedes(fx *fixture) {
 	follower.refused("version", "--version 2")
 	fx.wantResults("corpus/upper", map[string]string{})
 	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+}
+
+// The rebuild of a bucket brings back the large results, and not the definition.
+func testResultsOutliveTheirDefinition(fx *fixture) {
+	fx.putDocs("a", "b")
+	fx.connect("corpus/upper", docs).finish(2, 0, "docs/a", "docs/b")
+	fx.awaitNoWorkers("corpus/upper")
+	fx.remove("corpus/results/upper.json")
+	fx.remove("corpus/results/upper/docs/b")
+
+	fx.put("corpus/results/upper/notes", "of a user")
+	fx.connect("corpus/upper", docs).refused("name", "no job has stored")
+	fx.remove("corpus/results/upper/notes")
+
+	fx.connect("corpus/upper", docs).finish(2, 0, "docs/b")
+	fx.wantResults("corpus/upper", map[string]string{"docs/a": "A", "docs/b": "B"})
 }
 
 func testWrongRequestStoresNothing(fx *fixture) {
