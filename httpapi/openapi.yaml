@@ -1024,6 +1024,20 @@ paths:
                 properties:
                   bucket: {$ref: '#/components/schemas/Bucket'}
                   folder: {type: string}
+                  last_rebuild:
+                    type: object
+                    description: The last rebuild of the folder that has ended. A request without rebuild gets it too, once the bucket is ready.
+                    required: [objects, bytes, left_out, strays, stray_bytes]
+                    properties:
+                      objects: {type: integer, description: objects in the new database; those up to 128 KiB are gone}
+                      bytes: {type: integer}
+                      left_out: {type: integer, description: 'files that are missing, have the wrong size, or have no usable record'}
+                      first_left_out:
+                        type: array
+                        items: {type: object, required: [path, why], properties: {path: {type: string}, key: {type: string}, why: {type: string}}}
+                      strays: {type: integer, description: files that belong to no object; they are kept}
+                      stray_bytes: {type: integer}
+                      former_database: {type: string, description: the folder in which the former database is kept}
         default: *failure
   /v1/buckets/{name}/check:
     parameters:
@@ -3840,7 +3854,7 @@ components:
             address_reason: {type: string, description: 'which of several external addresses are down, and why'}
             keep_data: {type: boolean, description: 'a bucket is being removed without its folder, its bodies and its external tables'}
             in_folder: {type: boolean, description: "a bucket's database lies in its folder below bodies_dir"}
-            adoption: {type: string, enum: [as_is, rebuild], description: set from the adoption of a bucket until it is first ready}
+            adoption: {type: string, enum: [as_is, rebuild, rebuilding], description: set from the adoption of a bucket until it is first ready}
             socket: {type: string, description: "the server's unix socket on node"}
             node: {$ref: '#/components/schemas/NodeName'}
             ready: {$ref: '#/components/schemas/StorageReplicas'}

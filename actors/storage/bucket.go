@@ -16,6 +16,11 @@ func (w *worker) isBucket(row *wire.PersistentInstance) bool {
 
 func (w *worker) prepare(ctx context.Context, in *Input, at sqlstore.Server) error {
 	row := &in.Row
+	if row.Status.Adoption == wire.AdoptionRebuilding {
+		if err := w.rebuild(ctx, row, at); err != nil {
+			return err
+		}
+	}
 	if w.isBucket(row) {
 		if err := w.cfg.Buckets.PrepareBucket(ctx, row, at); err != nil {
 			return err

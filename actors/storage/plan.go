@@ -131,6 +131,9 @@ func MakePlan(in Input) Plan {
 	case in.Row.Status.Phase == wire.PhaseRemoving:
 		p.do(Purge{})
 		return Plan{p.actions, in.Row.Status}
+	case p.wantsSetAside():
+		p.do(SetAside{})
+		return Plan{p.actions, p.unobservedStatus("its database is being rebuilt")}
 	case in.Seen.Err != nil: // never act on a failed observation
 		return Plan{nil, p.unobservedStatus(fmt.Sprintf("its state could not be observed: %v", in.Seen.Err))}
 	case isForeign(&in.Row, in.Seen.Data): // not even its password may change

@@ -9,7 +9,8 @@ import (
 // Record holds the state that survives an actor's restart. It is safe for concurrent use.
 type Record struct {
 	*round.Record
-	past Past // guarded by the round.Turn
+	past    Past        // guarded by the round.Turn
+	rebuild *rebuildJob // likewise; nil if none has been started
 
 	mu     sync.Mutex
 	backup backup // guarded by mu

@@ -157,7 +157,7 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 			return false
 		}
 		w.cfg.Logger.Info("reconcile", "framedb_id", w.cfg.ID, "do", a.String())
-		err := w.do(ctx, in, secret, a)
+		err := w.do(ctx, in, secret, a, &plan.Report)
 		if err != nil && ctx.Err() == nil {
 			w.cfg.Logger.Warn("could not "+a.String(), "framedb_id", w.cfg.ID, "err", err)
 			plan.recordFailure(err)
@@ -175,7 +175,7 @@ func (p *Plan) recordFailure(err error) {
 	p.Report.Phase = phase(p.Report.Phase, false)
 }
 
-func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Action) error {
+func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Action, report *wire.StorageStatus) error {
 	past := &w.cfg.Record.past
 	switch a.(type) {
 	case Apply:
@@ -187,6 +187,8 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 			past.Prepared = in.Row.Generation
 		}
 		return err
+	case SetAside:
+		return w.setAside(ctx, in, report)
 	case Stop:
 		return w.stop(ctx)
 	case BackUp:

@@ -23,6 +23,10 @@ server. Its objects, results, recordings, links and size are as before. A bucket
 that is live on another node is refused.
 
 The command then names each object whose file is missing, and fails if there is one.
+
+--rebuild keeps the former database, and makes a new one from the record that each
+file has. Objects up to 128 KiB have no file: framedb backup restore adds them.
+
 If --wait expires, the adoption continues and the exit code is 5.`,
 		Example: "  framedb bucket adopt corpus\n  framedb bucket adopt corpus --node n4\n  framedb bucket adopt corpus --rebuild",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
@@ -53,6 +57,9 @@ func (s *session) adoptBucket(ctx context.Context, name wire.FrameDBID, adopt wi
 	adopted, err := s.client.AdoptBucket(ctx, name, adopt, 0)
 	if err != nil {
 		return err
+	}
+	if adopt.Rebuild {
+		return s.awaitRebuild(ctx, adopted, wait)
 	}
 
 	s.note("adopting %s on node %s", adopted.Folder, adopted.Bucket.Bodies.Node)

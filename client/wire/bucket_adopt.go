@@ -22,6 +22,9 @@ type AdoptedBucket struct {
 	Bucket Bucket `json:"bucket"`
 	// Folder is the path of the folder on the bucket's node.
 	Folder string `json:"folder"`
+	// LastRebuild reports the last rebuild of the folder. It is nil if there was none, or if it has not
+	// ended. Repeat the request without Rebuild once the bucket is ready, to get it.
+	LastRebuild *BucketRebuild `json:"last_rebuild,omitempty"`
 }
 
 // Adoption says how a bucket is being adopted.
@@ -33,4 +36,6 @@ const (
 	AdoptionAsIs Adoption = "as_is"
 	// AdoptionRebuild makes a new one from the records of the bodies.
 	AdoptionRebuild Adoption = "rebuild"
+	// AdoptionRebuilding follows AdoptionRebuild once the former database is set aside.
+	AdoptionRebuilding Adoption = "rebuilding"
 )

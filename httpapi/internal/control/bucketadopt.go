@@ -28,16 +28,19 @@ func (s *Service) AdoptBucket(c *gin.Context, name wire.FrameDBID, in wire.Adopt
 	if err := s.checkAdoption(c, name, &in); err != nil {
 		return result, err
 	}
+	adopt := s.adoptThere
 	if in.Node == s.cfg.Node {
-		result, err = s.adoptHere(c, name, in)
-	} else {
-		result, err = s.adoptThere(c, name, in)
+		adopt = s.adoptHere
 	}
-	if err != nil {
+	if result, err = adopt(c, name, in); err != nil {
 		return result, bucketError(err)
 	}
 
 	row, err := s.awaitStorage(p, result.Bucket.PersistentInstance)
+	if err == nil && in.Rebuild && row.Status.Phase == wire.PhaseReady {
+		return adopt(c, name, wire.AdoptBucket{Node: in.Node, Identity: row.Bodies.Identity}) // it only reads the report
+	}
+
 	result.Bucket = BucketOf(&row)
 	return result, err
 }
@@ -57,8 +60,6 @@ func (s *Service) checkAdoption(c *gin.Context, name wire.FrameDBID, in *wire.Ad
 		return wire.Errorf(wire.CodeInvalidArgument, "this server has no folders of buckets: ask an agent")
 	case in.Node != s.cfg.Node && (local || !s.Alive(in.Node)):
 		return wire.InField("node", wire.Errorf(wire.CodeNoLiveNode, "node %q is unknown or down: framedb node list shows the nodes", in.Node))
-	case in.Rebuild:
-		return wire.InField("rebuild", wire.Errorf(wire.CodeInvalidArgument, "it is not supported"))
 	}
 
 	if err := s.Require(feature.Links, "name"); err != nil {
@@ -90,6 +91,9 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 		return result, err
 	}
 	result.Folder = folder.Path()
+	if !in.Rebuild {
+		result.LastRebuild = folder.LastRebuild()
+	}
 
 	if isAdoptedAlready(former, in) {
 		result.Bucket = BucketOf(former)
@@ -139,13 +143,13 @@ func (s *Service) folderToAdopt(name wire.FrameDBID, former *wire.PersistentInst
 
 // isAdoptedAlready reports whether a request would change nothing, as when it is repeated.
 func isAdoptedAlready(former *wire.PersistentInstance, in wire.AdoptBucket) bool {
-	if former == nil || former.Bodies.Node != in.Node || in.Rebuild || in.Password != "" {
+	if former == nil || former.Bodies.Node != in.Node || in.Password != "" {
 		return false
 	}
 
 	keepsSize := in.Size == nil || sizeOfBucket(*in.Size) == former.Bodies.Size
 	keepsSet := !in.Single || former.Bodies.Set == ""
-	return keepsSize && keepsSet && former.Status.Adoption != wire.AdoptionRebuild
+	return keepsSize && keepsSet && in.Rebuild == buckets.IsBeingRebuilt(former)
 }
 
 func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (cmd state.AdoptBucket, err error) {
@@ -157,6 +161,9 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 
 	cmd = state.AdoptBucket{ID: name, Spec: described.Spec, Password: in.Password, Adoption: wire.AdoptionAsIs}
 	if in.Rebuild {
+		if err := folder.CheckRebuild(); err != nil {
+			return cmd, err
+		}
 		cmd.Adoption = wire.AdoptionRebuild
 	}
 	if former != nil {
@@ -172,11 +179,14 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 		return cmd, err
 	}
 
-	// MariaDB takes a new password at its start.
-	cmd.Password = cmp.Or(cmd.Password, rand.Text())
 	if in.Rebuild {
+		// An agent that has not learned of the rebuild must not reach the half filled database.
+		cmd.Password = cmp.Or(in.Password, rand.Text())
 		return cmd, nil
 	}
+
+	// MariaDB takes a new password at its start.
+	cmd.Password = cmp.Or(cmd.Password, rand.Text())
 	return cmd, s.cfg.Buckets.CheckDatabase(c.Request.Context(), folder)
 }
 

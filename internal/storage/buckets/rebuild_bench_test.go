@@ -3,13 +3,16 @@ package buckets_test
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,26 +52,47 @@ func putSparse(ctx context.Context, store *objects.Store, key objects.Key) error
 }
 
 // BenchmarkRebuild shows that the time for each body and the memory do not grow with the bucket. Run
-// it with -benchtime 1x. The processor time is that of the agent, without the database's.
+// it with -benchtime 1x.
 func BenchmarkRebuild(b *testing.B) {
-	server := mysqltest.Start(b, "--innodb-flush-log-at-trx-commit=0")
-	empty := buckettest.New(b, server)
-	_, err := buckets.WriteRecords(b.Context(), empty.Catalog, empty.Dir)
+	server := mysqltest.Start(b)
+	source := buckettest.New(b, server)
+	_, err := buckets.WriteRecords(b.Context(), source.Catalog, source.Dir)
 	noError(b, err)
 
-	source, stored := withSparseFiles(b, server, empty.Dir), 0
+	add, stored := multiplier(b, source), 1
 	for _, count := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			for ; stored < count; stored++ {
-				key := fmt.Sprintf("scans/%x.tiff", sha256.Sum256(fmt.Append(nil, stored)))
-				noError(b, putSparse(b.Context(), source.Store, objects.Key(key)))
+				noError(b, add())
 			}
 			unix.Sync()
 
 			for b.Loop() {
-				measureRebuild(b, server, empty.Dir, count)
+				measureRebuild(b, server, source.Dir, count)
 			}
 		})
+	}
+}
+
+// multiplier puts one object. Each call of its result copies that one's files under a random name and
+// key, which is much faster than a put.
+func multiplier(b *testing.B, source *buckettest.Bucket) func() error {
+	key := "scans/" + rand.Text() + ".tiff"
+	noError(b, putSparse(b.Context(), source.Store, objects.Key(key)))
+	first := source.NameOf(b, key)
+	record, err := os.ReadFile(source.Dir.RecordPath(first))
+	noError(b, err)
+
+	files, content := sparseFiles{source.Dir}, record[:len(record)-len(objects.Sum{})]
+	return func() error {
+		var name bodies.Name
+		rand.Read(name[:])
+		copied := bytes.Replace(content, first[:], name[:], 1)
+		copied = bytes.Replace(copied, []byte(key), []byte("scans/"+rand.Text()+".tiff"), 1)
+		sum := objects.SumOf(copied)
+
+		return errors.Join(files.Write(b.Context(), name, http.NoBody, bodies.MaxInline+1),
+			files.WriteRecord(b.Context(), name, append(copied, sum[:]...)))
 	}
 }
 
@@ -81,7 +105,7 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, co
 	}
 
 	at := serverOf(b, server.Database())
-	start, before := time.Now(), processorTime()
+	start, agent, database := time.Now(), processorTime(b, os.Getpid()), processorTime(b, server.PID())
 	noError(b, buckets.Rebuild(b.Context(), rowOn("n1"), dir, at, sample, func(report wire.BucketRebuild) error {
 		if sample(0); report.Objects != int64(count) {
 			return fmt.Errorf("got %+v, want %d objects", report, count)
@@ -89,13 +113,26 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, co
 		return nil
 	}))
 
-	b.ReportMetric(float64(time.Since(start).Microseconds())/float64(count), "µs/body")
-	b.ReportMetric(float64((processorTime()-before).Microseconds())/float64(count), "cpu-µs/body")
+	for unit, total := range map[string]time.Duration{
+		"elapsed-µs/body":  time.Since(start),
+		"agent-µs/body":    processorTime(b, os.Getpid()) - agent,
+		"database-µs/body": processorTime(b, server.PID()) - database,
+	} {
+		b.ReportMetric(float64(total.Microseconds())/float64(count), unit)
+	}
 	b.ReportMetric(float64(peak)/(1<<20), "peak-heap-MiB")
 }
 
-func processorTime() time.Duration {
-	var usage unix.Rusage
-	unix.Getrusage(unix.RUSAGE_SELF, &usage)
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+// processorTime adds the fields utime and stime of a process, which count hundredths of a second.
+func processorTime(b *testing.B, pid int) (total time.Duration) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	noError(b, err)
+
+	_, afterName, _ := strings.Cut(string(stat), ") ")
+	for _, field := range strings.Fields(afterName)[11:13] {
+		ticks, err := strconv.Atoi(field)
+		noError(b, err)
+		total += time.Duration(ticks) * 10 * time.Millisecond
+	}
+	return total
 }

@@ -130,6 +130,9 @@ func (s *Service) BucketOf(id wire.FrameDBID) (*bodies.Bucket, error) {
 	if !found {
 		return nil, transient("instance %q has just been removed", id)
 	}
+	if IsBeingRebuilt(p) { // connections that are open already would not look at the stamp again
+		return nil, wire.Errorf(wire.CodeUnavailable, "bucket %s is being rebuilt: framedb bucket list shows the progress", id)
+	}
 	return s.Bucket(p)
 }
 

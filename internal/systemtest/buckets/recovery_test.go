@@ -18,12 +18,15 @@ func (s *site) replaceServer() *agenttest.Deployment {
 
 func TestRecoveryFromLostDisks(t *testing.T) {
 	eachWriter(t, func(s *site, isOlder bool) {
+		s.awaitRecords()
 		s.agent.KillServers()
 		agenttest.Must(s.t, os.RemoveAll(s.agent.Dir))
 		s.replaceServer()
 
 		if isOlder {
 			s.agent.Framedb("bucket adopt corpus", 4, "but not its database", "framedb bucket adopt corpus --node n1 --rebuild")
+			s.follow("A lost database")
+			s.wantWhole()
 			return
 		}
 		s.follow("A lost system disk")
