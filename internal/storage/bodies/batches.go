@@ -23,6 +23,18 @@ type Batches interface {
 	//
 	// Errors: those of Put. ErrPrecondition means that the key has another version.
 	Swap(ctx context.Context, key objects.Key, r io.Reader, opts SwapOptions) (objects.Info, error)
+	// SwapAll is like Swap for small objects with different keys. It stores all in one transaction, or none.
+	// After an error, Swap tells which of them cannot be stored.
+	//
+	// Errors: those of Swap. ErrPrecondition may also mean that an object needs a transaction of its own.
+	SwapAll(ctx context.Context, swaps []SmallSwap) error
+}
+
+// SmallSwap is an object for Batches.SwapAll.
+type SmallSwap struct {
+	Key  objects.Key
+	Data []byte
+	SwapOptions
 }
 
 // SwapOptions configures Batches.Swap.

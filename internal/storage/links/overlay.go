@@ -152,6 +152,15 @@ func (c catalog) Swap(ctx context.Context, key objects.Key, r io.Reader, opts bo
 	return c.Catalog.Swap(ctx, key, r, opts)
 }
 
+func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
+	for _, swap := range swaps {
+		if l := c.linkOf(swap.Key); l != nil {
+			return errReadOnly(l, swap.Key)
+		}
+	}
+	return c.Catalog.SwapAll(ctx, swaps)
+}
+
 // List takes the keys from the database and from the links in turn. A link hides any stored object in its folder.
 func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entries []bodies.Entry, err error) {
 	from = max(from, prefix)

@@ -100,13 +100,9 @@ type swapper struct {
 }
 
 func (s swapper) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	u := &upload{b: s.Backend, key: key, src: src, opts: opts, version: newVersion()}
+	u := &upload{b: s.Backend, key: key, src: src, opts: opts, version: newVersion(), swap: swapOf(s.opts)}
 	defer func() { s.bufs.Put(u.pooled) }()
 
-	u.swap.old = version(s.opts.Old)
-	if !s.opts.Expires.IsZero() {
-		u.swap.expires = s.opts.Expires.UnixMilli()
-	}
 	return u.putInBucket(ctx)
 }
 
@@ -114,6 +110,14 @@ func (s swapper) Put(ctx context.Context, key objects.Key, src *objects.Source, 
 type swap struct {
 	old     version // that the key must have
 	expires int64   // replaces the TTL
+}
+
+func swapOf(opts bodies.SwapOptions) swap {
+	s := swap{old: version(opts.Old)}
+	if !opts.Expires.IsZero() {
+		s.expires = opts.Expires.UnixMilli()
+	}
+	return s
 }
 
 // check returns ErrPrecondition unless the key has the version that the swap is to replace.

@@ -1,0 +1,233 @@
+package sqlstore
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"hash/crc32"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+var errNotTogether = wire.Errorf(wire.CodePrecondition, "these objects cannot be swapped together")
+
+func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
+	b := c.b
+	rows, err := rowsOfSwaps(ctx, swaps)
+	if err != nil || len(rows) == 0 {
+		return err
+	}
+
+	var size int64
+	for _, row := range rows {
+		size += row.meta.size + rowOverhead
+	}
+	if size > int64(b.limits.Row) {
+		return errNotTogether
+	}
+	if err := b.reserve(ctx, roomForRows, size, 0); err != nil {
+		return err
+	}
+	if err := ctx.Err(); err != nil {
+		_, err = classify(err)
+		return err
+	}
+
+	waits := b.keepWaiting(ctx)
+	ctx, cancel := b.commitContext(ctx)
+	defer cancel()
+
+	return b.inTx(ctx, waits, "put", func(ctx context.Context, tx *sql.Tx, uncertain bool) error {
+		if uncertain {
+			if isDone, err := b.isCommitted(ctx, tx, rows); isDone || err != nil {
+				return err
+			}
+		}
+		return b.swapRows(ctx, tx, rows)
+	})
+}
+
+// rowsOfSwaps checks the swaps as a put does. It sorts them, so that all transactions lock keys in the same order.
+func rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, error) {
+	rows := make([]*insertion, len(swaps))
+	for i := range swaps {
+		s := &swaps[i]
+		if len(s.Data) > bodies.MaxInline {
+			return nil, errNotTogether
+		}
+
+		m := &meta{version: newVersion(), crc: crc32.ChecksumIEEE(s.Data), swap: swapOf(s.SwapOptions)}
+		if _, err := objects.New(describer{meta: m}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
+			return nil, err
+		}
+
+		rows[i] = &insertion{key: s.Key, data: s.Data, meta: m}
+		if s.Data == nil {
+			rows[i].data = []byte{} // the driver would send NULL
+		}
+	}
+
+	slices.SortFunc(rows, func(a, b *insertion) int { return strings.Compare(string(a.key), string(b.key)) })
+	return rows, nil
+}
+
+// describer is a backend whose put stores nothing, and completes the object's metadata.
+type describer struct {
+	objects.Backend
+	meta *meta
+}
+
+func (d describer) Put(_ context.Context, _ objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
+	if _, err := io.Copy(io.Discard, src); err != nil {
+		return objects.Info{}, err
+	}
+
+	d.meta.size, d.meta.sum, d.meta.contentType, d.meta.user = src.Size(), src.Sum(), opts.ContentType, opts.User
+	return objects.Info{}, nil
+}
+
+// isCommitted reports whether an earlier attempt has stored the rows. One that still has its version proves that.
+func (b *Backend) isCommitted(ctx context.Context, tx *sql.Tx, rows []*insertion) (bool, error) {
+	current, err := b.lockMetas(ctx, tx, rows)
+	return slices.ContainsFunc(rows, func(row *insertion) bool { return current[row.key].version == row.meta.version }), err
+}
+
+// swapRows replaces only plain rows. A body, a damaged object and an expired one need what commit does.
+func (b *Backend) swapRows(ctx context.Context, tx *sql.Tx, rows []*insertion) error {
+	var now int64
+	if err := tx.StmtContext(ctx, b.stmt.now).QueryRowContext(ctx).Scan(&now); err != nil {
+		return err
+	}
+
+	var fresh, replacing []*insertion
+	var added int64
+	for _, row := range rows {
+		row.meta.stamp(now, 0)
+		added += row.meta.size
+		if row.meta.swap.old == (version{}) {
+			fresh = append(fresh, row)
+		} else {
+			replacing = append(replacing, row)
+		}
+	}
+
+	former, err := b.lockMetas(ctx, tx, replacing)
+	if err != nil {
+		return err
+	}
+	for _, row := range replacing {
+		old := former[row.key]
+		if old.version != row.meta.swap.old || old.chunks > 0 || old.isKnownDamaged() || old.expired(now) {
+			return errNotTogether
+		}
+		row.meta.created = old.created
+		added -= old.size
+	}
+
+	if err := b.lockDataRows(ctx, tx, replacing); err != nil {
+		return err
+	}
+	if err := b.writeRows(ctx, tx, replacing, true); err != nil {
+		return err
+	}
+	if err := b.writeRows(ctx, tx, fresh, false); hasNumber(err, 1062) {
+		return errNotTogether
+	} else if err != nil {
+		return err
+	}
+	return b.account(ctx, tx, added)
+}
+
+func keysOfRows(rows []*insertion) []objects.Key {
+	keys := make([]objects.Key, len(rows))
+	for i, row := range rows {
+		keys[i] = row.key
+	}
+	return keys
+}
+
+// lockMetas returns the present metadata of those keys that have some.
+func (b *Backend) lockMetas(ctx context.Context, tx *sql.Tx, rows []*insertion) (map[objects.Key]meta, error) {
+	if len(rows) == 0 {
+		return nil, nil
+	}
+
+	args := keyArguments[[]byte](keysOfRows(rows))
+	locked, err := tx.QueryContext(ctx, "SELECT k, version, expires, meta FROM framedb_objects WHERE k "+inList(args)+" FOR UPDATE", args...)
+	if err != nil {
+		return nil, err
+	}
+	defer locked.Close()
+
+	metas := make(map[objects.Key]meta, len(rows))
+	for locked.Next() {
+		var key, v, text []byte
+		var expires int64
+		if err := locked.Scan(&key, &v, &expires, &text); err != nil {
+			return nil, err
+		}
+		metas[objects.Key(key)] = metaOfRow(v, expires, text)
+	}
+	return metas, locked.Err()
+}
+
+// lockDataRows fails unless data_table has exactly these keys. Another program may have deleted a row,
+// or have one that the table treats as equal.
+func (b *Backend) lockDataRows(ctx context.Context, tx *sql.Tx, rows []*insertion) error {
+	if len(rows) == 0 {
+		return nil
+	}
+
+	args := keyArguments[string](keysOfRows(rows))
+	locked, err := tx.QueryContext(ctx, "SELECT `key` FROM data_table WHERE `key` "+inList(args)+" FOR UPDATE", args...)
+	if err != nil {
+		return err
+	}
+	defer locked.Close()
+
+	isThere := make(map[objects.Key]bool, len(rows))
+	for locked.Next() {
+		var key objects.Key
+		if err := locked.Scan(&key); err != nil {
+			return err
+		}
+		isThere[key] = true
+	}
+	if err := locked.Err(); err != nil {
+		return err
+	}
+
+	if slices.ContainsFunc(rows, func(row *insertion) bool { return !isThere[row.key] }) {
+		return errNotTogether
+	}
+	return nil
+}
+
+func (b *Backend) writeRows(ctx context.Context, tx *sql.Tx, rows []*insertion, replace bool) error {
+	if len(rows) == 0 {
+		return nil
+	}
+
+	var metas, data []any
+	for _, row := range rows {
+		metas = append(metas, []byte(row.key), row.meta.version[:], row.meta.expires, row.meta.encode())
+		data = append(data, string(row.key), row.data)
+	}
+	if !replace {
+		return b.insertInto(ctx, tx, len(rows), metas, data)
+	}
+
+	const orUpdate = " ON DUPLICATE KEY UPDATE "
+	query := insertMetas(len(rows)) + orUpdate + "version = VALUES(version), expires = VALUES(expires), meta = VALUES(meta)"
+	if _, err := tx.ExecContext(ctx, query, metas...); err != nil {
+		return err
+	}
+
+	_, err := tx.ExecContext(ctx, insertRows(len(rows))+orUpdate+"data = VALUES(data)", data...)
+	return err
+}
