@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// jobQueue has the items of one worker. The agent bounds it: it sends three batches and one item ahead.
+// jobQueue has the items of one worker. The agent bounds it.
 type jobQueue struct {
 	added chan struct{}
 
@@ -82,13 +82,20 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 	call.ctx, call.cancel = context.WithCancelCause(ctx)
 	q.current = call
 
-	q.waiting = slices.DeleteFunc(q.waiting, func(w queuedItem) bool {
-		if len(call.items) == size || (w.isAlone && len(call.items) > 0) {
-			return false
+	// A quick worker's queue is long, so only its head is touched.
+	var skipped []queuedItem
+	seen := 0
+	for ; seen < len(q.waiting) && len(call.items) < size; seen++ {
+		if w := q.waiting[seen]; w.isAlone && len(call.items) > 0 {
+			skipped = append(skipped, w)
+		} else {
+			call.items, call.held[w.id] = append(call.items, w.JobItem), true
 		}
-		call.items, call.held[w.id] = append(call.items, w.JobItem), true
-		return true
-	})
+	}
+
+	clear(q.waiting[:seen])
+	q.waiting = q.waiting[len(call.items):]
+	copy(q.waiting, skipped)
 	return call
 }
 

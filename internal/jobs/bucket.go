@@ -73,6 +73,10 @@ func (b bucket) swap(ctx context.Context, key objects.Key, r io.Reader, opts bod
 	return err
 }
 
+func (b bucket) swapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
+	return b.service.cfg.Catalogs(ctx, b.id, func(c bodies.Catalog) error { return c.SwapAll(ctx, swaps) })
+}
+
 // readSmall returns the bytes of those small objects that still have the given checksums.
 func (b bucket) readSmall(ctx context.Context, sums map[objects.Key]objects.Sum) (map[objects.Key][]byte, error) {
 	keys := make([]objects.Key, 0, len(sums))

@@ -281,6 +281,8 @@ func (c *coordinator) report(w *worker, n note) {
 		c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
 	case notePause:
 		w.paused = n.Reason
+	case notePace:
+		c.scheduler.Pace(w.id, min(n.Ahead, maxAhead))
 	}
 	c.settleLocked()
 }

@@ -17,6 +17,8 @@ const (
 	// one. The objects of a dead machine's workers go to others after that time.
 	pingInterval = 2 * time.Second
 	linkSilence  = 10 * time.Second
+	// noteLinger is how long a note of sendSoon waits for others.
+	noteLinger = 20 * time.Millisecond
 )
 
 // noteKind is the kind of a note. Each side ignores kinds that it does not know.
@@ -45,6 +47,7 @@ const (
 	noteCrash   noteKind = "crash"
 	noteLeave   noteKind = "leave" // noteEnd answers, with the last counts
 	notePause   noteKind = "pause" // Reason, which is empty once results are stored again
+	notePace    noteKind = "pace"  // Ahead
 )
 
 // What a coordinator sends.
@@ -81,6 +84,8 @@ type note struct {
 	Reason   string         `json:"reason,omitempty"`
 	// HasChanged says that a dropped task is a linked file whose stamp is no longer the listed one.
 	HasChanged bool `json:"has_changed,omitempty"`
+	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
+	Ahead int `json:"ahead,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *activity        `json:"activity,omitempty"`
@@ -118,6 +123,9 @@ func newLink(conn io.ReadWriteCloser) *link {
 
 // send never blocks. A note is lost if the link breaks.
 func (l *link) send(n note) { l.out.push(n) }
+
+// sendSoon is like send, but lets many notes share a write. They keep their order among all others.
+func (l *link) sendSoon(n note) { l.out.pushWithin(n, noteLinger) }
 
 // finish ends the link after the notes that were sent. It does not wait.
 func (l *link) finish() { l.out.close() }

@@ -1,6 +1,9 @@
 package jobs
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // queue passes values to one goroutine, and never blocks a sender. The leases of a worker bound
 // what it holds. It is safe for concurrent use.
@@ -23,6 +26,20 @@ func (q *queue[T]) push(value T) {
 		q.values = append(q.values, value)
 		signal(q.ready)
 	}
+}
+
+// pushWithin is like push, but may wake the goroutine only after a delay.
+func (q *queue[T]) pushWithin(value T, delay time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return
+	}
+
+	if len(q.values) == 0 { // otherwise the goroutine is already due
+		time.AfterFunc(delay, func() { signal(q.ready) })
+	}
+	q.values = append(q.values, value)
 }
 
 // close keeps the values that are waiting.

@@ -47,7 +47,7 @@ type Worker struct {
 	// AllowsBucket is asked for each bucket of a set, also for those that are added later.
 	AllowsBucket func(wire.FrameDBID) error
 	// Admit gets each result before it is stored, with its size or -1. It returns what is stored in its
-	// place, and a function to call afterwards.
+	// place, and a function to call afterwards. For results that share a commit, it gets only their total size.
 	Admit func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error)
 }
 
@@ -91,6 +91,8 @@ type session struct {
 	paused     string
 	progress   wire.JobProgress
 	watch      watch
+	pace       pace
+	group      group
 
 	isProgressQueued bool
 }
@@ -199,6 +201,7 @@ func (se *session) greet() error {
 
 	se.hello = m.Hello
 	se.hello.Batch = max(se.hello.Batch, 1)
+	se.pace.usual = schedule.UsualAhead(se.hello.Batch)
 	se.definition, err = definitionOf(se.Job.Name, se.hello)
 	if err == nil && len(se.hello.Exclude) > 0 {
 		err = se.service.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
@@ -228,6 +231,7 @@ func (se *session) fail(err error) {
 // conclude stores the results that have arrived, leaves the job, and queues the last message.
 func (se *session) conclude(reason ending) {
 	se.end(reason) // so that no further store begins
+	se.flush()
 
 	grace := byeGrace
 	if reason.hasCrashed {
@@ -303,7 +307,13 @@ func (se *session) completeEnd(end *jobwire.Message, stored int64, progress wire
 
 // reportLocked sends a note to the coordinator. If there is none, the next one learns from the leases.
 func (se *session) reportLocked(n note) {
-	if se.link != nil {
+	isRoutine := n.Kind == noteStart || n.Kind == noteAnswer
+
+	switch {
+	case se.link == nil:
+	case isRoutine && se.isQuickLocked():
+		se.link.sendSoon(n)
+	default:
 		se.link.send(n)
 	}
 }

@@ -154,6 +154,7 @@ func (se *session) attach(l *link) bool {
 	se.link, se.paused = l, ""
 	l.send(note{Kind: noteJoin, Job: se.Job, Scope: se.Scope, Join: join})
 	l.send(note{Kind: noteStart, Refs: running})
+	l.send(note{Kind: notePace, Ahead: se.pace.ahead})
 	for _, ref := range answered {
 		l.send(note{Kind: noteAnswer, Ref: ref})
 		if se.byRef[ref].isWaiting {

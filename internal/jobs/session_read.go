@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"bufio"
 	"cmp"
 	"errors"
 	"fmt"
@@ -21,8 +22,9 @@ const maxMessage, maxTraceback = 2 << 10, 16 << 10
 func (se *session) read() {
 	defer se.abandonStream()
 
+	in := bufio.NewReaderSize(&gulper{session: se}, gulpBytes)
 	for !se.hasEnded() {
-		m, err := jobwire.Read(se.In)
+		m, err := jobwire.Read(in)
 		if err == nil {
 			err = se.handle(m)
 		}
@@ -37,6 +39,34 @@ func (se *session) read() {
 
 	se.abandonStream()
 	io.Copy(io.Discard, se.In)
+}
+
+// A quick worker's messages are read in gulps of up to gulpBytes, with gulpPause between them.
+const gulpBytes, gulpPause = 128 << 10, 5 * time.Millisecond
+
+// gulper reads a worker's connection. To wake up for each call of a quick worker would cost more than its result.
+type gulper struct {
+	*session
+	// isDrained is true if the latest read has found little.
+	isDrained bool
+}
+
+func (g *gulper) Read(p []byte) (int, error) {
+	if g.isDrained && g.mayPause() {
+		time.Sleep(gulpPause)
+	}
+
+	n, err := g.In.Read(p)
+	g.isDrained = n < min(len(p), gulpBytes/4)
+	return n, err
+}
+
+// mayPause is false if a pause would take a noticeable part of a call's timeout.
+func (se *session) mayPause() bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	return se.isQuickLocked() && (se.hello.TimeoutMS == 0 || se.hello.TimeoutMS >= 100*gulpPause.Milliseconds())
 }
 
 // handle ignores an answer for an item that the worker has lost.
@@ -81,6 +111,28 @@ func (se *session) start(ids []uint64) {
 	signal(se.advanced)
 	se.reportLocked(note{Kind: noteStart, Refs: refs})
 	se.restartWatchLocked()
+	se.reviewPaceLocked()
+}
+
+// hasRunningLocked reports whether an item of the latest start has no answer yet.
+func (se *session) hasRunningLocked() bool {
+	for _, l := range slices.Backward(se.watch.running) { // answers come in their order
+		if l.isRunning {
+			return true
+		}
+	}
+	return false
+}
+
+// reviewPaceLocked follows a start or an answer.
+func (se *session) reviewPaceLocked() {
+	isBusy := se.hasRunningLocked()
+	se.pace.noteBusy(isBusy, time.Now())
+
+	// The first result of a batch has taken the time of all.
+	if !isBusy && se.pace.review() {
+		se.reportLocked(note{Kind: notePace, Ahead: se.pace.ahead})
+	}
 }
 
 // answeredLocked returns the lease that the worker answers, or nil if it has lost it.
@@ -101,6 +153,7 @@ func (se *session) answeredLocked(id uint64) *lease {
 func (se *session) giveUp(m *jobwire.Message) {
 	se.mu.Lock()
 	l := se.answeredLocked(m.ID)
+	se.reviewPaceLocked()
 	se.mu.Unlock()
 	if l == nil {
 		return

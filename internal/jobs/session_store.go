@@ -21,7 +21,8 @@ var (
 
 // resultStream is a result that arrives in several messages.
 type resultStream struct {
-	id uint64
+	id   uint64
+	size int64 // so far
 	// lease and pipe are nil if the result is discarded.
 	lease *lease
 	pipe  *io.PipeWriter
@@ -39,14 +40,15 @@ func (se *session) takeResult(m *jobwire.Message) error {
 		se.beginStream(m)
 	}
 
-	l, pipe := se.stream.lease, se.stream.pipe
+	se.stream.size += int64(len(m.Data))
+	l, pipe, size := se.stream.lease, se.stream.pipe, se.stream.size
 	if pipe != nil {
 		se.unwatched(func() { pipe.Write(m.Data) }) // an error means that the store has ended, and reports that
 	}
 	if !m.More {
 		se.stream = nil
 		if pipe != nil {
-			se.noteComplete(l)
+			se.noteComplete(l, size)
 			pipe.Close()
 		}
 	}
@@ -70,7 +72,7 @@ func (se *session) accept(id uint64) *lease {
 
 // noteComplete reports that the last part of a result has arrived. Until then the object is in work,
 // because the program that writes the result may still fail or die.
-func (se *session) noteComplete(l *lease) {
+func (se *session) noteComplete(l *lease, size int64) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
@@ -78,6 +80,9 @@ func (se *session) noteComplete(l *lease) {
 	if se.leases[l.id] == l {
 		se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
 	}
+
+	se.pace.noteResult(l.task.Size + size)
+	se.reviewPaceLocked()
 }
 
 func (se *session) takeWhole(m *jobwire.Message) {
@@ -86,23 +91,37 @@ func (se *session) takeWhole(m *jobwire.Message) {
 		return
 	}
 
-	se.noteComplete(l)
-
 	size := int64(len(m.Data))
+	se.noteComplete(l, size)
+
 	isReserved := se.resultBytes.TryAcquire(size)
 	if !isReserved {
 		se.unwatched(func() { isReserved = se.resultBytes.Acquire(se.storing, size) == nil })
 	}
 
-	result := &heldResult{contentType: m.ContentType, size: size, bytes: bytes.NewReader(m.Data), inMemory: true}
+	result := wholeResult{lease: l, contentType: m.ContentType, data: m.Data}
+	switch {
+	case !isReserved:
+		se.stores.Done()
+	case size <= maxGrouped:
+		se.gather(result)
+	default:
+		se.storeAlone(result)
+	}
+}
+
+// storeAlone stores a result in a goroutine of its own.
+func (se *session) storeAlone(r wholeResult) {
+	size := int64(len(r.data))
+	result := &heldResult{contentType: r.contentType, size: size, bytes: bytes.NewReader(r.data), inMemory: true}
 	result.release = func() { se.resultBytes.Release(size) }
 
+	l := r.lease
 	se.spawn(func() {
 		defer se.stores.Done()
-		if isReserved {
-			defer func() { result.release() }()
-			se.finishStore(l, se.storePatiently(l, result))
-		}
+		defer func() { result.release() }()
+
+		se.finishStore(l, se.storePatiently(l, result))
 	})
 }
 
@@ -141,23 +160,7 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 	}
 	defer done()
 
-	opts := bodies.SwapOptions{Expires: t.Expires}
-	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
-	opts.ContentType = contentType
-	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: se.definition.Version}
-	if t.Node == se.service.cfg.Node {
-		opts.User[metaRead] = readLocally
-	} else if t.Node != "" {
-		opts.User[metaRead] = readRemotely
-	}
-
-	if t.IsLinked {
-		opts.User[metaLinked] = "true"
-	}
-	if se.definition.isOnRecordings() {
-		se.describeForRecording(&opts, t)
-	}
-
+	opts := se.swapOptions(t, contentType)
 	if size >= 0 {
 		opts.Size = &size
 	}
@@ -175,6 +178,26 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 	}
 
 	return se.service.bucket(t.Bucket).swap(se.storing, se.resultKey(l), result, opts)
+}
+
+func (se *session) swapOptions(t *schedule.Task, contentType string) bodies.SwapOptions {
+	opts := bodies.SwapOptions{Expires: t.Expires}
+	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
+	opts.ContentType = contentType
+	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: se.definition.Version}
+	if t.Node == se.service.cfg.Node {
+		opts.User[metaRead] = readLocally
+	} else if t.Node != "" {
+		opts.User[metaRead] = readRemotely
+	}
+
+	if t.IsLinked {
+		opts.User[metaLinked] = "true"
+	}
+	if se.definition.isOnRecordings() {
+		se.describeForRecording(&opts, t)
+	}
+	return opts
 }
 
 // confirmInput compares the stamp of a linked file again, because an open file does not keep its version.

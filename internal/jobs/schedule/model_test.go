@@ -19,6 +19,8 @@ import (
 type model struct {
 	*world
 	batches map[schedule.WorkerID]int
+	// fastest has the highest pace of each worker.
+	fastest map[schedule.WorkerID]int
 	lastID  schedule.WorkerID
 	offered map[objects.Key]bool
 	done    map[objects.Key]bool
@@ -90,6 +92,12 @@ func (m *model) actions() map[string]func(*rapid.T) {
 				m.process(t, id, isBroken)
 			}
 		},
+		"pace": func(t *rapid.T) {
+			id, ahead := m.someWorker(t), rapid.SampledFrom([]int{0, 8, 50}).Draw(t, "ahead")
+			m.fastest[id] = max(m.fastest[id], ahead)
+			m.Pace(id, ahead)
+			m.settle()
+		},
 		"wait":  func(t *rapid.T) { m.sleep(time.Duration(rapid.IntRange(1, 100).Draw(t, "seconds")) * time.Second) },
 		"crash": func(t *rapid.T) { delete(m.batches, m.interrupt(t, m.Crash)) },
 		"leave": func(t *rapid.T) { delete(m.batches, m.interrupt(t, m.Leave)) },
@@ -105,7 +113,7 @@ func (m *model) actions() map[string]func(*rapid.T) {
 func (m *model) check(t *rapid.T) {
 	holders := map[objects.Key]schedule.WorkerID{}
 	for id, tasks := range m.holds {
-		if len(tasks) != m.Holds(id) || len(tasks) > 3*m.batches[id]+1 {
+		if len(tasks) != m.Holds(id) || len(tasks) > max(3*m.batches[id]+1, m.fastest[id]) {
 			t.Fatalf("worker %d has %d objects, and the scheduler knows of %d", id, len(tasks), m.Holds(id))
 		}
 
@@ -122,6 +130,7 @@ func (m *model) check(t *rapid.T) {
 func TestSchedulerLosesNoObject(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{world: newWorld(modelNodes...), batches: map[schedule.WorkerID]int{}, offered: map[objects.Key]bool{}, done: map[objects.Key]bool{}}
+		m.fastest = map[schedule.WorkerID]int{}
 		t.Repeat(m.actions())
 
 		m.SetSupplying("n1", false)

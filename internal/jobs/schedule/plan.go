@@ -10,7 +10,7 @@ func (s *Scheduler) Plan() Plan {
 	s.reviewProcesses()
 	s.reviewParked()
 
-	hungry := slices.DeleteFunc(slices.Clone(s.workers), func(w *worker) bool { return w.room() <= 0 })
+	hungry := slices.DeleteFunc(slices.Clone(s.workers), func(w *worker) bool { return !w.isHungry() })
 	slices.SortStableFunc(hungry, func(a, b *worker) int { return cmp.Compare(a.load(), b.load()) })
 
 	s.sendProbes(hungry)

@@ -14,16 +14,41 @@ func (s *Scheduler) Start(id WorkerID, refs []Ref, now time.Time) {
 	}
 
 	w.stuck = false
-	for _, t := range w.tasks {
-		if t.phase == running {
+	for _, t := range w.started {
+		if t.worker == w && t.phase == running {
 			t.phase = held
 		}
 	}
+	w.started = nil
 
 	s.clock++
 	for _, ref := range refs {
 		if t := w.tasks[ref]; t != nil && t.phase == held {
 			t.phase, t.since, t.began, t.recalled = running, now, s.clock, false
+			w.started = append(w.started, t)
+		}
+	}
+}
+
+// Pace reports how many tasks a quick worker should hold. With 0 it is not quick, and gives back what
+// it would not have got then.
+func (s *Scheduler) Pace(id WorkerID, ahead int) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	hasSlowed := w.ahead > 0 && ahead <= 0
+	w.ahead = max(ahead, 0)
+	if !hasSlowed {
+		return
+	}
+
+	fetched := w.tasksIn(held)
+	for _, t := range fetched[min(UsualAhead(w.batch)-w.batch, len(fetched)):] {
+		if !t.recalled {
+			t.recalled = true
+			s.plan.Recall = append(s.plan.Recall, Lease{Worker: w.id, Ref: t.Ref})
 		}
 	}
 }

@@ -56,7 +56,11 @@ type worker struct {
 	node    wire.NodeName
 	process *process
 	batch   int
-	tasks   map[Ref]*task
+	// ahead is how many tasks it holds because it is quick, or 0.
+	ahead int
+	tasks map[Ref]*task
+	// started has the tasks of its latest start, which it may have lost since.
+	started []*task
 	// stuck is true from a timeout until the worker's function returns.
 	stuck bool
 	// barred has the buckets of which it gets no tasks for now.
@@ -66,14 +70,20 @@ type worker struct {
 	isDraining bool
 }
 
-// room returns how many more tasks the worker can take. One batch runs, one is fetched ahead, and
-// the results of one are being stored.
+// UsualAhead returns how many tasks a worker holds unless it is quick. One batch runs, one is fetched
+// ahead, and the results of one are being stored.
+func UsualAhead(batch int) int { return 3*batch + 1 }
+
+// room returns how many more tasks the worker can take.
 func (w *worker) room() int {
 	if w.stuck || w.isDraining {
 		return 0
 	}
-	return 3*w.batch + 1 - w.load()
+	return max(UsualAhead(w.batch), w.ahead) - w.load()
 }
+
+// isHungry lets a quick worker use up a part of its tasks, so that the next ones share statements and messages.
+func (w *worker) isHungry() bool { return w.room() > w.ahead/4 }
 
 // load counts the worker's tasks, without the results that wait for room.
 func (w *worker) load() int {

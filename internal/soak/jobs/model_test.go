@@ -67,6 +67,7 @@ func TestJobGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
 		r.finish()
 		t.Logf("with deaths: %+v", r.function.total())
 		r.runWithoutDeaths()
+		r.runQuickly()
 		r.cleanUp()
 	})
 }

@@ -46,6 +46,9 @@ type program struct {
 	// survives is true if it fails the objects that would kill it.
 	survives bool
 
+	// mostAhead is the most items that it has got at once.
+	mostAhead int
+
 	conn     *jobtest.Worker
 	incoming []*jobwire.Message
 }
@@ -72,6 +75,7 @@ func (p *program) run(ctx context.Context) *jobwire.Message {
 		}
 
 		p.incoming = append(p.incoming, m)
+		p.mostAhead = max(p.mostAhead, len(p.incoming))
 		if !m.More && !p.processAll() {
 			return nil
 		}
