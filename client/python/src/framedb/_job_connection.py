@@ -9,9 +9,10 @@ import socket
 import ssl
 import threading
 import time
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import islice
 
 from ._errors import Error
 from ._fork import register
@@ -19,7 +20,7 @@ from ._http import Agent
 from ._job_bar import Bar
 from ._job_signals import STOP_SIGNALS, Signals
 from ._job_starter import PROGRESS, tell_starter
-from ._job_wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode
+from ._job_wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
 
 MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
 
@@ -87,7 +88,8 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket
 class Connection:
     """Only the worker's thread may take, start and answer. Once the connection has ended, the methods do nothing.
 
-    Only the connection's own thread uses the socket. So no signal can cut a message, and TLS needs no lock.
+    The connection's own thread uses the socket. So no signal can cut a message, and TLS needs no lock. The exception
+    is a start on an idle socket without TLS, because two changes of the thread cost more than a quick function.
     """
 
     def __init__(self, s: socket.socket, hello: Message, bell: Bell, signals: Signals, bar: Bar | None) -> None:
@@ -101,7 +103,7 @@ class Connection:
         self.has_left = False  # `bye` is queued
         self.last: Message | None = None  # the agent's `end` or `error`
         self.error: BaseException | None = None  # why the connection has ended without one
-        self._waiting: dict[int, Lease] = {}  # in the order in which they are processed
+        self._waiting: OrderedDict[int, Lease] = OrderedDict()  # in the order in which they are processed
         self._taken: list[Lease] = []
         self._expects_more = False
         self._answers: deque[bytes] = deque()
@@ -109,6 +111,8 @@ class Connection:
         self._urgent = [encode({"op": "hello", "hello": hello})]  # these overtake a long backlog
         self._starts = self._sent_starts = 0
         self._is_running = False  # the agent would blame the items of the last start
+        self._is_sending = False  # the connection's thread has bytes for the socket
+        self._rest = b""  # what the socket has not taken from the worker's thread; it goes before all else
 
         s.setblocking(False)
         register(self)
@@ -127,7 +131,8 @@ class Connection:
                 return []
 
             first = next(iter(self._waiting.values()))
-            leases = [first] if first.is_alone else [x for x in self._waiting.values() if not x.is_alone][:batch]
+            together = (lease for lease in self._waiting.values() if not lease.is_alone)
+            leases = [first] if first.is_alone or batch == 1 else list(islice(together, batch))
             for lease in leases:
                 del self._waiting[lease.id]
             self._taken = leases
@@ -139,11 +144,12 @@ class Connection:
             if self.has_left:
                 return False
 
-            self._urgent.append(encode({"op": "start", "ids": [lease.id for lease in leases]}))
-            self._starts += 1
+            self._urgent.append(encode_start([lease.id for lease in leases]))
             self._is_running = True
 
-            self._wait(lambda: self._sent_starts == self._starts)
+            if not self._send_at_once():
+                self._starts += 1
+                self._wait(lambda: self._sent_starts == self._starts)
             return not self.has_ended
 
     def try_alone(self, leases: list[Lease]) -> None:
@@ -153,7 +159,11 @@ class Connection:
                 lease.is_alone = True
                 if lease.is_revoked:
                     self._queue(encode({"op": "return", "id": lease.id}))
-            self._waiting = {lease.id: lease for lease in leases if not lease.is_revoked} | self._waiting
+
+            for lease in reversed(leases):
+                if not lease.is_revoked:
+                    self._waiting[lease.id] = lease
+                    self._waiting.move_to_end(lease.id, last=False)
 
     def answer(self, message: Message, data: bytes | memoryview = b"") -> None:
         """Queue a message. It is sent when the worker next waits or starts. A full backlog makes this call wait."""
@@ -212,6 +222,25 @@ class Connection:
         if not self.has_ended and not self.has_left:
             self._answers.append(encoded)
             self._backlog += len(encoded)
+
+    def _send_at_once(self) -> bool:
+        """Send all that is queued from the worker's thread. False means that the other thread must send some of it."""
+        is_idle = not self._is_sending and not self._rest and not self.has_ended
+        if not is_idle or self._backlog > _PIECE or isinstance(self._socket, ssl.SSLSocket):
+            return False
+
+        data = b"".join((*self._answers, *self._urgent))
+        self._answers.clear()
+        self._urgent, self._backlog = [], 0
+
+        try:
+            self._rest = data[self._socket.send(data) :]
+        except OSError:  # the other thread waits for room, or meets the error again
+            self._rest = data
+        except BaseException:  # from a signal's handler; nobody knows how much was sent
+            self.has_ended = True
+            raise
+        return not self._rest
 
     def _blame_nothing(self) -> None:
         if self._is_running:
@@ -281,7 +310,10 @@ class Connection:
                 self._changed.notify_all()
             self._sent_starts = sent_starts
             self._backlog -= size
-            return memoryview(b"".join(parts)), self._starts
+
+            data, self._rest = b"".join((self._rest, *parts)), b""
+            self._is_sending = bool(data)
+            return memoryview(data), self._starts
 
     def _send(self, unsent: memoryview) -> memoryview:
         """Send what the socket takes now, and return the rest."""

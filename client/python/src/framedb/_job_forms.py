@@ -36,6 +36,7 @@ _PILLOW = "; library=pillow"  # after the type of a picture
 # This entry of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
 # other entries to their places in that value. `pictures` names those of `bytes` that were pictures of PIL.
 _INDEX = "framedb.json"
+_READABLE = re.compile(r"[\w-]{1,100}")  # a part of the name of an entry
 _MAX_DEPTH = 100
 _SCALARS = frozenset((str, int, float, bool, type(None)))
 _PNG_MODES = ("1", "L", "LA", "I;16", "P", "RGB", "RGBA")
@@ -71,6 +72,8 @@ def _encode(value: Any) -> tuple[str, bytes]:
         return BYTES, bytes(value)
     if isinstance(value, str):
         return TEXT, value.encode()
+    if type(value) is dict and (archive := _arrays_to_npz(value)):
+        return NPZ, archive
     if library := table_library(value):
         return f"{PARQUET}; library={library}", _to_parquet(value, library)
     if _is_picture(value):
@@ -277,7 +280,7 @@ def _to_npz(plain: Any, parts: _Parts) -> bytes:
 
     for kind, found in (("arrays", parts.arrays), ("bytes", parts.bytes)):
         for number, (place, part) in enumerate(found.items()):
-            is_readable = all(re.fullmatch(r"[\w-]{1,100}", str(step)) for step in place)
+            is_readable = all(_READABLE.fullmatch(str(step)) for step in place)
             name = "/".join(map(str, place)) if is_readable else f"{kind}.{number}"
             name += ".npy" if kind == "arrays" else ".bin"
 
@@ -286,6 +289,32 @@ def _to_npz(plain: Any, parts: _Parts) -> bytes:
             if place in parts.pictures:
                 index.setdefault("pictures", []).append(name)
     return to_zip({**entries, _INDEX: _to_json5(index).encode()})
+
+
+def _arrays_to_npz(value: dict[Any, Any]) -> bytes | None:
+    """Return what `_to_npz` does, if a dict has only arrays of numbers with plain names. Most embeddings look so."""
+    ndarray = getattr(sys.modules.get("numpy"), "ndarray", None)
+    for name, array in value.items():
+        if type(name) is not str or type(array) is not ndarray or not _is_numeric(array.dtype):
+            return None
+
+    index = _index_of_arrays(tuple(value))
+    if index is None:
+        return None
+    return to_zip({f"{name}.npy": to_npy(array) for name, array in value.items()} | {_INDEX: index})
+
+
+def _is_numeric(dtype: Any) -> bool:
+    return dtype.kind in "biuf" and dtype.isbuiltin != 2
+
+
+@functools.lru_cache(256)
+def _index_of_arrays(names: tuple[str, ...]) -> bytes | None:
+    if not names or not all(map(_READABLE.fullmatch, names)):
+        return None
+
+    index = {"value": dict.fromkeys(names), "arrays": {f"{name}.npy": [name] for name in names}, "bytes": {}}
+    return _to_json5(index).encode()
 
 
 def _to_parquet(table: Any, library: str) -> bytes:

@@ -43,6 +43,11 @@ def encode(message: Message, data: bytes | memoryview = b"") -> bytes:
     return _to_json(message).encode() + b"\n" + data
 
 
+def encode_start(ids: list[int]) -> bytes:
+    """Return a `start` as `encode` does, in a fraction of its time."""
+    return f'{{"op":"start","ids":{ids}}}\n'.encode()
+
+
 class Parser:
     """Finds the messages in the pieces of a stream."""
 
