@@ -78,7 +78,7 @@ func TestFailureAbortsAndCleansUp(t *testing.T) {
 }
 
 func TestBadFlagsAreRejected(t *testing.T) {
-	for _, bad := range []string{"-run=x", "-rounds=0", "-slot=1h", "-kills=101", "-agents=2", "-objects=5", "-cells=go/2KiB/*/*", "data"} {
+	for _, bad := range []string{"-run=x", "-rounds=0", "-slot=1h", "-kills=101", "-agents=2", "-objects=5", "-pictures=5", "-cells=go/2KiB/*/*", "data"} {
 		if new(bench).parseFlags([]string{bad}) == nil {
 			t.Errorf("%s was accepted", bad)
 		}

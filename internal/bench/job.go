@@ -58,6 +58,8 @@ func measureJob(b *bench) {
 		{"job: a large object, the agent's processor time against one verification", measureLargeInput},
 		{"job: read on their own node, of three", measureJobLocality},
 		{"job: table()", measureTable},
+		{"job: small pictures to a table", measurePictures},
+		{"job: small pictures, calls repeated after a kill half way", measureKilledPictures},
 		{"job: a video", measureVideoJob},
 	} {
 		if !b.skips(part.name) {

@@ -54,7 +54,7 @@ type bench struct {
 	cells                 []cell
 	rounds, starts, kills int
 	agents, cameras       int
-	objects               int
+	objects, pictures     int
 	slot, idle            time.Duration
 	json, small           bool
 
@@ -107,6 +107,7 @@ func (b *bench) parseFlags(args []string) error {
 	f.IntVar(&b.agents, "agents", 3, "agents of the group fleet, 3 to 50")
 	f.IntVar(&b.cameras, "cameras", 16, "cameras of the groups recording and busy, 1 to 64")
 	f.IntVar(&b.objects, "objects", 0, "objects of a job that the group job compares with one of 100,000, such as 1000000; also the files of a larger tree for the group links")
+	f.IntVar(&b.pictures, "pictures", manyPictures, "small pictures with which the group job compares with Daft, 1000 to 1000000")
 	f.DurationVar(&b.idle, "idle", 10*time.Second, "how long the agent idles before its memory or processor time is read")
 	f.BoolVar(&b.small, "small", false, "give the groups job, links, files, s3, local and busy little data, to check that they work; their figures then mean nothing")
 	f.BoolVar(&b.json, "json", false, "print JSON instead of a table")
@@ -127,6 +128,8 @@ func (b *bench) parseFlags(args []string) error {
 		return errors.New("-agents must be 3 to 50")
 	case b.objects != 0 && (b.objects < manyObjects || b.objects > 100*manyObjects):
 		return errors.New("-objects must be 100000 to 10000000")
+	case b.pictures < 1000 || b.pictures > 1_000_000:
+		return errors.New("-pictures must be 1000 to 1000000")
 	case b.cameras < 1 || b.cameras > 64:
 		return errors.New("-cameras must be 1 to 64")
 	case b.slot < 10*time.Millisecond || b.slot > 10*time.Second:
