@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -17,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectstream"
 )
 
@@ -196,7 +198,7 @@ func (p *streamPut) commit(ctx context.Context) (fatal error) {
 	return fatal
 }
 
-// storeGroup sets the error of each entry that fails. If it returns one, it has stored nothing.
+// storeGroup sets the error of each entry that fails, or returns the error of all.
 func (p *streamPut) storeGroup(ctx context.Context) error {
 	if err := p.checkStillWanted(p.c); err != nil {
 		return err
@@ -208,16 +210,43 @@ func (p *streamPut) storeGroup(ctx context.Context) error {
 	}
 	defer room.Release()
 
-	p.putEach(ctx, p.group)
+	if p.isBucket(p.id) && p.opts.TTL == 0 {
+		if err := p.swapAll(ctx); err == nil || !objectstream.IsAboutOneObject(err) {
+			return err
+		}
+	}
+
+	p.putEach(ctx)
 	return nil
 }
 
-// putEach starts no further put once the instance is unavailable, because each would wait for it anew.
-func (p *streamPut) putEach(ctx context.Context, entries []*entry) {
+// swapAll stores the whole group in one transaction, or nothing.
+func (p *streamPut) swapAll(ctx context.Context) error {
+	return p.cfg.Buckets.Catalog(ctx, p.id, func(c bodies.Catalog) (err error) {
+		var present map[objects.Key]bodies.Entry
+		if !p.opts.IfAbsent {
+			if present, err = c.FindAll(ctx, slices.Collect(maps.Keys(p.keys))); err != nil {
+				return err
+			}
+		}
+
+		swaps := make([]bodies.SmallSwap, len(p.group))
+		for i, e := range p.group {
+			opts := bodies.SwapOptions{PutOptions: p.optionsOf(e), Old: present[e.Key].Name}
+			opts.Condition = objects.Condition{} // Old is the condition
+			swaps[i] = bodies.SmallSwap{Key: e.Key, Data: e.data, SwapOptions: opts}
+		}
+		return c.SwapAll(ctx, swaps)
+	})
+}
+
+// putEach lets each object succeed or fail by itself. Concurrent puts of new keys still share their commits.
+// It starts no further put once the instance is unavailable, because each would wait for it anew.
+func (p *streamPut) putEach(ctx context.Context) {
 	puts, failed := errgroup.WithContext(context.Background())
 	puts.SetLimit(parallelPuts)
 
-	for _, e := range entries {
+	for _, e := range p.group {
 		puts.Go(func() error {
 			if e.err = context.Cause(failed); e.err != nil {
 				return nil
