@@ -122,7 +122,7 @@ test-models: setup python-agent ## Run the examples with real models; it downloa
 	@python3 client/python/check.py models
 
 .PHONY: test-install
-test-install: setup ## Run the README's job and the tutorial outside the checkout: with `go install` and pip from git, and with the .deb and the wheel
+test-install: setup ## Run the README's jobs and the tutorial outside the checkout: with `go install` and pip from git, and with the .deb and the wheel
 	@deploy/dev/test-install.sh
 
 .PHONY: test-deploy
