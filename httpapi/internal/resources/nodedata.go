@@ -47,7 +47,12 @@ func (s *Service) checkHasNoData(v *state.View, name wire.NodeName) error {
 	if of, found := recordingOnlyInto(v, p); found {
 		remedy = fmt.Sprintf("framedb recording start %s --to NEW, which also stores what waits on other nodes, and then %s", recording.Argument(of), remedy)
 	}
-	return wire.Errorf(wire.CodeConflict, "node %q has the data of %s: start the node again. If it is lost for good, first run %s", name, findings.NameOf(p), remedy)
+
+	keep := "start the node again"
+	if p.Bodies != nil && p.Bodies.Node == name {
+		keep += ", or put its disk into another node and run framedb bucket adopt " + string(p.ID) + " there"
+	}
+	return wire.Errorf(wire.CodeConflict, "node %q has the data of %s: %s. If it is lost for good, first run %s", name, findings.NameOf(p), keep, remedy)
 }
 
 // checkHasNoLink refuses to remove a node without which a link would stay unavailable.
