@@ -2,6 +2,7 @@ package links
 
 import (
 	"context"
+	"errors"
 	"io"
 	"io/fs"
 	"os"
@@ -31,10 +32,17 @@ func (d *directory) walk(ctx context.Context, dirName string, v visitor) error {
 	return d.walkOpen(ctx, dir, dirName, v)
 }
 
+// lostAndFound lies at the top of each ext4 volume, and only root may read it. It has none of the user's files.
+const lostAndFound = "lost+found/"
+
 // noteFailure handles a name that cannot be examined. Only one that is known to be missing is gone.
 func (d *directory) noteFailure(name string, err error, v visitor) error {
 	if name == "" {
 		return explainRoot(d.node, d.path, err)
+	}
+
+	if name == lostAndFound && errors.Is(err, fs.ErrPermission) {
+		return nil
 	}
 
 	if !isMissing(err) {

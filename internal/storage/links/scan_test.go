@@ -248,6 +248,7 @@ func scanKeepsUnreadable(fx *fixture) {
 	chmod(0, 0o444)
 	defer chmod(0o755, 0o755)
 	fx.origin.Remove("closed.txt")
+	fx.origin.Change(func() error { return os.Mkdir(fx.origin.Join("lost+found"), 0) }) // is not reported
 
 	scan, err := fx.scanAsNobody(func(int64, int64) {})
 	must(fx.t, err)
