@@ -107,13 +107,26 @@ type Storage struct {
 	Database         storage.Database
 	// Backups is nil if backups are not configured.
 	Backups storage.Backups
+	// InPod runs the databases of buckets in the agent's pod. It is nil outside Kubernetes.
+	InPod deploy.StorageDriver
 }
 
-func (s *Storage) driver(row *wire.PersistentInstance) deploy.StorageDriver {
-	if row.External != nil {
-		return s.External
+func (c *Config) storageDriver(row *wire.PersistentInstance) deploy.StorageDriver {
+	switch {
+	case row.External != nil:
+		return c.Storage.External
+	case row.InAgentPod():
+		return c.nodeStorageDriver()
 	}
-	return s.Driver
+	return c.Storage.Driver
+}
+
+// nodeStorageDriver returns the driver of the databases on this node's disk.
+func (c *Config) nodeStorageDriver() deploy.StorageDriver {
+	if c.Storage.InPod != nil {
+		return c.Storage.InPod
+	}
+	return c.Storage.Driver
 }
 
 // Actors is the running tree.
@@ -180,7 +193,10 @@ func New(cfg Config) (*Actors, error) {
 // bindings reports which of this node's drivers are node-bound. All nodes use the same
 // drivers.
 func (a *Actors) bindings() bindings {
-	return bindings{clusters: a.cfg.Driver.NodeBound(), storage: a.cfg.Storage.Driver.StorageNodeBound()}
+	return bindings{
+		clusters: a.cfg.Driver.NodeBound(), storage: a.cfg.Storage.Driver.StorageNodeBound(),
+		podDatabases: a.cfg.Storage.InPod != nil,
+	}
 }
 
 // Run runs the tree until ctx ends and all actors have stopped. Redis keeps running. Call

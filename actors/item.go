@@ -36,7 +36,11 @@ type item struct {
 }
 
 // bindings records which drivers are node-bound.
-type bindings struct{ clusters, storage bool }
+type bindings struct {
+	clusters, storage bool
+	// podDatabases is true on Kubernetes, where the databases of some buckets are node-bound.
+	podDatabases bool
+}
 
 func (b bindings) cluster(c *wire.Cluster) item {
 	i := item{
@@ -61,7 +65,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 	if p.Bodies != nil {
 		i.node = p.Bodies.Node
 	}
-	if i.node != "" || (b.storage && p.External == nil) {
+	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil) {
 		i.binding = pinned
 	}
 	return i
@@ -71,7 +75,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 // only that node's driver can remove.
 func (b bindings) leavesLeftovers(i state.Item) bool {
 	if i.Storage != "" {
-		return b.storage
+		return b.storage || b.podDatabases
 	}
 	return b.clusters
 }
@@ -93,6 +97,9 @@ func (b bindings) items(clusters []*wire.Cluster, storage []*wire.PersistentInst
 
 func (i *item) removing() bool { return i.phase == wire.PhaseRemoving }
 
+// fits reports whether a node has the item's tag. A bucket without a tag fits any node.
+func (i *item) fits(n *wire.Node) bool { return i.tag == "" || n.Carries(i.tag) }
+
 // mayManage reports whether a node may manage an item that it owns. Removal needs no
 // matching tag.
-func mayManage(n *wire.Node, i *item) bool { return n.Carries(i.tag) || i.removing() }
+func mayManage(n *wire.Node, i *item) bool { return i.fits(n) || i.removing() }

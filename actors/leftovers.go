@@ -79,7 +79,7 @@ func (a *Actors) remove(ctx context.Context, l state.Leftover) error {
 // instead, because a leftover has no identity that could show whose database this is. One in a
 // bucket's folder is only stopped.
 func (a *Actors) removeStorage(ctx context.Context, id wire.FrameDBID) error {
-	driver := a.cfg.Storage.Driver
+	driver := a.cfg.nodeStorageDriver()
 	if folders, keepsFolders := driver.(deploy.FolderDriver); keepsFolders {
 		if err := folders.StopFolders(ctx, id); err != nil {
 			return err

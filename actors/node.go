@@ -150,7 +150,7 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 		Context: n.ctx, Jobs: &n.a.jobs,
 		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(kid.epoch), Lease: n.a.lease,
 		Password: n.a.cfg.Driver.Password(),
-		Store:    n.a.cfg.Store, Driver: n.a.cfg.Storage.driver(row), Database: n.a.cfg.Storage.Database,
+		Store:    n.a.cfg.Store, Driver: n.a.cfg.storageDriver(row), Database: n.a.cfg.Storage.Database,
 		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Agent.Buckets,
 		Record: record, Observer: observer, Logger: n.a.log, Timing: n.a.cfg.Timing,
 	}

@@ -126,7 +126,7 @@ func (p *ownersPlanner) isWithheld(i *item) bool {
 // place assigns the item to the eligible node that owns the fewest items, unless the item is
 // withheld. It returns false if no node is eligible.
 func (p *ownersPlanner) place(i *item) bool {
-	candidates := p.eligible(func(n *wire.Node) bool { return n.Carries(i.tag) && (i.node == "" || i.node == n.Name) })
+	candidates := p.eligible(func(n *wire.Node) bool { return i.fits(n) && (i.node == "" || i.node == n.Name) })
 	if len(candidates) == 0 && i.removing() {
 		candidates = p.eligible(func(*wire.Node) bool { return true })
 	}
@@ -177,6 +177,8 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 func (p *ownersPlanner) waitsForNode(i *item) string {
 	node, registered := p.byName[i.node]
 	switch {
+	case i.Storage != "" && i.tag == "":
+		return fmt.Sprintf("its node %s is down or draining: mend that, or remove the bucket", i.node)
 	case i.Storage != "":
 		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: fix that. "+
 			"If the node is lost, put its disk or a copy of the bucket's folder into another, and run framedb bucket adopt %s there", i.node, i.tag, i.Storage)
@@ -197,6 +199,9 @@ func (p *ownersPlanner) whyNoneEligible(i *item, reason string) string {
 	}
 	if i.owner != "" {
 		reason = fmt.Sprintf("its owner %s %s", i.owner, reason)
+	}
+	if i.tag == "" {
+		return reason + ", and every other node is down or draining"
 	}
 	if slices.ContainsFunc(p.nodes, func(n *wire.Node) bool { return p.alive[n.Name] && n.Draining && n.Carries(i.tag) }) {
 		return fmt.Sprintf("%s, and every other live node that carries %s is draining", reason, i.tag)

@@ -349,3 +349,21 @@ func TestOwnersStayWhileTheLeaderReachesTooFew(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanOwnersKeepsADatabaseInAnAgentsPodOnItsNode(t *testing.T) {
+	row := &wire.PersistentInstance{ID: "far"}
+	row.Bodies = &wire.Bodies{Store: "ceph", Engine: wire.EngineMariaDB}
+
+	in := ownersOf("", "n1: n2:")
+	in.items = []item{bindings{}.persistent(row)}
+	if plan := planOwners(in); len(plan.assign) != 1 {
+		t.Errorf("got %+v, want an owner for a bucket without a tag", plan)
+	}
+
+	row.Status.Owner = "n1"
+	in = ownersOf("", "-n1: n2:")
+	in.items = []item{bindings{}.persistent(row)}
+	if plan := planOwners(in.unfitFor(time.Hour)); len(plan.assign) != 0 || len(plan.unattended) != 1 {
+		t.Errorf("got %+v, want the bucket to wait for the node of its database", plan)
+	}
+}

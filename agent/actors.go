@@ -21,7 +21,9 @@ func (a *agent) startActors(context.Context) error {
 	}
 	a.actors, err = actors.New(actors.Config{
 		Node: a.node, Namespace: namespace, Store: a.store, Network: a.store, Driver: a.driver, Authority: a.authority,
-		Storage: actors.Storage{Driver: a.storage, External: external.New(), Database: database{a.space}, Backups: a.backups},
+		Storage: actors.Storage{
+			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space}, Backups: a.backups,
+		},
 		Objects: sweeper{a.objects, a.clocks}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,

@@ -69,6 +69,7 @@ type agent struct {
 	driver    deploy.Driver
 	kube      *kubernetes.Driver // nil unless driver is the Kubernetes driver
 	storage   deploy.StorageDriver
+	inPod     *podDatabases // nil unless driver is the Kubernetes driver
 	sentinels *sentinel.Client
 	buckets   *buckets.Service
 	objects   *pool.Pool

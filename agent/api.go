@@ -21,7 +21,7 @@ func (a *agent) serve(context.Context) error {
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
-		Agent: agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter},
+		Agent: agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()},
 	})
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -31,7 +32,7 @@ func (a *agent) openBuckets(context.Context) error {
 
 	network := a.network()
 	a.buckets = buckets.New(buckets.Config{
-		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: a.cfg.StorageMinFree, View: a.store.View, Dial: network.Dial,
+		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: config.StorageMinFreeOn(&a.cfg, a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
 		HasDatabase: a.hasDatabase, Features: a.features(),
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
@@ -49,7 +50,7 @@ func (a *agent) openBuckets(context.Context) error {
 // hasDatabase implements buckets.Config.HasDatabase. Only its stamp can show that a database of data
 // format 6 is another bucket's.
 func (a *agent) hasDatabase(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error) {
-	folders, keepsFolders := a.storage.(deploy.FolderDriver)
+	folders, keepsFolders := cmp.Or(a.inPod.storageDriver(), a.storage).(deploy.FolderDriver)
 	if !keepsFolders {
 		return false, nil
 	}

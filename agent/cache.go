@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/objectcache"
@@ -16,7 +17,8 @@ const cacheInterval = time.Second
 // loadCache returns nil if the cache's folder cannot be used, because the agent works without it.
 func (a *agent) loadCache() (*objectcache.Cache, error) {
 	cache, err := objectcache.Load(objectcache.Config{
-		Dir: a.dir.Join(datadir.CacheDir), Limit: a.cfg.ObjectCache, MinFree: max(a.cfg.StorageMinFree, a.cfg.IngestSpoolMinFree),
+		Dir: a.dir.Join(datadir.CacheDir), Limit: a.cfg.ObjectCache,
+		MinFree: max(config.StorageMinFreeOn(&a.cfg, a.cfg.DataDir), config.SpoolMinFree(&a.cfg)),
 	})
 	if err != nil {
 		a.log.Warn("objects are not cached", "err", err)

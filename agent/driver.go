@@ -22,14 +22,18 @@ func (a *agent) openDriver(ctx context.Context) error {
 	return nil
 }
 
-func (a *agent) openProcesses(context.Context) error {
-	driver, err := process.New(process.Config{
+func (a *agent) processConfig() process.Config {
+	return process.Config{
 		Dir: a.dir.Join(datadir.ProcessDir), SocketDir: a.cfg.SocketDir, Password: a.password, Node: a.node, Host: a.cfg.Advertise,
 		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel, Forwarder: config.ExtraOf(&a.cfg).Forwarder,
 		BasePort: a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
 		StorageDir: a.dir.Join(datadir.StorageDir), TiDBServer: a.cfg.TiDBServer, MariaDB: a.cfg.MariaDB, BaseStoragePort: a.cfg.StoragePort,
 		FoldersDir: a.cfg.BodiesDir, Passwords: a.acceptedPasswords, TLS: a.redisTLS, StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
-	})
+	}
+}
+
+func (a *agent) openProcesses(context.Context) error {
+	driver, err := process.New(a.processConfig())
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		cancel()
 		return errors.Join(wait(stop, done), driver.Close(stop))
 	})
-	return nil
+	return a.openPodDatabases()
 }
 
 // sharesPassword reports whether the password is in a Secret that the agents create, because no
@@ -115,8 +115,8 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 	return a.dir.Write(a.cfg.PasswordFile, password+"\n")
 }
 
-// followLabel copies the node's label into the store, now and on every change. It marks
-// the agent as ready before returning.
+// followLabel copies the node's label into the store, now and on every change, and keeps the
+// marks of the node's buckets. It marks the agent as ready before returning.
 func (a *agent) followLabel(ctx context.Context) error {
 	defer a.registered.Store(true)
 	if a.kube == nil {
@@ -129,6 +129,8 @@ func (a *agent) followLabel(ctx context.Context) error {
 	following, cancel := context.WithCancel(context.Background())
 	done := a.background("node label", func() error {
 		return a.kube.FollowTag(following, func(ctx context.Context, tag wire.NodeTag) error {
+			defer a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.bucketMonitor.HasOrphans())
+
 			err := a.setLabel(ctx, tag)
 			if err == nil {
 				select {

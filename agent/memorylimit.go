@@ -17,16 +17,20 @@ type memory struct {
 	heap    int64 // GOMEMLIMIT
 }
 
+// heapOrHalf returns the limit of the heap, or half of the process limit without GOMEMLIMIT.
+func (m memory) heapOrHalf() int64 {
+	if m.heap == math.MaxInt64 {
+		return m.process / 2
+	}
+	return m.heap
+}
+
 // sharedMemoryLimit caps wanted at half of the memory that the process may use outside its
 // heap. It returns 0 if that is too little. Without GOMEMLIMIT it assumes that the heap
 // takes half of the process limit.
 func sharedMemoryLimit(wanted int64, m memory) int64 {
 	if m.process < math.MaxInt64 {
-		heap := m.heap
-		if heap == math.MaxInt64 {
-			heap = m.process / 2
-		}
-		wanted = min(wanted, (m.process-heap)/2)
+		wanted = min(wanted, (m.process-m.heapOrHalf())/2)
 	}
 	if wanted < config.MinSharedMemory {
 		return 0

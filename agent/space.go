@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
@@ -40,12 +41,12 @@ const (
 type spaceMonitor struct {
 	node    wire.NodeName
 	dir     string
-	minFree int64
+	minFree func(dir string) int64
 	view    func() *state.View
 	objects *pool.Pool
 	locator pool.Locator
 	buckets *buckets.Service
-	// local is true for the process driver. On Kubernetes each instance has TiKV's volumes.
+	// local is true for the process driver. On Kubernetes, an instance outside the agent's pod has TiKV's volumes.
 	local  bool
 	meters sync.Map // of meterKey to *tikv.Meter
 	log    *slog.Logger
@@ -57,7 +58,8 @@ type spaceMonitor struct {
 }
 
 func (a *agent) watchSpace(context.Context) error {
-	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), minFree: a.cfg.StorageMinFree, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
+	minFree := func(dir string) int64 { return config.StorageMinFreeOn(&a.cfg, dir) }
+	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), minFree: minFree, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
 		locator: a.locator(), buckets: a.buckets, local: a.storage.StorageNodeBound()}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("disk space", func() error {
@@ -89,7 +91,7 @@ func (s *spaceMonitor) disk(dir string) (sqlstore.Disk, error) {
 	if fs.Blocks == 0 { // a file system without a size
 		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
 	}
-	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: s.minFree}, nil
+	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: s.minFree(dir)}, nil
 }
 
 func (s *spaceMonitor) measureAll(ctx context.Context) {
@@ -98,9 +100,7 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 	instances := s.view().PersistentInstances()
 	found := make([][]wire.Finding, len(instances))
 	ofBuckets := make([][]wire.Finding, len(instances))
-	measure := s.measure
 	if !s.local {
-		measure = s.measureVolumes
 		s.forgetMeters(instances)
 	}
 	var queries errgroup.Group
@@ -115,6 +115,10 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 			})
 		}
 		if p.External == nil {
+			measure := s.measureVolumes
+			if s.local || p.InAgentPod() {
+				measure = s.measure
+			}
 			queries.Go(func() (err error) {
 				found[i], err = measure(ctx, p)
 				return err

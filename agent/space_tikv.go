@@ -80,7 +80,7 @@ func (s *spaceMonitor) measureVolumes(ctx context.Context, p *wire.PersistentIns
 }
 
 func volumeFindings(p *wire.PersistentInstance, space tikv.Space) []wire.Finding {
-	f := wire.Finding{Check: findings.Disk, Storage: p.ID, Command: findings.DoubleSize(p),
+	f := wire.Finding{Check: findings.Disk, Storage: p.ID, Command: findings.DoubleVolumes(p),
 		Remedy: "Delete objects; TiKV frees their space after 10 minutes at the earliest, and that of large ones only when half of a file is dead. Or raise --size, if the storage class allows expansion."}
 	switch {
 	case space.Room() < minRoom:

@@ -22,3 +22,11 @@ func TestTiKVVolumesAreReportedWhenFull(t *testing.T) {
 		}
 	}
 }
+
+func TestTiKVVolumesOfABucketAreNotItsSize(t *testing.T) {
+	p := &wire.PersistentInstance{ID: "corpus", StorageSpec: wire.StorageSpec{StorageSize: "10Gi", Bodies: &wire.Bodies{Size: "500Gi"}}}
+	found := volumeFindings(p, tikv.Space{Usable: 8 << 30, Used: 8 << 30})
+	if want := "framedb storage update corpus --size 20Gi"; len(found) != 1 || found[0].Command != want {
+		t.Errorf("got %+v, want the command %s", found, want)
+	}
+}

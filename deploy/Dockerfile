@@ -1,4 +1,4 @@
-# The image of `make image`, for machines that have Docker but no Go.
+# The programs of `make image` on Debian, for machines that have Docker but no Go.
 #   docker build -f deploy/Dockerfile --build-arg VERSION=v1.2.3 -t framedb:v1.2.3 .
 FROM golang:1.26 AS build
 WORKDIR /src
@@ -8,17 +8,21 @@ COPY . .
 ARG VERSION
 RUN deploy/build.sh "${VERSION:-$(deploy/version.sh)}" /out/usr/bin/framedb
 
+# On Kubernetes, the database of each bucket runs in the agent's pod.
+FROM debian:12-slim AS mariadb
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates mariadb-server-core && rm -rf /var/lib/apt/lists/*
+
 # --target video adds ffmpeg, for agents that decode cameras.
-FROM debian:12-slim AS video
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates ffmpeg && rm -rf /var/lib/apt/lists/*
+FROM mariadb AS video
+RUN apt-get update && apt-get install -y --no-install-recommends ffmpeg && rm -rf /var/lib/apt/lists/*
 COPY --from=build /out/ /
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/framedb"]
 
-# --target standalone adds Redis and MariaDB, for one agent that runs them itself; see compose.yaml.
+# --target standalone adds Redis, for one agent that runs it itself; see compose.yaml.
 FROM video AS standalone
 USER root
-RUN apt-get update && apt-get install -y --no-install-recommends redis-server mariadb-server-core && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends redis-server && rm -rf /var/lib/apt/lists/*
 RUN install -d -o 65532 -g 65532 /var/lib/framedb /run/framedb
 USER 65532:65532
 # A new container has another host name and address, but must be the same node.
@@ -28,10 +32,8 @@ VOLUME /var/lib/framedb
 EXPOSE 5000 5003
 CMD ["agent"]
 
-FROM scratch
-COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+FROM mariadb
 COPY --from=build /out/ /
-ENV PATH=/usr/bin
 # Only the DaemonSets override the user, because the kubelet creates host directories for root.
 USER 65532:65532
 ENTRYPOINT ["/usr/bin/framedb"]

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# image.sh VERSION IMAGE DIR builds DIR/framedb, a static binary, and DIR/framedb.tar, a container image that holds only
-# the binary and this machine's CA certificates. It needs no container engine. GOARCH selects the architecture.
+# image.sh VERSION IMAGE DIR builds DIR/framedb, a static binary, and DIR/framedb.tar, a container image that holds the
+# binary, and this machine's CA certificates and MariaDB. It needs no container engine. GOARCH selects the architecture.
+# An image for another architecture lacks MariaDB.
 set -euo pipefail
 die() { echo "image: $1" >&2; exit 2; }
 [ $# = 3 ] || die "usage: image.sh VERSION IMAGE DIR"
@@ -16,6 +17,21 @@ GOFLAGS=$(<deploy/goflags)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 GOOS=linux deploy/build.sh "$1" "$out/framedb"
 chmod 755 "$out/framedb"
+
+# Each bucket's database is a mariadbd in the agent's pod. It needs its libraries, its messages and its system tables.
+mariadb=()
+server=$(PATH=$PATH:/usr/sbin:/usr/libexec command -v mariadbd || true)
+if [ -n "$server" ] && [ "$(go env GOOS GOARCH)" = "$(go env GOHOSTOS GOHOSTARCH)" ]; then
+  mariadb=(-bin "src=$server,dst=/usr/sbin/mariadbd")
+  for file in /usr/share/{mysql,mariadb}/{english/errmsg.sys,{mysql,mariadb}_{system,performance}_tables.sql} \
+    /usr/share/doc/mariadb-server-core/copyright; do
+    if [ -f "$file" ]; then mariadb+=(-file "src=$file,dst=$file"); fi
+  done
+else
+  echo "image: this machine has no MariaDB for $(go env GOARCH), so the image has none, and its buckets need --external." \
+    "Install mariadb-server-core, or build deploy/Dockerfile" >&2
+fi
+
 env -u GOOS -u GOARCH go -C deploy/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
-  -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' \
+  -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' ${mariadb[@]+"${mariadb[@]}"} \
   -file "src=$out/framedb,dst=/usr/bin/framedb" -file "src=$out/ca-certificates.crt,dst=/etc/ssl/certs/ca-certificates.crt"

@@ -3806,13 +3806,14 @@ components:
         size: &bucketSize {type: string, description: limits the bytes of all objects; empty for no limit, examples: [500Gi]}
         set: {type: string, description: the name that the buckets of several nodes share}
         identity: {type: string, description: 16 hexadecimal digits that tell the bucket from others of its name; the agent chooses them}
+        engine: &bucketEngine {type: string, description: "only on Kubernetes: mariadb runs in an agent's pod, and is the default unless the request has a field of TiDB; tidb is a TiDB cluster, and is absent in answers"}
     CreateStorage:
       type: object
-      required: [framedb_id, node_tag]
+      required: [framedb_id]
       additionalProperties: false
       properties:
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        node_tag: {$ref: '#/components/schemas/NodeTag'}
+        node_tag: &storageTag {type: string, description: "a node tag; only a bucket may have none, which stands for all nodes"}
         <<: &storageSpec
           storage_size: {$ref: '#/components/schemas/StorageSize'}
           replicas: {$ref: '#/components/schemas/StorageReplicas'}
@@ -3836,7 +3837,7 @@ components:
       required: [framedb_id, node_tag, storage_size, replicas, generation, status, create_index, modify_index]
       properties: &persistentInstance
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        node_tag: {$ref: '#/components/schemas/NodeTag'}
+        node_tag: *storageTag
         <<: *storageSpec
         bodies: {$ref: '#/components/schemas/Bodies'}
         links: {type: array, items: {$ref: '#/components/schemas/Link'}}
@@ -3921,7 +3922,8 @@ components:
       additionalProperties: false
       properties:
         name: {$ref: '#/components/schemas/FrameDBID'}
-        node_tag: {type: string, description: "by default the first tag of this agent, whose node then gets the bucket"}
+        node_tag: {type: string, description: "by default the first tag of this agent, whose node then gets the bucket; without any, a set takes all nodes"}
+        engine: *bucketEngine
         node: {type: string, description: the node that keeps the files}
         store: {type: string, description: "an entry of the agents' setting stores, which keeps the files instead of a node"}
         identity: {type: string, description: creates a bucket again on the external database and the files that it had}

@@ -55,7 +55,8 @@ the smaller objects in a database. It may fill its disk unless it has a --size.
 
 Without --node-tag and --node it goes to the agent's node. With --each-node, each
 node of the tag gets a bucket NAME-NODE, and a recording into NAME goes to that of
-its camera's node. Repeat the command after you have added a node.
+its camera's node. If the agent's node has no tag, all nodes get one. Repeat the
+command after you have added a node.
 
 If --wait expires, the creation continues and the exit code is 5.`,
 		Example: "  framedb bucket create corpus --size 500Gi\n  framedb bucket create archive --node-tag site --each-node\n" +
@@ -80,6 +81,7 @@ If --wait expires, the creation continues and the exit code is 5.`,
 	f.BoolVar(&create.EachNode, "each-node", false, "create NAME-NODE on each node of the tag that has none yet")
 	f.StringVar(&create.Store, "store", "", "keep the files in this S3 store of the agents' configuration, instead of on a node")
 	f.StringVar(&create.Identity, "identity", "", "create a bucket again on the external database and the files that it had")
+	f.StringVar((*string)(&create.Engine), "engine", "", "on Kubernetes: mariadb in the agent's pod (default), or tidb, which needs TiDB Operator")
 	o.add(cmd)
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 	return cmd

@@ -18,7 +18,23 @@ type Bodies struct {
 	// Identity tells the bucket from others that have had its name. The agent chooses it, unless
 	// a bucket is created again on its external database and its bodies.
 	Identity string `json:"identity,omitempty"`
+	// Engine exists only on Kubernetes, and without an external database. EngineMariaDB runs the
+	// database in the pod of an agent, on that node's disk. EngineTiDB asks for a TiDB cluster, and is
+	// stored as the empty string. A request without it gets MariaDB, unless it has a field of TiDB.
+	Engine Engine `json:"engine,omitempty"`
 }
+
+// InAgentPod reports whether the instance is a bucket on Kubernetes whose database an agent runs.
+func (s *StorageSpec) InAgentPod() bool { return s.Bodies != nil && s.Bodies.Engine == EngineMariaDB }
+
+// HasTiDBFields reports whether a spec without its defaults has a field that configures a TiDB cluster.
+func (s *StorageSpec) HasTiDBFields() bool {
+	parameters := len(s.Parameters.PD) + len(s.Parameters.TiKV) + len(s.Parameters.TiDB)
+	return s.StorageSize != "" || s.Replicas != (StorageReplicas{}) || parameters > 0 || !s.Kubernetes.IsZero()
+}
+
+// MayRunOn reports whether a node has the instance's tag. A bucket without a tag may run on any node.
+func (s *StorageSpec) MayRunOn(n *Node) bool { return s.NodeTag == "" || n.Carries(s.NodeTag) }
 
 // UpdateBodies changes a bucket.
 type UpdateBodies struct {
@@ -65,6 +81,8 @@ func (b *Bodies) validate() error {
 		return InField("bodies.size", Errorf(CodeInvalidArgument, "%.100q is not a size: give a whole number of bytes, with Ki, Mi, Gi or Ti behind it", b.Size))
 	case b.Identity != "" && !identity.MatchString(b.Identity):
 		return InField("bodies.identity", Errorf(CodeInvalidArgument, "%.100q is not 16 hexadecimal digits: leave it out, and the agent chooses one", b.Identity))
+	case b.Engine != "" && b.Engine != EngineMariaDB && b.Engine != EngineTiDB:
+		return InField("bodies.engine", Errorf(CodeInvalidArgument, "%.100q is unknown: give mariadb or tidb", b.Engine))
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ type Bucket struct {
 type CreateBucket struct {
 	Name FrameDBID `json:"name"`
 	// NodeTag chooses the nodes. By default it is the first tag of the agent that is asked, whose node
-	// then gets the bucket.
+	// then gets the bucket. If that node has no tag, the bucket has none, and a set takes all nodes.
 	NodeTag NodeTag `json:"node_tag,omitempty"`
 	// Node, Store and Size are those of Bodies.
 	Node  NodeName `json:"node,omitempty"`
@@ -27,6 +27,8 @@ type CreateBucket struct {
 	Size  string   `json:"size,omitempty"`
 	// Identity creates a bucket again on the database and the bodies that it had. See Bodies.
 	Identity string `json:"identity,omitempty"`
+	// Engine is that of Bodies. The members that a set gets later have the engine of the earlier ones.
+	Engine Engine `json:"engine,omitempty"`
 	// EachNode creates a set: the bucket NAME-NODE on each live node of the tag that is not draining.
 	// A repeated request adds the missing ones, and leaves the others unchanged.
 	EachNode bool `json:"each_node,omitempty"`

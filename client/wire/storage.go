@@ -30,6 +30,7 @@ const DefaultStorageSize = "10Gi"
 // StorageSpec is the desired state of a persistent instance. A stored spec has its
 // defaults applied and passes Validate.
 type StorageSpec struct {
+	// NodeTag selects the nodes. Only a bucket may have none, which stands for all nodes.
 	NodeTag NodeTag `json:"node_tag"`
 	// StorageSize is the size of each TiKV volume, as a Kubernetes quantity. The default is
 	// DefaultStorageSize. Drivers without volumes record it but do not enforce it.
@@ -277,7 +278,7 @@ var (
 // Validate returns an Error whose Field is the JSON name of the first invalid field. The
 // syntax of the backup schedule is left to the scheduler.
 func (s *StorageSpec) Validate() error {
-	if err := s.NodeTag.Validate(); err != nil {
+	if err := s.NodeTag.Validate(); err != nil && (s.NodeTag != "" || s.Bodies == nil) {
 		return InField("node_tag", err)
 	}
 	if !quantity.MatchString(s.StorageSize) {

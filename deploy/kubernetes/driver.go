@@ -19,6 +19,7 @@ type Driver struct {
 	servers   servers
 	links     *links
 	passwords *passwords
+	marks     nodeMarks
 
 	// Canceling ctx stops the watches; running waits for them.
 	ctx     context.Context

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -114,7 +115,9 @@ func TestOverlaysAreValidKubernetesObjects(t *testing.T) {
 				o := kustomize.Options{Overlay: overlay, Namespace: namespace, Image: "registry.example:5000/framedb:v9"}
 				switch overlay {
 				case kustomize.Base:
-					o.Components = []string{"podmonitor"}
+					o.Components = []string{"podmonitor", "config", "origin", "own-disk"}
+				case "removal":
+					o.Components = []string{"delete-buckets"}
 				case "production":
 					o.Components = []string{"podmonitor-tls"}
 				}
@@ -133,7 +136,7 @@ func namespaceOf(overlay string) string {
 	if overlay == "removal" {
 		return "framedb-removal"
 	}
-	if overlay == "example-app" {
+	if strings.HasPrefix(overlay, "example-") {
 		return "framedb-example"
 	}
 	return DefaultNamespace
@@ -173,6 +176,8 @@ func checkNamespace(t *testing.T, object runtime.Object, namespace string) {
 func podOf(object runtime.Object) *corev1.PodSpec {
 	switch o := object.(type) {
 	case *appsv1.DaemonSet:
+		return &o.Spec.Template.Spec
+	case *batchv1.Job:
 		return &o.Spec.Template.Spec
 	case *appsv1.Deployment:
 		return &o.Spec.Template.Spec

@@ -77,10 +77,13 @@ func (d *Driver) followTag(ctx context.Context, interval time.Duration, report f
 		case <-ctx.Done():
 			return nil
 		}
-		tag, known := d.tagOf(node)
+		meta, known := d.metadataOf(node)
 		if !known {
 			continue
 		}
+		d.marks.seen = meta
+
+		tag := wire.NodeTag(meta.Labels[tagLabel]) // every valid label value is a valid tag or empty
 		if err := report(ctx, tag); err != nil && ctx.Err() == nil {
 			d.log.Warn("could not register the node's tag, will retry", "tag", tag, "err", err)
 		}
@@ -94,14 +97,14 @@ func (d *Driver) ownNode() cache.SharedIndexInformer {
 	}, slim, d.log)
 }
 
-// tagOf reads the node's label. Every valid label value is a valid tag or empty.
-func (d *Driver) tagOf(node cache.SharedIndexInformer) (wire.NodeTag, bool) {
+// metadataOf returns the cached metadata of this agent's node, which the caller must not change.
+func (d *Driver) metadataOf(node cache.SharedIndexInformer) (*metav1.ObjectMeta, bool) {
 	obj, found, err := node.GetStore().GetByKey(string(d.cfg.Node))
 	n, ok := obj.(*corev1.Node)
 	if err != nil || !found || !ok {
-		return "", false
+		return nil, false
 	}
-	return wire.NodeTag(n.Labels[tagLabel]), true
+	return &n.ObjectMeta, true
 }
 
 // Nodes lists all nodes, sorted by name.

@@ -18,11 +18,23 @@ import (
 //
 // Errors: ErrInvalidArgument with the field.
 func CheckStorageSpec(driver string, old, spec *wire.StorageSpec) error {
+	if spec.Bodies != nil && spec.Bodies.Engine != "" && (spec.External != nil || driver != "kubernetes") {
+		return invalid("bodies.engine", "there is no choice, because the database is external or the deployment is not on Kubernetes: omit this field")
+	}
+	if spec.InAgentPod() {
+		if !spec.Kubernetes.IsZero() {
+			return invalid("kubernetes", "this bucket has no pods, because its database runs in an agent's pod: omit this field")
+		}
+		return nil
+	}
 	if spec.External != nil || driver != "kubernetes" {
 		if !spec.Kubernetes.IsZero() {
 			return invalid("kubernetes", "this instance has no pods, because it is external or the deployment is not on Kubernetes: omit this field")
 		}
 		return nil
+	}
+	if spec.NodeTag == "" && spec.Bodies != nil {
+		return invalid("node_tag", "a bucket on TiDB needs a tag for its pods: label nodes with framedb=TAG, and give that tag")
 	}
 	if _, err := parseStoragePods(&spec.Kubernetes); err != nil || old == nil {
 		return err

@@ -22,7 +22,7 @@ import (
 //go:embed base components overlays
 var manifests embed.FS
 
-// Base names the manifests on which all overlays except example-app and removal build.
+// Base names the manifests on which all overlays except the examples and removal build.
 const Base = "base"
 
 // Image is the placeholder for the user's image in the manifests.

@@ -96,6 +96,9 @@ type Config struct {
 	// The soft limit is half of it for a minute. A small value makes full syncs fail
 	// repeatedly; a large one lets a stuck replica use that much memory. Default 1 GiB.
 	ReplicaBuffer int64
+	// StorageOnly makes a driver that needs no Redis. Only its methods for persistent instances and
+	// Close may be called.
+	StorageOnly bool
 	// StopOnClose makes Close stop all processes. Otherwise they keep running, and the next
 	// driver that uses Dir adopts them.
 	StopOnClose bool
@@ -148,7 +151,7 @@ func (c *Config) completeDirs() error {
 	if c.SocketDir, err = filepath.Abs(c.SocketDir); err != nil {
 		return wire.InField("socket_dir", err)
 	}
-	if longest := sockets.MaxPath - 1 - longestMember; len(c.SocketDir) > longest {
+	if longest := sockets.MaxPath - 1 - longestMember; len(c.SocketDir) > longest && !c.StorageOnly {
 		return wire.InField("socket_dir", wire.Errorf(wire.CodeInvalidArgument,
 			"%s has %d bytes: unix socket paths end at %d bytes, so choose a directory of at most %d",
 			c.SocketDir, len(c.SocketDir), sockets.MaxPath, longest))
@@ -214,6 +217,10 @@ func orDefault[T int | int64](field *T, value T) {
 }
 
 func (c *Config) completePrograms() error {
+	if c.StorageOnly {
+		return nil
+	}
+
 	server, err := findProgram(c.RedisServer, "redis-server")
 	if err != nil {
 		return wire.InField("redis_server", wire.Errorf(wire.CodeUnavailable, "%v: install Redis (apt-get install redis-server) or set redis_server to the program", err))

@@ -94,6 +94,12 @@ func tiupServerPath() (newest string) {
 // mariadbPaths are the paths that distributions use. They are often not in PATH.
 var mariadbPaths = [...]string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/local/sbin/mariadbd"}
 
+// HasMariaDB reports whether the driver finds the program of MariaDB.
+func (d *Driver) HasMariaDB() bool {
+	_, err := d.cfg.mariadb()
+	return err == nil
+}
+
 func (c *Config) mariadb() (database, error) {
 	path, err := findProgram(c.MariaDB, "mariadbd")
 	if err == nil {

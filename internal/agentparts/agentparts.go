@@ -15,6 +15,9 @@ type API struct {
 	Buckets *buckets.Service
 	// GiveUpNode replaces httpapi.Config.GiveUpNode. It calls clearing before it changes anything.
 	GiveUpNode func(ctx context.Context, name wire.NodeName, clearing placement.Clearing) error
+	// CheckPodDatabase is set on Kubernetes. It refuses another database in the pod of a node's
+	// agent, which has that many already.
+	CheckPodDatabase func(node wire.NodeName, existing int) error
 }
 
 // Actors is the field Agent of actors.Config.

@@ -13,6 +13,12 @@ func DoubleSize(p *wire.PersistentInstance) string {
 	if p.Bodies != nil && p.Bodies.Size != "" {
 		return fmt.Sprintf("framedb bucket update %s --size %s", p.ID, doubled(p.Bodies.Size))
 	}
+	return DoubleVolumes(p)
+}
+
+// DoubleVolumes returns the command that doubles the volumes of an instance on TiKV. Those of a bucket
+// are not its size.
+func DoubleVolumes(p *wire.PersistentInstance) string {
 	return fmt.Sprintf("framedb storage update %s --size %s", p.ID, doubled(p.StorageSize))
 }
 

@@ -73,7 +73,7 @@ func (c AssignOwner) apply(t *tx) (any, error) {
 }
 
 // mayOwn checks whether a node may own the item. An item that is being removed needs no
-// matching tag, so that removal works when no node has the tag.
+// matching tag, so that removal works when no node has the tag. Only a bucket of data format 7 may lack a tag.
 func (t *tx) mayOwn(name wire.NodeName, o owned) error {
 	n, err := t.node(name)
 	switch {
@@ -81,7 +81,7 @@ func (t *tx) mayOwn(name wire.NodeName, o owned) error {
 		return err
 	case n.Draining:
 		return wire.Errorf(wire.CodeConflict, "node %q is draining", name)
-	case !n.Carries(o.tag) && *o.phase != wire.PhaseRemoving:
+	case o.tag != "" && !n.Carries(o.tag) && *o.phase != wire.PhaseRemoving:
 		return wire.Errorf(wire.CodeConflict, "node %q does not carry %q", name, o.tag)
 	}
 	return nil

@@ -20,8 +20,8 @@ func couldBeTakenOver(v *state.View, self wire.NodeName, source wire.SourceID) b
 	diskPins := registered && node.Driver == "process" && v.HasFleet()
 
 	if p, found := v.Persistent(row.Target); found {
-		stays := diskPins && p.External == nil
-		return !stays && anotherCarries(v, self, p.NodeTag)
+		stays := p.InAgentPod() || (diskPins && p.External == nil)
+		return !stays && slices.ContainsFunc(v.Nodes(), func(n *wire.Node) bool { return n.Name != self && p.MayRunOn(n) })
 	}
 
 	mappings := v.MappingsOf(source)

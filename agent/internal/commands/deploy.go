@@ -30,12 +30,15 @@ func renderCommand() *cobra.Command {
 		Long: `Print the objects of an overlay of deploy/kustomize as YAML. They are identical to
 what kubectl apply -k applies, because both use the same library. The overlays are:
 
-  base         an agent on each node, three nodes or more
-  single       one node, such as a laptop's
-  production   the base with encrypted gossip, and more memory
-  example-app  an application for a running deployment, which reads frames
-               through the node's sockets
-  removal      deletes the data that an uninstalled deployment left on the nodes`,
+  base            an agent on each node, three nodes or more
+  single          one node, such as a laptop's
+  production      the base with encrypted gossip, and more memory
+  example-app     an application for a running deployment, which reads frames
+                  through the node's sockets
+  example-job     workers that process a bucket's folder; --image is their image
+  example-follow  a worker on each node, which also processes later objects
+  removal         deletes what an uninstalled deployment left on the nodes,
+                  apart from buckets`,
 		Example: `  framedb deploy render --overlay production --image registry.example/framedb:v1.2.3 | kubectl apply -f -
   framedb deploy render --component podmonitor`,
 		Args: cobra.NoArgs,
@@ -65,7 +68,7 @@ what kubectl apply -k applies, because both use the same library. The overlays a
 }
 
 func cleanCommand() *cobra.Command {
-	var hold bool
+	var hold, deleteBuckets bool
 	cmd := &cobra.Command{
 		Use:   "clean [DIRECTORY...]",
 		Short: "Delete the data directories of uninstalled agents",
@@ -73,17 +76,24 @@ func cleanCommand() *cobra.Command {
 frames and sockets. Nothing is deleted if any directory is in use by an agent or
 is not a data directory. A missing directory is not an error.
 
-The overlay "removal" runs it on each node.`,
+Buckets and databases stay, unless you give --delete-buckets. The overlay "removal"
+runs the command on each node, and the component "delete-buckets" adds that flag.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := datadir.Clean(args); err != nil {
+			kept, err := datadir.Clean(args, deleteBuckets)
+			for _, path := range kept {
+				fmt.Fprintf(cmd.OutOrStdout(), "kept the buckets and databases in %s; --delete-buckets deletes them\n", path)
+			}
+			if err != nil {
 				return err
 			}
+
 			if hold {
 				<-cmd.Context().Done()
 			}
 			return nil
 		},
 	}
+	cmd.Flags().BoolVar(&deleteBuckets, "delete-buckets", false, "also delete the buckets and databases in the directories, with all their objects")
 	cmd.Flags().BoolVar(&hold, "hold", false, "keep running until a signal arrives, as a DaemonSet's pod must")
 	return cmd
 }

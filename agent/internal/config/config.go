@@ -9,6 +9,7 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/goccy/go-yaml"
@@ -138,7 +139,8 @@ type Config struct {
 	BodiesDir string `koanf:"bodies_dir"`
 	// ObjectCache bounds the bytes of the node's cache of objects. 0 disables it, and -1 is a tenth of the disk, up to 50 GiB.
 	ObjectCache int64 `koanf:"object_cache"`
-	// StorageMinFree is the disk space in bytes that persistent instances leave free.
+	// StorageMinFree is the disk space in bytes that persistent instances leave free. The key also takes
+	// a percentage of the disk, as does ingest_spool_min_free; the field is then its lower bound.
 	StorageMinFree int64 `koanf:"storage_min_free"`
 	// StopProcessesOnExit stops Redis and the databases when the agent exits. Clusters without
 	// backup then lose their frames. Default: true only with Dev in a temporary directory.
@@ -224,6 +226,8 @@ type Config struct {
 
 	extra  Extra
 	former formerValues
+	// minFreePercents has the keys whose value is a share of the disk.
+	minFreePercents map[string]int64
 }
 
 // Extra is the part of a configuration that no key sets.
@@ -279,7 +283,11 @@ func findField(key string) (field, bool) {
 func (c Config) YAML() string {
 	values := yaml.MapSlice{}
 	for _, f := range fields() {
-		values = append(values, yaml.MapItem{Key: f.key, Value: reflect.ValueOf(c).Field(f.index).Interface()})
+		value := reflect.ValueOf(c).Field(f.index).Interface()
+		if percent, isShare := c.minFreePercents[f.key]; isShare {
+			value = strconv.FormatInt(percent, 10) + "%"
+		}
+		values = append(values, yaml.MapItem{Key: f.key, Value: value})
 	}
 	b, err := yaml.Marshal(values)
 	if err != nil {

@@ -77,12 +77,15 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 		return Config{}, err
 	}
 	k = file
+	percents, err := takeMinFreePercents(k)
+	if err != nil {
+		return Config{}, err
+	}
 	if err := resolveUnits(k); err != nil {
 		return Config{}, err
 	}
 	c := Config{former: old, RedisPort: process.DefaultBasePort, SentinelPort: process.DefaultBaseSentinelPort, StoragePort: process.DefaultBaseStoragePort, SharedMemoryBytes: DefaultSharedMemory, FFmpegDirectRead: true,
-		ObjectCache: objectcache.Automatic}
-	var err error
+		ObjectCache: objectcache.Automatic, minFreePercents: percents}
 	if c.BackupTargets, err = takeTargets(k, backupTargetsKey); err != nil {
 		return Config{}, err
 	}

@@ -9,11 +9,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Clean deletes data directories. If any of them is refused, it deletes none.
+// Clean deletes data directories. If any of them is refused, it deletes none. Unless deleteBuckets is
+// set, the buckets in them stay, and kept names the directories that have some.
 //
 // Errors: ErrConflict (an agent runs there), ErrInvalidArgument (not a data directory, or
 // deletion failed).
-func Clean(paths []string) error {
+func Clean(paths []string, deleteBuckets bool) (kept []string, err error) {
 	var held []*Dir
 	defer func() {
 		for _, d := range held {
@@ -23,15 +24,50 @@ func Clean(paths []string) error {
 	for _, path := range paths {
 		d, err := openForRemoval(path)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if d != nil {
 			held = append(held, d)
 		}
 	}
 	for _, d := range held {
-		if err := os.RemoveAll(d.path); err != nil {
-			return dirError(d.path, err)
+		remove := os.RemoveAll
+		if !deleteBuckets && mayHaveBuckets(d.path) {
+			remove = removeAllButBuckets
+			kept = append(kept, d.path)
+		}
+
+		if err := remove(d.path); err != nil {
+			return kept, dirError(d.path, err)
+		}
+	}
+	return kept, nil
+}
+
+// mayHaveBuckets reports whether a data directory has bodies or databases, or cannot be examined. The
+// database of a bucket may lie in StorageDir while its bodies are elsewhere.
+func mayHaveBuckets(path string) bool {
+	for _, name := range []string{BodiesDir, StorageDir} {
+		entries, err := os.ReadDir(filepath.Join(path, name))
+		if len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
+			return true
+		}
+	}
+	return false
+}
+
+// removeAllButBuckets also keeps the lock file, by which a later Clean knows the directory.
+func removeAllButBuckets(path string) error {
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return err
+	}
+
+	for _, e := range entries {
+		if name := e.Name(); name != BodiesDir && name != StorageDir && name != LockFile {
+			if err := os.RemoveAll(filepath.Join(path, name)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -39,7 +39,7 @@ func TestAgentRecognizesItsOwnFiles(t *testing.T) {
 
 func TestCleanDeletesOnlyUnusedAgentDirectories(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "framedb")
-	if err := Clean([]string{dir}); err != nil {
+	if _, err := Clean([]string{dir}, false); err != nil {
 		t.Errorf("nothing is there: %v", err)
 	}
 	d, err := Open(dir)
@@ -53,17 +53,17 @@ func TestCleanDeletesOnlyUnusedAgentDirectories(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(foreignDir, "thesis"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := Clean([]string{dir}); !errors.Is(err, wire.ErrConflict) {
+	if _, err := Clean([]string{dir}, false); !errors.Is(err, wire.ErrConflict) {
 		t.Errorf("an agent runs: %v", err)
 	}
 	d.lock.Close()
-	if err := Clean([]string{dir, foreignDir}); !errors.Is(err, wire.ErrInvalidArgument) {
+	if _, err := Clean([]string{dir, foreignDir}, false); !errors.Is(err, wire.ErrInvalidArgument) {
 		t.Errorf("somebody's: %v", err)
 	}
 	if _, err := os.Stat(d.Join("raft/x")); err != nil {
 		t.Errorf("one was refused, and another deleted: %v", err)
 	}
-	if err := Clean([]string{dir}); err != nil {
+	if _, err := Clean([]string{dir}, false); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
@@ -73,7 +73,36 @@ func TestCleanDeletesOnlyUnusedAgentDirectories(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, "sockets"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Clean([]string{dir}); err != nil {
+	if _, err := Clean([]string{dir}, false); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestCleanKeepsBucketsUnlessAsked(t *testing.T) {
+	d, err := Open(filepath.Join(t.TempDir(), "framedb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.lock.Close()
+	for _, name := range []string{"raft/x", "bodies/corpus.01/database", "storage/older"} {
+		if err := os.MkdirAll(d.Join(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if kept, err := Clean([]string{d.path}, false); err != nil || len(kept) != 1 {
+		t.Errorf("got %v, %v; want the directory to be kept", kept, err)
+	}
+	for name, want := range map[string]bool{"raft": false, "bodies/corpus.01/database": true, "storage/older": true} {
+		if _, err := os.Stat(d.Join(name)); (err == nil) != want {
+			t.Errorf("%s: got %v, want it to exist: %v", name, err, want)
+		}
+	}
+
+	if kept, err := Clean([]string{d.path}, true); err != nil || len(kept) != 0 {
+		t.Errorf("got %v, %v; want nothing to be kept", kept, err)
+	}
+	if _, err := os.Stat(d.path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("got %v, want the directory to be gone", err)
 	}
 }

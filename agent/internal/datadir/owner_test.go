@@ -72,7 +72,7 @@ func TestRootRestartsOnAVolumeThatMapsOwners(t *testing.T) {
 	if err := errors.Join(err, syscall.Setfsuid(os.Geteuid())); err != nil {
 		t.Error(err)
 	}
-	if err := Clean([]string{dir}); err != nil {
+	if _, err := Clean([]string{dir}, false); err != nil {
 		t.Errorf("deleting another user's directory: %v", err)
 	}
 }

@@ -9,6 +9,6 @@ resources:
     cpu: 250m
     memory: 256Mi
   limits:
-    memory: 2Gi
+    memory: 3Gi
 env:
   FRAMEDB_LOG_FORMAT: json

@@ -22,15 +22,38 @@ podMonitor: false
 
 minReadySeconds: 5
 goMemoryLimit: 640MiB
+# The limit also covers the database of each bucket on the node, at 256 MiB. This one leaves room for two.
 resources:
   requests:
     cpu: 100m
     memory: 128Mi
   limits:
-    memory: 1Gi
+    memory: 2Gi
 nodeSelector: {}
 tolerations:
 - operator: Exists
+
+# The nodes' directory for buckets, Raft, the spool and the cache. Another one than this must exist on each node.
+# To change it later, move its content there while the node's agent is stopped.
+dataHostPath: /var/lib/framedb
+# What buckets, recordings, the spool and the cache leave free, so that the kubelet evicts no pod.
+# On a disk of their own, a size such as 1GiB is enough.
+minFree: 20%
+
+# Volumes that links may show. Each is mounted read-only at /origins/NAME.
+origins: []
+# - name: nas
+#   nfs: {server: 192.0.2.9, path: /photos}
+
+# Groups whose files the agents may read. They run as root, but without root's right to read any file.
+supplementalGroups: []
+
+# The agents' configuration file, for keys such as stores and backup_targets. See docs/configuration.md.
+# Variables take precedence over it, also those that the chart sets.
+config: {}
+# Further volumes of the agents, as in a pod: the keys of a store, or a disk for bodies_dir.
+volumes: []
+volumeMounts: []
 
 # Further variables of the agents, such as FRAMEDB_LOG_FORMAT: json. See docs/configuration.md.
 env: {}

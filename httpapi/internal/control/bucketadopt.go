@@ -175,6 +175,9 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 	if err := s.placeAdopted(v, &cmd, in); err != nil {
 		return cmd, err
 	}
+	if err := s.adoptEngine(v, &cmd); err != nil {
+		return cmd, err
+	}
 	if err := web.FirstError(cmd.Spec.Validate(), checkOwnDatabase(v, name, &cmd.Spec)); err != nil || cmd.Spec.External != nil {
 		return cmd, err
 	}
@@ -213,6 +216,7 @@ func describeAdopted(name wire.FrameDBID, former *wire.PersistentInstance, folde
 // placeAdopted puts the spec of a command on this node, and applies the request's changes.
 func (s *Service) placeAdopted(v *state.View, cmd *state.AdoptBucket, in wire.AdoptBucket) error {
 	bodies := *cmd.Spec.Bodies
+	isDescribed := bodies.Node != ""
 	bodies.Node = s.cfg.Node
 	cmd.Spec.Bodies = &bodies
 
@@ -233,7 +237,7 @@ func (s *Service) placeAdopted(v *state.View, cmd *state.AdoptBucket, in wire.Ad
 		}
 	}
 
-	if node, found := v.Node(s.cfg.Node); found && node.Carries(cmd.Spec.NodeTag) {
+	if node, found := v.Node(s.cfg.Node); found && isDescribed && cmd.Spec.MayRunOn(node) {
 		return nil
 	}
 	placed, err := s.placeBucket(v, wire.CreateBucket{Name: cmd.ID, Node: s.cfg.Node})

@@ -214,7 +214,7 @@ func bucketError(err error) error {
 	}
 	return web.Respell(err, map[string]string{
 		"framedb_id": "name", "bodies.set": "name", "bodies.node": "node", "bodies.store": "store", "bodies.size": "size",
-		"bodies.identity": "identity",
+		"bodies.identity": "identity", "bodies.engine": "engine",
 	})
 }
 

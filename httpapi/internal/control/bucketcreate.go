@@ -34,6 +34,7 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 	if in.EachNode {
 		var nodes []wire.NodeName
 		nodes, result.Skipped = s.usableNodes(v, placed.NodeTag)
+		s.inheritEngine(v, &placed)
 		if rows, missing, err = planSet(v, &placed, nodes); err != nil {
 			return result, err
 		}
@@ -102,7 +103,8 @@ func checkNewBucket(in *wire.CreateBucket) error {
 	return nil
 }
 
-// placeBucket gives a request without a node tag the first one of its node, or of this agent's.
+// placeBucket gives a request without a node tag the first one of its node, or of this agent's, if
+// there is one.
 func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateBucket, error) {
 	if in.NodeTag != "" {
 		return in, nil
@@ -117,12 +119,8 @@ func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateB
 	if !found {
 		return in, wire.InField("node", wire.Errorf(wire.CodeNoLiveNode, "node %.100q is unknown: framedb node list shows the nodes", name))
 	}
-	tags := node.AllTags()
-	if len(tags) == 0 {
-		return in, wire.InField("node_tag", wire.Errorf(wire.CodeInvalidArgument, "node %s has no tag: give one", name))
-	}
 
-	in.NodeTag = tags[0]
+	in.NodeTag = cmp.Or(node.AllTags()...)
 	if !in.EachNode && in.Store == "" && !node.Draining {
 		in.Node = name
 	}
@@ -130,14 +128,14 @@ func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateB
 }
 
 func storageOf(in *wire.CreateBucket) wire.CreateStorage {
-	bodies := &wire.Bodies{Node: in.Node, Store: in.Store, Size: sizeOrNone(in.Size), Identity: in.Identity}
+	bodies := &wire.Bodies{Node: in.Node, Store: in.Store, Size: sizeOrNone(in.Size), Identity: in.Identity, Engine: in.Engine}
 	spec := wire.StorageSpec{NodeTag: in.NodeTag, External: in.External, Backup: in.Backup, Bodies: bodies}
 	return wire.CreateStorage{ID: in.Name, StorageSpec: spec, Password: in.Password}
 }
 
 // usableNodes divides the nodes of a tag into those that can take a bucket, and the others.
 func (s *Service) usableNodes(v *state.View, tag wire.NodeTag) (usable, skipped []wire.NodeName) {
-	for _, n := range v.NodesWithTag(tag) {
+	for _, n := range nodesOfTag(v, tag) {
 		if s.Alive(n.Name) && !n.Draining {
 			usable = append(usable, n.Name)
 		} else {
@@ -152,6 +150,9 @@ func (s *Service) usableNodes(v *state.View, tag wire.NodeTag) (usable, skipped 
 // Errors: ErrNoLiveNode, ErrAlreadyExists (something else has one of the names), ErrConflict (a
 // member is being removed).
 func planSet(v *state.View, in *wire.CreateBucket, nodes []wire.NodeName) (existing []wire.PersistentInstance, missing []wire.CreateStorage, err error) {
+	if len(nodes) == 0 && in.NodeTag == "" {
+		return nil, nil, wire.Errorf(wire.CodeNoLiveNode, "each node is down or draining: end a drain")
+	}
 	if len(nodes) == 0 {
 		return nil, nil, wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode,
 			"no live node that is not draining carries %q: label one, or start an agent with that tag", in.NodeTag))
@@ -163,7 +164,7 @@ func planSet(v *state.View, in *wire.CreateBucket, nodes []wire.NodeName) (exist
 	}
 
 	for _, node := range nodes {
-		id := wire.FrameDBID(eachnode.Name(wire.ClusterName(in.Name), node))
+		id := eachnode.BucketName(in.Name, node, in.Engine)
 		old, exists := members[node]
 
 		switch {

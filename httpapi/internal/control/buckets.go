@@ -35,6 +35,12 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 		return err
 	}
 
+	if spec.NodeTag == "" {
+		if err := s.cfg.Features.Require(feature.Links, "node_tag", "a bucket without a tag"); err != nil {
+			return err
+		}
+	}
+
 	bodies := *spec.Bodies
 	spec.Bodies, spec.Exclusive = &bodies, true
 	bodies.Identity = cmp.Or(bodies.Identity, newIdentity())
@@ -47,6 +53,9 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 		bodies.Node, err = s.nodeOfBucket(v, spec)
 	}
 	if err != nil {
+		return err
+	}
+	if err := s.completeEngine(v, cmd); err != nil {
 		return err
 	}
 
@@ -107,15 +116,26 @@ func databaseOf(id wire.FrameDBID, identity string) string {
 	return wire.DefaultDatabase + "_" + name[:min(len(name), 39)] + "_" + identity
 }
 
+// nodesOfTag returns the nodes on which a bucket with this tag may lie.
+func nodesOfTag(v *state.View, tag wire.NodeTag) []*wire.Node {
+	if tag == "" {
+		return v.Nodes()
+	}
+	return v.NodesWithTag(tag)
+}
+
 // nodeOfBucket checks the node that a spec names. Without one, it chooses the node of the tag that
 // has the fewest persistent instances.
 func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.NodeName, error) {
 	named := spec.Bodies.Node
-	usable := slices.DeleteFunc(slices.Clone(v.NodesWithTag(spec.NodeTag)), func(n *wire.Node) bool {
+	usable := slices.DeleteFunc(slices.Clone(nodesOfTag(v, spec.NodeTag)), func(n *wire.Node) bool {
 		return !s.Alive(n.Name) || n.Draining || (named != "" && n.Name != named)
 	})
 
 	switch {
+	case len(usable) == 0 && spec.NodeTag == "":
+		return "", wire.InField("bodies.node", wire.Errorf(wire.CodeNoLiveNode,
+			"%s is unknown, down or draining: framedb node list shows the nodes", cmp.Or(named, "each node")))
 	case len(usable) == 0 && named != "":
 		return "", wire.InField("bodies.node", wire.Errorf(wire.CodeNoLiveNode,
 			"node %q is unknown, down or draining, or does not carry %q: framedb node list shows the nodes", named, spec.NodeTag))

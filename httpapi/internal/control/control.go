@@ -61,6 +61,9 @@ type Config struct {
 	Members      func() []wire.Member
 	Features     feature.Gate
 
+	// CheckPodDatabase is that of agentparts.API. It is nil outside Kubernetes.
+	CheckPodDatabase func(node wire.NodeName, existing int) error
+
 	Unstored        func() []wire.WaitingSegments
 	DiscardUnstored func(wire.RecordingOf) []wire.WaitingSegments
 

@@ -33,10 +33,14 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 
 // planStorage checks a request. It returns the command without and with what the agent has chosen.
 func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
+	if in.NodeTag == "" && in.Bodies == nil {
+		return requested, cmd, wire.InField("node_tag", wire.Errorf(wire.CodeMissingField, "is required"))
+	}
 	if err := s.checkExternal(in.External); err != nil {
 		return requested, cmd, err
 	}
 	namesDatabase := in.External != nil && in.External.Database != ""
+	s.chooseEngine(&in.StorageSpec)
 	in.ApplyDefaults()
 	normalizeBucket(&in.StorageSpec)
 	in.StorageSize = units.Quantity(in.StorageSize)
@@ -44,7 +48,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 		return requested, cmd, err
 	}
 	v := s.cfg.Store.View()
-	if !isNameTaken(v, in.ID) {
+	if !isNameTaken(v, in.ID) && in.NodeTag != "" {
 		if err := s.checkAlive(v, in.NodeTag); err != nil {
 			return requested, cmd, err
 		}

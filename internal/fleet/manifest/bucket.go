@@ -12,7 +12,7 @@ import (
 // bucket is one bucket or a whole set. It has no identity, so that a file can create it again.
 type bucket struct {
 	Name    wire.FrameDBID `json:"name"`
-	NodeTag wire.NodeTag   `json:"node_tag"`
+	NodeTag wire.NodeTag   `json:"node_tag,omitempty"`
 	// Node and the name of an external database are the agent's choice if they are empty.
 	Node     wire.NodeName         `json:"node,omitempty"`
 	EachNode bool                  `json:"each_node,omitempty"`
@@ -25,6 +25,7 @@ type bucket struct {
 
 	// These fields configure the database that keeps the names.
 
+	Engine      wire.Engine            `json:"engine,omitempty"`
 	StorageSize string                 `json:"storage_size,omitempty"`
 	Replicas    wire.StorageReplicas   `json:"replicas,omitzero"`
 	Parameters  wire.StorageParameters `json:"parameters,omitzero"`
@@ -34,9 +35,26 @@ type bucket struct {
 	passwordErr error  // why there is none
 }
 
+// hasTiDBFields reports whether the entry asks for TiDB on Kubernetes, unless it names an engine.
+func (b *bucket) hasTiDBFields() bool {
+	spec := wire.StorageSpec{StorageSize: b.StorageSize, Replicas: b.Replicas, Parameters: b.Parameters, Kubernetes: b.Kubernetes}
+	return spec.HasTiDBFields()
+}
+
+// impliedEngine returns the engine that a new bucket gets on Kubernetes if the entry names none.
+func (b *bucket) impliedEngine() wire.Engine {
+	if b.hasTiDBFields() {
+		return wire.EngineTiDB
+	}
+	return wire.EngineMariaDB
+}
+
+// engineOf returns the engine of a live bucket that has a database of its own on Kubernetes.
+func engineOf(bodies *wire.Bodies) wire.Engine { return cmp.Or(bodies.Engine, wire.EngineTiDB) }
+
 // instance returns the entry's bucket on a node, with its defaults.
 func (b *bucket) instance(id wire.FrameDBID, node wire.NodeName) storage {
-	bodies := &wire.Bodies{Node: node, Store: b.Store}
+	bodies := &wire.Bodies{Node: node, Store: b.Store, Engine: b.Engine}
 	if b.Size != "none" && b.Size != "0" {
 		bodies.Size = units.Quantity(b.Size)
 	}
@@ -87,6 +105,10 @@ func (d *Deployment) exportBuckets() (entries []bucket, notes []string) {
 		}
 
 		b := bucketOf(p)
+		if engine := engineOf(p.Bodies); d.driver == "kubernetes" && p.External == nil && engine != b.impliedEngine() {
+			b.Engine = engine
+		}
+
 		if first, isKnown := exported[b.Name]; isKnown {
 			if !reflect.DeepEqual(first, b) {
 				notes = append(notes, "bucket "+string(p.ID)+": its settings differ from the exported ones of "+string(b.Name)+", which apply gives to all members")

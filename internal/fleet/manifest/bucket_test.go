@@ -99,3 +99,37 @@ func TestBucketLossesAreNamed(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestBucketsKeepTheirEngineOnKubernetes(t *testing.T) {
+	live := func() *Deployment {
+		d := withBuckets()
+		d.driver = "kubernetes"
+		d.storage[1].NodeTag, d.storage[1].Bodies.Engine = "", wire.EngineMariaDB
+		return d
+	}
+
+	m, _ := live().Export()
+	if one, set := m.Buckets[1], m.Buckets[2]; one.Engine != "" || set.Engine != wire.EngineTiDB {
+		t.Errorf("got the engines %q and %q, want only that of the set on TiDB", one.Engine, set.Engine)
+	}
+
+	for entry, want := range map[string]string{
+		"{name: one, size: 5Gi}":                                  "[]",
+		"{name: set, node_tag: t, each_node: true}":               "[]",
+		"{name: set, node_tag: t, each_node: true, engine: tidb}": "[]",
+		"{name: new, each_node: true}":                            "[create bucket new-n]",
+
+		"{name: set, node_tag: t, each_node: true, engine: mariadb}": "its database stays on tidb",
+		"{name: one, size: 5Gi, engine: tidb}":                       "its database stays on mariadb",
+		"{name: new, storage_size: 10Gi}":                            "a bucket on TiDB needs a tag",
+	} {
+		plan, err := planOf(t, "buckets: ["+entry+"]", live(), false)
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = fmt.Sprint(plan.Changes)
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", entry, got, want)
+		}
+	}
+}

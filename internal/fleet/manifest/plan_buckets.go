@@ -18,6 +18,7 @@ func (p *planner) planBuckets() {
 		b := &p.file.Buckets[i]
 		e := entry{entryID{KindBucket, string(b.Name)}, "buckets", i}
 
+		b = p.withEngine(b)
 		instances := p.instancesOf(b)
 		for _, s := range instances {
 			p.storage[s.ID] = true
@@ -39,10 +40,27 @@ func (p *planner) planBuckets() {
 			if old, exists := live[s.ID]; exists && old.Bodies != nil {
 				p.updateBucket(e, b, normalizeStorage(old.StorageSpec), s)
 			} else if p.check(e, p.checkNewBucket(b)) {
-				p.createStorage(e, withDatabase(s, b, ""))
+				p.createStorage(e, withDatabase(p.withoutTiDB(s), b, ""))
 			}
 		}
 	}
+}
+
+// withEngine returns a copy of the entry that names its engine, if it has a choice. A bucket or a set
+// that exists keeps its engine.
+func (p *planner) withEngine(b *bucket) *bucket {
+	if p.live.driver != "kubernetes" || b.External != nil || b.Engine != "" {
+		return b
+	}
+
+	named := *b
+	named.Engine = b.impliedEngine()
+	for _, s := range p.live.storage {
+		if s.Bodies != nil && s.External == nil && (s.ID == b.Name || s.Bodies.Set == b.Name) {
+			named.Engine = engineOf(s.Bodies)
+		}
+	}
+	return &named
 }
 
 // instancesOf returns the bucket of an entry. For a set, it returns the existing members, and one for
@@ -61,15 +79,14 @@ func (p *planner) instancesOf(b *bucket) (instances []storage) {
 	}
 	for _, m := range p.live.members {
 		if isUsable(m, b.NodeTag) && !served[m.Name] {
-			id := wire.FrameDBID(eachnode.Name(wire.ClusterName(b.Name), m.Name))
-			instances = append(instances, b.instance(id, m.Name))
+			instances = append(instances, b.instance(eachnode.BucketName(b.Name, m.Name, b.Engine), m.Name))
 		}
 	}
 	return instances
 }
 
 func isUsable(m wire.Member, tag wire.NodeTag) bool {
-	return m.Alive && !m.Draining && slices.Contains(m.Tags, tag)
+	return m.Alive && !m.Draining && (tag == "" || slices.Contains(m.Tags, tag))
 }
 
 func (b *bucket) validate() error {
@@ -127,7 +144,7 @@ func (p *planner) checkNewBucket(b *bucket) error {
 }
 
 func (p *planner) updateBucket(e entry, b *bucket, old wire.StorageSpec, s storage) {
-	wanted := s.Bodies
+	wanted := p.withoutTiDB(s).Bodies
 	wanted.Node, wanted.Identity = cmp.Or(wanted.Node, old.Bodies.Node), old.Bodies.Identity
 
 	const remedy = "write that, or give the entry a new name and copy the objects"
@@ -140,11 +157,22 @@ func (p *planner) updateBucket(e entry, b *bucket, old wire.StorageSpec, s stora
 		p.check(e, invalid("store", "its files stay in the store %q: %s", old.Bodies.Store, remedy))
 	case wanted.Store != old.Bodies.Store || wanted.Node != old.Bodies.Node:
 		p.check(e, invalid("node", "its files stay on the node %q: %s", old.Bodies.Node, remedy))
+	case wanted.Engine != old.Bodies.Engine && p.live.driver == "kubernetes" && old.External == nil && s.External == nil:
+		p.check(e, invalid("engine", "its database stays on %s: %s", engineOf(old.Bodies), remedy))
 	case old.External != nil:
 		p.updateStorage(e, old, withDatabase(s, b, old.External.Database))
 	default:
 		p.updateStorage(e, old, s)
 	}
+}
+
+// withoutTiDB leaves out an engine that older agents would refuse. On Kubernetes, the other fields of the
+// spec ask for TiDB too.
+func (p *planner) withoutTiDB(s storage) storage {
+	if p.live.driver == "kubernetes" && s.External == nil && s.Bodies.Engine == wire.EngineTiDB {
+		s.Bodies.Engine = ""
+	}
+	return s
 }
 
 // withDatabase replaces the default external database, which no bucket has.

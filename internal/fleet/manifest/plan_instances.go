@@ -232,7 +232,7 @@ func (p *planner) checkNew(e entry, tag wire.NodeTag) error {
 	if err := p.checkName(e); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Alive && slices.Contains(m.Tags, tag) }) {
+	if tag != "" && !slices.ContainsFunc(p.live.members, func(m wire.Member) bool { return m.Alive && slices.Contains(m.Tags, tag) }) {
 		return invalid("node_tag", "no live node carries %q: label one, or start an agent with that tag", tag)
 	}
 	return nil

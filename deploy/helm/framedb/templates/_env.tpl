@@ -24,5 +24,32 @@
 {{- if .Values.tokensSecret }}
 {{- $_ := set $env "FRAMEDB_API_TOKENS_FILE" "/etc/framedb/tokens/tokens" }}
 {{- end }}
+{{- if ne (.Values.minFree | default "20%") "20%" }}
+{{- $_ := set $env "FRAMEDB_STORAGE_MIN_FREE" .Values.minFree }}
+{{- $_ := set $env "FRAMEDB_INGEST_SPOOL_MIN_FREE" .Values.minFree }}
+{{- end }}
+{{- if .Values.config }}
+{{- $_ := set $env "FRAMEDB_CONFIG" "/etc/framedb/config/agent.yaml" }}
+{{- else if .Values.origins }}
+{{- $_ := set $env "FRAMEDB_ORIGINS" (include "framedb.origins" . | fromJsonArray | join ",") }}
+{{- end }}
 {{- toYaml (mergeOverwrite $env .Values.env) }}
+{{- end }}
+
+{{/* The directories at which .Values.origins are mounted, as a JSON array. */}}
+{{- define "framedb.origins" }}
+{{- $paths := list }}
+{{- range .Values.origins }}
+{{- $paths = append $paths (printf "/origins/%s" .name) }}
+{{- end }}
+{{- toJson $paths }}
+{{- end }}
+
+{{/* The configuration file. It is JSON, because toYaml writes large numbers with an exponent. */}}
+{{- define "framedb.config" }}
+{{- $config := deepCopy .Values.config }}
+{{- if .Values.origins }}
+{{- $_ := set $config "origins" (concat (include "framedb.origins" . | fromJsonArray) ($config.origins | default list)) }}
+{{- end }}
+{{- toPrettyJson $config }}
 {{- end }}

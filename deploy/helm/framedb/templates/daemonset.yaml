@@ -1,4 +1,7 @@
 {{- $secrets := dict "tls" .Values.tlsSecret "gossip" .Values.gossipSecret "tokens" .Values.tokensSecret "redis-tls" .Values.redisTLSSecret }}
+{{- /* helm upgrade --reuse-values lacks the values that are newer than the installed chart. */}}
+{{- $dataHostPath := .Values.dataHostPath | default "/var/lib/framedb" | clean }}
+{{- $hasOwnDisk := ne $dataHostPath "/var/lib/framedb" }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
@@ -19,6 +22,10 @@ spec:
     metadata:
       labels:
         app: framedb-agent
+      {{- if .Values.config }}
+      annotations:
+        framedb/config: {{ include "framedb.config" . | sha256sum | quote }} # a change restarts the agents
+      {{- end }}
     spec:
       serviceAccountName: framedb
       priorityClassName: framedb-agent
@@ -34,6 +41,9 @@ spec:
       securityContext:
         runAsUser: 0
         runAsGroup: 0
+        {{- with .Values.supplementalGroups }}
+        supplementalGroups: {{ toJson . }}
+        {{- end }}
         seccompProfile:
           type: RuntimeDefault
       containers:
@@ -119,6 +129,23 @@ spec:
         volumeMounts:
         - name: data
           mountPath: /var/lib/framedb
+        {{- if $hasOwnDisk }}
+        - name: sockets
+          mountPath: /var/lib/framedb/sockets
+        {{- end }}
+        {{- if .Values.config }}
+        - name: config
+          mountPath: /etc/framedb/config
+          readOnly: true
+        {{- end }}
+        {{- range .Values.origins }}
+        - name: origin-{{ .name }}
+          mountPath: /origins/{{ .name }}
+          readOnly: true
+        {{- end }}
+        {{- range .Values.volumeMounts }}
+        - {{ toJson . }}
+        {{- end }}
         {{- range $name, $secret := $secrets }}
         {{- if $secret }}
         - name: {{ $name }}
@@ -129,8 +156,25 @@ spec:
       volumes:
       - name: data
         hostPath:
-          path: /var/lib/framedb
+          path: {{ quote $dataHostPath }}
+          type: {{ ternary "Directory" "DirectoryOrCreate" $hasOwnDisk }} # an agent must not start without its disk
+      {{- if $hasOwnDisk }}
+      - name: sockets # Redis and applications mount this path of the node
+        hostPath:
+          path: /var/lib/framedb/sockets
           type: DirectoryOrCreate
+      {{- end }}
+      {{- if .Values.config }}
+      - name: config
+        configMap:
+          name: framedb-config
+      {{- end }}
+      {{- range .Values.origins }}
+      - {{ toJson (merge (dict "name" (printf "origin-%s" .name)) .) }}
+      {{- end }}
+      {{- range .Values.volumes }}
+      - {{ toJson . }}
+      {{- end }}
       {{- range $name, $secret := $secrets }}
       {{- if $secret }}
       - name: {{ $name }}

@@ -106,7 +106,7 @@ spec:
             cpu: 100m
             memory: 128Mi
           limits:
-            memory: 1Gi
+            memory: 2Gi # also for the databases of two buckets, at 256 MiB each
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

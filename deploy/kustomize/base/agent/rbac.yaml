@@ -40,7 +40,8 @@ subjects:
 - kind: ServiceAccount
   name: framedb
 ---
-# Nodes are not in a namespace. Without patch, /nodes/labelFramedbNode answers 503, and all else works: label by kubectl.
+# Nodes are not in a namespace. Without patch, /nodes/labelFramedbNode answers 503, and no node with
+# buckets is marked against autoscalers. All else works: label by kubectl.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -3,7 +3,7 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb-example
 resources:
-- sockets.yaml
+- ../../base/sockets
 - consumer.yaml
 # Each namespace needs a volume of its own.
 replacements:

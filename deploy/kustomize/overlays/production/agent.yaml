@@ -40,7 +40,7 @@ spec:
             cpu: 250m
             memory: 256Mi
           limits:
-            memory: 2Gi
+            memory: 3Gi
         volumeMounts:
         - name: gossip
           mountPath: /etc/framedb/gossip

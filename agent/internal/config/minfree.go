@@ -1,0 +1,77 @@
+package config
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/knadh/koanf/v2"
+	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+const (
+	storageMinFreeKey = "storage_min_free"
+	spoolMinFreeKey   = "ingest_spool_min_free"
+
+	// kubernetesMinFree is the default of both keys on Kubernetes, in percent. By default, the kubelet
+	// evicts pods when less than 10 to 15 % of its disk are free.
+	kubernetesMinFree = 20
+	maxMinFreePercent = 90
+)
+
+// isMinFreePercent reports whether a key keeps disk space free, and its text ends like 20%.
+func isMinFreePercent(key, text string) bool {
+	return (key == storageMinFreeKey || key == spoolMinFreeKey) && strings.HasSuffix(text, "%")
+}
+
+// takeMinFreePercents removes the values that are shares of a disk, and returns them by key. The
+// default in bytes then remains as their lower bound.
+//
+// Errors: ErrInvalidArgument with the key.
+func takeMinFreePercents(k *koanf.Koanf) (map[string]int64, error) {
+	percents := map[string]int64{}
+	for _, key := range []string{storageMinFreeKey, spoolMinFreeKey} {
+		if !k.Exists(key) && k.String("driver") == KubernetesDriver {
+			percents[key] = kubernetesMinFree
+		}
+
+		text, _ := k.Get(key).(string)
+		if !isMinFreePercent(key, text) {
+			continue
+		}
+
+		percent, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(text, "%")), 10, 64)
+		if err != nil || percent < 0 || percent > maxMinFreePercent {
+			return nil, wire.InField(key, wire.Errorf(wire.CodeInvalidArgument,
+				"%.60q is not allowed: give a whole percentage up to %d%%, or a size such as 10GiB", text, maxMinFreePercent))
+		}
+		percents[key] = percent
+		k.Delete(key)
+	}
+	return percents, nil
+}
+
+// StorageMinFreeOn returns storage_min_free in bytes, for the disk of a directory.
+func StorageMinFreeOn(c *Config, dir string) int64 {
+	return max(c.StorageMinFree, shareOfDisk(dir, c.minFreePercents[storageMinFreeKey]))
+}
+
+// SpoolMinFree returns ingest_spool_min_free in bytes.
+func SpoolMinFree(c *Config) int64 {
+	return max(c.IngestSpoolMinFree, shareOfDisk(c.DataDir, c.minFreePercents[spoolMinFreeKey]))
+}
+
+// shareOfDisk returns a percentage of the file system on which a directory lies or will be created.
+func shareOfDisk(dir string, percent int64) int64 {
+	if percent == 0 {
+		return 0
+	}
+
+	var disk unix.Statfs_t
+	for unix.Statfs(dir, &disk) != nil && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return int64(disk.Blocks) * int64(disk.Bsize) / 100 * percent
+}

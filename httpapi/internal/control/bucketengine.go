@@ -1,0 +1,90 @@
+package control
+
+import (
+	"cmp"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// On Kubernetes, a bucket's own database is MariaDB in an agent's pod, or a TiDB cluster.
+
+func (s *Service) onKubernetes() bool { return s.cfg.CheckPodDatabase != nil }
+
+// chooseEngine gives a new bucket MariaDB, unless the request has a field of TiDB. The spec must not
+// have its defaults yet. The caller's fields stay unchanged.
+func (s *Service) chooseEngine(spec *wire.StorageSpec) {
+	if !s.onKubernetes() || spec.Bodies == nil || spec.External != nil || spec.Bodies.Engine != "" {
+		return
+	}
+
+	bodies := *spec.Bodies
+	bodies.Engine = wire.EngineMariaDB
+	if spec.HasTiDBFields() {
+		bodies.Engine = wire.EngineTiDB
+	}
+	spec.Bodies = &bodies
+}
+
+// inheritEngine gives the new members of a set the engine of the existing ones.
+func (s *Service) inheritEngine(v *state.View, in *wire.CreateBucket) {
+	members := v.BucketsOf(in.Name)
+	if s.onKubernetes() && in.Engine == "" && in.External == nil && len(members) > 0 && members[0].External == nil {
+		in.Engine = cmp.Or(members[0].Bodies.Engine, wire.EngineTiDB)
+	}
+}
+
+// completeEngine spells the engine as the store does, and refuses a database that an agent could not run.
+func (s *Service) completeEngine(v *state.View, cmd *state.CreateStorage) error {
+	if !cmd.Spec.InAgentPod() {
+		cmd.Spec.Bodies.Engine = "" // older agents know only TiDB, and lack the field
+		return nil
+	}
+
+	if err := s.cfg.Features.Require(feature.Links, "bodies.engine", "a bucket on MariaDB, unlike one with the engine tidb,"); err != nil {
+		return err
+	}
+	if isNameTaken(v, cmd.ID) {
+		return nil // Raft refuses the name, or recognizes a retry
+	}
+	return s.checkPodRoom(v, cmd.ID, &cmd.Spec)
+}
+
+// adoptEngine gives an adopted folder the engine of this deployment, because it may come from another
+// kind. A bucket on TiDB that is taken over keeps its cluster.
+func (s *Service) adoptEngine(v *state.View, cmd *state.AdoptBucket) error {
+	if cmd.Replaces == 0 {
+		cmd.Spec.Bodies.Engine = ""
+		if s.onKubernetes() && cmd.Spec.External == nil {
+			cmd.Spec.Bodies.Engine, cmd.Spec.Kubernetes = wire.EngineMariaDB, wire.StoragePods{}
+		}
+	}
+	return s.checkPodRoom(v, cmd.ID, &cmd.Spec)
+}
+
+// checkPodRoom refuses a bucket whose database the pod of its agent could not run beside the others.
+func (s *Service) checkPodRoom(v *state.View, id wire.FrameDBID, spec *wire.StorageSpec) error {
+	if !s.onKubernetes() || !spec.InAgentPod() {
+		return nil
+	}
+
+	databases := map[wire.NodeName]int{}
+	for _, p := range v.PersistentInstances() {
+		if p.InAgentPod() && p.ID != id {
+			databases[cmp.Or(p.Bodies.Node, p.Status.Owner)]++
+		}
+	}
+
+	// The leader chooses the node of a bucket in a store, so each candidate needs the room.
+	candidates := []wire.NodeName{spec.Bodies.Node}
+	if spec.Bodies.Node == "" {
+		candidates, _ = s.usableNodes(v, spec.NodeTag)
+	}
+	for _, node := range candidates {
+		if err := s.cfg.CheckPodDatabase(node, databases[node]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
