@@ -158,6 +158,10 @@ python-agent:
 e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (sudo, micromamba; E2E_ARGS="-v -run TestClusterScales")
 	@deploy/e2e/run.sh $(E2E_ARGS)
 
+.PHONY: e2e-slow
+e2e-slow: ## Follow buckets on Kubernetes through an upgrade, deleted pods, an uninstall and a full disk (as e2e, and loop devices)
+	@E2E_SLOW=1 deploy/e2e/run.sh
+
 .PHONY: lint-tools
 lint-tools:
 	@deploy/dev/require.sh shellcheck shellcheck
@@ -171,7 +175,7 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	go vet ./...
 	GOOS=windows go build ./client/...
 	GOOS=darwin go build ./client/...
-	go vet -tags e2e ./deploy/e2e
+	go vet -tags e2e,slow ./deploy/e2e
 	go vet -tags deploy ./deploy/deploytest
 	go vet -tags replicated ./internal/systemtest/replicated
 	go run $(STATICCHECK) ./...

@@ -43,6 +43,8 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 		{"elsewhere", "--image example/framedb:v9", "--set image=example/framedb:v9"},
 		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m,resources.requests.memory=64Mi"},
 		{namespace, "--component podmonitor", "--set podMonitor=true"},
+		{namespace, "--component own-disk", "--set dataHostPath=/mnt/framedb/data,minFree=1GiB"},
+		{namespace, "--component origin", `--set-json origins=[{"name":"files","persistentVolumeClaim":{"claimName":"framedb-origin","readOnly":true}}]`},
 		{namespace, "--overlay video", video},
 		{namespace, "--overlay production", production},
 		{namespace, "--overlay production --component video", production + " " + video},
@@ -101,13 +103,65 @@ func sortByName(value any) {
 	}
 }
 
-// installChart follows the manual's steps for Helm, and uninstalls the chart again.
+// The chart makes the ConfigMap that the component expects from its user.
+func TestChartWritesTheConfiguration(t *testing.T) {
+	t.Parallel()
+	values := file(t, `
+config:
+  object_cache: 50000000000
+  origins: [/mnt/nas]
+origins: [{name: files, emptyDir: {}}]
+volumes: [{name: keys, secret: {secretName: s3-keys}}]
+volumeMounts: [{name: keys, mountPath: /etc/framedb/s3}]
+`)
+	objects := objectsOf(t, output(t, "helm", "template", "framedb", chart, "--namespace", namespace, "--values", values))
+
+	text := objects["ConfigMap framedb/framedb-config"]["data"].(map[string]any)["agent.yaml"].(string)
+	want := `{ "object_cache": 50000000000, "origins": [ "/origins/files", "/mnt/nas" ] }`
+	if got := strings.Join(strings.Fields(text), " "); got != want {
+		t.Errorf("got the file %s, want %s", got, want)
+	}
+
+	pod := fmt.Sprint(objects["DaemonSet framedb/framedb-agent"])
+	for _, want := range []string{
+		"name:FRAMEDB_CONFIG value:/etc/framedb/config/agent.yaml", "mountPath:/etc/framedb/config name:config",
+		"configMap:map[name:framedb-config]", "mountPath:/etc/framedb/s3 name:keys", "secretName:s3-keys", "framedb/config:",
+	} {
+		if !strings.Contains(pod, want) {
+			t.Errorf("got %s, want it to have %s", pod, want)
+		}
+	}
+	if strings.Contains(pod, "FRAMEDB_ORIGINS") {
+		t.Error("got FRAMEDB_ORIGINS, which hides the origins of the file")
+	}
+}
+
+// installChart follows the manual's steps for Helm on nodes without a tag, and uninstalls the chart again.
 func installChart(t *testing.T) {
+	t.Helper()
+	must(t, "label", "nodes", "--all", "framedb-")
+	createAgentsNamespace(t)
+
+	// The nodes share the developer's disk, of which less than the default of 20 % may be free.
+	rollOut(t, "install", chart, "--set", agentImage+",listenOnNodeAddress=true,minFree=256MiB", "--values", originValues(t))
+	useBuckets(t)
+	removeBuckets(t)
+
+	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait")
+	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
+}
+
+const agentImage = "image=localhost/framedb:e2e"
+
+func createAgentsNamespace(t *testing.T) {
 	t.Helper()
 	must(t, "create", "namespace", namespace)
 	must(t, "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=privileged")
-	output(t, "helm", "install", "framedb", chart, "--namespace", namespace, "--set", "image=localhost/framedb:e2e,listenOnNodeAddress=true")
+}
+
+// rollOut installs or upgrades a chart, and waits for its agents.
+func rollOut(t *testing.T, verb, chart string, flags ...string) {
+	t.Helper()
+	output(t, "helm", append([]string{verb, "framedb", chart, "--namespace", namespace}, flags...)...)
 	awaitAgents(t)
-	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait")
-	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
 }

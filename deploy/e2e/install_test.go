@@ -62,7 +62,10 @@ images: [{name: framedb, newName: localhost/framedb, newTag: e2e}]
   patch: |-
     - {op: replace, path: /spec/minReadySeconds, value: 5} # production has 15
 `
-		for _, e := range append(env, "FRAMEDB_REDIS_IMAGE=localhost/redis:debian", "FRAMEDB_EXPORTER_IMAGE=localhost/pause:1") {
+		env = append(env, "FRAMEDB_REDIS_IMAGE=localhost/redis:debian", "FRAMEDB_EXPORTER_IMAGE=localhost/pause:1")
+		// The nodes share the developer's disk, of which less than the default of 20 % may be free.
+		env = append(env, "FRAMEDB_STORAGE_MIN_FREE=256MiB", "FRAMEDB_INGEST_SPOOL_MIN_FREE=256MiB")
+		for _, e := range env {
 			name, value, _ := strings.Cut(e, "=")
 			text += fmt.Sprintf("    - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: %s, value: %q}}\n", name, value)
 		}
@@ -136,7 +139,7 @@ func awaitAgents(t *testing.T) {
 func sameAsRendered(t *testing.T) {
 	t.Helper()
 	binary := os.Getenv("E2E_BINARY")
-	for _, overlay := range []string{"base", "single", "production", "video", "example-app", "removal"} {
+	for _, overlay := range []string{"base", "single", "production", "video", "example-app", "example-job", "example-follow", "removal"} {
 		path := filepath.Join(manifests, "overlays", overlay)
 		if overlay == "base" {
 			path = filepath.Join(manifests, overlay)

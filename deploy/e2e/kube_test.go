@@ -31,6 +31,9 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "e2e: these tests run in a lab: make e2e")
 		os.Exit(1)
 	}
+	if os.Getenv("E2E_SLOW") != "" {
+		os.Exit(m.Run()) // those tests install the agents themselves
+	}
 	if err := deployAgents(); err != nil {
 		fmt.Fprintln(os.Stderr, "e2e: the agents do not come up:", err)
 		fmt.Fprintln(os.Stderr, state())

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the agent and the tests, makes an image of the agent, and runs the tests in labs of three nodes.
 # With go test flags, such as -run TestFaults -v, it runs this package's tests in one lab. E2E_SHELL=1 gives a shell in a lab instead.
+# E2E_SLOW=1 runs the tests with the build tag "slow" instead, in a lab whose nodes have small disks.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=../..
@@ -17,6 +18,7 @@ if [ "$(id -u)" != 0 ]; then
 fi
 lab/build.sh || fail "the lab's programs could not be installed; see above"
 ../dev/require.sh ffmpeg ffmpeg >&2 || fail "the cameras need ffmpeg"
+../dev/require.sh /usr/sbin/mariadbd mariadb-server-core >&2 || fail "the image needs MariaDB"
 work=$(mktemp -d /tmp/e2e.XXXXXX)
 trap 'rm -rf "$work"' EXIT
 
@@ -26,11 +28,12 @@ export GOFLAGS GOWORK=off CGO_ENABLED=0
 ../image.sh e2e localhost/framedb:e2e "$work" >&2
 (cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
 (cd "$root" && go test -c -vet=off -o "$work/kubernetes.test" ./deploy/kubernetes)
-go test -c -vet=off -tags e2e -o "$work/e2e.test" .
+go test -c -vet=off -tags "e2e${E2E_SLOW:+,slow}" -o "$work/e2e.test" .
 KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
+./worker.sh "$work" >&2 || fail "the workers of jobs need Debian's Python with python3-venv"
 
-export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
-export E2E_BINARY="$work/framedb"
+export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar $work/worker.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
+export E2E_BINARY="$work/framedb" E2E_PACKAGES="$work/packages"
 
 # lab NAME COMMAND... runs a command that starts a lab. rbac_test.go reads the agents' requests from its audit log.
 lab() {
@@ -40,6 +43,12 @@ lab() {
   E2E_AUDIT_LOG=$log KUBELAB_APISERVER_ARGS="--audit-policy-file=$PWD/audit.yaml --audit-log-path=$log --audit-log-maxsize=1000 ${KUBELAB_APISERVER_ARGS:-}" "$@"
 }
 if [ -n "${E2E_SHELL:-}" ]; then lab shell "${start_lab[@]}" bash; exit; fi
+if [ -n "${E2E_SLOW:-}" ]; then
+  ./release.sh "$work/release" >&2
+  export E2E_RELEASE=$work/release KUBELAB_IMAGES="$KUBELAB_IMAGES $work/release/image.tar" KUBELAB_DISK=2G
+  lab slow "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run '^TestBucketsOutlive'
+  exit
+fi
 if (($# > 0)); then lab chosen "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m "${@/#-/-test.}"; exit; fi
 
 # part NAME COMMAND... runs tests in a lab of their own, and prints their events.

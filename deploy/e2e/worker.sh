@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# worker.sh DIR makes what the workers of jobs need in a lab: DIR/packages has the Python client with NumPy and Pillow.
+# The image DIR/worker.tar is empty, because its pods mount this machine's /usr. That spares each node a large import.
+set -euo pipefail
+out=$1
+cd "$(dirname "$0")"
+# shellcheck source=deploy/e2e/lab/lib/env.sh
+. lab/lib/env.sh
+
+venv=$KUBELAB_CACHE/python-$(/usr/bin/python3 -c 'import platform; print(platform.python_version())')
+if [ ! -e "$venv/done" ]; then
+  /usr/bin/python3 -m venv --clear "$venv"
+  "$venv/bin/pip" install -q --disable-pip-version-check --constraint ../../client/python/tests/requirements.txt \
+    --target "$venv/packages" numpy pillow
+  touch "$venv/done"
+fi
+
+cp -a "$venv/packages" "$out/packages"
+cp -r ../../client/python/src/framedb "$out/packages/"
+chmod -R a+rX "$out/packages"
+
+"$BIN/mkimage" -ref localhost/worker:e2e -o "$out/worker.tar" -env PYTHONPATH=/packages \
+  -link target=usr/lib,dst=/lib -link target=usr/lib64,dst=/lib64
