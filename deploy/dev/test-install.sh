@@ -15,7 +15,7 @@ version=$(deploy/version.sh)
 # main_job BINARY REQUIREMENT runs both pages with this binary, and this package in a new environment.
 main_job() {
   python3 -m venv --clear "$work/venv"
-  "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "$2"
+  "$work/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "$2" pyarrow
   for page in README.md docs/tutorial.md; do
     FRAMEDB_TEST_BINARY=$1 "$work/venv/bin/python" client/python/tests/manual.py "$page"
   done

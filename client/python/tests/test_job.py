@@ -136,6 +136,13 @@ def test_item_decodes_a_picture(folder: Folder) -> None:
     assert [value.tolist() for value in folder.results().values()] == [picture.tolist()] * 2
 
 
+def test_item_that_is_a_video_names_fps(folder: Folder) -> None:
+    folder.objects.put(f"{folder.name}/a.mp4", b"not a picture", content_type="video/mp4")
+
+    with pytest.raises(framedb.JobFailedError, match="a job with fps=1"):
+        folder.job.run(lambda item: item.numpy())
+
+
 @pytest.mark.parametrize(
     ("field", "arguments", "options"),
     [

@@ -265,6 +265,7 @@ class Job:
         rows. Any other result is in the column `value`. A result's own field `key` is named `result_key`.
         `columns` selects fields. Numbers widen, and empty results take the type of the others.
 
+        A job with `fps` has a row for each frame, with its `position` in seconds.
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.

@@ -105,6 +105,8 @@ class JobItem:
             picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
         except Error as e:
             e.message = e.message.replace("the frame", "the object", 1)
+            if self.content_type.startswith("video/"):
+                e.message += "; it is a video, whose frames a job with fps=1 passes to the function"
             raise
         return picture
 

@@ -24,6 +24,9 @@ _TICKS, _WRAP = 90_000, 1 << 33  # of the clock of MPEG-TS
 _LONGEST_SEGMENT = 600 * _TICKS
 _IDR = re.compile(b"\0\0\1[\x25\x45\x65]")  # the start of a picture of H.264 that refers to nothing
 
+# A pattern of what to include would silently leave out videos with other endings.
+_LEAVE_OUT = 'leave it out by its name or its ending, as with exclude="*.txt"'
+
 
 def damaged(reason: str, position: float | None = None) -> Error:
     """Return the error for a video in which frames are missing or wrong."""
@@ -43,7 +46,7 @@ def open_video(file: BinaryIO, format: str | None = None) -> Any:
         container = av.open(file, "r", format, container_options=options, metadata_errors="ignore", buffer_size=1 << 18)
     except av.FFmpegError as e:
         message = f"it is neither a video nor a picture, or it is cut off ({e.strerror})"
-        raise Error(message, code="invalid_argument", remedy='leave it out, as with include="*.mp4"') from None
+        raise Error(message, code="invalid_argument", remedy=_LEAVE_OUT) from None
 
     if container.format.name in _PLAYLISTS:
         container.close()
@@ -183,7 +186,7 @@ def _shown_track(container: Any) -> Any:
     flags = {stream: _disposition(stream) for stream in container.streams.video}
     tracks = [stream for stream, bits in flags.items() if not bits & attached_picture and stream.codec_context]
     if not tracks:
-        raise Error("it has no video track", code="invalid_argument", remedy='leave it out, as with include="*.mp4"')
+        raise Error("it has no video track", code="invalid_argument", remedy=_LEAVE_OUT)
     return max(tracks, key=lambda stream: flags[stream] & default)
 
 
