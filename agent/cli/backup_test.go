@@ -48,7 +48,7 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 			"BACKUP  CREATED               TOOK  OBJECTS  SIZE   OF   NOTE\nb       2026-01-02T03:04:05Z  4s    2        2 KiB  all  -\n1 KiB uploaded; any other data was already stored\n", 0},
 		{"restore archive b --to other --prefix a --overwrite --ignore-expiry",
 			`POST /v1/framedbs/archive/backups/b/restore {"target":"s3","to":"other","prefixes":["a"],"overwrite":true,"ignore_expiry":true}`,
-			"1 object restored, 1 KiB; 1 there already; 1 skipped because they have expired\n1 object kept with different content, the first is k: --overwrite replaces them\n", 0},
+			"1 object restored, 1 KiB; 1 there already; 1 skipped because they have expired\n1 object kept with different content, the first is k: they may be newer than the backup, and --overwrite replaces them\n", 0},
 		{"verify archive b", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`, "1 object intact, 1 KiB\ndamaged: k: bad\nframedb: one is damaged\n", exitFailed},
 		{"delete archive b", "DELETE /v1/framedbs/archive/backups/b?target=s3", "b  deleted\n", 0},
 		{"verify archive b -o json", `POST /v1/framedbs/archive/backups/b/verify {"target":"s3"}`,

@@ -94,7 +94,7 @@ func (s *session) restored(r wire.RestoreReport) {
 		s.note("the agent's log names all lost objects whose keys are known")
 	}
 	if r.Kept > 0 {
-		s.note("%s kept with different content, the first is %s: --overwrite replaces them", plural(int(r.Kept), "object"), r.FirstKept[0])
+		s.note("%s kept with different content, the first is %s: they may be newer than the backup, and --overwrite replaces them", plural(int(r.Kept), "object"), r.FirstKept[0])
 	}
 }
 

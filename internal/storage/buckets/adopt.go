@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -31,7 +32,7 @@ func (s *Service) FindFolder(id wire.FrameDBID, identity string) (Folder, error)
 		return Folder{}, s.noFolder(id, identity)
 	case len(identities) > 1:
 		return Folder{}, wire.InField("identity", wire.Errorf(wire.CodeInvalidArgument,
-			"%s on node %s has several folders of a bucket %s: give one of %s", s.cfg.Dir, s.cfg.Node, id, strings.Join(identities, ", ")))
+			"%s on node %s has several folders of a bucket %s: give one of %s", s.cfg.Dir, s.cfg.Node, id, s.withCreationTimes(id, identities)))
 	}
 
 	folder := s.folderOf(id, identities[0])
@@ -63,6 +64,18 @@ func (s *Service) identitiesOf(id wire.FrameDBID, only string) (identities []str
 		}
 	}
 	return identities, nil
+}
+
+// withCreationTimes lists identities so that an operator can tell the former bucket from a later one.
+func (s *Service) withCreationTimes(id wire.FrameDBID, identities []string) string {
+	var list []string
+	for _, identity := range identities {
+		if marker, err := os.Stat(filepath.Join(s.folderOf(id, identity).path, markerFile)); err == nil {
+			identity += " (created " + marker.ModTime().UTC().Format(time.RFC3339) + ")"
+		}
+		list = append(list, identity)
+	}
+	return strings.Join(list, ", ")
 }
 
 func (s *Service) noFolder(id wire.FrameDBID, identity string) error {

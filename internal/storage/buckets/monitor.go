@@ -80,6 +80,8 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 	})
 
+	// After a lost Raft log, the first status should name the folders already.
+	m.Look(ctx)
 	for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
 		m.Look(ctx)
 	}
@@ -196,8 +198,13 @@ func (m *Monitor) Findings() (list []wire.Finding) {
 			list = append(list, recordsFinding(p.ID, failure))
 		}
 	}
+
+	// A folder may have been adopted since, and nobody must take a live one for unused.
+	view := m.service.cfg.View()
 	for _, o := range orphans {
-		list = append(list, o.finding(m.service.cfg.Node))
+		if o.namesake, _ = view.Persistent(o.id); !m.service.serves(view, o.path) {
+			list = append(list, o.finding(m.service.cfg.Node))
+		}
 	}
 	return list
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// remeasureAfter is how long the size of an orphan is reused. It may have a million files.
-const remeasureAfter = time.Hour
+// remeasureFactor is how long the size of an orphan is reused, as a multiple of the time that it took
+// to measure. The folder may have a million files, or be a copy that is still growing.
+const remeasureFactor = 100
 
 // orphan is a folder without a bucket on this node, as after a removal that has kept it, an adoption
 // elsewhere, or the loss of the Raft log. It is never deleted: the agent may have been started with the wrong data directory.
@@ -26,7 +27,8 @@ type orphan struct {
 	// namesake is the instance that has the folder's name in Raft, or nil.
 	namesake *wire.PersistentInstance
 	bytes    int64
-	measured time.Time
+	// freshUntil is when bytes is measured again.
+	freshUntil time.Time
 }
 
 // findOrphans takes the sizes that are still fresh from before.
@@ -48,11 +50,13 @@ func (s *Service) findOrphans(ctx context.Context, before []orphan) (orphans []o
 		}
 		o.isMarked, _ = o.hasMarker()
 
-		i := slices.IndexFunc(before, func(b orphan) bool { return b.path == o.path && time.Since(b.measured) < remeasureAfter })
+		i := slices.IndexFunc(before, func(b orphan) bool { return b.path == o.path && time.Now().Before(b.freshUntil) })
 		if i >= 0 {
-			o.bytes, o.measured = before[i].bytes, before[i].measured
+			o.bytes, o.freshUntil = before[i].bytes, before[i].freshUntil
 		} else if _, err := os.Stat(o.path); err == nil {
-			o.bytes, o.measured = bytesBelow(ctx, o.path), time.Now()
+			start := time.Now()
+			o.bytes = bytesBelow(ctx, o.path)
+			o.freshUntil = time.Now().Add(remeasureFactor * time.Since(start))
 		} else {
 			continue // its bucket has just been removed
 		}

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -19,6 +21,13 @@ func folderOfCorpus(a *agenttest.Agent) string {
 		a.T.Fatalf("got the folders %v, want one", folders)
 	}
 	return folders[0]
+}
+
+// otherIdentity returns the identity of the second folder of the bucket corpus.
+func otherIdentity(a *agenttest.Agent, first string) string {
+	folders, _ := filepath.Glob(filepath.Join(a.BodiesDir(), "corpus.*"))
+	folders = slices.DeleteFunc(folders, func(folder string) bool { return folder == first })
+	return strings.TrimPrefix(filepath.Ext(folders[0]), ".")
 }
 
 func copyFolder(t *testing.T, folder, into string) {
@@ -113,8 +122,16 @@ func TestAdoptionRefusesWhatIsNotAWholeBucket(t *testing.T) {
 	// A new bucket takes the name, and its removal leaves the former one whole.
 	a.Framedb("bucket create corpus", 0)
 	a.Framedb("bucket adopt corpus --identity "+filepath.Ext(folder)[1:], 4, "another bucket has the name")
+	a.Framedb("bucket remove corpus --keep-data", 0)
+	a.Framedb("bucket adopt corpus", 2, "several folders", filepath.Ext(folder)[1:]+" (created 2")
+	a.Framedb("bucket adopt corpus --identity "+otherIdentity(a, folder), 0, "ready")
 	a.Framedb("bucket remove corpus", 0)
 
+	a.AwaitOutput("status", 0, "It can be adopted")
+	a.Framedb("bucket adopt corpus --wait 0", 5)
+	if status, _ := a.RunStatus(); strings.Contains(status, "belongs to no bucket") {
+		t.Errorf("got %s, want no notice of a folder that is in use", status)
+	}
 	a.Framedb("bucket adopt corpus", 0, "ready")
 	awaitCorpus(a)
 	a.Framedb("object get corpus/docs/a.txt -", 0, "linked")
