@@ -83,10 +83,10 @@ func (c RemoveNode) apply(t *tx) (any, error) {
 		return nil, err
 	}
 	if owned := t.ClustersOwnedBy(c.Name); len(owned) > 0 {
-		return nil, wire.Errorf(wire.CodeConflict, "node %q owns %d clusters, %q among them: wait until another node owns them", c.Name, len(owned), owned[0].Name)
+		return nil, wire.Errorf(wire.CodeConflict, "node %q owns %d clusters, %q among them: remove them, or wait until another node owns them", c.Name, len(owned), owned[0].Name)
 	}
 	if owned := t.StorageOwnedBy(c.Name); len(owned) > 0 {
-		return nil, wire.Errorf(wire.CodeConflict, "node %q owns %d persistent instances, %q among them: wait until another node owns them", c.Name, len(owned), owned[0].ID)
+		return nil, wire.Errorf(wire.CodeConflict, "node %q owns %d persistent instances, %q among them: remove them, or wait until another node owns them", c.Name, len(owned), owned[0].ID)
 	}
 	for _, l := range t.LeftoversOn(c.Name) {
 		t.remove(tableLeftovers, l)
