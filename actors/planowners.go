@@ -177,11 +177,13 @@ func (p *ownersPlanner) waitsFor(i *item, cause string) string {
 func (p *ownersPlanner) waitsForNode(i *item) string {
 	node, registered := p.byName[i.node]
 	switch {
-	case i.Storage != "" && i.tag == "":
-		return fmt.Sprintf("its node %s is down or draining: mend that, or remove the bucket", i.node)
 	case i.Storage != "":
-		return fmt.Sprintf("its node %s is down or draining, or does not carry %s any more: fix that. "+
-			"If the node is lost, put its disk or a copy of the bucket's folder into another, and run framedb bucket adopt %s there", i.node, i.tag, i.Storage)
+		cause := "is down or draining"
+		if i.tag != "" {
+			cause += fmt.Sprintf(", or does not carry %s any more", i.tag)
+		}
+		return fmt.Sprintf("its node %s %s: fix that. If the node is lost, put its disk or a copy of the bucket's folder "+
+			"into another, and run framedb bucket adopt %s there", i.node, cause, i.Storage)
 	case !registered:
 		return fmt.Sprintf("its node %s is not registered: start its agent, or remove the cluster if the node will not return", i.node)
 	case !p.alive[i.node]:
