@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -90,7 +91,12 @@ type manyBucket struct {
 
 func (b manyBucket) post(t *testing.T, route, body string, header ...string) answer {
 	t.Helper()
-	req, _ := http.NewRequestWithContext(t.Context(), "POST", b.url+"/v1/framedbs/corpus/"+route, strings.NewReader(body))
+	return b.postFrom(t, route, strings.NewReader(body), header...)
+}
+
+func (b manyBucket) postFrom(t *testing.T, route string, body io.Reader, header ...string) answer {
+	t.Helper()
+	req, _ := http.NewRequestWithContext(t.Context(), "POST", b.url+"/v1/framedbs/corpus/"+route, body)
 	req.Close = true
 	for pair := range slices.Chunk(header, 2) {
 		req.Header.Set(pair[0], pair[1])
@@ -186,6 +192,9 @@ func (b manyBucket) testBadEntries(t *testing.T) {
 	wantReceipt(t, b.post(t, "put-many", stream), "9 1:invalid_argument 2:forbidden 3:invalid_argument 4:checksum_mismatch 5:invalid_argument")
 	wantOutcomes(t, b.post(t, "get-many", keysOf("bad/twice", "bad/body", "bad/empty", "in/a", "bad/sum", "bad/type", "bad/\ufffd")),
 		"second", "a row", "", "linked", "not_found", "not_found", "not_found")
+
+	// Nothing but the link keeps these from sharing a commit.
+	wantReceipt(t, b.post(t, "put-many", uploadOf("in/stored", "1")+uploadOf("bad/beside", "2")), "2 0:forbidden")
 }
 
 func (b manyBucket) testBrokenStreams(t *testing.T) {
@@ -278,8 +287,13 @@ func TestManyObjectsOfABucketCheckTheTokenForEachKey(t *testing.T) {
 	t.Parallel()
 	const segment, results = "recordings/vault/2026-01-01/00/00-00.000.ts", "recordings/detector.vault/2026-01-31/10/more.jsonl"
 	tokens := newNarrowTokens(t)
-	a := apitest.StartWith(t, tokens.configure)
-	a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))
+	var store *objects.Store
+	a := apitest.StartWith(t, func(cfg *httpapiConfig) {
+		tokens.configure(cfg)
+		store = cfg.Objects.Store("corpus")
+	})
+	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
+	a.BucketWith("corpus", database, wire.Bodies{Node: "n1", Size: "1Mi"})
 	a.Propose(state.PutRecordedStage{RecordedStage: wire.RecordedStage{Stage: "detector", Instance: "corpus"}})
 	post := func(route, body string) answer {
 		return manyBucket{url: a.URL}.post(t, route, body, "Authorization", "Bearer "+narrowToken)
@@ -291,4 +305,42 @@ func TestManyObjectsOfABucketCheckTheTokenForEachKey(t *testing.T) {
 	tokens.grant("writer", "instances=corpus sources=cam")
 	wantReceipt(t, post("put-many", uploadOf(segment, "1")+uploadOf(results, "2")+uploadOf("a", "3")), "3 0:forbidden 1:forbidden")
 	wantOutcomes(t, post("get-many", keysOf(segment, "a")), "forbidden", "3")
+
+	t.Run("a revoked token stores no further group", func(t *testing.T) {
+		// The second entry with one key ends the first group.
+		body := io.MultiReader(strings.NewReader(uploadOf("revoked", "before")+uploadOf("revoked", "after")), pause(func() {
+			polltest.Until(t, "the first group is stored", func() error {
+				_, err := store.Stat(t.Context(), "revoked")
+				return err
+			})
+			tokens.grant("reader", "instances=corpus")
+		}))
+
+		wantReceipt(t, manyBucket{url: a.URL}.postFrom(t, "put-many", body, "Authorization", "Bearer "+narrowToken), "2 1:unavailable unavailable")
+		wantOutcomes(t, post("get-many", keysOf("revoked")), "before")
+	})
+
+	t.Run("a stream keeps to the token's share and to the bucket's size", func(t *testing.T) {
+		a.Propose(state.PutIngestion{Source: "vault", Spec: wire.IngestionSpec{Record: &wire.IngestRecord{Instance: "corpus"}}})
+		large := strings.Repeat("l", objectstream.MaxPutObject)
+		var six string
+		for i := range 6 {
+			six += uploadOf(fmt.Sprint("large/", i), large)
+		}
+
+		tokens.grant("writer", "instances=corpus sources=cam")
+		wantReceipt(t, post("put-many", six), "6 0:disk_full 1:disk_full 2:disk_full 3:disk_full 4:disk_full 5:disk_full")
+
+		tokens.grant("writer", "instances=corpus sources=*")
+		wantReceipt(t, post("put-many", six+uploadOf("large/6", large)), "7")
+		wantReceipt(t, post("put-many", uploadOf("large/7", large)+uploadOf("small", "fits")), "2 0:disk_full")
+	})
+}
+
+// pause is an empty reader that first calls a function.
+type pause func()
+
+func (p pause) Read([]byte) (int, error) {
+	p()
+	return 0, io.EOF
 }

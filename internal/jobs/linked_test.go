@@ -30,11 +30,13 @@ func TestJobOnALink(t *testing.T) {
 
 // linkDocs shows files as corpus/docs/, whose text is their name. It does not scan them.
 func (fx *fixture) linkDocs(names ...string) *linktest.Origin {
-	origin := linktest.NewOrigin(fx.t)
+	texts := map[string]string{}
 	for _, name := range names {
-		origin.Write(name, name)
+		texts[name] = name
 	}
 
+	origin := linktest.NewOrigin(fx.t)
+	origin.WriteAll(texts)
 	fx.link(origin.Path, "")
 	return origin
 }

@@ -2,6 +2,7 @@ package jobs_test
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -11,15 +12,19 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 func TestJobWithQuickCalls(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"shares commits, also those that replace": quickJobSharesCommits,
 		"checks each result of a shared commit":   quickJobChecksEachResult,
+		"admits a shared commit by its size":      quickJobAdmitsGroups,
+		"leaves a lost item out of its commit":    quickJobLeavesOutLostItem,
 		"blames one object for a crash":           quickJobBlamesOneObject,
 		"has a timeout for each call":             quickJobTimesOutOneCall,
 	})
@@ -118,6 +123,73 @@ func quickJobChecksEachResult(fx *fixture) {
 
 	w.finish(4, 0, "docs/taken")
 	fx.wantResults("corpus/upper", map[string]string{"docs/a": "first", "docs/b": "first", "docs/changes": "second", "docs/taken": "TAKEN"})
+}
+
+// A narrow token has room for the small results only.
+func quickJobAdmitsGroups(fx *fixture) {
+	const room = 10
+	fx.putDocs("a", "b", "large", "z")
+	want := map[string]string{"docs/a": "1", "docs/b": "2", "docs/z": "3"}
+
+	var hasRefusedAlone atomic.Bool
+	large := strings.Repeat("l", room+1)
+	send, receive := fx.pipeWithRoom(fx.secondService(func(string) {}), jobs.Scope{}, jobwire.Hello{Folder: "docs/", Batch: 4},
+		func(size int64) error {
+			if size <= room {
+				return nil
+			}
+			hasRefusedAlone.CompareAndSwap(false, size == int64(len(large)))
+			return wire.Errorf(wire.CodeDiskFull, "the token's share is used up")
+		})
+
+	var ids []uint64
+	var results []jobwire.Message
+	for len(ids) < 4 {
+		if m := receive(); m.Op == jobwire.OpItem {
+			ids, results = append(ids, m.ID), append(results, resultOf(m.ID, cmp.Or(want[m.Item.Key], large)))
+		}
+	}
+	send(jobwire.Message{Op: jobwire.OpStart, IDs: ids})
+	for _, result := range results {
+		send(result)
+	}
+
+	isStored := func(name string) bool { return fx.exists("corpus/results/upper/docs/" + name) }
+	polltest.Until(fx.t, "each result is stored or refused", polltest.Holds(func() bool {
+		return isStored("a") && isStored("b") && isStored("z") && (hasRefusedAlone.Load() || isStored("large"))
+	}))
+	fx.wantResults("corpus/upper", want)
+}
+
+func quickJobLeavesOutLostItem(fx *fixture) {
+	fx.putDocs("a", "b")
+	untilLost, noteLoss := context.WithCancel(fx.t.Context())
+	defer noteLoss()
+
+	send, receive := fx.pipeWithRoom(fx.secondService(func(string) {}), jobs.Scope{}, jobwire.Hello{Folder: "docs/", Batch: 2},
+		func(int64) error {
+			<-untilLost.Done()
+			return nil
+		})
+	await := func(op jobwire.Op) *jobwire.Message {
+		for {
+			if m := receive(); m.Op == op {
+				return m
+			}
+		}
+	}
+
+	lost, kept := await(jobwire.OpItem), await(jobwire.OpItem)
+	send(jobwire.Message{Op: jobwire.OpStart, IDs: []uint64{lost.ID, kept.ID}})
+	send(resultOf(lost.ID, "lost"))
+	send(resultOf(kept.ID, "kept"))
+	send(jobwire.Message{Op: jobwire.OpReturn, ID: lost.ID})
+	await(jobwire.OpItem)
+	noteLoss()
+
+	send(jobwire.Message{Op: jobwire.OpBye})
+	await(jobwire.OpEnd)
+	fx.wantResults("corpus/upper", map[string]string{kept.Item.Key: "kept"})
 }
 
 // getAhead answers items until more than the usual number come at once, and returns those.

@@ -86,14 +86,20 @@ func (fx *fixture) joinWithin(s *jobs.Service, scope jobs.Scope, hello jobwire.H
 }
 
 func (fx *fixture) pipeTo(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello) (send func(jobwire.Message), receive func() *jobwire.Message) {
+	return fx.pipeWithRoom(s, scope, hello, func(int64) error { return nil })
+}
+
+// pipeWithRoom is like pipeTo. checkRoom gets the size of what is to be stored.
+func (fx *fixture) pipeWithRoom(s *jobs.Service, scope jobs.Scope, hello jobwire.Hello,
+	checkRoom func(size int64) error) (send func(jobwire.Message), receive func() *jobwire.Message) {
 	ours, theirs := net.Pipe()
 	ours.SetDeadline(time.Now().Add(polltest.Timeout))
 	fx.t.Cleanup(func() { ours.Close() })
 
 	go s.Serve(fx.t.Context(), jobs.Worker{
 		Job: upper, Scope: scope, Conn: theirs, In: bufio.NewReader(theirs), AllowsBucket: func(wire.FrameDBID) error { return nil },
-		Admit: func(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (io.Reader, func(), error) {
-			return result, func() {}, nil
+		Admit: func(_ context.Context, _ wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error) {
+			return result, func() {}, checkRoom(size)
 		},
 	})
 

@@ -34,6 +34,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/storage/s3client"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
@@ -90,6 +91,17 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 // cache, which would answer each read in the place of the store.
 func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpapi.Config)) *API {
 	t.Helper()
+	return start(t, stores, nil, configure)
+}
+
+// StartWithOrigin is like Start, for an agent whose setting origins has this entry in S3.
+func StartWithOrigin(t testing.TB, origin s3client.Target) *API {
+	t.Helper()
+	return start(t, nil, []s3client.Target{origin}, func(*httpapi.Config) {})
+}
+
+func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, configure func(*httpapi.Config)) *API {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +117,7 @@ func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpa
 	if stores != nil {
 		cache = nil
 	}
-	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{os.TempDir()}})
+	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{os.TempDir()}, S3: s3Origins})
 	if err != nil {
 		t.Fatal(err)
 	}
