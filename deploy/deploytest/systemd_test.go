@@ -2,7 +2,13 @@
 
 package deploytest
 
-import "testing"
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
 
 const (
 	install = "DEBIAN_FRONTEND=noninteractive apt-get install -y "
@@ -51,6 +57,21 @@ func (d deployment) wantSame(observation, line string, words ...string) {
 	}
 }
 
+// wantOnlyLostFrames fails if anything is degraded, except by the frames that a restart takes from a local source.
+func (d deployment) wantOnlyLostFrames() {
+	d.t.Helper()
+	var status wire.Status
+	if err := json.Unmarshal([]byte(d.run("framedb status -o json")), &status); err != nil {
+		d.t.Fatal(err)
+	}
+
+	for _, problem := range status.Degraded {
+		if !strings.Contains(problem, "has skipped frames of source gate") {
+			d.t.Errorf("got the problem %q, want none but lost frames", problem)
+		}
+	}
+}
+
 func TestSystemdFollowsTheManual(t *testing.T) {
 	d := newServer(t)
 	d.wantSame("ss --listening --tcp --udp --numeric --no-header", install+*files+"/framedb.deb")
@@ -63,11 +84,12 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 
 	d.giveWork("bucket")
 	d.runProgram("cd /; runuser -u nobody -- env PYTHONPATH="+*files+"/checkout/client/python/src python3 -B", "as-nobody")
+	d.run("framedb status --check")
 
 	d.wantSame(redisServers, "systemctl restart framedb")
 	d.wantWorking()
 	d.wantLinked()
-	d.run("framedb status --check")
+	d.wantOnlyLostFrames()
 	t.Log(d.run("systemd-analyze security --threshold 35 framedb | tail -n 1"))
 
 	// The node's address comes late. By default, systemd would give up after five starts.
