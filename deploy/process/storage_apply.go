@@ -192,6 +192,9 @@ func (a *storageApply) prepare(ctx context.Context) error {
 	}
 	file.Host = a.cfg.Host
 	if a.s.inFolder() {
+		if err := a.endDisplaced(ctx); err != nil {
+			return err
+		}
 		if err := a.ensureFolderPort(ctx, &file.Port); err != nil {
 			return err
 		}

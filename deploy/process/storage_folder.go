@@ -127,6 +127,17 @@ func (d *Driver) rememberRunningFolders(procs table) {
 	}
 }
 
+// endDisplaced ends a server whose folder was replaced while it ran, as by a copy or a mount. It has
+// the right command line, but acknowledges puts into files that its next start will not find.
+func (a *storageApply) endDisplaced(ctx context.Context) error {
+	if !slices.ContainsFunc(a.s.procs, func(p proc) bool { return worksElsewhere(p.PID, a.s.dir) }) {
+		return nil
+	}
+
+	a.log.Warn("the folder of a running database has been replaced; restarting it", "framedb_id", a.s.id, "dir", a.s.dir)
+	return a.end(ctx, a.s.server(), 0) // an orderly stop would write into the new folder
+}
+
 // ensureFolderPort is like ensurePort. A folder may come from another machine, or from before the
 // agent's start, so another server may have reserved its former port.
 func (a *storageApply) ensureFolderPort(ctx context.Context, port *int) error {

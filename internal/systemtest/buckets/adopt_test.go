@@ -142,11 +142,35 @@ func TestAdoptionRefusesWhatIsNotAWholeBucket(t *testing.T) {
 	}
 }
 
-// An adoption that never became ready must not cost the folder.
-func TestRemovalOfAFailedAdoptionDeletesNothing(t *testing.T) {
+// A killed agent leaves its database running, with the files that it has opened.
+func TestDatabaseOfAReplacedFolderIsStartedAgain(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t)
 	fillCorpus(a)
+	folder, snapshots := folderOfCorpus(a), t.TempDir()
+	a.MustStop()
+	copyFolder(t, folder, snapshots)
+
+	a.StartReady()
+	awaitCorpus(a)
+	agenttest.Must(t, putCorpus(a, "later", 100))
+	a.Kill()
+	former := a.PIDs("mariadb")[0]
+	agenttest.Must(t, os.RemoveAll(folder))
+	copyFolder(t, filepath.Join(snapshots, filepath.Base(folder)), a.BodiesDir())
+
+	a.StartReady()
+	polltest.Until(t, "the former database ends", polltest.Holds(func() bool { return !slices.Contains(a.PIDs("mariadb"), former) }))
+	awaitCorpus(a)
+	wantRefusal(t, checkCorpus(a, "later", 100), "404")
+}
+
+// An adoption that never became ready must not cost the folder, even if that has no body.
+func TestRemovalOfAFailedAdoptionDeletesNothing(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t)
+	a.Framedb("bucket create corpus", 0, "ready")
+	agenttest.Must(t, putCorpus(a, "small", 100))
 	a.Framedb("bucket remove corpus --keep-data", 0)
 
 	a.MustStop()
@@ -160,5 +184,5 @@ func TestRemovalOfAFailedAdoptionDeletesNothing(t *testing.T) {
 	a.Env = nil
 	a.StartReady()
 	a.Framedb("bucket adopt corpus", 0, "ready")
-	awaitCorpus(a)
+	polltest.Eventually(t, func() error { return checkCorpus(a, "small", 100) })
 }
