@@ -2,7 +2,11 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"slices"
+	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
@@ -42,7 +46,7 @@ func (w *worker) locate(ctx context.Context, row *wire.PersistentInstance) (fold
 
 	folder = Folder{IfLost: dir.RemedyForLostDatabase(), Rebuild: dir.RebuildCommand()}
 	missing := dir.Probe()
-	if missing != nil && hadDatabase(row) {
+	if missing != nil && (hadDatabase(row) || row.Status.Adoption != "") {
 		folder.Missing = wire.AsError(missing).Message
 	}
 
@@ -70,9 +74,11 @@ func hadDatabase(row *wire.PersistentInstance) bool {
 }
 
 // lostDatabase reports whether the files of a bucket's database are gone. Its server may still be
-// running, and would acknowledge puts that no disk keeps.
+// running, and would acknowledge puts that no disk keeps. A rebuild waits for a missing folder too,
+// because the disk would hide a database that is created below its mount point.
 func (p *planner) lostDatabase() bool {
-	return p.Folder.IfLost != "" && hadDatabase(&p.Row) && p.Seen.Data.Place == ""
+	mustNotCreate := hadDatabase(&p.Row) || p.Folder.Missing != ""
+	return p.Folder.IfLost != "" && mustNotCreate && p.Seen.Data.Place == ""
 }
 
 // lostStatus names no server, so that callers get the reason at once.
@@ -90,10 +96,15 @@ func (p *planner) lostStatus() wire.StorageStatus {
 
 // withRebuildHint adds the remedy to the reason why a database does not start or is not the bucket's.
 func (p *planner) withRebuildHint(failure string) string {
-	if p.Folder.Rebuild == "" || p.Folder.Missing != "" || !hadDatabase(&p.Row) {
+	if p.Folder.Rebuild == "" || p.Folder.Missing != "" || p.Past.diskRefused || !hadDatabase(&p.Row) {
 		return failure
 	}
 	return fmt.Sprintf("%s. If the database is damaged, and you have no copy of it, run %s", failure, p.Folder.Rebuild)
+}
+
+func isRefusalOfDisk(err error) bool {
+	refusals := []error{wire.ErrDiskFull, syscall.ENOSPC, syscall.EROFS, fs.ErrPermission}
+	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // stop ends the server of an instance, and keeps its files.

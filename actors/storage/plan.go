@@ -62,6 +62,8 @@ type Past struct {
 	Applied, Tried, Prepared uint64
 	// Failure is why the last Apply or Prepare failed.
 	Failure string
+	// diskRefused says that the cause of Failure is a disk that is full, read-only or another user's.
+	diskRefused bool
 	// AppliedAt is the time of the last attempt, and Pause the backoff after it.
 	AppliedAt time.Time
 	Pause     time.Duration

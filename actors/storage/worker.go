@@ -219,9 +219,9 @@ func (w *worker) apply(ctx context.Context, in *Input, secret state.Secret) erro
 
 // failed records the error of a step. Nil clears it.
 func (p *Past) failed(err error) {
-	p.Failure = ""
+	p.Failure, p.diskRefused = "", false
 	if err != nil {
-		p.Failure = wire.AsError(err).Message
+		p.Failure, p.diskRefused = wire.AsError(err).Message, isRefusalOfDisk(err)
 	}
 }
 

@@ -37,13 +37,14 @@ func (s *session) awaitRebuild(ctx context.Context, adopted wire.AdoptedBucket, 
 		return wire.Errorf(wire.CodeConflict, "bucket %s is ready, but another command has ended its rebuild", name)
 	}
 
-	if err := s.print(adopted, func() { s.rebuildReport(name, report) }); err != nil || report.LeftOut == 0 {
+	if err := s.print(adopted, func() { s.rebuildReport(&adopted.Bucket, report) }); err != nil || report.LeftOut == 0 {
 		return err
 	}
 	return wire.Errorf(wire.CodeCorrupt, "bucket %s is ready, but lacks the objects of %s: restore a backup", name, plural(int(report.LeftOut), "file"))
 }
 
-func (s *session) rebuildReport(name wire.FrameDBID, r *wire.BucketRebuild) {
+func (s *session) rebuildReport(b *wire.Bucket, r *wire.BucketRebuild) {
+	name := b.ID
 	line := func(format string, args ...any) {
 		fmt.Fprintf(s.out, "%s: %s\n", name, printable(fmt.Sprintf(format, args...)))
 	}
@@ -65,4 +66,7 @@ func (s *session) rebuildReport(name wire.FrameDBID, r *wire.BucketRebuild) {
 	line("objects and results up to 128 KiB are gone, and so are the definitions of jobs")
 	line("a put, a delete or a refused put of the last moments may have come out otherwise")
 	line("framedb backup restore %s BACKUP adds the rest; framedb backup list %[1]s shows the backups", name)
+	if b.Backup != nil {
+		line("take a backup from before the rebuild; the schedule deletes none until you give it --backup-keep again")
+	}
 }

@@ -164,7 +164,9 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 		if err := folder.CheckRebuild(); err != nil {
 			return cmd, err
 		}
-		cmd.Adoption = wire.AdoptionRebuild
+		cmd.Adoption, cmd.Spec.Backup = wire.AdoptionRebuild, keepingAll(cmd.Spec.Backup)
+	} else if err := refuseHalfRebuilt(former, in); err != nil {
+		return cmd, err
 	}
 	if former != nil {
 		secret, _ := v.Secret(name)
@@ -191,6 +193,29 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 	// MariaDB takes a new password at its start.
 	cmd.Password = cmp.Or(cmd.Password, rand.Text())
 	return cmd, s.cfg.Buckets.CheckDatabase(c.Request.Context(), folder)
+}
+
+// keepingAll returns a plan that deletes no backup. The next backup of a rebuilt bucket may begin at
+// once, and must not displace the only one that has its small objects.
+func keepingAll(plan *wire.BackupPlan) *wire.BackupPlan {
+	if plan == nil {
+		return nil
+	}
+
+	kept := *plan
+	kept.Keep = 0
+	return &kept
+}
+
+// refuseHalfRebuilt keeps an adoption from ending a rebuild, whose database could then never be served.
+// An external database may still be the former one.
+func refuseHalfRebuilt(former *wire.PersistentInstance, in wire.AdoptBucket) error {
+	if former == nil || former.Status.Adoption != wire.AdoptionRebuilding || former.Bodies.Node != in.Node || former.External != nil {
+		return nil
+	}
+
+	return wire.Errorf(wire.CodeConflict, "bucket %s is being rebuilt: framedb bucket list shows the progress. To give that up, "+
+		"run framedb bucket remove %[1]s --keep-data, put the former database back, and adopt the bucket then", former.ID)
 }
 
 // describeAdopted returns the settings that a bucket has had. Raft's are newer than a copied folder's.

@@ -49,6 +49,34 @@ func TestRecoveryFromADamagedDatabase(t *testing.T) {
 	})
 }
 
+// awaitScheduledBackup returns the name of the last one.
+func (s *site) awaitScheduledBackup() (name string) {
+	polltest.Until(s.t, "a scheduled backup ends", polltest.Holds(func() bool {
+		status, _ := s.agent.Storage("corpus")["status"].(map[string]any)
+		name, _ = status["last_backup"].(string)
+		return name != ""
+	}))
+	return name
+}
+
+// A bucket that Raft has not known is backed up as soon as it is ready, before anybody can restore it.
+func TestRebuildKeepsTheBackupThatHasItsSmallObjects(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, agenttest.Binary())
+	s.shell("framedb bucket update corpus --backup '1 0 1 1 *' --backup-target s3 --backup-keep 1")
+	whole := s.awaitScheduledBackup()
+
+	// The next backup has another name.
+	s.shell("framedb bucket update corpus --backup '2 0 1 1 *' --backup-target s3 --backup-keep 1")
+	s.shell("framedb bucket remove corpus --keep-data")
+	report := s.shell("framedb bucket adopt corpus --rebuild")
+	s.awaitScheduledBackup()
+
+	s.shell("framedb backup restore corpus " + whole)
+	s.wantWhole()
+	agenttest.Must(t, agenttest.ContainsAll(report, "--backup-keep"))
+}
+
 // A record that is a pipe holds the rebuild up.
 func TestRebuildThatIsKilledIsNeverServedAndGoesOn(t *testing.T) {
 	t.Parallel()
@@ -71,9 +99,20 @@ func TestRebuildThatIsKilledIsNeverServedAndGoesOn(t *testing.T) {
 	}
 
 	home.Framedb("bucket adopt corpus --rebuild --wait 1ms", 5) // it joins the rebuild
+	home.Framedb("bucket adopt corpus --wait 1ms", 4, "is being rebuilt")
 	home.KillServers()
 	agenttest.Must(t, os.Remove(pipe))
+
+	// The disk is mounted late. A database below its mount point would be hidden then.
+	folder, away := folderOfCorpus(home), filepath.Join(home.Dir, "unmounted")
+	agenttest.Must(t, os.Rename(folder, away))
 	d.StartReady()
+	home.AwaitOutput("storage info corpus", 0, "mount their disk")
+	if _, err := os.Stat(folder); err == nil {
+		t.Fatalf("got a new folder %s, want the rebuild to wait for its disk", folder)
+	}
+
+	agenttest.Must(t, os.Rename(away, folder))
 	polltest.Eventually(t, func() error { return checkCorpus(other, "large", noiseSize) })
 	if kept := matchesInFolder(home, ".set-aside-*"); len(kept) != 1 {
 		t.Errorf("got %q, want only the former database to be set aside", kept)

@@ -1,0 +1,31 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// A rebuild drops the small objects, and cannot mend a disk.
+func TestPlanOffersNoRebuildForAFaultOfTheDisk(t *testing.T) {
+	t.Parallel()
+	for failure, want := range map[error]bool{
+		errors.New("its server has exited"):                        true,
+		wire.Errorf(wire.CodeDiskFull, "no space is left"):         false,
+		&fs.PathError{Op: "open", Path: "a", Err: syscall.ENOSPC}:  false,
+		&fs.PathError{Op: "unlink", Path: "a", Err: syscall.EROFS}: false,
+		&fs.PathError{Op: "open", Path: "a", Err: syscall.EACCES}:  false,
+	} {
+		in := healthy()
+		in.Folder.Rebuild, in.Seen.Running = "framedb bucket adopt disk --rebuild", false
+		in.Past.failed(failure)
+
+		if got := MakePlan(in).Report.Reason; strings.Contains(got, "--rebuild") != want {
+			t.Errorf("%v: got %q, want it to offer a rebuild: %v", failure, got, want)
+		}
+	}
+}
