@@ -50,6 +50,36 @@ func TestAdoptionFencesTheFormerOwner(t *testing.T) {
 	}
 }
 
+// A late report from before a rebuild would say that the bucket is ready.
+func TestAdoptionFencesTheEarlierReportsOfItsOwnNode(t *testing.T) {
+	l := newLog()
+	must(t, l.do(t, state.RegisterNode{Node: wire.Node{Name: "n1", Address: "10.0.0.1:5000", Tags: []wire.NodeTag{"site"}}}))
+	must(t, l.do(t, adoptionOn("n1")))
+	former, _ := l.View().Persistent("corpus")
+
+	rebuild := adoptionOn("n1")
+	rebuild.Replaces, rebuild.Adoption = former.CreateIndex, wire.AdoptionRebuild
+	must(t, l.do(t, rebuild))
+	if r := l.do(t, state.ReportStorage{ID: "corpus", Status: former.Status}); r.Err == nil || r.Err.Code != wire.CodeConflict {
+		t.Errorf("got %v, want a conflict", r.Err)
+	}
+}
+
+// The removal may have deleted a part of the folder.
+func TestAdoptionDoesNotEndARemoval(t *testing.T) {
+	l := newLog()
+	must(t, l.do(t, state.RegisterNode{Node: wire.Node{Name: "n1", Address: "10.0.0.1:5000", Tags: []wire.NodeTag{"site"}}}))
+	must(t, l.do(t, adoptionOn("n1")))
+	former, _ := l.View().Persistent("corpus")
+	must(t, l.do(t, state.RemoveStorage{ID: "corpus"}))
+
+	again := adoptionOn("n1")
+	again.Replaces = former.CreateIndex
+	if r := l.do(t, again); r.Err == nil || r.Err.Code != wire.CodeConflict {
+		t.Errorf("got %v, want a conflict", r.Err)
+	}
+}
+
 func TestAdoptedLinkSharesItsIndexWithNoNewOne(t *testing.T) {
 	l := newLog()
 	must(t, l.do(t, state.RegisterNode{Node: wire.Node{Name: "n1", Address: "10.0.0.1:5000", Tags: []wire.NodeTag{"site"}}}))

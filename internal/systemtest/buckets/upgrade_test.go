@@ -88,6 +88,11 @@ func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
 		d.StartReady()
 		exchange("after-" + string(a.Name))
 		checkManyObjects(t, a, "after-"+string(a.Name))
+
+		if other.Binary == released { // it would apply these commands differently, or not at all
+			owner.Framedb("bucket adopt corpus --size 1Gi", 4, "agents on other")
+			owner.Framedb("bucket remove corpus --keep-data", 4, "agents on other")
+		}
 	}
 
 	other.Framedb("bucket remove corpus --yes", 0)
