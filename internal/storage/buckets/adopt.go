@@ -39,7 +39,7 @@ func (s *Service) FindFolder(id wire.FrameDBID, identity string) (Folder, error)
 	isMarked, err := folder.hasMarker()
 	switch {
 	case err != nil:
-		return Folder{}, err
+		return Folder{}, folder.unreadable(err)
 	case !isMarked:
 		return Folder{}, wire.Errorf(wire.CodeConflict, "%s on node %s is not a bucket's folder, or has been renamed: its file %q must say %q",
 			folder.path, s.cfg.Node, markerFile, strings.TrimSpace(folder.marker))
@@ -100,15 +100,27 @@ func (f Folder) Description() (*Description, error) { return f.readDescription(f
 
 // CheckDatabase makes sure that this node has the database of FrameDB's own that belongs to a folder.
 //
-// Errors: ErrConflict, and those of Config.HasDatabase.
+// Errors: ErrConflict, ErrUnavailable.
 func (s *Service) CheckDatabase(ctx context.Context, f Folder) error {
 	if s.cfg.HasDatabase != nil {
-		if found, err := s.cfg.HasDatabase(ctx, f.id, f.Identity, f.HasDatabase()); err != nil || found {
-			return err
+		found, err := s.cfg.HasDatabase(ctx, f.id, f.Identity, f.HasDatabase())
+		if err != nil {
+			return f.unreadable(f.explain(err))
+		}
+		if found {
+			return nil
 		}
 	}
 
 	return wire.Errorf(wire.CodeConflict, "node %s has the bodies of bucket %s, but not its database. %s", s.cfg.Node, f.id, f.RemedyForLostDatabase())
+}
+
+// remedyForUnreadable names the usual cause: a copy keeps the owner that it had on another machine.
+const remedyForUnreadable = "The folder and all its files must belong to the agent's user"
+
+// unreadable adds the remedy to an error of explain.
+func (f Folder) unreadable(err error) error {
+	return wire.Errorf(wire.CodeUnavailable, "%s. %s", wire.AsError(err).Message, remedyForUnreadable)
 }
 
 // RemedyForLostDatabase is for a folder whose database is missing.

@@ -24,6 +24,8 @@ const remeasureFactor = 100
 type orphan struct {
 	Folder
 	isMarked bool
+	// markerErr says why the marker cannot be read.
+	markerErr error
 	// namesake is the instance that has the folder's name in Raft, or nil.
 	namesake *wire.PersistentInstance
 	bytes    int64
@@ -48,7 +50,7 @@ func (s *Service) findOrphans(ctx context.Context, before []orphan) (orphans []o
 		if s.serves(view, o.path) {
 			continue
 		}
-		o.isMarked, _ = o.hasMarker()
+		o.isMarked, o.markerErr = o.hasMarker()
 
 		i := slices.IndexFunc(before, func(b orphan) bool { return b.path == o.path && time.Now().Before(b.freshUntil) })
 		if i >= 0 {
@@ -99,6 +101,9 @@ func (o orphan) finding(node wire.NodeName) wire.Finding {
 		Command: fmt.Sprintf("framedb bucket adopt %s --node %s --identity %s", o.id, node, o.Identity)}
 
 	switch other := o.namesake; {
+	case o.markerErr != nil:
+		f.What = fmt.Sprintf("the folder %s on node %s belongs to no bucket, and cannot be read", o.path, node)
+		f.Remedy = remedyForUnreadable + ". Keep it, because it may be a whole bucket."
 	case !o.isMarked:
 		f.Remedy = "It lacks a bucket's marker, as after an interrupted copy or removal. Keep it unless you are sure that nobody needs its files."
 		f.Command = "framedb bucket list"

@@ -1,0 +1,41 @@
+package buckets
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+// A marker that is a directory stands for one of another user, which root could read.
+func TestFolderThatCannotBeReadIsNotCalledEmpty(t *testing.T) {
+	t.Parallel()
+	s := New(Config{
+		Node: "n1", Dir: t.TempDir(), View: state.New().View,
+		HasDatabase: func(context.Context, wire.FrameDBID, string, bool) (bool, error) { return false, fs.ErrPermission },
+	})
+	defer s.Close()
+
+	folder := s.folderOf("corpus", "0123456789abcdef")
+	if err := os.MkdirAll(filepath.Join(folder.path, markerFile), 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	_, ofMarker := s.FindFolder("corpus", "")
+	for _, err := range []error{ofMarker, s.CheckDatabase(t.Context(), folder)} {
+		if !errors.Is(err, wire.ErrUnavailable) || !strings.Contains(err.Error(), "the agent's user") {
+			t.Errorf("got %v, want the owner to be named", err)
+		}
+	}
+
+	got := s.findOrphans(t.Context(), nil)[0].finding("n1")
+	if strings.Contains(got.What, "MiB") || !strings.Contains(got.Remedy, "the agent's user") {
+		t.Errorf("got %+v, want no size, and the owner to be named", got)
+	}
+}
