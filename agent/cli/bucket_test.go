@@ -110,12 +110,17 @@ func TestBucketIsRemovedWithoutItsData(t *testing.T) {
 	fx.create("far --external db:1 --identity 0123456789abcdef")
 	fx.run("bucket remove far --keep-data --wait 1ms", 5, `stay on node n1, in the folder far\.0123456789abcdef`)
 
+	fx.create("folder")
+	fx.run("bucket remove folder --keep-data --wait 1ms", 5, "framedb bucket adopt folder brings it back")
+
+	// A bucket on TiDB cannot be adopted.
 	fx.create("own")
-	fx.run("bucket remove own --keep-data", 4, "back the bucket up")
+	fx.Propose(state.ReportStorage{ID: "own", Status: wire.StorageStatus{Phase: wire.PhaseCreating, Engine: wire.EngineTiDB}})
+	fx.run("bucket remove own --keep-data --wait 1ms", 4, "back the bucket up")
 	fx.run("bucket remove own --wait 1ms", 5)
 	fx.run("bucket remove own --keep-data --wait 1ms", 5)
 
-	for _, id := range []wire.FrameDBID{"far", "own"} {
+	for _, id := range []wire.FrameDBID{"far", "folder", "own"} {
 		fx.Propose(state.ReportStorage{ID: id, Status: wire.StorageStatus{Reason: "a report from before"}})
 		if row, err := fx.Client().PersistentInstance(t.Context(), id); err != nil || !row.Status.KeepData {
 			t.Errorf("%s: got %+v and %v, want keep_data", id, row.Status, err)

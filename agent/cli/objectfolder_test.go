@@ -27,10 +27,10 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var requests atomic.Int64 // for single objects below many/
+	var requests atomic.Int64 // for single objects below many/, and streams of puts
 	proxy := httputil.NewSingleHostReverseProxy(agent)
 	addr := serveOn(t, &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.Contains(r.URL.Path, "/objects/many/") {
+		if strings.Contains(r.URL.Path, "/objects/many/") || strings.HasSuffix(r.URL.Path, "/put-many") {
 			requests.Add(1)
 		}
 		proxy.ServeHTTP(w, r)
@@ -53,7 +53,7 @@ func TestObjectFoldersAreSynchronized(t *testing.T) {
 				t.Errorf("%s: %s", args[0], o.stdout)
 			}
 		}
-		if got := read(t, filepath.Join(back, "7")); requests.Load() != 2 || string(got) != "new" { // PUT and GET
+		if got := read(t, filepath.Join(back, "7")); requests.Load() != 2 || string(got) != "new" { // a stream and a GET
 			t.Errorf("%d requests for single objects; the file has %q", requests.Load(), got)
 		}
 	})
