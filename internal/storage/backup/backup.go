@@ -184,7 +184,11 @@ func (br *backupRun) prepare(ctx context.Context) (*guard, error) {
 	}
 
 	// The manifest of an unchanged instance has the pieces of the one before.
-	br.index.drop(br.location.rot.take())
+	rotten := br.location.rot.take()
+	br.index.drop(rotten)
+	if err := br.location.markRotten(ctx, rotten); err != nil {
+		br.location.log.Warn("damaged pieces of a manifest could not be marked, so later backups may use them", "error", err)
+	}
 
 	if br.opts.Progress != nil {
 		err = br.list(ctx, func(it item) error {
@@ -230,6 +234,9 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 			return Report{}, exists(br.id, h.Name)
 		}
 	}
+
+	// The heartbeat protects the pieces until a sweep can read the head.
+	br.location.s3.awaitStored(ctx, br.location.headKey(h.Name))
 	if err := br.location.s3.Delete(ctx, br.location.runDir()+br.run.String()); err != nil {
 		br.repo.log.Warn("cannot remove the heartbeat of a finished backup; a sweep will remove it", "error", err)
 	}

@@ -164,8 +164,14 @@ func (l location) putMark(ctx context.Context, pieces []piece) error {
 	for _, pc := range pieces {
 		lines.WriteString(pc.key() + "\n")
 	}
-	_, err := l.s3.put(ctx, l.markDir()+newRun().String(), lines.Bytes(), false)
-	return err
+
+	key := l.markDir() + newRun().String()
+	if _, err := l.s3.put(ctx, key, lines.Bytes(), false); err != nil {
+		return err
+	}
+
+	l.s3.awaitStored(ctx, key)
+	return nil
 }
 
 // decodeMark returns the pieces of all valid lines, also with an ErrCorrupt.

@@ -61,10 +61,15 @@ func (r *Repository) open(ctx context.Context, id wire.FrameDBID, name Name) (lo
 
 // heads reads all heads, the oldest first.
 func (l location) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) {
-	var heads []head
+	heads, _, err := l.headsAndMissing(ctx, id)
+	return heads, err
+}
+
+// headsAndMissing is like heads. It also returns the names that S3 has listed, but then not found.
+func (l location) headsAndMissing(ctx context.Context, id wire.FrameDBID) (heads []head, missing []Name, _ error) {
 	for o, err := range l.s3.list(ctx, l.headKey("")) {
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		name := Name(o.key)
 		if name.Validate() != nil {
@@ -73,18 +78,19 @@ func (l location) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) 
 		h, err := l.readHead(ctx, id, name)
 		switch code := wire.CodeOf(err); {
 		case code == wire.CodeNotFound && wire.AsError(err).Field == "":
-			continue // deleted meanwhile
+			missing = append(missing, name)
+			continue
 		case code == wire.CodeCorrupt, code == wire.CodeConflict:
 			h = head{Summary: Summary{Name: name, FrameDB: id, Damaged: err.Error()}, isNewer: code == wire.CodeConflict}
 		case err != nil:
-			return nil, err
+			return nil, nil, err
 		}
 		heads = append(heads, h)
 	}
 	slices.SortStableFunc(heads, func(a, b head) int {
 		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Name, b.Name))
 	})
-	return heads, nil
+	return heads, missing, nil
 }
 
 // latestOf returns the newest readable backup, or nil.

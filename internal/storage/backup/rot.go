@@ -89,8 +89,7 @@ func (l location) answers(ctx context.Context) bool {
 
 // markRotten marks the pieces that were found damaged. No backup of any version uses a marked piece, so
 // the next one uploads its bytes again. A sweep keeps the piece and the mark while an older backup has it.
-func (l location) markRotten(ctx context.Context) error {
-	rotten := l.rot.take()
+func (l location) markRotten(ctx context.Context, rotten map[piece]bool) error {
 	if len(rotten) == 0 {
 		return nil
 	}
@@ -112,9 +111,9 @@ func (l location) markRotten(ctx context.Context) error {
 	return nil
 }
 
-// withRotMarked calls markRotten, and adds its failure to the outcome of an operation.
+// withRotMarked marks what an operation has found, and adds a failure of that to its outcome.
 func (l location) withRotMarked(ctx context.Context, outcome error) error {
-	err := l.markRotten(ctx)
+	err := l.markRotten(ctx, l.rot.take())
 	if err == nil {
 		return outcome
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,6 +23,9 @@ type shelf struct {
 }
 
 const shelved = 12
+
+// unreadable is the code of a server's error that the S3 client does not repeat for many seconds.
+const unreadable = "Unreadable"
 
 func shelfKey(i int) objects.Key { return objects.Key(fmt.Sprintf("o%02d", i)) }
 func shelfData(i int) []byte     { return content(string(shelfKey(i)), 1000) }
@@ -62,7 +66,7 @@ func TestRestoreGoesOnBehindARottenPiece(t *testing.T) {
 	for name, damage := range map[string]func(s shelf, key string){
 		"a wrong byte":     func(s shelf, key string) { flip(s.s3, key, 5) },
 		"a missing piece":  func(s shelf, key string) { s.s3.Remove(bucket, key) },
-		"a server's error": func(s shelf, key string) { s.refuse("GET", key, http.StatusNotImplemented, "InternalError") },
+		"a server's error": func(s shelf, key string) { s.refuse("GET", key, http.StatusNotImplemented, unreadable) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -83,6 +87,43 @@ func TestRestoreGoesOnBehindARottenPiece(t *testing.T) {
 			restore(t, s.repo, "one", to, backup.RestoreOptions{})
 			expect(t, to, shelfKey(1), shelfData(1))
 		})
+	}
+}
+
+func TestVerifyTakesManyFailingPiecesForAnOutage(t *testing.T) {
+	t.Parallel()
+	s := newShelf(t)
+	for i := shelved; i < 2*shelved; i++ {
+		put(t, s.store, shelfKey(i), shelfData(i), objects.PutOptions{})
+	}
+	mustBackUp(t, s.repo, s.store, "two")
+
+	s.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {
+		isOfObject := r.Method == http.MethodGet && strings.Contains(r.URL.Path, "-1000-")
+		if isOfObject {
+			s3test.Refuse(w, http.StatusNotImplemented, unreadable, "")
+		}
+		return isOfObject
+	})
+	_, err := s.repo.Verify(t.Context(), source, "two", backup.VerifyOptions{Parallel: 1})
+	wantCode(t, "the verification", err, wire.CodeUnavailable, "endpoint")
+}
+
+func TestVerifyMarksNothingWhileTheServerDoesNotList(t *testing.T) {
+	t.Parallel()
+	s := newShelf(t)
+	s.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {
+		fails := strings.Contains(r.URL.Path, "-1000-") || strings.HasSuffix(r.URL.Query().Get("prefix"), "/backups/")
+		if fails {
+			s3test.Refuse(w, http.StatusNotImplemented, unreadable, "")
+		}
+		return fails
+	})
+
+	_, err := s.repo.Verify(t.Context(), source, "one", backup.VerifyOptions{})
+	wantCode(t, "the verification", err, wire.CodeUnavailable, "endpoint")
+	if marks := s.s3.Keys(bucket, "/marks/"); len(marks) != 0 {
+		t.Errorf("got the marks %v, want none", marks)
 	}
 }
 
@@ -154,6 +195,63 @@ func TestBackupTakesNoRottenManifest(t *testing.T) {
 	verify(t, repo, "two")
 }
 
+func TestBackupMarksARottenManifestForLaterBackups(t *testing.T) {
+	t.Parallel()
+	s3 := startS3(t)
+	repo := open(t, target(s3))
+	store, _ := newRedis(t)
+	put(t, store, "empty", nil, objects.PutOptions{})
+	mustBackUp(t, repo, store, "one")
+	flip(s3, s3.Keys(bucket, "/data/")[0], 20)
+
+	// Only the second backup reads the first manifest, and only the third has the same one.
+	put(t, store, "brief", nil, objects.PutOptions{})
+	mustBackUp(t, repo, store, "two")
+	if err := store.Delete(t.Context(), "brief", objects.Condition{}); err != nil {
+		t.Fatal(err)
+	}
+	mustBackUp(t, repo, store, "three")
+	verify(t, repo, "three")
+}
+
+func TestSweepDeletesNothingOfABackupThatS3DeniesForAMoment(t *testing.T) {
+	t.Parallel()
+	for name, isDenied := range map[string]func(path string, readsOfHead int64) bool{
+		"its head": func(path string, _ int64) bool { return strings.HasSuffix(path, "/backups/one") },
+		"its manifest, and then its head": func(path string, readsOfHead int64) bool {
+			return strings.Contains(path, "/data/") || strings.HasSuffix(path, "/backups/one") && readsOfHead > 1
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShelf(t)
+
+			// A passing fault leaves a mark on an intact piece, which only the head protects from then on.
+			s.refuse("GET", pieceOf(s.s3, shelfData(1)), http.StatusNotFound, "NoSuchKey")
+			_, err := s.repo.Verify(t.Context(), source, "one", backup.VerifyOptions{})
+			wantCode(t, "the verification", err, wire.CodeCorrupt, "")
+
+			var readsOfHead atomic.Int64
+			s.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {
+				if strings.HasSuffix(r.URL.Path, "/backups/one") {
+					readsOfHead.Add(1)
+				}
+				denies := r.Method == http.MethodGet && isDenied(r.URL.Path, readsOfHead.Load())
+				if denies {
+					s3test.Refuse(w, http.StatusNotFound, "NoSuchKey", "")
+				}
+				return denies
+			})
+			swept, err := s.repo.SweepAfter(t.Context(), source, 0, 0)
+			if wire.CodeOf(err) != wire.CodeUnavailable || swept != (backup.Swept{}) {
+				t.Errorf("got %+v and %v, want unavailable, and no change", swept, err)
+			}
+
+			verify(t, open(t, target(s.s3)), "one")
+		})
+	}
+}
+
 func TestBackupsGoOnBesideADamagedMarkOrHead(t *testing.T) {
 	t.Parallel()
 	s := newShelf(t)
@@ -163,7 +261,7 @@ func TestBackupsGoOnBesideADamagedMarkOrHead(t *testing.T) {
 		t.Errorf("got %v, want a sweep that removes the mark", err)
 	}
 
-	s.refuse("GET", "/backups/one", http.StatusNotImplemented, "InternalError")
+	s.refuse("GET", "/backups/one", http.StatusNotImplemented, unreadable)
 	mustBackUp(t, s.repo, s.store, "three")
 }
 

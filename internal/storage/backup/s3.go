@@ -120,6 +120,12 @@ func (b *bucket) getStored(ctx context.Context, key string, buf []byte, limit in
 	return data, modified, err
 }
 
+// awaitStored waits until the server shows a head or a mark that it has just acknowledged. It reports no
+// failure, which the next reader will meet.
+func (b *bucket) awaitStored(ctx context.Context, key string) {
+	_, _, _ = b.getStored(ctx, key, nil, maxHead)
+}
+
 func (b *bucket) getNow(ctx context.Context, key string, buf []byte, limit int64) (data []byte, modified time.Time, err error) {
 	for range bodyTries {
 		var complete bool

@@ -162,8 +162,11 @@ func (l location) readSweepState(ctx context.Context, id wire.FrameDBID) (v swee
 	if v.marks, err = l.marks(ctx); err != nil {
 		return v, err
 	}
-	heads, err := l.heads(ctx, id)
+	heads, missing, err := l.headsAndMissing(ctx, id)
 	if err != nil {
+		return v, err
+	}
+	if err := l.confirmDeleted(ctx, missing...); err != nil {
 		return v, err
 	}
 	for _, h := range heads {
@@ -193,11 +196,30 @@ func (s *sweepState) markUsed(ctx context.Context, loc location, h head) error {
 	case err == nil:
 		return nil
 	case wire.CodeOf(gone) == wire.CodeNotFound && wire.AsError(gone).Field == "":
-		return nil // deleted while it was read
+		return loc.confirmDeleted(ctx, h.Name)
 	case wire.CodeOf(err) == wire.CodeCorrupt:
 		return fmt.Errorf("cannot free space: %w. %s", err, damagedBackupRemedy)
 	}
 	return fmt.Errorf("cannot free space: %w", err)
+}
+
+// confirmDeleted fails if S3 still lists a backup whose head it has not found. One such answer must
+// not cost the backup its pieces, whose marks may long be due.
+func (l location) confirmDeleted(ctx context.Context, names ...Name) error {
+	if len(names) == 0 {
+		return nil
+	}
+
+	for o, err := range l.s3.list(ctx, l.headKey("")) {
+		if err != nil {
+			return err
+		}
+		if slices.Contains(names, Name(o.key)) {
+			return wire.Errorf(wire.CodeUnavailable,
+				"cannot free space: S3 lists %s, but does not find it; if that lasts, repair S3", l.headKey(Name(o.key)))
+		}
+	}
+	return ctx.Err()
 }
 
 // plan returns the pieces to mark, the pieces to delete, and the obsolete marks and
