@@ -226,6 +226,45 @@ func TestTransfersAreBounded(t *testing.T) {
 	})
 }
 
+// The announced size decides how much memory an upload reserves, so it must hold.
+func TestUploadWithAFalseSizeIsRefused(t *testing.T) {
+	for _, size := range []string{"0", "2", "4", "-1", "many"} {
+		t.Run(size, func(t *testing.T) {
+			withZeros(t, func(t *testing.T, _ *api, dial func() net.Conn, z zeros) {
+				c := dial()
+				defer c.Close()
+
+				send(t, c, "PUT "+zerosPath+wire.HeaderSize+": "+size+"\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n")
+				status, err := bufio.NewReader(c).ReadString('\n')
+				if !strings.Contains(status, "400") || len(z.stored) > 0 {
+					t.Errorf("got %q, %v and %d objects, want 400 and none", status, err, len(z.stored))
+				}
+			})
+		})
+	}
+}
+
+func TestRefusedUploadThatStallsLosesItsConnection(t *testing.T) {
+	withZeros(t, func(t *testing.T, a *api, dial func() net.Conn, _ zeros) {
+		defer a.server.TakeTransferMemory()()
+		c := dial()
+		defer c.Close()
+
+		c.SetReadDeadline(time.Now().Add(time.Hour))
+		send(t, c, "PUT "+zerosPath+"Content-Length: 100000000\r\n\r\nx")
+		answer := bufio.NewReader(c)
+		if status, err := answer.ReadString('\n'); !strings.Contains(status, "429") {
+			t.Fatalf("got %q, %v, want 429", status, err)
+		}
+
+		refused := time.Now() // of the bubble's clock
+		io.Copy(io.Discard, answer)
+		if took := time.Since(refused); took > 11*time.Second {
+			t.Errorf("got the end after %v, want it after 10 s", took)
+		}
+	})
+}
+
 // An upload without a length, and a copy, must reckon with a large object.
 func TestUploadsAndCopiesQueueForMemory(t *testing.T) {
 	for name, rest := range map[string]string{
