@@ -129,8 +129,6 @@ func (a *agent) followLabel(ctx context.Context) error {
 	following, cancel := context.WithCancel(context.Background())
 	done := a.background("node label", func() error {
 		return a.kube.FollowTag(following, func(ctx context.Context, tag wire.NodeTag) error {
-			defer a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.bucketMonitor.HasOrphans())
-
 			err := a.setLabel(ctx, tag)
 			if err == nil {
 				select {
@@ -138,6 +136,8 @@ func (a *agent) followLabel(ctx context.Context) error {
 				default:
 				}
 			}
+
+			a.kube.MarkNode(ctx, bucketsOnDisk(a.store.View(), a.node), a.buckets.MayHaveOnlyCopy())
 			return err
 		})
 	})

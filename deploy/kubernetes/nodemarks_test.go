@@ -48,3 +48,20 @@ func TestNodeMarksFollowTheBucketsAndSpareThoseOfOthers(t *testing.T) {
 		t.Errorf("got %v and %v without buckets, want what the administrator had set", node.Labels, node.Annotations)
 	}
 }
+
+func TestNodeMarksKeepANodeWhoseFoldersAwaitAdoption(t *testing.T) {
+	fx := newFakeFixture(t)
+	fx.ownNode(nil)
+	fx.marks.seen = &metav1.ObjectMeta{}
+	fx.MarkNode(fx.ctx, nil, true)
+
+	node, err := fx.cfg.Client.Nodes().Get(fx.ctx, string(fx.cfg.Node), metav1.GetOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range keepNodeAnnotations {
+		if node.Annotations[key] != "true" {
+			t.Errorf("got the annotations %v, want %s", node.Annotations, key)
+		}
+	}
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -174,13 +173,6 @@ func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys 
 		return err
 	})
 	return keys, err
-}
-
-// HasOrphans reports whether the last Look has seen a folder that could be adopted.
-func (m *Monitor) HasOrphans() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.ContainsFunc(m.orphans, func(o orphan) bool { return o.isMarked && o.namesake == nil })
 }
 
 // Findings returns what the last Look has seen.
