@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -31,41 +33,72 @@ func Clean(paths []string, deleteBuckets bool) (kept []string, err error) {
 		}
 	}
 	for _, d := range held {
-		remove := os.RemoveAll
-		if !deleteBuckets && mayHaveBuckets(d.path) {
-			remove = removeAllButBuckets
-			kept = append(kept, d.path)
+		var spared []string
+		if !deleteBuckets {
+			if spared, err = partsWithBuckets(d.path); err != nil {
+				return kept, dirError(d.path, err)
+			}
 		}
 
-		if err := remove(d.path); err != nil {
+		if len(spared) == 0 {
+			err = os.RemoveAll(d.path)
+		} else {
+			kept = append(kept, d.path)
+			err = removeAllBut(d.path, append(spared, LockFile)) // by that file, a later Clean knows the directory
+		}
+		if err != nil {
 			return kept, dirError(d.path, err)
 		}
 	}
 	return kept, nil
 }
 
-// mayHaveBuckets reports whether a data directory has bodies or databases, or cannot be examined. The
-// database of a bucket may lie in StorageDir while its bodies are elsewhere.
-func mayHaveBuckets(path string) bool {
-	for _, name := range []string{BodiesDir, StorageDir} {
-		entries, err := os.ReadDir(filepath.Join(path, name))
-		if len(entries) > 0 || (err != nil && !errors.Is(err, fs.ErrNotExist)) {
-			return true
+// partsWithBuckets returns the entries of a data directory that have bodies or databases, or cannot be
+// examined. The database of a bucket may lie in StorageDir while its bodies are elsewhere.
+func partsWithBuckets(path string) (names []string, err error) {
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		part := filepath.Join(path, e.Name())
+
+		switch e.Name() {
+		case RaftDir, ProcessDir, CacheDir, SpoolDir, RecordingDir, SocketsDir:
+		case BodiesDir, StorageDir:
+			if inside, err := os.ReadDir(part); len(inside) > 0 || err != nil {
+				names = append(names, e.Name())
+			}
+		default: // bodies_dir may name any other part
+			if mayHaveBucketFolder(part) {
+				names = append(names, e.Name())
+			}
 		}
 	}
-	return false
+	return names, err
 }
 
-// removeAllButBuckets also keeps the lock file, by which a later Clean knows the directory.
-func removeAllButBuckets(path string) error {
+// bucketFolder matches the name of a bucket's folder, which is ID.IDENTITY.
+var bucketFolder = regexp.MustCompile(`^[a-z0-9-]+\.[0-9a-f]{16}$`)
+
+// mayHaveBucketFolder is also true if a directory cannot be read.
+func mayHaveBucketFolder(root string) (found bool) {
+	filepath.WalkDir(root, func(_ string, e fs.DirEntry, err error) error {
+		found = err != nil || (e.IsDir() && bucketFolder.MatchString(e.Name()))
+		if found {
+			return fs.SkipAll
+		}
+		return nil
+	})
+	return found
+}
+
+func removeAllBut(path string, spared []string) error {
 	entries, err := os.ReadDir(path)
 	if err != nil {
 		return err
 	}
 
 	for _, e := range entries {
-		if name := e.Name(); name != BodiesDir && name != StorageDir && name != LockFile {
-			if err := os.RemoveAll(filepath.Join(path, name)); err != nil {
+		if !slices.Contains(spared, e.Name()) {
+			if err := os.RemoveAll(filepath.Join(path, e.Name())); err != nil {
 				return err
 			}
 		}

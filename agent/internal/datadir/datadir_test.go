@@ -106,3 +106,24 @@ func TestCleanKeepsBucketsUnlessAsked(t *testing.T) {
 		t.Errorf("got %v, want the directory to be gone", err)
 	}
 }
+
+func TestCleanKeepsBucketsInAnyPart(t *testing.T) {
+	const folder = "corpus.0123456789abcdef"
+	for name, want := range map[string]bool{
+		"storage/rows": true, "bodies/" + folder: true, "disk2/buckets/" + folder: true, folder: true,
+		"bodies": false, "cache/" + folder: false, "disk2/buckets": false,
+	} {
+		d, err := Open(filepath.Join(t.TempDir(), "framedb"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(d.Close(false), os.MkdirAll(d.Join(name), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+
+		kept, err := Clean([]string{d.path}, false)
+		if _, missing := os.Stat(d.Join(name)); err != nil || (missing == nil) != want || (len(kept) == 1) != want {
+			t.Errorf("%s: got %v, %v and %v; want it to be kept: %v", name, kept, err, missing, want)
+		}
+	}
+}
