@@ -52,8 +52,14 @@ func (s *Service) completeEngine(v *state.View, cmd *state.CreateStorage) error 
 }
 
 // adoptEngine gives an adopted folder the engine of this deployment, because it may come from another
-// kind. A bucket on TiDB that is taken over keeps its cluster.
+// kind. It refuses a bucket on TiDB, whose cluster would neither be set aside nor take the new password
+// of a rebuild.
 func (s *Service) adoptEngine(v *state.View, cmd *state.AdoptBucket) error {
+	if cmd.Replaces != 0 && s.onKubernetes() && cmd.Spec.External == nil && !cmd.Spec.InAgentPod() {
+		return wire.Errorf(wire.CodeConflict,
+			"bucket %s is on TiDB, so it cannot be adopted or rebuilt: restore a backup into a new bucket", cmd.ID)
+	}
+
 	if cmd.Replaces == 0 {
 		cmd.Spec.Bodies.Engine = ""
 		if s.onKubernetes() && cmd.Spec.External == nil {
