@@ -44,6 +44,7 @@ lab() {
 }
 if [ -n "${E2E_SHELL:-}" ]; then lab shell "${start_lab[@]}" bash; exit; fi
 if [ -n "${E2E_SLOW:-}" ]; then
+  ../dev/require.sh /sbin/mkfs.ext4 e2fsprogs >&2 || fail "the nodes' small disks need mkfs.ext4"
   ./release.sh "$work/release" >&2
   export E2E_RELEASE=$work/release KUBELAB_IMAGES="$KUBELAB_IMAGES $work/release/image.tar" KUBELAB_DISK=2G
   lab slow "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run '^TestBucketsOutlive'

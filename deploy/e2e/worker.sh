@@ -7,6 +7,10 @@ cd "$(dirname "$0")"
 # shellcheck source=deploy/e2e/lab/lib/env.sh
 . lab/lib/env.sh
 
+# Debian's Python lacks the module ensurepip until python3-venv is installed.
+../dev/require.sh /usr/bin/python3 python3-venv
+../dev/require.sh "$(/usr/bin/python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')/ensurepip/__init__.py" python3-venv
+
 venv=$KUBELAB_CACHE/python-$(/usr/bin/python3 -c 'import platform; print(platform.python_version())')
 if [ ! -e "$venv/done" ]; then
   /usr/bin/python3 -m venv --clear "$venv"
