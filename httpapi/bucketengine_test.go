@@ -64,7 +64,7 @@ func TestBucketOnKubernetesNeedsNoTagAndNoOperator(t *testing.T) {
 	a := onKubernetes(t)
 	a.post("/v1/buckets?wait=0s", `{"name": "one"}`)
 	a.post("/v1/buckets?wait=0s", `{"name": "set", "each_node": true}`)
-	a.post("/v1/storage?wait=0s", `{"framedb_id": "far", "bodies": {}, "external": {"address": "db:1"}}`)
+	a.post("/v1/storage?wait=0s", `{"framedb_id": "far", "node_tag": "", "bodies": {}, "external": {"address": "db:1"}}`)
 
 	a.post("/v1/buckets", `{"name": "third"}`).refused(t, wire.CodeConflict, "")
 	a.post("/v1/buckets", `{"name": "more", "each_node": true}`).refused(t, wire.CodeConflict, "")

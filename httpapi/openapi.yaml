@@ -3809,11 +3809,11 @@ components:
         engine: &bucketEngine {type: string, description: "only on Kubernetes: mariadb runs in an agent's pod, and is the default unless the request has a field of TiDB; tidb is a TiDB cluster, and is absent in answers"}
     CreateStorage:
       type: object
-      required: [framedb_id]
+      required: [framedb_id, node_tag]
       additionalProperties: false
       properties:
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
-        node_tag: &storageTag {type: string, description: "a node tag; only a bucket may have none, which stands for all nodes"}
+        node_tag: &storageTag {type: string, description: "a node tag; only a bucket may have an empty one, which stands for all nodes"}
         <<: &storageSpec
           storage_size: {$ref: '#/components/schemas/StorageSize'}
           replicas: {$ref: '#/components/schemas/StorageReplicas'}

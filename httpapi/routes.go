@@ -101,7 +101,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/instances/:framedb_id", s.resources.GetInstance()),
 
 		web.Reader.Get("/v1/storage", s.control.Reads(s.resources.ListStorage, wire.TablePersistent)),
-		web.Admin.Post("/v1/storage", web.Strict(s.resources.CreateStorage, "framedb_id")),
+		web.Admin.Post("/v1/storage", web.Strict(s.resources.CreateStorage, "framedb_id", "node_tag")),
 		web.Reader.Get("/v1/storage/:framedb_id", s.control.Reads(s.resources.GetStorage, wire.TablePersistent)),
 		web.Admin.Patch("/v1/storage/:framedb_id", web.Strict(s.resources.UpdateStorage)),
 		web.Admin.Delete("/v1/storage/:framedb_id", s.resources.RemoveStorage),

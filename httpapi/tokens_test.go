@@ -64,13 +64,14 @@ var (
 		"POST /routing/getMapping", "POST /routing/getMappingMetadata", "POST /routing/getSourcesByInstance", "POST /routing/getSourcesByNode",
 		"POST /routing/getLeastAssignedInstance", "POST /routing/getMaxAssignedInstance",
 		"POST /nodes/getFramedbPods", "POST /nodes/getFramedbNodes",
+		"POST /v1/framedbs/:framedb_id/get-many",
 	}
 	forWriters = []string{"GET /v1/consume",
 		"GET /v1/jobs/:bucket/:name/work", "DELETE /v1/jobs/:bucket/:name", "POST /v1/jobs/:bucket/:name/retry", "POST /v1/jobs/:bucket/:name/prune",
 		"POST /v1/buckets/:name/scan", "POST /v1/ingest/:source", "PUT /v1/runs/:source",
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",
-		"PUT /v1/framedbs/:framedb_id/objects/*key", "DELETE /v1/framedbs/:framedb_id/objects/*key",
+		"PUT /v1/framedbs/:framedb_id/objects/*key", "DELETE /v1/framedbs/:framedb_id/objects/*key", "POST /v1/framedbs/:framedb_id/put-many",
 	}
 )
 

@@ -33,9 +33,6 @@ func (s *Service) CreateStorage(c *gin.Context, in wire.CreateStorage) (wire.Per
 
 // planStorage checks a request. It returns the command without and with what the agent has chosen.
 func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (requested, cmd state.CreateStorage, err error) {
-	if in.NodeTag == "" && in.Bodies == nil {
-		return requested, cmd, wire.InField("node_tag", wire.Errorf(wire.CodeMissingField, "is required"))
-	}
 	if err := s.checkExternal(in.External); err != nil {
 		return requested, cmd, err
 	}
