@@ -200,6 +200,14 @@ func (d *definition) refuses(id ID, wanted *definition) error {
 // definition, which is what the rebuild of a bucket leaves of a job.
 func (b bucket) checkUnused(ctx context.Context, name wire.JobName) error {
 	for _, folder := range []string{jobwire.ResultsFolder(name), jobwire.FailuresFolder(name)} {
+		isEmpty, err := b.isEmpty(ctx, folder)
+		if err != nil {
+			return err
+		}
+		if isEmpty {
+			continue
+		}
+
 		for entry, err := range b.objects(ctx, folder, "", nil) {
 			if err != nil {
 				return err
