@@ -74,7 +74,7 @@ def temporary(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 
 def agent_files(data_dir: Path) -> set[Path]:
-    return {*data_dir.glob("bodies/*/*/*"), *data_dir.glob("cache/*")}
+    return {*data_dir.glob("bodies/*/??/*"), *data_dir.glob("cache/*")}
 
 
 def with_mounts(script: str, *command: str) -> list[str]:

@@ -63,7 +63,7 @@ func TestJobRunPathServesEachUserAndChangesNothing(t *testing.T) {
 		kind, advice string
 	}{
 		"root":                   {pathUser{}, "copy", "could change"},
-		"owner":                  {pathUser{nobody, `chown 65534 "$bodies"/*/*/*`}, "copy", "could change"},
+		"owner":                  {pathUser{nobody, `chown 65534 "$bodies"/*/??/*`}, "copy", "could change"},
 		"another user":           {pathUser{id: nobody}, "link", ""},
 		"container":              {pathUser{nobody, `mount -t tmpfs none "$bodies"`}, "copy", "cannot reach"},
 		"root, read-only mounts": {pathUser{0, `mount --bind -o ro "$bodies" "$bodies"`}, "link", ""},
