@@ -4,7 +4,7 @@
 set -euo pipefail
 out=$1
 cd "$(dirname "$0")"
-# shellcheck source=deploy/e2e/lab/lib/env.sh
+# shellcheck source=/dev/null
 . lab/lib/env.sh
 
 # Debian's Python lacks the module ensurepip until python3-venv is installed.
