@@ -106,6 +106,7 @@ func TestJobCommands(t *testing.T) {
 
 	for name, test := range map[string]func(jobFixture){
 		"PassTheObject":        testJobInput,
+		"ListJSONLines":        testJobLines,
 		"NameEachFailure":      testJobFailures,
 		"RefuseBadInput":       testJobRefusals,
 		"KillAtTheTimeout":     testJobTimeout,
@@ -119,6 +120,19 @@ func TestJobCommands(t *testing.T) {
 			test(fx)
 		})
 	}
+}
+
+func testJobLines(fx jobFixture) {
+	fx.put("corpus/lines/broken", "{\"position\":0}\n1,2\n")
+	fx.put("corpus/lines/dark", "")
+	fx.put("corpus/lines/day", "{\"position\":0}\n{\"position\":1.5, \"meta\":{\"label\":\"day\"}}\n")
+	fx.run("job run corpus/lines frames --content-type application/vnd.framedb.frames+jsonl -- cat", 0)
+
+	fx.run("job results corpus frames", 0,
+		`"key":"lines/broken","object":`,
+		`"key":"lines/dark","value":\[\],"object":`,
+		`"key":"lines/day","value":\[\{"position":0\},\{"position":1.5,"meta":\{"label":"day"\}\}\],`+
+			`"object":"corpus/results/frames/lines/day","size":56,`)
 }
 
 func testJobInput(fx jobFixture) {

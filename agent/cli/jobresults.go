@@ -21,13 +21,16 @@ import (
 
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
 16 MiB are its "value". Any other result has "object", "size" and "content_type"
-instead; fetch it with framedb object get. Results of deleted or changed inputs and
-of other versions are left out. For a set of buckets, "bucket" names the member.`
+instead; fetch it with framedb object get. The frames of a video, and the rows that
+a function has yielded, have both: their "value" is a list.
+
+Results of deleted or changed inputs and of other versions are left out. For a set
+of buckets, "bucket" names the member. The output is JSON also with -o table.`
 
 // maxPrintedResult bounds the memory for one line.
 const maxPrintedResult = 16 << 20
 
-// jobResultLine has either Value, or the fields after it.
+// jobResultLine has Value, or the fields after it. For a result of JSON lines it has both.
 type jobResultLine struct {
 	Bucket wire.FrameDBID `json:"bucket,omitempty"` // only for a set, whose members may have the same keys
 	Key    objects.Key    `json:"key"`
@@ -69,7 +72,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 		if line.Value, err = valueOfResult(ctx, result); err != nil {
 			return fmt.Errorf("the result for %q: %w", result.Key, err)
 		}
-		if line.Value == nil {
+		if line.Value == nil || isJSONLines(result.ContentType) {
 			line.Object = fmt.Sprintf("%s/%s%s", result.Bucket, jobwire.ResultsFolder(wire.JobName(args[1])), result.Key)
 			line.Size, line.ContentType = &result.Size, result.ContentType
 		}
@@ -85,7 +88,8 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 func valueOfResult(ctx context.Context, result *client.JobItem) (any, error) {
 	media, _, _ := mime.ParseMediaType(result.ContentType)
 	isJSON := media == "application/json" || strings.HasSuffix(media, "+json")
-	if result.Size > maxPrintedResult || (!isJSON && !strings.HasPrefix(media, "text/")) {
+	isLines := isJSONLines(result.ContentType)
+	if result.Size > maxPrintedResult || (!isJSON && !isLines && !strings.HasPrefix(media, "text/")) {
 		return nil, nil
 	}
 
@@ -93,12 +97,36 @@ func valueOfResult(ctx context.Context, result *client.JobItem) (any, error) {
 	switch {
 	case err != nil || !utf8.Valid(data):
 		return nil, err
+	case isLines:
+		return listOfLines(data), nil
 	case !isJSON:
 		return string(data), nil
 	case json.Valid(data):
 		return json.RawMessage(data), nil
 	}
 	return nil, nil
+}
+
+// isJSONLines recognizes the types that Python's jobs give to frames and to rows.
+func isJSONLines(contentType string) bool {
+	media, _, _ := mime.ParseMediaType(contentType)
+	return strings.HasSuffix(media, "+jsonl")
+}
+
+// listOfLines joins JSON lines into a JSON array. It returns nil if a line is not JSON.
+func listOfLines(data []byte) any {
+	list := []byte{'['}
+	for line := range bytes.Lines(data) {
+		if !json.Valid(line) {
+			return nil
+		}
+
+		if len(list) > 1 {
+			list = append(list, ',')
+		}
+		list = append(list, line...)
+	}
+	return json.RawMessage(append(list, ']'))
 }
 
 // writeJSONLine also escapes the control characters that JSON allows in strings, and terminals obey.
