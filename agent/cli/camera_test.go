@@ -47,3 +47,16 @@ func TestCameraChangeReportsRecordURLOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestCameraChangeSaysHowLongItIsRecorded(t *testing.T) {
+	var camera wire.Camera
+	camera.Source, camera.Record = "gate", &wire.IngestRecord{Instance: "archive"}
+	camera.Status = wire.CameraStatus{State: wire.CameraStreaming, Node: "n1"}
+
+	var out strings.Builder
+	s := session{app: &app{}, out: &out}
+	err := s.printCamera(&camera, time.Second)
+	if want := "gate is streaming on n1\nit is recorded in archive for 24h\n"; err != nil || out.String() != want {
+		t.Errorf("got %q, %v; want %q", out.String(), err, want)
+	}
+}

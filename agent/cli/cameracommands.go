@@ -98,7 +98,7 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 	err := s.print(c, func() {
 		if streams {
 			fmt.Fprintln(s.out, joinSet(" ", string(c.Source), "is streaming", c.Status.Size, ifSet(c.Status.FPS, "at "+rateCell(c)+" fps"), "on", string(c.Status.Node)))
-			s.printRecordURL(c)
+			s.printRecord(c)
 		} else if waited <= 0 {
 			fmt.Fprintf(s.out, "an agent is connecting to %s: see framedb camera list\n", c.Source)
 		}
@@ -117,16 +117,16 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 		c.Source, cause)
 }
 
-// printRecordURL reports on the stream of a camera's recording, if it has one that is not down.
-func (s *session) printRecordURL(c *wire.Camera) {
+// printRecord says where and how long a camera is recorded, unless the recording has its own stream that is down.
+func (s *session) printRecord(c *wire.Camera) {
 	if c.Record == nil {
 		return
 	}
 
-	switch c.Status.RecordState {
-	case wire.CameraStreaming:
+	switch state := c.Status.RecordState; {
+	case c.Record.URL == "" || state == wire.CameraStreaming:
 		fmt.Fprintln(s.out, "it is", recordCell(c.Record))
-	case wire.CameraConnecting:
+	case state == wire.CameraConnecting:
 		fmt.Fprintln(s.out, "an agent is connecting to its record URL: see framedb camera list")
 	}
 }
