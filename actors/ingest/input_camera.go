@@ -209,20 +209,31 @@ func (c *cameraFetcher) pixelPath(fallback error) (path, reason string) {
 }
 
 // finished counts dropped frames. Their reason is the camera's trouble until frames are stored.
-// Otherwise slow decoding is, or recent decoding errors.
+// Otherwise slow decoding and recent decoding errors are.
 func (c *cameraFetcher) finished(dropped int, cause error) {
 	c.Service.metrics.cameraDropped.Add(float64(dropped))
 	c.update(func(s *FetchStatus) {
 		if cause == nil {
-			cause = c.slownessLocked()
-		}
-		if cause == nil && !c.damagedAt.IsZero() && time.Since(c.damagedAt) < damageReport {
-			cause = fmt.Errorf("its video arrives damaged, with %d decoding errors so far: check its network, or lower its bit rate", s.Camera.DecodeErrors)
+			cause = c.decodingTroubleLocked(s.Camera.DecodeErrors)
 		}
 		if s.Camera.Dropped += int64(dropped); s.Camera.State == wire.CameraStreaming {
 			s.Trouble = cause
 		}
 	})
+}
+
+// decodingTroubleLocked names both causes if both apply, because each has its own remedy.
+func (c *cameraFetcher) decodingTroubleLocked(decodeErrors int64) error {
+	slow := c.slownessLocked()
+	if c.damagedAt.IsZero() || time.Since(c.damagedAt) >= damageReport {
+		return slow
+	}
+
+	damaged := fmt.Errorf("its video arrives damaged, with %d decoding errors so far: check its network, or lower its bit rate", decodeErrors)
+	if slow != nil {
+		return fmt.Errorf("%w. Also, %w", slow, damaged)
+	}
+	return damaged
 }
 
 // store ingests the backlog until it is closed.

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -20,20 +21,32 @@ func TestCameraCountsFramesThatDecodingWasTooSlowFor(t *testing.T) {
 		"only keyframes are decoded":  {video.Frame{Effort: video.DecodeKeyframes, Missed: 24, Skipped: true}, 24},
 		"the camera is only recorded": {video.Frame{Effort: video.DecodeNothing, Missed: 1, Late: true}, 2},
 	} {
-		metrics, err := newMetrics(prometheus.NewRegistry(), new(Service))
-		if err != nil {
-			t.Fatal(err)
-		}
-
-		fetcher := &Fetcher{Service: &Service{metrics: metrics}}
-		camera := &cameraFetcher{Fetcher: fetcher, log: slog.New(slog.DiscardHandler), backlog: make(chan cameraFrame, 1)}
-		c.frame.Time = time.Now()
-		camera.deliver(c.frame, "64x36")
-		camera.finished(0, nil) // as a stored frame does
-
-		got := fetcher.Status()
+		got := statusAfter(t, c.frame)
 		if got.Camera.Dropped != c.dropped || got.Trouble == nil || !strings.Contains(got.Trouble.Error(), "too slow, so "+want) {
 			t.Errorf("got %d dropped frames and the trouble %q, want %d and %q", got.Camera.Dropped, got.Trouble, c.dropped, want)
 		}
 	}
+}
+
+func TestCameraThatIsSlowAlsoReportsDamage(t *testing.T) {
+	got := fmt.Sprint(statusAfter(t, video.Frame{Late: true, Errors: 2}).Trouble)
+	if !strings.HasPrefix(got, video.CauseTooSlow) || !strings.Contains(got, "2 decoding errors") {
+		t.Errorf("got the trouble %q, want slow decoding first, and then the decoding errors", got)
+	}
+}
+
+// statusAfter returns the status of a camera that has delivered one frame.
+func statusAfter(t *testing.T, frame video.Frame) FetchStatus {
+	t.Helper()
+	metrics, err := newMetrics(prometheus.NewRegistry(), new(Service))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	fetcher := &Fetcher{Service: &Service{metrics: metrics}}
+	camera := &cameraFetcher{Fetcher: fetcher, log: slog.New(slog.DiscardHandler), backlog: make(chan cameraFrame, 1)}
+	frame.Time = time.Now()
+	camera.deliver(frame, "64x36")
+	camera.finished(0, nil) // as a stored frame does
+	return fetcher.Status()
 }

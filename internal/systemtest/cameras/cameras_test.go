@@ -168,6 +168,7 @@ func TestCameraDecodingErrorsAreCounted(t *testing.T) {
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25, Filter: "noise=alls=40:allf=t", Args: []string{"-qp", "10"}}, "")
 	server.Lose.Store(math.MaxInt64)
+	server.LoseInKeyframe.Store(math.MaxInt64) // on a busy machine, the agent decodes only keyframes
 	p := agenttest.StartWithSource(t)
 	p.Framedb("source map gate --groups", 0)
 	p.Framedb("ingestion set gate --camera "+server.URL(), 0)

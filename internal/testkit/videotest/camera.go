@@ -40,6 +40,8 @@ type Camera struct {
 
 	// Lose is the number of keyframes whose third successor will lack its last packet.
 	Lose atomic.Int64
+	// LoseInKeyframe is the number of keyframes that will lack their own last packet.
+	LoseInKeyframe atomic.Int64
 	// Stray is the number of pictures that will be stamped an hour late.
 	Stray atomic.Int64
 	// Unstamped is the number of keyframes whose fifth successor will have no timestamp, because it
@@ -275,7 +277,7 @@ func (c *Camera) play(h handler, stream *gortsplib.ServerStream, encode encodeFu
 			}
 			packets, _ := encode(slices.Concat(held.units, next.units)) // fails only without units
 			held = picture{}
-			if n%c.rate == 3 && take(&c.Lose) {
+			if (n%c.rate == 3 && take(&c.Lose)) || (n%c.rate == 0 && take(&c.LoseInKeyframe)) {
 				packets = packets[:len(packets)-1]
 			}
 			ahead := c.Ahead.Load()
