@@ -70,7 +70,8 @@ func (a *agent) whyWaiting(ctx context.Context) string {
 		if err := a.gossip.JoinError(); err != nil {
 			reason = wire.AsError(err).Message
 		}
-		return reason + ". If they are running, check that all have the same gossip_key_file and gossip_label, and that the port is open for TCP and UDP."
+		return reason + ". If they are running, check that all have the setting join, because a standalone agent accepts no others. " +
+			"Also check that they have the same gossip_key_file and gossip_label, and that the port is open for TCP and UDP."
 	}
 	for _, m := range others[:min(len(others), maxProbed)] {
 		if err := a.probe(ctx, &m); err != nil {
