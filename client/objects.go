@@ -243,7 +243,8 @@ func (c *Client) locateCluster(ctx context.Context, id wire.FrameDBID, name wire
 		place.Members = append(place.Members, i.Instance)
 	}
 	if !known || len(found) == 0 {
-		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeNotFound, "instance %q is unknown or not running yet: see framedb bucket list and framedb cluster list", id))
+		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeNotFound,
+			"instance %q is unknown or not running yet: see framedb bucket list and framedb cluster list, or create a bucket with framedb bucket create", id))
 	}
 	password, err := findPassword(ctx, c, c.cfg)
 	place.Passwords = []string{password}

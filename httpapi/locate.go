@@ -42,7 +42,7 @@ func (l Locator) Locate(_ context.Context, id wire.FrameDBID) (pool.Place, error
 	if err := control.RefuseSet(v, id); err != nil {
 		return pool.Place{}, err
 	}
-	e := wire.Errorf(wire.CodeNotFound, "instance %q is unknown", id)
+	e := wire.Errorf(wire.CodeNotFound, "instance %q is unknown: see framedb bucket list, or create a bucket with framedb bucket create", id)
 	e.Field = "framedb_id"
 	return pool.Place{}, e
 }

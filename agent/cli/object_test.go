@@ -386,6 +386,9 @@ func TestObjectCommandsRejectBadInput(t *testing.T) {
 	if o := (cliFixture{api: f}).run(t, "object", "get", "corpus", file); o.code != exitUsage || !strings.Contains(o.stderr, "did you mean corpus/f?") {
 		t.Errorf("get with a space for the slash: exit %d: %s", o.code, o.stderr)
 	}
+	if o := (cliFixture{api: f}).run(t, "object", "put", "corpus/x", file); !strings.Contains(o.stderr, "framedb bucket create") {
+		t.Errorf("put into a missing bucket: got %q, want the command that creates one", o.stderr)
+	}
 	if o := (cliFixture{api: f, terminal: true}).run(t, "object", "get", "corpus/x"); o.code != exitUsage {
 		t.Errorf("get to a terminal: exit %d: %s", o.code, o.stderr)
 	}

@@ -29,6 +29,11 @@ func ClusterOf(v *state.View, field string, id wire.FrameDBID) (wire.ClusterName
 	return "", wire.InField(field, wire.Errorf(wire.CodeNotFound, "instance %q is unknown", id))
 }
 
+// UnknownBucket is the error for a request that would store something in a bucket that does not exist.
+func UnknownBucket(name wire.FrameDBID) error {
+	return wire.Errorf(wire.CodeNotFound, "bucket %q is unknown: create it with framedb bucket create %[1]s", name)
+}
+
 // MappingIn finds one mapping.
 func MappingIn(v *state.View, source wire.SourceID, tag wire.NodeTag) (*wire.Mapping, error) {
 	m, found := v.Mapping(source, tag)

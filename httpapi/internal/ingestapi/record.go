@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
@@ -41,7 +42,7 @@ func recordIn(v *state.View, spec *wire.IngestionSpec, instance wire.FrameDBID) 
 		return err
 	}
 	if _, found := v.Persistent(instance); !found && len(v.BucketsOf(instance)) == 0 {
-		return wire.InField(field, wire.Errorf(wire.CodeNotFound, "persistent instance %q is unknown: create it with framedb bucket create %[1]s", instance))
+		return wire.InField(field, control.UnknownBucket(instance))
 	}
 
 	spec.Record = cmp.Or(spec.Record, &wire.IngestRecord{})

@@ -2,6 +2,7 @@ package recordingapi
 
 import (
 	"cmp"
+	"errors"
 
 	"github.com/gin-gonic/gin"
 
@@ -29,6 +30,9 @@ func (s *Service) StartStage(c *gin.Context, in *wire.RecordedStage) (web.Reply,
 	in.Keep = cmp.Or(in.Keep, wire.DefaultResultsKeep)
 
 	row, _, err := control.Propose[wire.RecordedStage](s.cfg.Control, c, state.PutRecordedStage{RecordedStage: *in})
+	if errors.Is(err, wire.ErrNotFound) {
+		err = wire.InField("instance", control.UnknownBucket(in.Instance))
+	}
 	return web.Reply{Body: row}, err
 }
 

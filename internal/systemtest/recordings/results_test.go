@@ -104,7 +104,7 @@ func TestResultsLeadFromACameraToTheClipOfAnEvent(t *testing.T) {
 	fx.expectOutput(3, "recording get detector.gate --from -1h "+clip, "those of its origin, gate")
 	fx.expectOutput(2, "recording start --stage detector.gate --to archive", "is not the name of a stage")
 	fx.expectOutput(2, "recording start gate --stage detector --to archive", "either SOURCE or --stage")
-	fx.expectOutput(3, "recording start --stage detector --to nowhere", "nowhere")
+	fx.expectOutput(3, "recording start --stage detector --to nowhere", "framedb bucket create nowhere")
 	fx.expectOutput(0, "recording start detector.gate --to archive", "stores the pictures of gate again")
 }
 
