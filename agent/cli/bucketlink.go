@@ -102,8 +102,13 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 	}
 
 	return s.scanLinks(ctx, bucket, wire.ScanLinks{Folder: created.Links[0].Folder, IfNew: true}, func(link wire.LinkStatus) string {
-		return fmt.Sprintf("%s shows %s of %s. FrameDB only reads them, and does not back them up",
-			nameOfLink(link), countOf(link.Scan.Files, "file"), cmp.Or(string(link.Node), link.Origin))
+		pronoun := "them"
+		if link.Scan.Files == 1 {
+			pronoun = "it"
+		}
+
+		return fmt.Sprintf("%s shows %s of %s. FrameDB only reads %s, and does not back %[4]s up",
+			nameOfLink(link), countOf(link.Scan.Files, "file"), cmp.Or(string(link.Node), link.Origin), pronoun)
 	})
 }
 

@@ -57,7 +57,7 @@ func (fl *cameraFlags) apply(cmd *cobra.Command, spec *wire.IngestionSpec) error
 	given := cmd.Flags().Changed
 	for flag, isSet := range map[string]bool{"record-only": fl.record.Only, "record-url": fl.record.URL != "", "record-offset": fl.offset != 0} {
 		if isSet && !given("record") {
-			return usagef(cmd, "--%s needs --record, the persistent instance that stores the recording", flag)
+			return usagef(cmd, "--%s needs --record, the bucket that stores the recording", flag)
 		}
 	}
 	for _, flag := range []string{"camera-login-file", "camera-ca-file", "camera-node", "fps", "pixels", "keyframes", "rotate", "fit", "on-demand", "record-only", "record-url", "record-offset"} {

@@ -24,11 +24,13 @@ func (a *app) recordingResults() *cobra.Command {
 	var label string
 	cmd := &cobra.Command{
 		Use:   "results SOURCE",
-		Short: "Print the recorded results of a stage, or those with a label",
-		Long: `Print the time, the labels and any file of each frame that a stage has forwarded. SOURCE is the stage's
-source, such as detector.gate. With -o json, each line is a whole result.
+		Short: "Print what a job or a stage has found in a camera's frames",
+		Long: `Print the time, the labels and any file of each frame for which a job on a recording, or a recorded
+stage, has a result. SOURCE is the name of the job or the stage, a dot and the camera, such as
+detector.gate. With -o json, each line is a whole result.
 
-Gaps go to stderr. They are the periods in which the stage finished no frame, or results were lost.`,
+Gaps go to stderr. They are the periods that no job has processed, and in which the stage finished
+no frame or results were lost.`,
 		Example:           "  framedb recording results detector.gate --from yesterday --label person",
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

@@ -17,8 +17,8 @@ func (a *app) recordingStart() *cobra.Command {
 	var keep time.Duration
 	cmd := &cobra.Command{
 		Use:   "start [SOURCE]",
-		Short: "Record a source, or the results of a stage, in a persistent instance",
-		Long: `Record a source in a persistent instance. Its camera and its other settings stay. For a source
+		Short: "Record a source, or the results of a stage, in a bucket",
+		Long: `Record a source in a bucket. Its camera and its other settings stay. For a source
 that is recorded already, the command changes only what is named. With a set of buckets, each
 node records into its own.
 

@@ -55,7 +55,7 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	other.Framedb("bucket link corpus/unmounted/ "+origin.Join("disk")+" --node n1 --shared", 0)
 
 	// A follower learns of its link later than the leader, which asks it for the first scan.
-	home.Framedb("bucket link corpus/far/ "+origin.Join("nas")+" --node other", 0, "corpus/far/ shows 1 file of other")
+	home.Framedb("bucket link corpus/far/ "+origin.Join("nas")+" --node other", 0, "corpus/far/ shows 1 file of other. FrameDB only reads it,")
 
 	t.Log("through the link's node and the cache")
 	agenttest.Must(t, checkCorpus(other, "own/a", noiseSize))
