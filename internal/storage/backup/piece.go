@@ -90,7 +90,7 @@ func (l location) putPiece(ctx context.Context, run runID, c content, data []byt
 func (l location) getPiece(ctx context.Context, p piece, buf []byte) ([]byte, error) {
 	data, err := l.readVerified(ctx, p, buf)
 	if wire.CodeOf(err) == wire.CodeCorrupt {
-		l.rot.add(p)
+		l.rot.add(p, err)
 	}
 	return data, err
 }

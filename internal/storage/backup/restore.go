@@ -45,7 +45,8 @@ type Restored struct {
 	// Expired counts the objects that were skipped because they have expired.
 	Expired int64
 	// Lost counts the objects that could not be restored. FirstLost lists up to maxSkipped of
-	// them, apart from those whose keys a damaged manifest has lost.
+	// them, apart from those whose keys a damaged manifest has lost. Both are empty if an outage of
+	// S3 has ended the restore.
 	Lost      int64
 	FirstLost []Skipped
 }
@@ -200,6 +201,10 @@ func (r *restoreRun) lose(key objects.Key, cause error) {
 
 // conclude returns the error of a restore whose transfers have ended with err.
 func (r *restoreRun) conclude(err error) error {
+	if isServerFault(err) && r.location.rot.sawOutage.Load() {
+		r.result.Lost, r.result.FirstLost = 0, nil // they may be the outage's first failures
+		return err
+	}
 	if damage, ok := errors.AsType[manifestDamage](err); ok {
 		r.result.Lost += damage.objects
 		return fmt.Errorf("%w. All others that are intact were restored", err)

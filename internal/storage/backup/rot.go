@@ -2,10 +2,12 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -20,27 +22,41 @@ const (
 
 // rot is the damage that one operation has found in S3. It is safe for concurrent use.
 type rot struct {
+	// sawOutage is set once a read has failed because of the server, and not because of its key.
+	sawOutage atomic.Bool
+
 	mu     sync.Mutex
-	pieces map[piece]bool // not marked yet; guarded by mu
-	faults int            // the failed requests since the last good one; guarded by mu
+	pieces map[piece]error // not marked yet, with their damage; guarded by mu
+	faults int             // the failed requests since the last good one; guarded by mu
 }
 
-func newRot() *rot { return &rot{pieces: map[piece]bool{}} }
+// unreadableError is the ErrCorrupt of a key for which the server answers with errors. An outage may
+// begin in the same way.
+type unreadableError struct{ error }
 
-func (r *rot) add(p piece) {
+func (e unreadableError) Unwrap() error { return e.error }
+
+func newRot() *rot { return &rot{pieces: map[piece]error{}} }
+
+func (r *rot) add(p piece, damage error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	r.pieces[p.id()] = true
+	r.pieces[p.id()] = damage
 }
 
-// take returns the pieces, and forgets them.
+// take returns the pieces, and forgets them. After an outage, it leaves out those that were only unreadable.
 func (r *rot) take() map[piece]bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
-	pieces := r.pieces
-	r.pieces = map[piece]bool{}
+	pieces := map[piece]bool{}
+	for p, damage := range r.pieces {
+		if _, isUnreadable := errors.AsType[unreadableError](damage); !isUnreadable || !r.sawOutage.Load() {
+			pieces[p] = true
+		}
+	}
+	clear(r.pieces)
 	return pieces
 }
 
@@ -64,15 +80,22 @@ func (l location) read(ctx context.Context, key string, buf []byte, limit int64)
 		if err == nil {
 			l.rot.countRequest(false)
 		}
-		if !isServerFault(err) || !l.answers(ctx) {
+		if !isServerFault(err) {
 			return data, err
+		}
+		if !l.answers(ctx) {
+			l.rot.sawOutage.Store(true)
+			return nil, err
 		}
 	}
 
 	if l.rot.countRequest(true) > maxFaults {
+		l.rot.sawOutage.Store(true)
 		return nil, err
 	}
-	return nil, wire.Errorf(wire.CodeCorrupt, "S3 cannot read %s, although it answers other requests: %s", key, wire.AsError(err).Message)
+	return nil, unreadableError{
+		wire.Errorf(wire.CodeCorrupt, "S3 cannot read %s, although it answers other requests: %s", key, wire.AsError(err).Message),
+	}
 }
 
 func isServerFault(err error) bool {

@@ -105,8 +105,50 @@ func TestVerifyTakesManyFailingPiecesForAnOutage(t *testing.T) {
 		}
 		return isOfObject
 	})
-	_, err := s.repo.Verify(t.Context(), source, "two", backup.VerifyOptions{Parallel: 1})
+	verified, err := s.repo.Verify(t.Context(), source, "two", backup.VerifyOptions{Parallel: 1})
 	wantCode(t, "the verification", err, wire.CodeUnavailable, "endpoint")
+	if verified.Damaged != 0 || len(verified.FirstDamaged) != 0 {
+		t.Errorf("got %d damaged objects, want none", verified.Damaged)
+	}
+
+	to, _ := newRedis(t)
+	restored, err := s.repo.Restore(t.Context(), source, "two", to, backup.RestoreOptions{})
+	wantCode(t, "the restore", err, wire.CodeUnavailable, "endpoint")
+	if restored.Lost != 0 || len(restored.FirstLost) != 0 {
+		t.Errorf("got %d lost objects, want none", restored.Lost)
+	}
+
+	if marks := s.s3.Keys(bucket, "/marks/"); len(marks) != 0 {
+		t.Errorf("got the marks %v, want none", marks)
+	}
+}
+
+func TestVerifyMarksWrongBytesThatItHasSeenBeforeAnOutage(t *testing.T) {
+	t.Parallel()
+	s := newShelf(t)
+	for i := range shelved {
+		flip(s.s3, pieceOf(s.s3, shelfData(i)), 5)
+	}
+
+	// Each piece is read twice. The second one gets errors, and at the third the server stops listing too.
+	var reads atomic.Int64
+	s.proxy.Fail(func(w http.ResponseWriter, r *http.Request) bool {
+		fails := strings.HasSuffix(r.URL.Query().Get("prefix"), "/backups/") && reads.Load() > 4
+		if strings.Contains(r.URL.Path, "-1000-") {
+			fails = reads.Add(1) > 2
+		}
+		if fails {
+			s3test.Refuse(w, http.StatusNotImplemented, unreadable, "")
+		}
+		return fails
+	})
+	_, err := s.repo.Verify(t.Context(), source, "one", backup.VerifyOptions{Parallel: 1})
+	wantCode(t, "the verification", err, wire.CodeUnavailable, "endpoint")
+
+	marks := s.s3.Keys(bucket, "/marks/")
+	if len(marks) != 1 || strings.Count(string(s.s3.Read(bucket, marks[0])), "-1000-") != 1 {
+		t.Errorf("got the marks %v, want one that has only the first piece", marks)
+	}
 }
 
 func TestVerifyMarksNothingWhileTheServerDoesNotList(t *testing.T) {

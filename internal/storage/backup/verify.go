@@ -21,7 +21,7 @@ type VerifyOptions struct {
 type Verified struct {
 	Objects, Bytes int64 // intact objects and their size
 	// Damaged counts the objects that cannot be restored. FirstDamaged lists up to maxSkipped
-	// of them.
+	// of them. Both are empty if an outage of S3 has ended the verification.
 	Damaged      int64
 	FirstDamaged []Skipped
 }
@@ -45,7 +45,9 @@ func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, o
 	v.tracker.progress.TotalObjects, v.tracker.progress.TotalBytes = h.Objects, h.Bytes
 	err = each(ctx, opts.Parallel, func(send func(Entry) error) error { return loc.entries(ctx, h, send) }, v.verifyObject)
 
-	if damage, ok := errors.AsType[manifestDamage](err); ok {
+	if isServerFault(err) && loc.rot.sawOutage.Load() {
+		v.result.Damaged, v.result.FirstDamaged = 0, nil // they may be the outage's first failures
+	} else if damage, ok := errors.AsType[manifestDamage](err); ok {
 		v.result.Damaged += damage.objects
 	} else if err == nil && v.result.Damaged > 0 {
 		first := v.result.FirstDamaged[0]
