@@ -205,9 +205,17 @@ func (r *restoreRun) conclude(err error) error {
 		r.result.Lost, r.result.FirstLost = 0, nil // they may be the outage's first failures
 		return err
 	}
+
 	if damage, ok := errors.AsType[manifestDamage](err); ok {
-		r.result.Lost += damage.objects
-		return fmt.Errorf("%w. All others that are intact were restored", err)
+		// A prefix may have keys in any part. A part that measure has read may have failed since.
+		done := r.tracker.snapshot()
+		if len(r.opts.Selection.Prefixes) > 0 || done.Objects < done.TotalObjects {
+			r.result.Lost += damage.objects
+			return fmt.Errorf("%w. All others that are intact were restored", err)
+		}
+
+		r.location.log.Warn("a backup is damaged in a part that the restore does not need", "backup", r.head.Name, "error", err)
+		err = nil
 	}
 	if err != nil || r.loss == nil {
 		return err

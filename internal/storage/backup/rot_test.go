@@ -220,6 +220,21 @@ func TestRestoreGoesOnBehindARottenPartOfTheManifest(t *testing.T) {
 		if got.Objects == 0 || got.Objects+got.Lost != count {
 			t.Errorf("got %+v, want the objects of the other part", got)
 		}
+
+		// A key needs only the part that has it. A prefix may have keys in each part.
+		page, err := to.List(t.Context(), objects.ListOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		key := page.Objects[0].Key
+		to, _ = newRedis(t)
+		got, err = repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{Selection: backup.Selection{Keys: []objects.Key{key}}})
+		if err != nil || got.Objects != 1 || got.Lost != 0 {
+			t.Errorf("got %+v and %v, want %s restored and nothing lost", got, err, key)
+		}
+		_, err = repo.Restore(t.Context(), source, "one", to, backup.RestoreOptions{Selection: backup.Selection{Prefixes: []string{string(key)}}})
+		wantCode(t, "the restore of a prefix", err, wire.CodeCorrupt, "")
+
 		flip(s3, part, 20)
 	}
 }
