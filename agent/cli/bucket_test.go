@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
@@ -125,6 +126,44 @@ func TestBucketIsRemovedWithoutItsData(t *testing.T) {
 		if row, err := fx.Client().PersistentInstance(t.Context(), id); err != nil || !row.Status.KeepData {
 			t.Errorf("%s: got %+v and %v, want keep_data", id, row.Status, err)
 		}
+	}
+}
+
+func TestNewBucketIsWarnedOfAFolderWithItsName(t *testing.T) {
+	t.Parallel()
+	var folders []wire.Finding
+	for _, name := range []string{"created", "applied", "set-n1", "other"} {
+		folders = append(folders, wire.Finding{Node: "n1", Notice: true, What: "the folder " + name + " belongs to no bucket",
+			Command: findings.AdoptCommand(wire.FrameDBID(name), "n1", "0123456789abcdef")})
+	}
+	fx := bucketFixture{t, apitest.StartWith(t, func(cfg *httpapi.Config) {
+		cfg.Members = func() []wire.Member { return []wire.Member{{Name: "n1", Alive: true, Tags: []wire.NodeTag{"site"}}} }
+		cfg.Findings = func() []wire.Finding { return folders }
+	})}
+	fx.Propose(state.RegisterNode{Node: wire.Node{Name: "n1", Tags: []wire.NodeTag{"site"}}})
+
+	file := filepath.Join(t.TempDir(), "framedb.yaml")
+	write(t, file, []byte("buckets: [{name: applied, node_tag: site}, {name: othe, node_tag: site}]"))
+
+	for _, c := range []struct {
+		line   string
+		code   int
+		folder string
+		advice string
+	}{
+		{"bucket create created --wait 1ms", 5, "created", "run framedb bucket remove created --keep-data, and then "},
+		{"bucket create set --each-node --wait 1ms", 5, "set-n1", "run framedb bucket remove set-n1 --keep-data, and then "},
+		{"apply --dry-run -f " + file, 0, "applied", "first run "},
+		{"apply --wait 0 -f " + file, 0, "applied", "run framedb bucket remove applied --keep-data, and then "},
+	} {
+		adopt := "framedb bucket adopt " + c.folder + " --node n1 --identity 0123456789abcdef"
+		if out := fx.run(c.line, c.code, "warning: the folder "+c.folder+" ", c.advice+adopt); strings.Count(out, "warning") != 1 {
+			t.Errorf("%s: got\n%s\nwant one warning", c.line, out)
+		}
+	}
+
+	if out := fx.run("apply --wait 0 -f "+file, 0); strings.Contains(out, "warning") {
+		t.Errorf("got\n%s\nwant no warning if no bucket is created", out)
 	}
 }
 

@@ -2,11 +2,13 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 func (a *app) bucketAdopt() *cobra.Command {
@@ -85,4 +87,27 @@ func (s *session) nameMissingFiles(ctx context.Context, name wire.FrameDBID) err
 	return wire.Errorf(wire.CodeCorrupt, "bucket %s is adopted, but %d of its %d objects cannot be read. "+
 		"Copy the missing files into its folder or restore a backup, and run framedb bucket check %[1]s",
 		name, report.Damaged, report.Objects+report.Damaged+report.Unchecked)
+}
+
+// warnOfFolders names the folders of former buckets that have the name of a new one. isCreated is false
+// if the new buckets are only planned.
+func (s *session) warnOfFolders(ctx context.Context, names []wire.FrameDBID, isCreated bool) {
+	if len(names) == 0 {
+		return
+	}
+
+	all, _ := s.client.Findings(ctx) // a bucket is created with or without them
+	for _, f := range all {
+		for _, name := range names {
+			if !findings.OffersAdoption(&f, name) {
+				continue
+			}
+
+			steps := "first run " + f.Command
+			if isCreated {
+				steps = fmt.Sprintf("run framedb bucket remove %s --keep-data, and then %s", name, f.Command)
+			}
+			s.note("warning: %s. A new bucket %s has none of its objects. To get them back, %s", f.What, name, steps)
+		}
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -100,7 +101,15 @@ func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wa
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "%s exists already, and keeps its settings\n", id)
 	}
 
+	var fresh []wire.FrameDBID
+	for _, b := range created.Buckets {
+		if !slices.Contains(created.Existing, b.ID) {
+			fresh = append(fresh, b.ID)
+		}
+	}
+
 	err = s.printBuckets(ctx, "creating", create.Name, created.Buckets, wait)
+	s.warnOfFolders(ctx, fresh, true)
 	if note := copiesNote(&created.Buckets[0]); note != "" {
 		s.note("%s", note)
 	}

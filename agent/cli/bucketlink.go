@@ -95,6 +95,7 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 	}
 	if b := created.NewBucket; b != nil {
 		s.note("created the bucket %s on %s", b.ID, b.Bodies.Node)
+		s.warnOfFolders(ctx, []wire.FrameDBID{b.ID}, true)
 	}
 
 	if noWait {

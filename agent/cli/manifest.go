@@ -102,6 +102,7 @@ func (s *session) apply(ctx context.Context, o applyOptions) error {
 		if len(losses) > 0 {
 			s.note("the changes that delete data need --delete-data")
 		}
+		s.warnOfFolders(ctx, newBuckets(plan.Changes), false)
 		return s.printApplied(applyOutput{true, plan.Changes, plan.Unchanged})
 	case len(losses) > 0:
 		return wire.Errorf(wire.CodeConflict, "nothing was changed: the file would delete data of %s; correct it, or give --delete-data\n%s", strings.Join(losses, ", "), strings.Join(details, "\n"))
@@ -110,10 +111,21 @@ func (s *session) apply(ctx context.Context, o applyOptions) error {
 	applied, err := plan.Apply(ctx, s.client, func(done int) { bar.set(done, len(plan.Changes), "changes") })
 	bar.finish()
 	printed := s.printApplied(applyOutput{false, applied, plan.Unchanged})
+	s.warnOfFolders(ctx, newBuckets(applied), true)
 	if err != nil {
 		return fmt.Errorf("%w\n%d of %d changes were made; apply the file again to make the rest", err, len(applied), len(plan.Changes))
 	}
 	return errors.Join(printed, s.awaitChanges(ctx, applied, o.wait))
+}
+
+// newBuckets returns the names of the buckets that the changes create.
+func newBuckets(changes []manifest.Change) (names []wire.FrameDBID) {
+	for _, c := range changes {
+		if c.Kind == manifest.KindBucket && c.Action == manifest.Create {
+			names = append(names, wire.FrameDBID(c.Name))
+		}
+	}
+	return names
 }
 
 func (s *session) plan(ctx context.Context, o applyOptions) (*manifest.Plan, error) {

@@ -98,7 +98,7 @@ func bytesBelow(ctx context.Context, folder string) (bytes int64) {
 func (o orphan) finding(node wire.NodeName) wire.Finding {
 	f := wire.Finding{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: node,
 		What:    fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to no bucket", o.path, node, float64(o.bytes)/(1<<20)),
-		Command: fmt.Sprintf("framedb bucket adopt %s --node %s --identity %s", o.id, node, o.Identity)}
+		Command: findings.AdoptCommand(o.id, node, o.Identity)}
 
 	switch other := o.namesake; {
 	case o.markerErr != nil:

@@ -120,11 +120,14 @@ func TestAdoptionRefusesWhatIsNotAWholeBucket(t *testing.T) {
 	agenttest.Must(t, os.Rename(database+".away", database))
 
 	// A new bucket takes the name, and its removal leaves the former one whole.
-	a.Framedb("bucket create corpus", 0)
+	a.AwaitOutput("status", 0, "--identity "+filepath.Ext(folder)[1:])
+	a.Framedb("bucket create corpus", 0, "warning: the folder "+folder, "framedb bucket adopt corpus --node")
 	a.Framedb("bucket adopt corpus --identity "+filepath.Ext(folder)[1:], 4, "another bucket has the name")
 	a.Framedb("bucket remove corpus --keep-data", 0)
 	a.Framedb("bucket adopt corpus", 2, "several folders", filepath.Ext(folder)[1:]+" (created 2")
 	a.Framedb("bucket adopt corpus --identity "+otherIdentity(a, folder), 0, "ready")
+	a.Framedb("bucket remove corpus", 0)
+	a.Framedb("bucket link corpus/docs/ "+origin, 0, "warning: the folder "+folder)
 	a.Framedb("bucket remove corpus", 0)
 
 	a.AwaitOutput("status", 0, "It can be adopted")
