@@ -93,7 +93,7 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 
 func (s *session) deleteAll(ctx context.Context, all []deletion, parallel int) error {
 	t := s.newTransfer("deleting", "deleted", len(all), -1)
-	each(ctx, parallel, all, func(ctx context.Context, v deletion) {
+	eachObject(ctx, t, parallel, all, func(ctx context.Context, v deletion) {
 		err := v.store.Delete(ctx, v.key, objects.Condition{})
 		if v.listed && errors.Is(err, wire.ErrNotFound) {
 			err = nil
@@ -178,7 +178,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	}
 	t := s.newTransfer("copying", "copied", len(list), totalSize(list))
 	t.noteStored(dst.ID, stored)
-	each(ctx, parallel, list, func(ctx context.Context, o objects.Info) {
+	eachObject(ctx, t, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
 		m := transferResult{Object: string(dst.ID) + "/" + string(key), From: string(src.ID) + "/" + string(o.Key)}
 		if existing := stored[key]; objectdir.HasSum(o) && !existing.Damaged && existing.Sum == o.Sum && existing.Size == o.Size {

@@ -155,7 +155,7 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 	t := s.newTransfer("reading", "read", len(list), totalSize(list))
 	t.noteFiles(from, dir, list)
 	list = s.getSmallObjects(ctx, from, dir, list, parallel, t)
-	each(ctx, parallel, list, func(ctx context.Context, info objects.Info) {
+	eachObject(ctx, t, parallel, list, func(ctx context.Context, info objects.Info) {
 		m, err := getBelow(ctx, at, info, from.Key, dir, t)
 		if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field != "framedb_id" {
 			return // it was deleted after the listing

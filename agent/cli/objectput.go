@@ -119,7 +119,7 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 		each(ctx, smallParallel, slices.DeleteFunc(slices.Clone(sources), func(src source) bool { return !src.isSmall() }), put)
 		sources = slices.DeleteFunc(sources, source.isSmall)
 	}
-	each(ctx, o.parallel, sources, put)
+	eachObject(ctx, t, o.parallel, sources, put)
 	return t.finish(ctx)
 }
 

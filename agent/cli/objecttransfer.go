@@ -2,7 +2,10 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
+	"net/url"
 	"sync"
 	"time"
 
@@ -62,6 +65,9 @@ type transfer struct {
 	bytes   int64            // guarded by mu: transferred or skipped
 	results []transferResult // guarded by mu
 	errs    []error          // guarded by mu
+	// lostAgent is the error of an object that has waited for an agent in vain. Guarded by mu.
+	lostAgent error
+	untried   int // guarded by mu: the objects that were left out after that
 }
 
 func (s *session) newTransfer(label, verb string, files int, total int64) *transfer {
@@ -113,6 +119,9 @@ func (t *transfer) end(m transferResult, err error) {
 		return
 	}
 	t.errs = append(t.errs, err)
+	if isAgentGone(err) {
+		t.lostAgent = err
+	}
 	if t.files > 1 {
 		t.bar.finish()
 		t.s.note("%s: %v", m.Object, err)
@@ -135,6 +144,35 @@ func each[T any](ctx context.Context, parallel int, items []T, f func(context.Co
 	work.Wait()
 }
 
+// eachObject is like each, for the objects of a transfer. It starts no further one once the agent is
+// gone, because each would wait for it anew.
+func eachObject[T any](ctx context.Context, t *transfer, parallel int, items []T, f func(context.Context, T)) {
+	each(ctx, parallel, items, func(ctx context.Context, item T) {
+		if t.mayTry() {
+			f(ctx, item)
+		}
+	})
+}
+
+// mayTry counts an object as untried if it returns false.
+func (t *transfer) mayTry() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+
+	if t.lostAgent != nil {
+		t.untried++
+	}
+	return t.lostAgent == nil
+}
+
+// isAgentGone reports whether a request could not connect. The client has then tried all agents for
+// as long as a restart takes.
+func isAgentGone(err error) bool {
+	_, isRequest := errors.AsType[*url.Error](err)
+	op, isNetwork := errors.AsType[*net.OpError](err)
+	return isRequest && isNetwork && op.Op == "dial"
+}
+
 // finish prints the results, and returns an error unless all objects succeeded.
 func (t *transfer) finish(ctx context.Context) error {
 	t.bar.finish()
@@ -149,6 +187,9 @@ func (t *transfer) finish(ctx context.Context) error {
 		return ctx.Err()
 	case len(t.errs) == 1 && t.files == 1:
 		return t.errs[0]
+	case t.untried > 0:
+		return fmt.Errorf("%d of %s failed, and %d were not tried: %w\nRepeat the command when the agent is running",
+			len(t.errs), plural(t.files, "object"), t.untried, t.lostAgent)
 	case len(t.errs) > 0:
 		return fmt.Errorf("%d of %s failed: %w", len(t.errs), plural(t.files, "object"), t.errs[0])
 	}
