@@ -85,13 +85,18 @@ func (p *planner) lostDatabase() bool {
 func (p *planner) lostStatus() wire.StorageStatus {
 	reason := fmt.Sprintf("its database is missing on node %s. %s", p.Row.Status.Owner, p.Folder.IfLost)
 	if p.Folder.Missing != "" {
-		reason = fmt.Sprintf("%s. If you have a copy of that folder, put it there. If it is lost, run framedb bucket remove %s --keep-data, "+
-			"create the bucket again, and restore a backup", p.Folder.Missing, p.Row.ID)
+		reason = p.whyFolderIsMissing()
 	}
 
 	s := p.unobservedStatus(reason)
 	s.URL, s.Socket, s.Ready = "", "", wire.StorageReplicas{}
 	return s
+}
+
+// whyFolderIsMissing returns Folder.Missing with its remedy.
+func (p *planner) whyFolderIsMissing() string {
+	return fmt.Sprintf("%s. If you have a copy of that folder, put it there. If it is lost, run framedb bucket remove %s --keep-data, "+
+		"create the bucket again, and restore a backup", p.Folder.Missing, p.Row.ID)
 }
 
 // withRebuildHint adds the remedy to the reason why a database does not start or is not the bucket's.

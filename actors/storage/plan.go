@@ -265,6 +265,8 @@ func (p *planner) problems() []string {
 		all = append(all, p.withRebuildHint(p.Past.Failure))
 	case !seen.Exists:
 		all = append(all, "it is being created")
+	case p.Folder.Missing != "": // an older bucket's database is outside its folder, and goes on running
+		all = append(all, p.whyFolderIsMissing())
 	case seen.Reason != "":
 		all = append(all, seen.Reason)
 	case !seen.Running:

@@ -42,6 +42,26 @@ func TestRecoveryFromLostDisks(t *testing.T) {
 	})
 }
 
+// The release has put the database on the system disk, so it outlives the folder.
+func TestRecoveryOfAnOlderBucketFromALostDataDisk(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	s := newSite(t, released)
+
+	agenttest.Must(t, os.RemoveAll(s.folder()))
+	s.agent.AwaitOutput("status", 0, "mount their disk", "framedb bucket remove corpus --keep-data")
+	s.shell("framedb object get corpus/files/small - | cmp - files/small")
+	wantRefusal(t, putCorpus(s.agent, "lost", noiseSize), "503")
+
+	s.follow("A lost data disk")
+	s.wantWhole()
+
+	if running := s.agent.PIDs("mariadb"); len(running) != 1 {
+		t.Errorf("got the databases %v, want only that of the new bucket", running)
+	}
+	s.shell("test -d " + filepath.Join(s.agent.Dir, "storage", "corpus"))
+}
+
 func TestRecoveryInANewDeploymentAndOnANewServer(t *testing.T) {
 	eachWriter(t, func(s *site, isOlder bool) {
 		former := s.agent
