@@ -71,7 +71,7 @@ func OpenTables(ctx context.Context, s Server, cfg Config) (bodies.Tables, error
 	never := func() bool { return false }
 	if err := b.retry(ctx, never, "connect", b.db.PingContext); err != nil {
 		b.db.Close()
-		return nil, err
+		return nil, whileOpening(err)
 	}
 	return bareTables{b}, nil
 }

@@ -162,7 +162,7 @@ func Open(ctx context.Context, cfg Config) (*Backend, error) {
 	b := newBackend(cfg)
 	if err := b.prepare(ctx, cfg.rebuilding); err != nil {
 		b.db.Close()
-		return nil, err
+		return nil, whileOpening(err)
 	}
 	return b, nil
 }

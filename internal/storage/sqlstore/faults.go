@@ -94,12 +94,23 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 		return final, withCode(wire.CodeTooLarge, "the data exceeds the database's size limit", err)
 	case 1044, 1045, 1142, 1143, 1227, 1698:
 		return final, withCode(wire.CodeForbidden, "the database refuses this user", err)
-	case 1049:
-		return final, withCode(wire.CodeNotFound, "there is no such database", err)
+	case unknownDatabase: // a caller would take ErrNotFound for an answer about its object
+		return final, withCode(wire.CodeUnavailable, "the database has been dropped", err)
 	case 1062: // expected only by the inserter
 		return transient, withCode(wire.CodeInternal, "duplicate key", err)
 	}
 	return final, withCode(wire.CodeInternal, "the database refused", err)
+}
+
+// unknownDatabase is the number of the error for a connection to a database that the server lacks.
+const unknownDatabase = 1049
+
+// whileOpening returns an ErrNotFound if a database has been missing from the start, and otherwise err.
+func whileOpening(err error) error {
+	if refusal, ok := errors.AsType[*mysql.MySQLError](err); ok && refusal.Number == unknownDatabase {
+		return withCode(wire.CodeNotFound, "there is no such database", refusal)
+	}
+	return err
 }
 
 // withCode gives the caller a code and keeps the database's error in the chain.
