@@ -124,7 +124,11 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 		o.Engine, o.Version = engine, version
 	}
 	if w.isBucket(row) && o.Reason == "" {
-		if err := w.cfg.Buckets.ProbeBucket(ctx, row); err != nil {
+		err := w.cfg.Buckets.ProbeBucket(ctx, row)
+		if err == nil && o.AskErr == nil {
+			err = w.cfg.Buckets.ProbeDatabase(ctx, row, w.login(row, secret, &o.Storage))
+		}
+		if err != nil {
 			o.Reason = wire.AsError(err).Message
 		}
 	}

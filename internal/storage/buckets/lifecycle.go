@@ -155,3 +155,26 @@ func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) e
 	s.keepUp(p)
 	return nil
 }
+
+// ProbeDatabase returns an error if an external database has lost the stamp of a bucket that has been
+// ready. Connections that are open do not check it again. A database that does not answer is no error here.
+func (s *Service) ProbeDatabase(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if p.External == nil || isNew(p) || p.Status.Adoption != "" {
+		return nil
+	}
+
+	isLost := false
+	_ = withTables(ctx, p, at, func(_ bodies.Tables, found bodies.Contents) error {
+		isLost = found.Claim == bodies.Unclaimed || found.Claim == bodies.Foreign
+		return nil
+	})
+	if !isLost {
+		return nil
+	}
+
+	remedy := "restore that database"
+	if dir := s.Dir(p); dir != nil {
+		remedy += ". If you have no copy of it, run " + dir.RebuildCommand()
+	}
+	return wire.Errorf(wire.CodeUnavailable, "its external database %q was emptied or replaced: %s", at.Database, remedy)
+}
