@@ -35,6 +35,11 @@ func TestSwapAllStoresAllOrNone(t *testing.T) {
 		t.Fatal(err)
 	}
 
+	// With a row at its key, only the metadata shows that the object has a body to retire.
+	if _, err := plain(t, b.DSN).Exec("INSERT INTO data_table VALUES ('body', 'foreign')"); err != nil {
+		t.Fatal(err)
+	}
+
 	for name, c := range map[string]struct {
 		swap bodies.SmallSwap
 		want error
