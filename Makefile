@@ -101,7 +101,7 @@ test-tools: setup
 	@deploy/dev/require.sh rclone rclone
 
 .PHONY: test-servers
-test-servers: setup ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
+test-servers: test-tools ## Run the Go tests on other versions of Redis, on Valkey, MySQL and each ffmpeg, from conda-forge (SERVERS=, PACKAGES=./..., MYSQL=, FFMPEGS=)
 	for server in $(SERVERS); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m $(PACKAGES); done
 	for server in $(MYSQL); do deploy/dev/with-server.sh $$server go test -count 1 -timeout 30m ./internal/storage/sqlstore; done
 	deploy/dev/with-server.sh seaweedfs go test -count 1 -tags seaweedfs ./internal/testkit/s3test
@@ -201,7 +201,7 @@ bench: setup build ## Measure: a table with ratios against named peers (BENCH_AR
 	go run ./internal/bench $(BENCH_ARGS)
 
 .PHONY: fuzz
-fuzz: ## Run each fuzz target for FUZZTIME (10s)
+fuzz: setup ## Run each fuzz target for FUZZTIME (10s)
 	@for pkg in $$(grep -rl --include='*_test.go' 'func Fuzz' . | xargs -n1 dirname | sort -u); do \
 	  for f in $$(grep -rhoE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' $$pkg | awk '{print $$2}'); do \
 	    echo "$$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$pkg; done; done

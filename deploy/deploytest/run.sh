@@ -41,6 +41,7 @@ else
   deploy/dev/require.sh mmdebstrap mmdebstrap
   deploy/dev/require.sh dpkg-scanpackages dpkg-dev
   deploy/dev/require.sh /usr/share/keyrings/debian-archive-keyring.gpg debian-archive-keyring
+  python3 -m pip --version >/dev/null 2>&1 || deploy/dev/require.sh /usr/bin/pip3 python3-pip
   "$step" deploy-roots "Making the lab's file systems in $cache" "${as_root[@]}" deploy/deploytest/roots.sh "$cache"
   # The lab builds the image from this machine's module cache. The tests alone need only a part of it.
   "$step" deploy-modules "Downloading Go's modules for the lab" go mod download
