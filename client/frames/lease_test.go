@@ -29,8 +29,9 @@ func mustTake(t testing.TB, c *frames.Cluster, token string, id frames.LeaseID, 
 
 func wantCount(t testing.TB, rdb *redis.Client, n int, want string) {
 	t.Helper()
-	if got := rdb.Get(t.Context(), key(n).Count()).Val(); got != want {
-		t.Errorf("count %d is %q, want %q", n, got, want)
+	got, err := rdb.Get(t.Context(), key(n).Count()).Result()
+	if got != want || (err != nil && !errors.Is(err, redis.Nil)) {
+		t.Errorf("count %d is %q (%v), want %q", n, got, err, want)
 	}
 }
 

@@ -325,8 +325,11 @@ func TestFailoverKeepsLeaseAndCountsConsistent(t *testing.T) {
 	if err := <-taken; err != nil {
 		t.Fatal(err)
 	}
-	rdb := cluster.Master().Client()
-	rdb.ZAddXX(t.Context(), "framedb:leases", redis.Z{Score: 1, Member: "l"})
+
+	// Sentinel closes a server's connections each time that it configures it, also after a promotion.
+	rdb := redis.NewClient(&redis.Options{Addr: cluster.Master().Addr(), Password: redistest.Password, Protocol: 2})
+	defer rdb.Close()
+	must(t, rdb.ZAddXX(t.Context(), "framedb:leases", redis.Z{Score: 1, Member: "l"}).Err())
 	for {
 		back, err := c.LapseLease(t.Context())
 		if err != nil {
