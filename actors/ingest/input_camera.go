@@ -209,7 +209,7 @@ func (c *cameraFetcher) pixelPath(fallback error) (path, reason string) {
 }
 
 // finished counts dropped frames. Their reason is the camera's trouble until frames are stored.
-// Otherwise slow decoding and recent decoding errors are.
+// Without a reason, the trouble is slow decoding, recent decoding errors, or both.
 func (c *cameraFetcher) finished(dropped int, cause error) {
 	c.Service.metrics.cameraDropped.Add(float64(dropped))
 	c.update(func(s *FetchStatus) {

@@ -133,6 +133,9 @@ func testJobLines(fx jobFixture) {
 		`"key":"lines/dark","value":\[\],"object":`,
 		`"key":"lines/day","value":\[\{"position":0\},\{"position":1.5,"meta":\{"label":"day"\}\}\],`+
 			`"object":"corpus/results/frames/lines/day","size":56,`)
+
+	fx.run("job run corpus/lines text --content-type text/x-own+jsonl -- cat", 0)
+	fx.run("job results corpus text", 0, `\{"key":"lines/dark","value":""\}`)
 }
 
 func testJobInput(fx jobFixture) {

@@ -110,7 +110,7 @@ func valueOfResult(ctx context.Context, result *client.JobItem) (any, error) {
 // isJSONLines recognizes the types that Python's jobs give to frames and to rows.
 func isJSONLines(contentType string) bool {
 	media, _, _ := mime.ParseMediaType(contentType)
-	return strings.HasSuffix(media, "+jsonl")
+	return strings.HasPrefix(media, "application/vnd.framedb.") && strings.HasSuffix(media, "+jsonl")
 }
 
 // listOfLines joins JSON lines into a JSON array. It returns nil if a line is not JSON.

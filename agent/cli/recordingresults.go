@@ -25,9 +25,9 @@ func (a *app) recordingResults() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "results SOURCE",
 		Short: "Print what a job or a stage has found in a camera's frames",
-		Long: `Print the time, the labels and any file of each frame for which a job on a recording, or a recorded
-stage, has a result. SOURCE is the name of the job or the stage, a dot and the camera, such as
-detector.gate. With -o json, each line is a whole result.
+		Long: `Print the results of a job on a recording, or of a recorded stage. Each line has the time, the labels
+and any file of one frame. SOURCE is NAME.CAMERA, such as detector.gate. With -o json, each line is
+a whole result.
 
 Gaps go to stderr. They are the periods that no job has processed, and in which the stage finished
 no frame or results were lost.`,
