@@ -216,6 +216,19 @@ def test_timeout_gets_a_sole_worker_out_of_its_function(folder: Folder, hang: st
     assert "hangs: it took longer than the timeout of 50ms" in said
 
 
+def test_timeout_is_signaled_until_the_function_notices(folder: Folder) -> None:
+    """Every other signal ends no system call, like one that arrives just before the call."""
+    folder.put({"hangs": b""})
+    worker = folder.start("""
+        import _thread, itertools
+        ways = itertools.cycle([lambda _, number: _thread.interrupt_main(number), signal.pthread_kill])
+        signal.pthread_kill = lambda *arguments: next(ways)(*arguments)
+        job.run(lambda item: time.sleep(1000), timeout=0.05)
+    """)
+    _, said = worker.communicate(timeout=120)
+    assert (worker.returncode, "hangs: it took longer than the timeout" in said) == (1, True), said
+
+
 def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> None:
     folder.fill(3)
     has_started, others, done = threading.Event(), [], threading.Event()

@@ -80,6 +80,19 @@ def test_signal_keeps_results_and_blames_nothing(folder: Folder, number: int, ca
     assert (folder.results(), failures(folder)) == ({"000": "000", "001": "001"}, [])
 
 
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_signal_just_before_a_blocking_call_ends_it(folder: Folder, number: int) -> None:
+    """`map` runs no bytecode between the two calls, so Python's handlers do not run before the second."""
+    folder.fill(1)
+    worker = folder.start(f"""
+        import _thread, functools, operator
+        calls = [functools.partial(_thread.interrupt_main, {int(number)}), functools.partial(time.sleep, 1000)]
+        job.run(lambda item: list(map(operator.methodcaller("__call__"), calls)))
+    """)
+    assert worker.wait(120) == -number
+    assert failures(folder) == []
+
+
 def test_signal_withdraws_the_blame_while_a_library_computes(folder: Folder) -> None:
     """Python's handlers do not run during such a call, and a supervisor then kills the program."""
     folder.fill(1)
@@ -96,12 +109,13 @@ def test_signal_withdraws_the_blame_while_a_library_computes(folder: Folder) -> 
     assert failures(folder) == []
 
 
-def test_programs_own_signal_handler_runs_and_stays(folder: Folder) -> None:
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGURG"])
+def test_programs_own_signal_handler_runs_and_stays(folder: Folder, name: str) -> None:
     folder.fill(1)
-    worker = folder.start("""
-        signal.signal(signal.SIGTERM, handler := lambda *_: print("handled"))
-        job.run(lambda item: signal.raise_signal(signal.SIGTERM))
-        print(signal.getsignal(signal.SIGTERM) is handler, signal.set_wakeup_fd(-1))
+    worker = folder.start(f"""
+        signal.signal(signal.{name}, handler := lambda *_: print("handled"))
+        job.run(lambda item: signal.raise_signal(signal.{name}))
+        print(signal.getsignal(signal.{name}) is handler, signal.set_wakeup_fd(-1))
     """)
     assert worker.communicate(timeout=120) == ("handled\nTrue -1\n", "")
 

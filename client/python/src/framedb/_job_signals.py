@@ -7,6 +7,7 @@ import os
 import signal
 import socket
 import threading
+import time
 from collections.abc import Callable
 from types import FrameType
 from typing import Any, TypeVar
@@ -16,7 +17,8 @@ from ._fork import register
 T = TypeVar("T")
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
-_REVOKE_SIGNAL = getattr(signal, "SIGURG", None)  # ignored by default, so a late one does no harm
+_WAKE_SIGNAL = getattr(signal, "SIGURG", None)  # ignored by default, so a late one does no harm
+_WAKE_INTERVAL = 0.2  # seconds between two of them
 
 
 class Terminated(BaseException):
@@ -42,6 +44,7 @@ class Signals:
         self._deferred: int | None = None
         self._is_in_call = False
         self._is_revoked: Callable[[], bool] | None = None
+        self._is_waking = False  # from `wake` until the main thread runs its handlers
         register(self)
 
     def __enter__(self) -> Signals:
@@ -51,8 +54,8 @@ class Signals:
         for number in STOP_SIGNALS:
             if signal.getsignal(number) not in (signal.SIG_IGN, None):
                 self._former[number] = signal.signal(number, self._on_stop)
-        if self._can_time_out and _REVOKE_SIGNAL and signal.getsignal(_REVOKE_SIGNAL) is not None:
-            self._former[_REVOKE_SIGNAL] = signal.signal(_REVOKE_SIGNAL, self._on_revoke)
+        if _WAKE_SIGNAL and self._may_replace(signal.getsignal(_WAKE_SIGNAL)):
+            self._former[_WAKE_SIGNAL] = signal.signal(_WAKE_SIGNAL, self._on_wake)
 
         former_bell = signal.set_wakeup_fd(self._bell.fileno(), warn_on_full_buffer=False)
         self._has_bell = former_bell == -1
@@ -68,10 +71,14 @@ class Signals:
         if self._deferred:
             signal.raise_signal(self._deferred)
 
+    def _may_replace(self, wake_handler: object) -> bool:
+        """Only a timeout is worth taking the program's own handler away."""
+        return wake_handler is not None and (self._can_time_out or not callable(wake_handler))
+
     def _restore(self) -> None:
         former, self._former = self._former, {}
         for number, handler in former.items():
-            if signal.getsignal(number) in (self._on_stop, self._on_revoke):  # the function may have set its own
+            if signal.getsignal(number) in (self._on_stop, self._on_wake):  # the function may have set its own
                 signal.signal(number, handler)
 
         if self._has_bell:
@@ -84,7 +91,7 @@ class Signals:
         self._restore()
 
     def call(self, function: Callable[..., T], *arguments: Any, is_revoked: Callable[[], bool] | None = None) -> T:
-        """Call a function that signals may interrupt. So does `interrupt`, if `is_revoked` agrees."""
+        """Call a function that signals may interrupt. So does `wake`, if `is_revoked` agrees."""
         try:
             self._is_in_call, self._is_revoked = True, is_revoked
             self.check()
@@ -100,10 +107,17 @@ class Signals:
         if number:
             self._deliver(number, None)
 
-    def interrupt(self) -> None:
-        """Raise TimedOut in the function, also in a blocking system call. Any thread may call this."""
-        if _REVOKE_SIGNAL in self._former and _REVOKE_SIGNAL:
-            signal.pthread_kill(threading.main_thread().ident or 0, _REVOKE_SIGNAL)
+    def wake(self) -> None:
+        """Make the main thread run its handlers, and raise TimedOut in a revoked function. Any thread may call this."""
+        if _WAKE_SIGNAL in self._former and not self._is_waking:
+            self._is_waking = True
+            threading.Thread(target=self._keep_waking, args=[_WAKE_SIGNAL], name="framedb-wake", daemon=True).start()
+
+    def _keep_waking(self, number: int) -> None:
+        """One signal is not enough: if it arrives just before a blocking system call, it does not end that call."""
+        while self._is_waking and signal.getsignal(number) == self._on_wake:
+            signal.pthread_kill(threading.main_thread().ident or 0, number)
+            time.sleep(_WAKE_INTERVAL)
 
     def _on_stop(self, number: int, frame: FrameType | None) -> None:
         if self._is_in_call or self._deferred:
@@ -122,8 +136,9 @@ class Signals:
             self.stop = e
             raise
 
-    def _on_revoke(self, number: int, frame: FrameType | None) -> None:
-        if self._is_revoked and self._is_revoked():
+    def _on_wake(self, number: int, frame: FrameType | None) -> None:
+        self._is_waking = False
+        if self._can_time_out and self._is_revoked and self._is_revoked():
             self._is_revoked = None
             raise TimedOut
 
