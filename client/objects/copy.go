@@ -16,7 +16,7 @@ type CopyOptions struct {
 }
 
 // Copy streams an object to the same or another Store, including its content type, user
-// metadata and remaining TTL. The copy is stored only if it matches the original's
+// metadata and expiry time. The copy is stored only if it matches the original's
 // checksum. The copy of a linked file is an ordinary object, with a checksum of its own.
 //
 // Errors: those of Get, Reader and Put.
@@ -28,16 +28,13 @@ func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts Co
 	defer r.Close()
 	info := r.Info()
 	put := PutOptions{
-		Size: &info.Size, ContentType: info.ContentType, User: info.User, Condition: opts.Condition,
+		Size: &info.Size, ContentType: info.ContentType, User: info.User, Expires: info.Expires, Condition: opts.Condition,
 	}
 	if !info.Linked {
 		put.Checksum = &info.Sum
 	}
-	if !info.Expires.IsZero() {
-		put.TTL = time.Until(info.Expires)
-		if put.TTL < time.Millisecond {
-			return Info{}, wire.Errorf(wire.CodeNotFound, "object %q has just expired", from)
-		}
+	if !info.Expires.IsZero() && time.Until(info.Expires) < time.Millisecond {
+		return Info{}, wire.Errorf(wire.CodeNotFound, "object %q has just expired", from)
 	}
 	if opts.Progress == nil {
 		return dst.Put(ctx, to, r, put)

@@ -61,6 +61,9 @@ type PutOptions struct {
 	UserAtEnd func(Sum) map[string]string
 	// TTL is the object's lifetime in whole milliseconds. With 0 it never expires.
 	TTL time.Duration
+	// Expires, if not zero, replaces TTL. It is by the database's clock, as in Info. Without a
+	// direct connection to the instance, the object expires later by the time that the put takes.
+	Expires time.Time
 	Condition
 }
 
@@ -97,6 +100,9 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	b, err := s.space(ctx)
 	if err != nil {
 		return Info{}, err
+	}
+	if !opts.Expires.IsZero() { // for a backend that knows only a TTL
+		opts.TTL = max(time.Until(opts.Expires), time.Millisecond)
 	}
 	if opts.UserAtEnd != nil { // the source adds to this copy before the backend commits
 		user := map[string]string{}

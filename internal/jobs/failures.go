@@ -108,7 +108,8 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 		user[metaUnproven] = "true"
 	}
 	planRetry(user, r, failure.Time)
-	return b.swapFailure(ctx, key, failure, user, bodies.SwapOptions{Old: found[key].Name, Expires: r.Task.Expires})
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: r.Task.Expires}, Old: found[key].Name}
+	return b.swapFailure(ctx, key, failure, user, opts)
 }
 
 // swapFailure leaves it at another writer's failure, if there is a newer one.
@@ -211,5 +212,6 @@ func (b bucket) forgive(ctx context.Context, failure *storedFailure) error {
 
 	content := failure.JobFailure
 	content.Crashes = 0
-	return b.swapFailure(ctx, failure.entry.Key, content, user, bodies.SwapOptions{Old: failure.entry.Name, Expires: failure.entry.Expires})
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: failure.entry.Expires}, Old: failure.entry.Name}
+	return b.swapFailure(ctx, failure.entry.Key, content, user, opts)
 }

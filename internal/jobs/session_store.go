@@ -181,7 +181,7 @@ func (se *session) store(l *lease, contentType string, result io.Reader, size in
 }
 
 func (se *session) swapOptions(t *schedule.Task, contentType string) bodies.SwapOptions {
-	opts := bodies.SwapOptions{Expires: t.Expires}
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
 	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
 	opts.ContentType = contentType
 	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: se.definition.Version}

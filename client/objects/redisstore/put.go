@@ -156,6 +156,14 @@ func (u *upload) expiredError() error {
 	return wire.Errorf(wire.CodeConflict, "Redis dropped the upload of %q: it was idle for too long, or there was a failover", u.key)
 }
 
+// fixedExpiry returns PutOptions.Expires in milliseconds since 1970, or 0 if there is none.
+func (u *upload) fixedExpiry() int64 {
+	if u.opts.Expires.IsZero() {
+		return 0
+	}
+	return max(u.opts.Expires.UnixMilli(), 1)
+}
+
 // commit makes the object visible. Its bytes are either block or the uploaded parts.
 func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error) {
 	info := objects.Info{
@@ -167,7 +175,7 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 		args := []any{u.version, info.Size, info.Sum.String(), u.sums, info.ContentType, encodeUser(info.User),
 			int64((u.opts.TTL + time.Millisecond - 1) / time.Millisecond), cond, known,
 			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneTTL.Milliseconds(),
-			string(u.key), u.slices, BlockSize / sliceSize * sliceSum}
+			string(u.key), u.slices, BlockSize / sliceSize * sliceSum, u.fixedExpiry()}
 		if len(u.parts) == 0 {
 			args = append(args, block)
 		}

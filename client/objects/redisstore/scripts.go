@@ -73,7 +73,8 @@ end
 // KEYS: the value, its metadata, the index, the commit's result, the uploaded parts. ARGV:
 // version, size, checksum, block checksums, content type, user metadata, TTL in ms,
 // condition, known (see refuses in common), ReadGrace in ms, part size, doneTTL in ms, the
-// object's key, slice checksums, their bytes per block, and the bytes if there are no parts.
+// object's key, slice checksums, their bytes per block, an expiry time in ms that replaces the
+// TTL or 0, and the bytes if there are no parts.
 // It returns {"done", created, modified, expires} on success, and {reason, …} otherwise.
 var putScript = redis.NewScript(sharedScript + `
 local done = redis.call('GET', KEYS[4])
@@ -91,7 +92,7 @@ end
 local at, ttl = now(), tonumber(ARGV[7])
 local created, expires = string.format('%.0f', at), '0'
 if (state == 'whole' or state == 'parts') and h[6] then created = h[6] end
-if ttl > 0 then expires = string.format('%.0f', at + ttl) end
+if ARGV[16] ~= '0' then expires = ARGV[16] elseif ttl > 0 then expires = string.format('%.0f', at + ttl) end
 local answer = {'done', created, string.format('%.0f', at), expires}
 
 -- the first write is one that Redis refuses when it is full: nothing else has
@@ -99,7 +100,7 @@ local answer = {'done', created, string.format('%.0f', at), expires}
 redis.call('SET', KEYS[4], cjson.encode(answer), 'PX', ARGV[12])
 retire(KEYS[1], state, h, ARGV[10])
 if parts == 0 then
-  redis.call('SET', KEYS[1], ARGV[16])
+  redis.call('SET', KEYS[1], ARGV[17])
 else
   redis.call('UNLINK', KEYS[1])
   if parts == 1 then redis.call('RENAME', KEYS[5], KEYS[1]) end
@@ -122,7 +123,7 @@ elseif parts == 1 then
 end
 for i = 5, parts > 1 and #KEYS or 0 do
   if ttl > 0 then
-    redis.call('PEXPIREAT', KEYS[i], string.format('%.0f', at + ttl + ARGV[10]))
+    redis.call('PEXPIREAT', KEYS[i], string.format('%.0f', expires + ARGV[10]))
   else
     redis.call('PERSIST', KEYS[i])
   end

@@ -249,11 +249,8 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	if r.opts.IgnoreExpiry {
 		e.Expires = time.Time{}
 	}
-	ttl := time.Duration(0)
-	if !e.Expires.IsZero() {
-		if ttl = time.Until(e.Expires).Truncate(time.Millisecond); ttl <= 0 {
-			return outcomeExpired, nil
-		}
+	if !e.Expires.IsZero() && time.Until(e.Expires) <= 0 {
+		return outcomeExpired, nil
 	}
 	cond := objects.Condition{IfAbsent: !r.opts.Overwrite}
 	existing, err := r.store.Stat(ctx, e.Key)
@@ -272,7 +269,7 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	body := &pieceReader{ctx: ctx, run: r, pieces: e.Pieces, read: read}
 	defer body.close()
 	_, err = r.store.Put(ctx, e.Key, body, objects.PutOptions{
-		Size: &e.Size, Checksum: &e.Sum, ContentType: e.ContentType, User: e.User, TTL: ttl,
+		Size: &e.Size, Checksum: &e.Sum, ContentType: e.ContentType, User: e.User, Expires: e.Expires,
 		Condition: cond,
 	})
 	if wire.CodeOf(err) == wire.CodePrecondition {
@@ -313,7 +310,7 @@ func (r *restoreRun) whileDamaged(ctx context.Context, key objects.Key) (objects
 	return objects.Condition{IfMatch: []objects.Sum{page.Objects[0].Sum}}, nil
 }
 
-// expirySlack is the clock skew that is tolerated when comparing expiry times.
+// expirySlack is tolerated when comparing expiry times, because a put with a TTL cannot hit one exactly.
 const expirySlack = 10 * time.Second
 
 // matchesBackup reports whether an existing object matches its backup. Foreign values have no

@@ -49,8 +49,9 @@ func TestBackupRoundTripsBetweenBackends(t *testing.T) {
 		id := wire.FrameDBID(fmt.Sprint("roundtrip-", i))
 		all := sampleObjects(c.large)
 		user := map[string]string{"camera": "7", "note": "ä b"}
+		ttl := time.Duration(3+i) * time.Hour // so that an earlier case's objects differ from the backup
 		for key, data := range all {
-			put(t, c.from, key, data, objects.PutOptions{ContentType: "image/png", User: user, TTL: 3 * time.Hour})
+			put(t, c.from, key, data, objects.PutOptions{ContentType: "image/png", User: user, TTL: ttl})
 		}
 		var p progressRecorder
 		report, err := repo.Backup(t.Context(), id, c.from, backup.Options{Name: "one", Progress: p.report})
@@ -74,9 +75,12 @@ func TestBackupRoundTripsBetweenBackends(t *testing.T) {
 		}
 		for key, data := range all {
 			info := expect(t, c.to, key, data)
-			remaining := time.Until(info.Expires)
-			if info.ContentType != "image/png" || !maps.Equal(info.User, user) || remaining > 3*time.Hour || remaining < 2*time.Hour {
-				t.Errorf("%s: %+v", c.desc, info)
+			original, err := c.from.Stat(t.Context(), key)
+			if err != nil || original.Expires.IsZero() {
+				t.Fatalf("%s: %+v, %v", c.desc, original, err)
+			}
+			if info.ContentType != "image/png" || !maps.Equal(info.User, user) || !info.Expires.Equal(original.Expires) {
+				t.Errorf("%s: got %+v, want it like %+v", c.desc, info, original)
 			}
 		}
 		if v, err := repo.Verify(t.Context(), id, "two", backup.VerifyOptions{}); err != nil || v.Objects != report.Objects {

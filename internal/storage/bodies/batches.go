@@ -3,7 +3,6 @@ package bodies
 import (
 	"context"
 	"io"
-	"time"
 
 	"github.com/framedb/framedb/client/objects"
 )
@@ -43,6 +42,4 @@ type SwapOptions struct {
 	objects.PutOptions
 	// Old is the version to replace. The zero value demands that there is no object.
 	Old Name
-	// Expires is by the database's clock, as in objects.Info. The zero value means never.
-	Expires time.Time
 }

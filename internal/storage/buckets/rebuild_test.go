@@ -96,7 +96,7 @@ func testRebuildGivesTheSameObjects(r recorded) {
 	_, err = r.Put(r.Context(), "long", bytes.NewReader(make([]byte, long)), objects.PutOptions{})
 	r.must(err)
 
-	swap := bodies.SwapOptions{Old: r.NameOf(r, "swapped"), Expires: time.Now().Add(time.Hour)}
+	swap := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: time.Now().Add(time.Hour)}, Old: r.NameOf(r, "swapped")}
 	_, err = r.Catalog.Swap(r.Context(), "swapped", noisetest.Reader("swapped", bodySize), swap)
 	r.must(err)
 

@@ -108,17 +108,10 @@ func (s swapper) Put(ctx context.Context, key objects.Key, src *objects.Source, 
 
 // swap is what a put asks beyond objects.PutOptions. The zero value asks nothing.
 type swap struct {
-	old     version // that the key must have
-	expires int64   // replaces the TTL
+	old version // that the key must have
 }
 
-func swapOf(opts bodies.SwapOptions) swap {
-	s := swap{old: version(opts.Old)}
-	if !opts.Expires.IsZero() {
-		s.expires = opts.Expires.UnixMilli()
-	}
-	return s
-}
+func swapOf(opts bodies.SwapOptions) swap { return swap{old: version(opts.Old)} }
 
 // check returns ErrPrecondition unless the key has the version that the swap is to replace.
 func (s swap) check(current version) error {

@@ -61,7 +61,7 @@ func rowsOfSwaps(ctx context.Context, swaps []bodies.SmallSwap) ([]*insertion, e
 			return nil, errNotTogether
 		}
 
-		m := &meta{version: newVersion(), crc: crc32.ChecksumIEEE(s.Data), swap: swapOf(s.SwapOptions)}
+		m := &meta{version: newVersion(), crc: crc32.ChecksumIEEE(s.Data), swap: swapOf(s.SwapOptions), fixedExpiry: s.Expires}
 		if _, err := objects.New(describer{meta: m}).Put(ctx, s.Key, bytes.NewReader(s.Data), s.PutOptions); err != nil {
 			return nil, err
 		}

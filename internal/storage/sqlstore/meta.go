@@ -35,9 +35,10 @@ type meta struct {
 	damaged bool
 	// flaw is the error of a read that found this version's bytes damaged; see bucket_damage.go.
 	flaw string
-	// swap and present belong to the put of this version, and are not stored.
-	swap    swap
-	present time.Time
+	// These belong to the put of this version, and are not stored.
+	swap        swap
+	present     time.Time
+	fixedExpiry time.Time // replaces the TTL
 }
 
 func (m *meta) exists() bool { return m.version != version{} }
@@ -46,7 +47,11 @@ func (m *meta) expired(now int64) bool { return m.expires > 0 && m.expires <= no
 
 // stamp sets the times of an object that is created now.
 func (m *meta) stamp(now int64, ttl time.Duration) {
-	m.modified, m.created, m.expires = now, now, m.swap.expires
+	m.modified, m.created, m.expires = now, now, 0
+	if !m.fixedExpiry.IsZero() {
+		m.expires = max(m.fixedExpiry.UnixMilli(), 1)
+		return
+	}
 	if ttl <= 0 {
 		return
 	}

@@ -162,7 +162,7 @@ func (u *upload) putParts(ctx context.Context) (objects.Info, error) {
 func (u *upload) meta() meta {
 	return meta{
 		version: u.version, size: u.src.Size(), sum: u.src.Sum(),
-		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap, present: u.present,
+		contentType: u.opts.ContentType, user: u.opts.User, swap: u.swap, present: u.present, fixedExpiry: u.opts.Expires,
 	}
 }
 

@@ -114,7 +114,7 @@ func (s *site) contents() string {
 	s.t.Helper()
 	text := s.shell(`rm -rf got; framedb object get corpus/ got > /dev/null 2>&1
 		find got -type f | grep -v '/_job' | sort | xargs sha256sum
-		framedb object stat corpus/expiring -o json | grep -o '"expires": *"[^"]*:'
+		framedb object stat corpus/expiring -o json | grep -o '"expires": *"[^"]*"'
 		framedb object stat corpus/files/large -o json | grep kind`)
 
 	if err := agenttest.ContainsAll(text, "got/files/larger", "got/files/small", "got/results/sizes/", "expires", "noise"); err != nil {

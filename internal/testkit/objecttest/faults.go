@@ -275,7 +275,7 @@ func testCopy(t *testing.T, e *env) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if to.Sum != from.Sum || to.ContentType != "x/y" || to.User["a"] != "b" || to.Expires.Sub(from.Expires).Abs() > time.Minute {
+			if to.Sum != from.Sum || to.ContentType != "x/y" || to.User["a"] != "b" || !e.keepsExpiry(to.Expires, from.Expires) {
 				t.Errorf("copied %+v to %+v", from, to)
 			}
 			(&env{Store: dst, ctx: e.ctx}).expect(t, "to", data)

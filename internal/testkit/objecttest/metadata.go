@@ -86,6 +86,31 @@ func testDelete(t *testing.T, e *env) {
 	}
 }
 
+func testExpires(t *testing.T, e *env) {
+	want := time.Now().Add(time.Hour).Truncate(time.Millisecond)
+	for _, n := range []int64{100, e.Largest} {
+		data := noisetest.Bytes("e", n)
+		e.put(t, "later", data, objects.PutOptions{TTL: time.Millisecond, Expires: want})
+		e.expect(t, "later", data)
+		if stat, err := e.Stat(e.ctx, "later"); err != nil || !e.keepsExpiry(stat.Expires, want) {
+			t.Errorf("got the expiry %v, %v, want %v", stat.Expires, err, want)
+		}
+
+		for _, past := range []time.Time{time.Now().Add(-time.Hour), time.UnixMilli(0)} {
+			e.put(t, "past", data, objects.PutOptions{Expires: past})
+			polltest.Until(t, "the object has expired", polltest.Holds(func() bool {
+				found, err := e.Exists(e.ctx, "past")
+				return !found && err == nil
+			}))
+		}
+	}
+}
+
+// keepsExpiry allows for the time that a put through an agent takes.
+func (e *env) keepsExpiry(got, want time.Time) bool {
+	return got.Equal(want) || !e.Direct && got.Sub(want).Abs() <= time.Minute
+}
+
 func testTTL(t *testing.T, e *env) {
 	for _, n := range []int64{100, e.Largest} {
 		data := noisetest.Bytes("t", n)
