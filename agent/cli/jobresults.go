@@ -20,9 +20,9 @@ import (
 )
 
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
-16 MiB are its "value". Any other result has "object", "size" and "content_type"
-instead; fetch it with framedb object get. The frames of a video, and the rows that
-a function has yielded, have both: their "value" is a list.
+16 MiB are its "value". Any other result has "object", "size" and, if it has one,
+"content_type" instead; fetch it with framedb object get. The frames of a video, and
+the rows that a function has yielded, have both: their "value" is a list.
 
 Results of deleted or changed inputs and of other versions are left out. For a set
 of buckets, "bucket" names the member. The output is JSON also with -o table.`
