@@ -229,6 +229,22 @@ def test_timeout_is_signaled_until_the_function_notices(folder: Folder) -> None:
     assert (worker.returncode, "hangs: it took longer than the timeout" in said) == (1, True), said
 
 
+def test_timeout_takes_sigurg_from_the_program_and_leaves_the_cleanup_alone(folder: Folder) -> None:
+    folder.put({"hangs": b""})
+    worker = folder.start("""
+        import ctypes
+        signal.signal(signal.SIGURG, lambda *_: print("the program's handler"))
+        def function(item):
+            try:
+                time.sleep(1000)
+            finally:
+                print(ctypes.CDLL(None).poll(None, 0, 500))  # -1 if it is interrupted
+        job.run(function, timeout=0.5)
+    """)
+    out, said = worker.communicate(timeout=120)
+    assert (worker.returncode, set(out.splitlines())) == (1, {"0"}), said
+
+
 def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> None:
     folder.fill(3)
     has_started, others, done = threading.Event(), [], threading.Event()

@@ -93,6 +93,32 @@ def test_signal_just_before_a_blocking_call_ends_it(folder: Folder, number: int)
     assert failures(folder) == []
 
 
+def test_signal_is_not_followed_by_another_during_the_cleanup(folder: Folder) -> None:
+    folder.fill(1)
+    worker = folder.start("""
+        import ctypes
+        def function(item):
+            try:
+                signal.raise_signal(signal.SIGTERM)
+            finally:
+                print(ctypes.CDLL(None).poll(None, 0, 1000))  # -1 if it is interrupted
+        job.run(function)
+    """)
+    assert (worker.communicate(timeout=120), worker.returncode) == (("0\n", ""), -signal.SIGTERM)
+
+
+def test_signal_waits_for_a_library_that_starts_its_timeout_again(folder: Folder) -> None:
+    """`iter` calls poll until that times out, without any bytecode between the calls."""
+    folder.fill(1)
+    worker = folder.start("""
+        import _thread, ctypes, functools, operator
+        polls = iter(functools.partial(ctypes.CDLL(None).poll, None, 0, 700), 0)
+        calls = [functools.partial(_thread.interrupt_main, signal.SIGTERM), functools.partial(sum, polls)]
+        job.run(lambda item: list(map(operator.methodcaller("__call__"), calls)))
+    """)
+    assert worker.wait(120) == -signal.SIGTERM
+
+
 def test_signal_withdraws_the_blame_while_a_library_computes(folder: Folder) -> None:
     """Python's handlers do not run during such a call, and a supervisor then kills the program."""
     folder.fill(1)
@@ -118,6 +144,17 @@ def test_programs_own_signal_handler_runs_and_stays(folder: Folder, name: str) -
         print(signal.getsignal(signal.{name}) is handler, signal.set_wakeup_fd(-1))
     """)
     assert worker.communicate(timeout=120) == ("handled\nTrue -1\n", "")
+
+
+def test_librarys_signal_handler_stays(folder: Folder) -> None:
+    folder.fill(1)
+    worker = folder.start("""
+        import faulthandler
+        faulthandler.register(signal.SIGURG)
+        job.run(lambda item: None)
+        signal.raise_signal(signal.SIGURG)
+    """)
+    assert "most recent call first" in worker.communicate(timeout=120)[1]
 
 
 def test_forked_child_does_not_keep_a_dead_workers_items(folder: Folder) -> None:

@@ -331,7 +331,7 @@ class Connection:
         if any(number in numbers for number in STOP_SIGNALS):
             with self._changed:
                 self._blame_nothing()
-            self._signals.wake()  # the signal may have missed a blocking call, or gone to another thread
+            self._signals.ensure_stop()
 
     def _receive(self, parser: Parser) -> None:
         try:
@@ -371,4 +371,4 @@ class Connection:
         for lease in self._taken:
             lease.is_revoked |= lease.id == lease_id
         if self._taken and all(lease.is_revoked for lease in self._taken):
-            self._signals.wake()
+            self._signals.interrupt()

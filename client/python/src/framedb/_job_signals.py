@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from pathlib import Path
 from types import FrameType
 from typing import Any, TypeVar
 
@@ -18,7 +19,7 @@ T = TypeVar("T")
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM)
 _WAKE_SIGNAL = getattr(signal, "SIGURG", None)  # ignored by default, so a late one does no harm
-_WAKE_INTERVAL = 0.2  # seconds between two of them
+_WAKE_PAUSE = 0.2  # seconds that the main thread first gets to run a handler
 
 
 class Terminated(BaseException):
@@ -44,7 +45,8 @@ class Signals:
         self._deferred: int | None = None
         self._is_in_call = False
         self._is_revoked: Callable[[], bool] | None = None
-        self._is_waking = False  # from `wake` until the main thread runs its handlers
+        self._has_noticed_stop = False
+        self._wakes = 0  # that the main thread has noticed
         register(self)
 
     def __enter__(self) -> Signals:
@@ -54,7 +56,8 @@ class Signals:
         for number in STOP_SIGNALS:
             if signal.getsignal(number) not in (signal.SIG_IGN, None):
                 self._former[number] = signal.signal(number, self._on_stop)
-        if _WAKE_SIGNAL and self._may_replace(signal.getsignal(_WAKE_SIGNAL)):
+        may_take = _WAKE_SIGNAL and (self._can_time_out or not _has_handler(_WAKE_SIGNAL))
+        if _WAKE_SIGNAL and may_take and signal.getsignal(_WAKE_SIGNAL) is not None:
             self._former[_WAKE_SIGNAL] = signal.signal(_WAKE_SIGNAL, self._on_wake)
 
         former_bell = signal.set_wakeup_fd(self._bell.fileno(), warn_on_full_buffer=False)
@@ -70,10 +73,6 @@ class Signals:
             raise SystemExit(128 + error.args[0])  # the first process of a container ignores the signal
         if self._deferred:
             signal.raise_signal(self._deferred)
-
-    def _may_replace(self, wake_handler: object) -> bool:
-        """Only a timeout is worth taking the program's own handler away."""
-        return wake_handler is not None and (self._can_time_out or not callable(wake_handler))
 
     def _restore(self) -> None:
         former, self._former = self._former, {}
@@ -91,7 +90,7 @@ class Signals:
         self._restore()
 
     def call(self, function: Callable[..., T], *arguments: Any, is_revoked: Callable[[], bool] | None = None) -> T:
-        """Call a function that signals may interrupt. So does `wake`, if `is_revoked` agrees."""
+        """Call a function that signals may interrupt. So does `interrupt`, if `is_revoked` agrees."""
         try:
             self._is_in_call, self._is_revoked = True, is_revoked
             self.check()
@@ -107,19 +106,32 @@ class Signals:
         if number:
             self._deliver(number, None)
 
-    def wake(self) -> None:
-        """Make the main thread run its handlers, and raise TimedOut in a revoked function. Any thread may call this."""
-        if _WAKE_SIGNAL in self._former and not self._is_waking:
-            self._is_waking = True
-            threading.Thread(target=self._keep_waking, args=[_WAKE_SIGNAL], name="framedb-wake", daemon=True).start()
+    def interrupt(self) -> None:
+        """Raise TimedOut in the function, also in a blocking system call. Any thread may call this."""
+        if self._can_time_out:
+            self._wake(0, lambda: False)
 
-    def _keep_waking(self, number: int) -> None:
-        """One signal is not enough: if it arrives just before a blocking system call, it does not end that call."""
-        while self._is_waking and signal.getsignal(number) == self._on_wake:
-            signal.pthread_kill(threading.main_thread().ident or 0, number)
-            time.sleep(_WAKE_INTERVAL)
+    def ensure_stop(self) -> None:
+        """Wake the main thread if it misses a stop signal that has arrived. Any thread may call this."""
+        self._wake(_WAKE_PAUSE, lambda: self._has_noticed_stop)
+
+    def _wake(self, delay: float, is_needless: Callable[[], bool]) -> None:
+        """Signal the main thread until it runs its handlers: a signal just before a system call does not end it."""
+        if not _WAKE_SIGNAL or _WAKE_SIGNAL not in self._former or is_needless():
+            return
+        number, wakes = _WAKE_SIGNAL, self._wakes
+
+        def repeat(pause: float) -> None:
+            time.sleep(pause)
+            while self._wakes == wakes and not is_needless() and signal.getsignal(number) == self._on_wake:
+                signal.pthread_kill(threading.main_thread().ident or 0, number)
+                pause = max(2 * pause, _WAKE_PAUSE)  # a library may start its own timeout again at each signal
+                time.sleep(pause)
+
+        threading.Thread(target=repeat, args=[delay], name="framedb-wake", daemon=True).start()
 
     def _on_stop(self, number: int, frame: FrameType | None) -> None:
+        self._has_noticed_stop = True
         if self._is_in_call or self._deferred:
             self._deferred = None
             self._deliver(number, frame)
@@ -137,10 +149,19 @@ class Signals:
             raise
 
     def _on_wake(self, number: int, frame: FrameType | None) -> None:
-        self._is_waking = False
+        self._wakes += 1
         if self._can_time_out and self._is_revoked and self._is_revoked():
             self._is_revoked = None
             raise TimedOut
+
+
+def _has_handler(number: int) -> bool:
+    """Ask Linux too, because Python does not know the handlers that libraries install."""
+    with contextlib.suppress(OSError):
+        for line in Path("/proc/self/status").read_bytes().splitlines():
+            if line.startswith(b"SigCgt:"):
+                return bool(int(line.split()[1], 16) & 1 << (number - 1))
+    return callable(signal.getsignal(number))
 
 
 # Python discards a signal that reaches a new child before its hooks have run, so `terminate()` right after `start()`
