@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"math"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -67,6 +68,9 @@ type PutOptions struct {
 	Condition
 }
 
+// maxTTL, about 292 years, can be rounded up to whole milliseconds without an overflow.
+const maxTTL = math.MaxInt64 - time.Millisecond
+
 func (o PutOptions) validate() error {
 	if o.Size != nil && *o.Size < 0 {
 		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "it is negative"))
@@ -76,6 +80,9 @@ func (o PutOptions) validate() error {
 	}
 	if o.TTL < 0 || o.TTL > 0 && o.TTL < time.Millisecond {
 		return wire.InField("ttl", wire.Errorf(wire.CodeInvalidArgument, "give 0, or at least 1 ms"))
+	}
+	if o.Expires.UTC().Year() > 9999 { // JSON has no form for it
+		return wire.InField("expires", wire.Errorf(wire.CodeInvalidArgument, "give a time before the year 10000, or none"))
 	}
 	if o.IfAbsent && (o.IfPresent || len(o.IfMatch) > 0) {
 		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "it cannot be combined with if-match"))
@@ -104,6 +111,7 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	if !opts.Expires.IsZero() { // for a backend that knows only a TTL
 		opts.TTL = max(time.Until(opts.Expires), time.Millisecond)
 	}
+	opts.TTL = min(opts.TTL, maxTTL)
 	if opts.UserAtEnd != nil { // the source adds to this copy before the backend commits
 		user := map[string]string{}
 		maps.Copy(user, opts.User)

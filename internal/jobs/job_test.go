@@ -3,6 +3,7 @@ package jobs_test
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -214,6 +215,12 @@ func testResultExpiresWithItsInput(fx *fixture) {
 	all := decode[objects.Page](fx, http.MethodGet, "/v1/framedbs/corpus/objects", "").Objects
 	if len(all) != 5 || !all[4].Expires.Equal(all[0].Expires) || !all[2].Expires.Equal(all[1].Expires) || !all[3].Expires.IsZero() {
 		fx.t.Errorf("got %+v, want a result and a failure that expire with their inputs", all)
+	}
+
+	fx.call(http.MethodPost, "/v1/jobs/corpus/upper/retry", "{}")
+	failure := decode[objects.Page](fx, http.MethodGet, "/v1/framedbs/corpus/objects", "").Objects[2]
+	if maps.Equal(failure.User, all[2].User) || !failure.Expires.Equal(all[1].Expires) {
+		fx.t.Errorf("got %+v after a retry, want a changed failure that still expires with its input", failure)
 	}
 }
 

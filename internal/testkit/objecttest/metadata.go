@@ -3,6 +3,7 @@ package objecttest
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"testing"
 	"time"
 
@@ -33,6 +34,7 @@ func testMetadata(t *testing.T, e *env) {
 	for _, opts := range []objects.PutOptions{
 		{ContentType: "a\nb"}, {User: map[string]string{"Upper": ""}}, {User: map[string]string{"": "x"}},
 		{User: map[string]string{"a": "b\x00"}}, {User: map[string]string{"a": string(make([]byte, 9000))}}, {TTL: -1},
+		{Expires: time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)},
 	} {
 		_, err := e.Put(e.ctx, "o", bytes.NewReader(nil), opts)
 		wantCode(t, fmt.Sprintf("%.50v", opts), err, wire.CodeInvalidArgument)
@@ -102,6 +104,15 @@ func testExpires(t *testing.T, e *env) {
 				found, err := e.Exists(e.ctx, "past")
 				return !found && err == nil
 			}))
+		}
+	}
+}
+
+func testDistantExpiry(t *testing.T, e *env) {
+	for _, opts := range []objects.PutOptions{{TTL: math.MaxInt64}, {Expires: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}} {
+		e.put(t, "distant", []byte("x"), opts)
+		if stat, err := e.Stat(e.ctx, "distant"); err != nil || stat.Expires.Before(time.Now().AddDate(290, 0, 0)) {
+			t.Errorf("%+v: got the expiry %v, %v, want one in 290 years or later", opts, stat.Expires, err)
 		}
 	}
 }

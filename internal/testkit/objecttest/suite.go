@@ -83,7 +83,7 @@ func Run(t *testing.T, b Backend) {
 		{"BadKeys", testBadKeys}, {"BadBodies", testBadBodies}, {"Interrupted", testInterrupted},
 		{"Damage", testDamage}, {"TwoWriters", testTwoWriters}, {"IfAbsentRace", testIfAbsentRace},
 		{"ReadWhileReplaced", testReadWhileReplaced}, {"Copy", testCopy}, {"Folders", testFolders},
-		{"DamagedMetadata", testDamagedMetadata}, {"Expires", testExpires},
+		{"DamagedMetadata", testDamagedMetadata}, {"Expires", testExpires}, {"DistantExpiry", testDistantExpiry},
 	}
 	if !b.Exclusive {
 		tests = append(tests, test{"Foreign", testForeign})
