@@ -217,7 +217,7 @@ def test_timeout_gets_a_sole_worker_out_of_its_function(folder: Folder, hang: st
 
 
 def test_timeout_is_signaled_until_the_function_notices(folder: Folder) -> None:
-    """Every other signal ends no system call, like one that arrives just before the call."""
+    """The first signal of each pair leaves the system call running, as if it had arrived just before it."""
     folder.put({"hangs": b""})
     worker = folder.start("""
         import _thread, itertools

@@ -310,7 +310,7 @@ func (r *restoreRun) whileDamaged(ctx context.Context, key objects.Key) (objects
 	return objects.Condition{IfMatch: []objects.Sum{page.Objects[0].Sum}}, nil
 }
 
-// expirySlack is tolerated when comparing expiry times, because a put with a TTL cannot hit one exactly.
+// expirySlack is how far two expiry times may differ and still match. A put with a TTL never hits one exactly.
 const expirySlack = 10 * time.Second
 
 // matchesBackup reports whether an existing object matches its backup. Foreign values have no

@@ -46,7 +46,7 @@ class Signals:
         self._is_in_call = False
         self._is_revoked: Callable[[], bool] | None = None
         self._has_noticed_stop = False
-        self._wakes = 0  # that the main thread has noticed
+        self._wakes = 0  # how often `_on_wake` has run
         register(self)
 
     def __enter__(self) -> Signals:
