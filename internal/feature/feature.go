@@ -21,6 +21,7 @@ const (
 	Fleet                         // data format 5: placed sources and named data; the store records the level
 	Buckets                       // data format 6: buckets, and several addresses of an external database
 	Links                         // data format 7: links, the adoption of buckets, and further settings of jobs
+	SQLite                        // data format 8: buckets in SQLite
 
 	end
 )

@@ -25,7 +25,8 @@ type released struct {
 
 // releases begins with the latest.
 var releases = []released{
-	{"Latest", 6, agenttest.Release},
+	{"Latest", 7, agenttest.Release},
+	{"Format6", 6, agenttest.Format6Release},
 	{"Format5", 5, agenttest.Format5Release},
 	{"Format4", 4, agenttest.Format4Release},
 	{"Format3", 3, agenttest.Format3Release},

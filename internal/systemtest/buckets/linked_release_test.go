@@ -25,7 +25,7 @@ for info, data in corpus.items("in/"):
 // The release takes a stamp for a checksum. It must not call a linked file damaged for that.
 func TestReleasedClientsReadLinkedFilesOrAskForARebuild(t *testing.T) {
 	t.Parallel()
-	tree, released := agenttest.Release(t)
+	tree, released := agenttest.Format6Release(t)
 
 	origin := linktest.NewOrigin(t)
 	origin.WriteAll(map[string]string{"empty": "", "large": strings.Repeat("l", 200_000), "small": "12345"})

@@ -40,7 +40,7 @@ func awaitCorpus(a *agenttest.Agent) {
 
 func TestRemovalAfterALostLogKeepsTheFormerBucket(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 
 	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
 		t.Run(name, func(t *testing.T) {
@@ -110,7 +110,7 @@ func startWithOutdatedLog(t *testing.T, writer string) *agenttest.Agent {
 
 func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 
 	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
 // The database has no label, and its server does not start, so nothing shows whose it is.
 func TestRemovalSetsADatabaseAsideThatMayBeAnotherBuckets(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 	a := startWithOutdatedLog(t, released)
 
 	a.KillServers()

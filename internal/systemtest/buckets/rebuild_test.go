@@ -132,7 +132,7 @@ func TestRebuildThatIsKilledIsNeverServedAndGoesOn(t *testing.T) {
 func TestRebuildOfAReleasedBucketWaitsForItsRecords(t *testing.T) {
 	t.Parallel()
 	a := agenttest.New(t)
-	_, a.Binary = agenttest.Release(t)
+	_, a.Binary = agenttest.Format6Release(t)
 	a.StartReady()
 	fillCorpus(a)
 

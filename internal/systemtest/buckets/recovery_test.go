@@ -45,7 +45,7 @@ func TestRecoveryFromLostDisks(t *testing.T) {
 // The release has put the database on the system disk, so it outlives the folder.
 func TestRecoveryOfAnOlderBucketFromALostDataDisk(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 	s := newSite(t, released)
 
 	agenttest.Must(t, os.RemoveAll(s.folder()))

@@ -188,7 +188,7 @@ func matchShown(command, out, shown string) error {
 // eachWriter runs a story with a bucket of this version, and with one of the latest release.
 func eachWriter(t *testing.T, story func(s *site, isOlder bool)) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 
 	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
 		t.Run(name, func(t *testing.T) {

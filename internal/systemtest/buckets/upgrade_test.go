@@ -56,7 +56,7 @@ func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
 
 func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	owner, other := d.Agents[0], d.Add("other")
 	owner.Binary, other.Binary = released, released

@@ -13,7 +13,7 @@ import (
 // The released agent coordinates at first, and the new one after its upgrade.
 func TestJobRunWorksBesideTheRelease(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format6Release(t)
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	old, upgraded := d.Agents[0], d.Add("upgraded")
 	old.Binary = released

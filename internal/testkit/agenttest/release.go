@@ -10,7 +10,8 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "2fc0204c"
+	latestRelease  = "784e3b9b"
+	format6Release = "2fc0204c" // the last one without links, and without a bucket's folder and records
 	format5Release = "75797e62" // the last one without buckets
 	format4Release = "e7f8fc0e" // the last one without named data and placed mappings
 	format3Release = "f0b1a576" // the last one without stages
@@ -29,6 +30,12 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
+}
+
+// Format6Release is like [Release], for the last release of data format 6.
+func Format6Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format6Release)
 }
 
 // Format5Release is like [Release], for the last release of data format 5.
