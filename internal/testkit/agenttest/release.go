@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The commits whose agents and clients must work with those under test.
@@ -27,6 +29,7 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 
 // Release returns the source tree of the latest release and its framedb command. It builds
 // them from the repository's history once, and keeps them in the user's cache directory.
+// It marks the test as slow, and the functions for older releases mark it as wide: see [tiertest].
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
@@ -77,6 +80,11 @@ const treePrefix = "framedb-release-"
 
 func built(t testing.TB, commit string) (tree, binary string) {
 	t.Helper()
+	tiertest.Slow(t)
+	if commit != latestRelease {
+		tiertest.Wide(t)
+	}
+
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,32 @@
+// Package tiertest marks the tests that `make test` leaves to a later tier. A plain `go test` runs all of them.
+//
+// Call a mark first in a test or a subtest, before t.Parallel. deploy/dev/tiers.py finds the marks in the source, and
+// deploy/dev/summarize.py counts the tests that they have left out.
+package tiertest
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// Slow marks a test that takes over about two seconds on quiet cores. `make test-system` runs it.
+func Slow(t testing.TB) {
+	t.Helper()
+	leaveTo(t, "system")
+}
+
+// Wide marks a test of the second ring, which the gate leaves out. `make test-wide` runs it.
+func Wide(t testing.TB) {
+	t.Helper()
+	leaveTo(t, "wide")
+}
+
+// leaveTo ends the test if FRAMEDB_TEST_WITHOUT, a list with commas, names its tier.
+func leaveTo(t testing.TB, tier string) {
+	t.Helper()
+	if slices.Contains(strings.Split(os.Getenv("FRAMEDB_TEST_WITHOUT"), ","), tier) {
+		t.Skipf("left to `make test-%s`", tier)
+	}
+}
