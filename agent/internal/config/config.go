@@ -34,6 +34,8 @@ type Config struct {
 	// Dev runs a single development node with the process driver. It listens on loopback
 	// unless Listen or Advertise is set, and uses a temporary directory unless DataDir is set.
 	Dev bool `koanf:"dev"`
+	// Personal is true for a user's own agent, which programs start when they need it. No key sets it.
+	Personal bool `koanf:"-"`
 	// DataDir holds the agent's persistent state. Only one agent may use it at a time.
 	DataDir string `koanf:"data_dir"`
 	// Listen is the host:port of the REST API. An empty host means all addresses. Without an
@@ -260,7 +262,7 @@ type field struct {
 func fields() []field {
 	var all []field
 	for i, f := range reflect.VisibleFields(reflect.TypeFor[Config]()) {
-		if key := f.Tag.Get("koanf"); key != "" {
+		if key := f.Tag.Get("koanf"); key != "" && key != "-" {
 			list := f.Type.Kind() == reflect.Slice
 			inFile := list && f.Type.Elem().Kind() == reflect.Struct && key != originsKey
 			all = append(all, field{key, list, inFile, i})
