@@ -7,7 +7,6 @@ import re
 import sys
 import time as clock
 from collections.abc import Callable, Mapping
-from datetime import datetime
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +14,7 @@ from ._boxes import corners_of, from_detections, is_detections, scale_boxes
 from ._errors import InvalidArgumentError, NotFoundError, UnavailableError, invalid
 from ._formats import dimensions, identify, is_raw
 from ._loop_exit import reason_of
-from ._values import meta_text
+from ._values import meta_text, parse_time
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -261,14 +260,3 @@ class Frame(FrameData):
 
 def _elsewhere(action: str, frame_id: str, options: dict[str, Any]) -> None:
     raise UnavailableError(f"{frame_id} is a copy: {action} the frame in the process that consumed it")
-
-
-def parse_time(text: str) -> float:
-    """Parse an RFC 3339 time, including the forms that Python 3.10 rejects."""
-    if sys.version_info >= (3, 11):
-        return datetime.fromisoformat(text).timestamp()
-    match = re.fullmatch(r"(\S+?)(\.\d+)?(Z|[-+]\d\d:\d\d)", text)
-    if not match:
-        raise ValueError(f"{text!r} is no time")
-    whole = datetime.fromisoformat(match[1] + ("+00:00" if match[3] == "Z" else match[3]))
-    return whole.timestamp() + float(match[2] or 0)

@@ -16,9 +16,9 @@ from collections.abc import Iterable, Mapping, Set
 from typing import Any, TypeAlias
 
 from ._errors import InvalidArgumentError
-from ._frame import parse_time
 from ._npz import Bytes, from_npy, from_zip, to_npy, to_zip
 from ._optional import installed, required
+from ._values import parse_time
 
 NOTHING = "application/x-empty"
 BYTES = "application/octet-stream"

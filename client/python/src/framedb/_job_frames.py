@@ -15,10 +15,11 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 from ._client import path
 from ._errors import Error, NotFoundError
 from ._formats import PICTURES, dimensions, identify
-from ._frame import FrameData, parse_time
+from ._frame import FrameData
 from ._job_item import JobItem
 from ._objects import ObjectInfo, Objects
 from ._optional import required
+from ._values import parse_time
 from ._video import pictures, slot_of
 from ._video_packets import Packets, SegmentPackets, open_video, ticks_after
 from ._video_pixels import Converter

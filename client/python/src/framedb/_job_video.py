@@ -15,14 +15,13 @@ from urllib.parse import urlencode
 from ._boxes import from_detections, is_detections
 from ._client import path
 from ._errors import InvalidArgumentError, NotFoundError, UnavailableError
-from ._frame import parse_time
 from ._job_forms import FRAMES, SKIPPED, as_meta, check_batch, with_lists
 from ._job_frames import JobFrame, Segment, read_frames
 from ._job_item import JobItem
 from ._job_rows import Rows
 from ._job_run import BatchSize, ReorderedError, check_order
 from ._period import period_query
-from ._values import meta_text
+from ._values import meta_text, parse_time
 
 _MAX_META = 64 << 10  # bytes of JSON
 _MIN_GAP = 1.0  # seconds between two segments that do not follow each other

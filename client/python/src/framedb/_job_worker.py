@@ -346,7 +346,7 @@ class _Worker:
 def _cause(error: BaseException) -> Message:
     """Return the message of an exception, and its traceback from the user's function on."""
     frames = error.__traceback__
-    while frames and frames.tb_frame.f_globals.get("__package__") == __package__:
+    while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("framedb."):
         frames = frames.tb_next
 
     try:

@@ -16,10 +16,11 @@ from urllib.parse import urlencode
 
 from ._client import Client, path
 from ._errors import ConflictError, Error, UnavailableError
-from ._frame import FrameData, parse_time
+from ._frame import FrameData
 from ._http import Agent
 from ._job_frame_jobs import RecordingJob
 from ._period import When, period_query
+from ._values import parse_time
 
 T = TypeVar("T")
 S = TypeVar("S", bound="_Answer[Any]")

@@ -9,6 +9,7 @@ import json
 import math
 import operator
 import re
+import sys
 from collections.abc import Mapping, Sequence
 from datetime import datetime
 from functools import lru_cache
@@ -172,3 +173,14 @@ def meta_headers(meta: Mapping[str, Any]) -> dict[str, str]:
             raise invalid("meta", f"{name!r} comes twice: names are stored in lower case")
         headers[header] = header_value(f"meta[{name!r}]", value)
     return headers
+
+
+def parse_time(text: str) -> float:
+    """Parse an RFC 3339 time, including the forms that Python 3.10 rejects."""
+    if sys.version_info >= (3, 11):
+        return datetime.fromisoformat(text).timestamp()
+    match = re.fullmatch(r"(\S+?)(\.\d+)?(Z|[-+]\d\d:\d\d)", text)
+    if not match:
+        raise ValueError(f"{text!r} is no time")
+    whole = datetime.fromisoformat(match[1] + ("+00:00" if match[3] == "Z" else match[3]))
+    return whole.timestamp() + float(match[2] or 0)

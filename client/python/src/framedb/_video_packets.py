@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, BinaryIO
 
 from ._errors import Error
-from ._frame import parse_time
 from ._optional import required
+from ._values import parse_time
 
 _TOLERANCE = 0.5  # seconds by which a file may be shorter than it declares
 _DECLARES_DURATION = ("mov", "matroska", "avi", "flv", "asf", "mxf")
