@@ -3,7 +3,7 @@
 //
 // Links are followed. A regular file is replaced in one step. Anything else is a stream: it gets
 // the bytes in their order, and is never read, synced, truncated, replaced or removed.
-// Python's _destination.py has the same rules.
+// Python's _storage/destination.py has the same rules.
 package destination
 
 import (

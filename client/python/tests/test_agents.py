@@ -20,8 +20,8 @@ import trustme
 from agents import Agent
 
 import framedb
-from framedb._client import Client
-from framedb._settings import Address
+from framedb._transport.client import Client
+from framedb._transport.settings import Address
 
 ADMIN, READER = "admin-token-0123456789", "reader-token-0123456789"
 
@@ -54,8 +54,8 @@ def secured_agent(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Ag
 @pytest.fixture
 def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep a stall from failing a call that is not retried."""
-    monkeypatch.setattr("framedb._client._PROBE_TIMEOUT", 60.0)
-    monkeypatch.setattr("framedb._http._CONNECT_TIMEOUT", 60.0)
+    monkeypatch.setattr("framedb._transport.client._PROBE_TIMEOUT", 60.0)
+    monkeypatch.setattr("framedb._transport.http._CONNECT_TIMEOUT", 60.0)
 
 
 def test_client_connects_with_tls_and_tokens(
@@ -239,7 +239,7 @@ def test_package_imports_quickly() -> None:
 
 @pytest.mark.parametrize("sig", [signal.SIGSTOP, signal.SIGKILL])
 def test_frames_flow_without_an_agent(sig: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("framedb._data._ROUTE_TTL", 0.0)  # each call finds its routes out of date
+    monkeypatch.setattr("framedb._frames.data._ROUTE_TTL", 0.0)  # each call finds its routes out of date
     agent = Agent()
     try:
         with framedb.connect(agent.start().addr) as db:

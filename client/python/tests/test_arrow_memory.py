@@ -12,8 +12,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-from framedb import _job_table
-from framedb._job_forms import decode, encode
+from framedb._encoding.forms import decode, encode
+from framedb._jobs import table as job_table
 
 COLUMNS = {"n": [1, 2], "text": ["a", "ü"]}
 each_table = pytest.mark.parametrize("table", [pa.table(COLUMNS), pd.DataFrame(COLUMNS)], ids=["pyarrow", "pandas"])
@@ -44,7 +44,7 @@ def test_arrow_reads_from_its_own_memory(monkeypatch: pytest.MonkeyPatch, table:
     files = keep_files(monkeypatch, "ParquetFile", "read_table")
     references = sys.getrefcount(data)
 
-    read = _job_table.join([("b", "key", content_type, data)], "b") if joined else decode(content_type, data)
+    read = job_table.join([("b", "key", content_type, data)], "b") if joined else decode(content_type, data)
 
     assert len(read) == len(table)
     assert [type(file) for file in files] == [pa.BufferReader]
@@ -64,9 +64,9 @@ def test_arrow_writes_to_its_own_memory(monkeypatch: pytest.MonkeyPatch, table: 
 def test_table_keeps_no_array_of_numpy(monkeypatch: pytest.MonkeyPatch, shape: tuple[int, ...]) -> None:
     arrays = [np.ones(shape, np.float32)]
     array = weakref.ref(arrays[0])
-    monkeypatch.setattr(_job_table, "decode_result", lambda *_, **__: {"vector": arrays.pop()})
+    monkeypatch.setattr(job_table, "decode_result", lambda *_, **__: {"vector": arrays.pop()})
 
-    table = _job_table.join([("b", "key", "application/x-npz", b"")], "b")
+    table = job_table.join([("b", "key", "application/x-npz", b"")], "b")
 
     assert array() is None
     assert table["vector"].to_pylist() == [np.ones(shape).tolist()]

@@ -11,7 +11,7 @@ import pytest
 from agents import Agent, program
 
 import framedb
-from framedb._period import period_query
+from framedb._video.period import period_query
 
 # Root may open any socket, so the program becomes nobody after its imports.
 WITHOUT_PERMISSION = """

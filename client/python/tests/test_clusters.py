@@ -70,7 +70,7 @@ def test_framedb_api_follows_failover_over_tcp(
     agent: Agent, db: framedb.FrameDB, beta: framedb.Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     source = db.map("old-follows", cluster="beta", groups=False).source
-    monkeypatch.setattr("framedb._cluster.is_local_socket", lambda _: False)
+    monkeypatch.setattr("framedb._transport.cluster.is_local_socket", lambda _: False)
     compat = FrameDB(svc_params={}, env=Env(), logger=AIOSLogger())
     _, connection = compat._FrameDB__handle_new_connection(source)
     keys = [f"{source}?0?0__{n}" for n in (1, 2)]

@@ -12,7 +12,7 @@ from agents import Agent, counts, eventually
 from test_agents import serving
 
 import framedb
-from framedb._client import Client
+from framedb._transport.client import Client
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +55,9 @@ def test_consumer_returns_to_local_agent(
     pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local, remote = pair
-    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)  # the consumer must not wait for a refresh
+    monkeypatch.setattr(
+        "framedb._transport.client._REFRESH_INTERVAL", 600.0
+    )  # the consumer must not wait for a refresh
 
     async def main() -> None:
         async with join(local.addr, remote, source, group, auto_ack=False) as frames:
@@ -85,8 +87,8 @@ def test_consumer_leaves_silent_agent(
 ) -> None:
     """A stopped process is as silent as a dead machine. One consumer waits for a frame, and one works on its own."""
     local, remote = pair
-    monkeypatch.setattr("framedb._connection._TIMEOUT_MARGIN", 600.0)  # so that no request times out
-    monkeypatch.setattr("framedb._client._REFRESH_INTERVAL", 600.0)
+    monkeypatch.setattr("framedb._frames.connection._TIMEOUT_MARGIN", 600.0)  # so that no request times out
+    monkeypatch.setattr("framedb._transport.client._REFRESH_INTERVAL", 600.0)
     with join(local.tcp, remote, source, group) as waiting, join(local.tcp, remote, source, f"{group}b") as busy:
         first = db.put(source, {"1x1": b"x"})
         assert [f.key for f in waiting.take(timeout=60) + busy.take(timeout=60)] == [first, first]
@@ -107,7 +109,7 @@ def test_consumer_leaves_silent_agent(
 def test_consumer_skips_agent_without_groups(
     pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("framedb._client._PROBE_TIMEOUT", 60.0)
+    monkeypatch.setattr("framedb._transport.client._PROBE_TIMEOUT", 60.0)
     with serving({"/readyz": b"{}"}) as older, framedb.connect([older, pair[1].tcp]).consume(source) as frames:
         key = db.put(source, {"1x1": b"x"})
         assert [f.key for f in frames.take(timeout=60)] == [key]

@@ -10,8 +10,8 @@ import pytest
 from agents import counts
 
 import framedb
-from framedb._redis import Connection
-from framedb._response import _quote_meta, decode_response
+from framedb._frames.response import _quote_meta, decode_response
+from framedb._transport.redis import Connection
 
 DEEP = b"[" * 2000 + b"]" * 2000
 FIELDS = [

@@ -58,7 +58,7 @@ def test_forked_child_sees_frames_that_share_a_page() -> None:
     """Frames lie 4 KiB apart, so that they share pages of 16 or 64 KiB. Here they lie closer."""
     program = """
 import mmap, os
-from framedb._pin import Pin
+from framedb._frames.pin import Pin
 memory = mmap.mmap(-1, mmap.PAGESIZE)
 memory[:200] = b"a" * 100 + b"b" * 100
 views = [Pin(id, None, memoryview(memory)[at : at + 100]).view() for at in (100, 0)]

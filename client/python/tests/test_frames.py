@@ -11,7 +11,7 @@ from agents import Agent, eventually, is_gone
 from PIL import Image
 
 import framedb
-from framedb._client import Client
+from framedb._transport.client import Client
 
 PICTURE = np.zeros((48, 64, 3), np.uint8)
 PICTURE[:, 32:] = (255, 0, 0)  # blue, in BGR

@@ -14,8 +14,8 @@ import pytest
 from jobs import BUCKET, Folder, link_texts
 
 import framedb
-from framedb import _get_many
 from framedb._dataset import ObjectDataset
+from framedb._storage import get_many
 
 
 def outcomes(results: list[bytes | framedb.Error]) -> list[Any]:
@@ -67,14 +67,14 @@ def test_get_many_gets_what_a_broken_answer_lacks(
     folder: Folder, singles: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     keys = [f"{folder.name}/{name}" for name in folder.fill(3)]
-    entries = _get_many._entries
+    entries = get_many._entries
 
     def cut_in_the_second(response: http.client.HTTPResponse) -> Any:
         read = response.read
         response.read = lambda size=None: read(size).replace(b"001", b"0")  # type: ignore[method-assign]
         return entries(response)
 
-    monkeypatch.setattr(_get_many, "_entries", cut_in_the_second)
+    monkeypatch.setattr(get_many, "_entries", cut_in_the_second)
     assert folder.objects.get_many(keys) == [b"000", b"001", b"002"]
     assert singles == keys[1:]
 

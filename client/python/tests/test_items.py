@@ -15,8 +15,8 @@ import pytest
 from agents import Agent
 
 import framedb
-from framedb._client import Client
-from framedb._tar import BrokenTarError, read_objects
+from framedb._storage.tar import BrokenTarError, read_objects
+from framedb._transport.client import Client
 
 LARGE = random.Random(1).randbytes(130 << 10)  # its CRC follows it
 FOLDER = {

@@ -23,7 +23,11 @@ from jobs import BUCKET, Folder
 from test_local import flip_bit
 
 import framedb
-from framedb import JobCounts, JobItem, _http, _job_results, _job_run, _job_worker, _settings
+from framedb import JobCounts, JobItem
+from framedb._jobs import results as job_results
+from framedb._jobs import run as job_run
+from framedb._jobs import worker as job_worker
+from framedb._transport import http, settings
 
 LARGE = random.Random(1).randbytes(300_000)
 
@@ -106,7 +110,7 @@ def test_batch_that_is_too_large_is_halved(folder: Folder, caplog: Any) -> None:
 
 
 def test_batch_grows_again_after_twenty_full_ones() -> None:
-    batch = _job_run.BatchSize("job", 4)
+    batch = job_run.BatchSize("job", 4)
     batch.halve(4, "CUDA")
 
     for batches, items, size in (40, 1, 2), (19, 2, 2), (1, 2, 4), (40, 4, 4):
@@ -159,9 +163,9 @@ def test_changed_item_is_not_blamed(remote: framedb.FrameDB, folder: Folder, way
 @contextlib.contextmanager
 def answers() -> Iterator[list[dict[str, Any]]]:
     """Record what workers answer."""
-    sent, answer = [], _job_worker.Connection.answer
+    sent, answer = [], job_worker.Connection.answer
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_job_worker.Connection, "answer", lambda c, m, *data: sent.append(m) or answer(c, m, *data))
+        patch.setattr(job_worker.Connection, "answer", lambda c, m, *data: sent.append(m) or answer(c, m, *data))
         yield sent
 
 
@@ -270,8 +274,8 @@ def test_busy_worker_returns_the_items_that_another_asks_for(folder: Folder) -> 
 
 
 def test_lost_connection_is_opened_again(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
-    texts, sockets, upgrade = folder.fill(6), [], _job_worker.upgrade
-    monkeypatch.setattr(_job_worker, "upgrade", lambda *given: sockets.append(upgrade(*given)) or sockets[-1])
+    texts, sockets, upgrade = folder.fill(6), [], job_worker.upgrade
+    monkeypatch.setattr(job_worker, "upgrade", lambda *given: sockets.append(upgrade(*given)) or sockets[-1])
 
     def function(item: JobItem) -> str:
         if item.text() == "003" and len(sockets) == 1:
@@ -314,18 +318,18 @@ def test_worker_waits_for_its_agent_unless_retry_for_is_given(
     db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch, caplog: Any, is_explicit: bool
 ) -> None:
     folder.fill(1)
-    sockets, refusals, upgrade = [], [], _job_worker.upgrade
-    limit = 0.0 if is_explicit else _settings._Default(0.0)
+    sockets, refusals, upgrade = [], [], job_worker.upgrade
+    limit = 0.0 if is_explicit else settings._Default(0.0)
     monkeypatch.setattr(db._client, "settings", dataclasses.replace(db._client.settings, retry_for=limit))
 
     def flaky_upgrade(agent: Any, *given: Any) -> socket.socket:
         if sockets and len(refusals) < 3:
             refusals.append(agent)
-            raise _http.NoResponseError(agent, ConnectionRefusedError(), sent=False)
+            raise http.NoResponseError(agent, ConnectionRefusedError(), sent=False)
         sockets.append(upgrade(agent, *given))
         return sockets[-1]
 
-    monkeypatch.setattr(_job_worker, "upgrade", flaky_upgrade)
+    monkeypatch.setattr(job_worker, "upgrade", flaky_upgrade)
     with pytest.raises(framedb.UnavailableError) if is_explicit else contextlib.nullcontext():
         folder.job.run(lambda item: sockets[0].shutdown(socket.SHUT_RDWR) if not refusals else None)
     assert (len(folder.results()), caplog.text.count("waits for one")) == (not is_explicit, 1)
@@ -334,7 +338,7 @@ def test_worker_waits_for_its_agent_unless_retry_for_is_given(
 def test_worker_returns_to_its_own_socket(remote: framedb.FrameDB, db: framedb.FrameDB, folder: Folder) -> None:
     """It begins on TCP, as after a restart of its agent."""
     folder.fill(1)
-    families, upgrade, job = [], _job_worker.upgrade, remote.job(folder.path, folder.name)
+    families, upgrade, job = [], job_worker.upgrade, remote.job(folder.path, folder.name)
 
     def watched_upgrade(*given: Any) -> socket.socket:
         s = upgrade(*given)
@@ -345,14 +349,14 @@ def test_worker_returns_to_its_own_socket(remote: framedb.FrameDB, db: framedb.F
         return s
 
     def function(item: JobItem) -> None:
-        own = _http.Agent(db._client.current().address, remote._client.settings)
+        own = http.Agent(db._client.current().address, remote._client.settings)
         own.failed_at = time.monotonic()
         patch.setattr(remote._client, "_local", own)
         patch.setattr(remote._client, "_active", remote._client._active)  # so that it is restored
 
     with pytest.MonkeyPatch.context() as patch, pytest.raises(SystemExit):  # noqa: PT012
-        patch.setattr(_job_worker, "upgrade", watched_upgrade)
-        patch.setattr(_job_worker, "_HOME_INTERVAL", 0.01)
+        patch.setattr(job_worker, "upgrade", watched_upgrade)
+        patch.setattr(job_worker, "_HOME_INTERVAL", 0.01)
         job.run(function, follow=True)
     assert (families, len(folder.results())) == ([socket.AF_INET, socket.AF_UNIX], 1)
 
@@ -362,13 +366,13 @@ def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, 
     folder.put({f"{i:02}": LARGE[:120_000] for i in range(97)})
     code = """
         import ctypes
-        from framedb import _job_connection
-        receive, pauses = _job_connection.Connection._receive, [10]
+        from framedb._jobs import connection as job_connection
+        receive, pauses = job_connection.Connection._receive, [10]
         def late_receive(connection, parser):
             if pauses and connection.has_worked:
                 ctypes.PyDLL(None).sleep(pauses.pop())
             receive(connection, parser)
-        _job_connection.Connection._receive = late_receive
+        job_connection.Connection._receive = late_receive
         db = framedb.connect(sys.stdin.readline().strip())
         db._client._discover = lambda _: None
         print(db.job(f"{job.bucket}/{job.folder}", job.name).run(lambda items: [None] * len(items), batch=32).stored)
@@ -378,7 +382,7 @@ def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, 
 
 def test_result_that_cannot_be_decoded_is_named(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
     folder.fill(1)
-    monkeypatch.setattr(_job_worker, "encode", lambda value: ("application/json", b"{"))  # as another language may
+    monkeypatch.setattr(job_worker, "encode", lambda value: ("application/json", b"{"))  # as another language may
     folder.job.run(lambda item: None)
 
     for read in (folder.results, folder.job.table):
@@ -387,10 +391,10 @@ def test_result_that_cannot_be_decoded_is_named(folder: Folder, monkeypatch: pyt
 
 
 def test_results_resume_after_a_break(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
-    texts, messages = folder.fill(5), _job_results._messages
+    texts, messages = folder.fill(5), job_results._messages
     folder.job.run(lambda item: item.text())
 
-    monkeypatch.setattr(_job_results, "_messages", lambda response: list(messages(response))[:2])
+    monkeypatch.setattr(job_results, "_messages", lambda response: list(messages(response))[:2])
     assert [value for _, value in folder.job.results()] == list(texts)
 
 

@@ -24,8 +24,12 @@ from jobs import BUCKET, Folder
 from PIL import Image
 
 import framedb
-from framedb import _job_connection, _job_results, _job_table, _job_wire, _npz
-from framedb._job_forms import decode, encode
+from framedb._encoding import npz
+from framedb._encoding.forms import decode, encode
+from framedb._jobs import connection as job_connection
+from framedb._jobs import results as job_results
+from framedb._jobs import table as job_table
+from framedb._jobs import wire as job_wire
 
 NAN, VECTOR = float("nan"), np.array([0.1, float("nan")], np.float32)
 COLUMNS = {"n": [1, 2], "text": ["a", "ü"]}
@@ -135,18 +139,18 @@ def test_npz_has_the_bytes_of_numpy_and_zipfile() -> None:
     arrays = [VECTOR, np.array(3), np.zeros((0, 4)), np.eye(3, 2, dtype=">i2"), np.eye(3, 2).T, np.array([True])]
     for array in arrays:
         np.save(file := io.BytesIO(), array)
-        assert _npz.to_npy(array) == file.getvalue()
-        got = _npz.from_npy(file.getvalue())
+        assert npz.to_npy(array) == file.getvalue()
+        got = npz.from_npy(file.getvalue())
         assert (repr(got), got.flags.writeable) == (repr(array), True)
 
     for entries in {"a/b.npy": b"one", "c": b""}, {"ü": b"two"}:
-        assert _npz.to_zip(entries) == _npz._with_zipfile(entries)
-        assert _npz.from_zip(_npz.to_zip(entries)) == entries
+        assert npz.to_zip(entries) == npz._with_zipfile(entries)
+        assert npz.from_zip(npz.to_zip(entries)) == entries
 
     np.savez_compressed(file := io.BytesIO(), vector=VECTOR)
     assert repr(decode("application/x-npz", file.getvalue())) == repr({"vector": VECTOR})
     with pytest.raises(ValueError):
-        _npz.from_npy(_npz.to_npy(VECTOR)[:-1])
+        npz.from_npy(npz.to_npy(VECTOR)[:-1])
 
 
 @pytest.mark.parametrize("directory", [None, "/proc/none"])
@@ -234,7 +238,7 @@ def test_result_is_encoded_before_the_next_call(folder: Folder, tmp_path: Path) 
         return path if number % 2 else array
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(_job_connection, "MAX_BACKLOG", 1 << 20)
+        patch.setattr(job_connection, "MAX_BACKLOG", 1 << 20)
         folder.job.run(function)
     got = [(len(value), set(np.unique(np.frombuffer(value, "u1")))) for value in folder.results().values()]
     assert got == [(size + n * (n % 2), {n}) for n in range(6)]
@@ -288,9 +292,9 @@ def test_table_has_a_column_for_each_field(folder: Folder) -> None:
 
 
 def test_table_of_nothing_and_of_mixed_types() -> None:
-    assert _job_table.join([], BUCKET).to_pydict() == {"key": []}
+    assert job_table.join([], BUCKET).to_pydict() == {"key": []}
     with pytest.raises(framedb.InvalidArgumentError, match=r"field 'n' of the result for 'b'.*results\(\)"):
-        _job_table.join([(BUCKET, "a", *encode({"n": 1})), (BUCKET, "b", *encode({"n": "x"}))], BUCKET)
+        job_table.join([(BUCKET, "a", *encode({"n": 1})), (BUCKET, "b", *encode({"n": "x"}))], BUCKET)
 
 
 def test_results_of_a_set_name_their_buckets(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -299,14 +303,14 @@ def test_results_of_a_set_name_their_buckets(folder: Folder, monkeypatch: pytest
     folder.job.run(lambda item: values[int(item.text())])
     assert folder.job.table().to_pydict() == {"key": [*keys, keys[1]], "bucket": ["own", "x", "y"]}
 
-    def as_members(response: Any, messages: Any = _job_results._messages) -> Iterator[Any]:
+    def as_members(response: Any, messages: Any = job_results._messages) -> Iterator[Any]:
         """A set with two members needs two agents."""
         for message, data in messages(response):
             if message["op"] == "item":
                 message["item"]["bucket"] = "a" if message["item"]["key"].endswith(keys[0]) else "b"
             yield message, data
 
-    monkeypatch.setattr(_job_results, "_messages", as_members)
+    monkeypatch.setattr(job_results, "_messages", as_members)
     assert list(folder.job.table().to_pydict().items()) == [
         ("bucket", ["a", "b", "b"]),
         ("key", [*keys, keys[1]]),
@@ -318,13 +322,13 @@ def test_results_of_a_set_name_their_buckets(folder: Folder, monkeypatch: pytest
 
 def random_stream(rng: random.Random) -> tuple[list[tuple[int, bytes]], bytes]:
     sent = [(n, rng.randbytes(rng.choice([0, 1, 300]))) for n in range(rng.randrange(5))]
-    return sent, b"".join(_job_wire.encode({"op": "item", "id": n, "key": "ü\n"}, data) for n, data in sent)
+    return sent, b"".join(job_wire.encode({"op": "item", "id": n, "key": "ü\n"}, data) for n, data in sent)
 
 
 def test_job_parser_finds_the_messages_in_any_pieces() -> None:
     for rng in map(random.Random, range(300)):
         sent, stream = random_stream(rng)
-        parser, step = _job_wire.Parser(), rng.randrange(1, 400)
+        parser, step = job_wire.Parser(), rng.randrange(1, 400)
 
         found = [pair for start in range(0, len(stream), step) for pair in parser.feed(stream[start : start + step])]
         assert [(message["id"], data) for message, data in found] == sent
@@ -335,7 +339,7 @@ def test_job_parser_raises_only_value_errors() -> None:
         stream = bytearray(random_stream(rng)[1] or b"\n")
         stream[rng.randrange(len(stream))] = rng.choice(b'\n"-.9[{\xff')
         with contextlib.suppress(ValueError):
-            _job_wire.Parser().feed(bytes(stream))
+            job_wire.Parser().feed(bytes(stream))
 
     for bad in (
         b"[]\n",
@@ -345,4 +349,4 @@ def test_job_parser_raises_only_value_errors() -> None:
         bytes(1 << 20),
     ):
         with pytest.raises(ValueError):
-            _job_wire.Parser().feed(bad)
+            job_wire.Parser().feed(bad)

@@ -16,8 +16,8 @@ import pytest
 from agents import eventually
 from jobs import Folder
 
-from framedb import _job_bar
-from framedb._job_bar import describe
+from framedb._jobs import bar as job_bar
+from framedb._jobs.bar import describe
 
 WAITS_AT_THE_THIRD = """
     def function(item):
@@ -235,9 +235,9 @@ def test_job_needs_no_other_package(folder: Folder) -> None:
 def test_progress_shows_in_a_notebook_and_in_a_log(module: str, monkeypatch: pytest.MonkeyPatch) -> None:
     out, clock = type("Stream", (io.StringIO,), {"__module__": module})(), SimpleNamespace(monotonic=lambda: 0)
     monkeypatch.setattr(sys, "stderr", out)
-    monkeypatch.setattr(_job_bar, "time", clock)
+    monkeypatch.setattr(job_bar, "time", clock)
 
-    bar = _job_bar.Bar("embed")
+    bar = job_bar.Bar("embed")
     for second in range(0, 121, 30):
         clock.monotonic = lambda now=second: now
         bar.update({"done": second, "left": 120 - second})

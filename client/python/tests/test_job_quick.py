@@ -12,10 +12,10 @@ import pytest
 from agents import eventually
 from jobs import Folder
 
-from framedb._job_connection import Bell, Connection, Lease
-from framedb._job_forms import encode
-from framedb._job_signals import Signals
-from framedb._job_wire import Parser
+from framedb._encoding.forms import encode
+from framedb._jobs.connection import Bell, Connection, Lease
+from framedb._jobs.signals import Signals
+from framedb._jobs.wire import Parser
 
 
 def test_quick_worker_that_is_killed_repeats_no_call(folder: Folder) -> None:

@@ -11,17 +11,17 @@ import pyarrow as pa
 import pytest
 
 import framedb
-from framedb import _job_table
-from framedb._job_forms import encode
+from framedb._encoding.forms import encode
+from framedb._jobs import table as job_table
 
 
 def table_of(values: list[Any], columns: list[str] | None = None, folder: str = "") -> Any:
-    return _job_table.join((("b", f"{folder}{i}", *encode(value)) for i, value in enumerate(values)), "b", columns)
+    return job_table.join((("b", f"{folder}{i}", *encode(value)) for i, value in enumerate(values)), "b", columns)
 
 
 @pytest.fixture(params=[1, 4096], ids=["apart", "together"])
 def pieces(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_job_table, "_ROWS", request.param)
+    monkeypatch.setattr(job_table, "_ROWS", request.param)
 
 
 @pytest.mark.usefixtures("pieces")

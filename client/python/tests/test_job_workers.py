@@ -11,7 +11,7 @@ import pytest
 from agents import program
 from jobs import Folder
 
-from framedb._job_starter import PROGRESS, tell_starter
+from framedb._jobs.starter import PROGRESS, tell_starter
 
 
 def run_workers(*command: str | Path) -> subprocess.CompletedProcess[str]:

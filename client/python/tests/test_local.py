@@ -19,7 +19,7 @@ import pytest
 from agents import Agent
 
 import framedb
-from framedb._local import file_name
+from framedb._storage.local import file_name
 
 DATA = random.Random(2).randbytes(300_000)
 SIZES = [0, 1000, len(DATA)]

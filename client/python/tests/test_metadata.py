@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 import framedb
-from framedb._client import path
-from framedb._metadata import parse
+from framedb._frames.metadata import parse
+from framedb._transport.client import path
 
 # The Go package reads the same file. Python has no use for "history" and "back_pressure".
 CASES = json.loads((Path(__file__).parents[3] / "internal/frames/metadata/testdata/cases.json").read_text())

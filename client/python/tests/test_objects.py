@@ -15,7 +15,7 @@ import pytest
 from agents import Agent
 
 import framedb
-from framedb._client import Client
+from framedb._transport.client import Client
 
 LARGE = bytes(range(256)) * (3 << 12)  # 3 MiB
 

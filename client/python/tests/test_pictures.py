@@ -162,8 +162,8 @@ def test_unknown_format_is_not_read_as_bgr24(db: framedb.FrameDB, source: str) -
 
 
 def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("framedb._share._TIMEOUT", 60.0)  # both sides turn to Redis when the agent is slow
-    monkeypatch.setattr("framedb._memory.Memory.__init__.__defaults__", (60.0,))
+    monkeypatch.setattr("framedb._frames.share._TIMEOUT", 60.0)  # both sides turn to Redis when the agent is slow
+    monkeypatch.setattr("framedb._frames.memory.Memory.__init__.__defaults__", (60.0,))
     cluster = db._data.route(source).cluster
     monkeypatch.setattr(cluster, "run", run := Mock(wraps=cluster.run))
 
@@ -330,7 +330,7 @@ def test_decoding_reuses_the_memory_of_pictures(tmp_path: Path) -> None:
     (tmp_path / "a.jpg").write_bytes(cv2.imencode(".jpg", np.zeros((1080, 1920, 3), np.uint8))[1].tobytes())
     program = """
 import pathlib, resource, sys
-from framedb._decode import decode
+from framedb._encoding.decode import decode
 data, faults = memoryview(pathlib.Path(sys.argv[1]).read_bytes()), []
 for _ in range(12):
     decode(data, "jpeg", 1920, 1080, True, False)

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 import framedb
-from framedb._metadata import parse
-from framedb._plan import plan
+from framedb._frames.metadata import parse
+from framedb._frames.plan import plan
 from framedb._values import Announcement, check_sizes
 
 # The Go package reads the same file.

@@ -13,7 +13,7 @@ from agents import Agent, eventually
 from test_examples import EXAMPLES, has_joined, running
 
 import framedb
-from framedb._period import period_query
+from framedb._video.period import period_query
 
 
 @pytest.fixture(scope="module")

@@ -17,9 +17,9 @@ import pytest
 from PIL import Image
 
 import framedb
-from framedb import _headers
-from framedb._cluster import Cluster, _run_id
-from framedb._redis import Connection
+from framedb._encoding import headers
+from framedb._transport.cluster import Cluster, _run_id
+from framedb._transport.redis import Connection
 
 
 def test_reading_many_frames_evicts_none() -> None:
@@ -53,7 +53,7 @@ def test_put_parses_header_once_and_makes_one_round_trip(
 
     Image.new("RGB", (8, 8)).save(jpeg := io.BytesIO(), "JPEG")
     db.put(source, jpeg.getvalue())
-    count(_headers, "_format_of")
+    count(headers, "_format_of")
     count(Connection, "is_idle")
     count(Connection, "pipeline")
     db.put(source, jpeg.getvalue())
@@ -114,9 +114,9 @@ def test_cluster_tries_a_slow_socket_again(db: framedb.FrameDB, source: str, mon
     for _ in range(2):  # nothing is left to look for
         cluster.run(lambda connection: connection.execute("PING"))
     cluster.close()
-    monkeypatch.setattr("framedb._cluster._SOCKET_RETRY", 0.0)
+    monkeypatch.setattr("framedb._transport.cluster._SOCKET_RETRY", 0.0)
     with monkeypatch.context() as slow:
-        slow.setattr("framedb._redis.dial_unix", Mock(side_effect=TimeoutError))
+        slow.setattr("framedb._transport.redis.dial_unix", Mock(side_effect=TimeoutError))
         assert cluster.run(lambda connection: connection.address) == (member["host"], member["port"])
     assert cluster.run(lambda connection: connection.address) == member["socket"]
 

@@ -15,9 +15,9 @@ import pytest
 from agents import Agent, eventually
 
 import framedb
-from framedb._memory import Master
-from framedb._redis import FileCopy
-from framedb._share import FOR_CONSUMERS, Offer, Sharer
+from framedb._frames.memory import Master
+from framedb._frames.share import FOR_CONSUMERS, Offer, Sharer
+from framedb._transport.redis import FileCopy
 
 
 def counter(agent: Agent, name: str) -> float:
@@ -28,7 +28,7 @@ def counter(agent: Agent, name: str) -> float:
 @pytest.fixture(autouse=True)
 def patient_writer(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep a writer from giving up on shared memory when the agent has to wait for a processor."""
-    monkeypatch.setattr("framedb._share._TIMEOUT", 60.0)
+    monkeypatch.setattr("framedb._frames.share._TIMEOUT", 60.0)
 
 
 def test_shared_frames_are_not_read_from_redis(agent: Agent, db: framedb.FrameDB, source: str) -> None:

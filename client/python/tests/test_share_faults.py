@@ -13,7 +13,7 @@ import pytest
 from agents import Agent, counts, eventually
 
 import framedb
-from framedb._share import _Outbox
+from framedb._frames.share import _Outbox
 
 _numbers = itertools.count()
 
@@ -98,7 +98,7 @@ def test_put_survives_agent_restart_before_redis_write(
 
 _DYING_WRITER = """
 import os, sys, framedb
-from framedb._data import Data
+from framedb._frames.data import Data
 
 write = Data._put
 def die(*args):

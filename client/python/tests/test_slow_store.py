@@ -9,8 +9,8 @@ from contextlib import contextmanager
 
 import pytest
 
-from framedb._http import Agent, NoResponseError
-from framedb._settings import Address, Settings
+from framedb._transport.http import Agent, NoResponseError
+from framedb._transport.settings import Address, Settings
 
 
 @contextmanager
@@ -51,8 +51,8 @@ def upload(agent: Agent) -> int:
 @pytest.fixture(autouse=True)
 def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep a stall from failing a probe."""
-    monkeypatch.setattr("framedb._http._ALIVE_TIMEOUT", 60.0, raising=False)
-    monkeypatch.setattr("framedb._http._CONNECT_TIMEOUT", 60.0)
+    monkeypatch.setattr("framedb._transport.http._ALIVE_TIMEOUT", 60.0, raising=False)
+    monkeypatch.setattr("framedb._transport.http._CONNECT_TIMEOUT", 60.0)
 
 
 def test_upload_waits_for_an_agent_that_is_alive() -> None:

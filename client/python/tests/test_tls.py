@@ -21,7 +21,7 @@ def test_tls_switch_keeps_frames(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         FRAMEDB_REDIS_TLS_KEY_FILE=str(tmp_path / "127.0.0.1_redis.key"),
         FRAMEDB_SHARED_MEMORY_BYTES="0",
     )
-    monkeypatch.setattr("framedb._cluster.is_local_socket", lambda _: False)  # as on another machine
+    monkeypatch.setattr("framedb._transport.cluster.is_local_socket", lambda _: False)  # as on another machine
     try:
         with framedb.connect(agent.start().addr, retry_for=120) as db:
             db.create_cluster("alpha")

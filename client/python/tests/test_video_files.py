@@ -15,8 +15,8 @@ from agents import Agent, program
 from videos import B_FRAMES, H265, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
-from framedb import _video
-from framedb._job_frames import JobFrame, read_frames
+from framedb._jobs.frames import JobFrame, read_frames
+from framedb._video import decoder
 
 HDR = "-pix_fmt yuv420p10le -color_primaries bt2020 -colorspace bt2020nc -color_trc "
 ENCODED = {
@@ -95,8 +95,8 @@ def test_video_gives_the_first_frame_of_each_interval(odd: Path, fps: float) -> 
 
 
 def test_video_is_decoded_only_as_far_as_needed(odd: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    fed, feed = [], _video._Decoder._feed
-    monkeypatch.setattr(_video._Decoder, "_feed", lambda self, packet: fed.append(packet) or feed(self, packet))
+    fed, feed = [], decoder._Decoder._feed
+    monkeypatch.setattr(decoder._Decoder, "_feed", lambda self, packet: fed.append(packet) or feed(self, packet))
     assert [number(frame.numpy()) for frame in frames_of(odd / "b-frames.mp4", 1)] == [0, 25]
     assert sum(packet is not None for packet in fed) == 2
 

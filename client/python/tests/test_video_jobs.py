@@ -26,7 +26,7 @@ from test_examples import has_joined, remove_groups
 from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
-from framedb import _job_wire
+from framedb._jobs import wire as job_wire
 
 WRAP = 1 << 33
 
@@ -114,7 +114,7 @@ def test_video_job_is_refused_if_the_agent_does_not_confirm_it(
     db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     folder.fill(1)
-    monkeypatch.setattr(_job_wire, "has_feature", lambda response, feature: feature != "frames")
+    monkeypatch.setattr(job_wire, "has_feature", lambda response, feature: feature != "frames")
     with pytest.raises(framedb.ConflictError, match="too old for the option fps"):
         db.job(folder.path, folder.name, fps=1).run(numbers)
     assert not list(folder.objects.list(f"results/{folder.name}"))

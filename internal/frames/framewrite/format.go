@@ -14,7 +14,7 @@ import (
 // key, and whoever deletes or overwrites the data removes it too. The times lie between
 // the years 2128 and 2307, which is near enough for a time.Duration.
 //
-// The Python package has the same rule in _formats.py.
+// The Python package has the same rule in _encoding/formats.py.
 const formatEpoch = 5_000_000_000_000
 
 // unknownFormat is recorded in place of a name that does not fit.

@@ -90,7 +90,7 @@ func (w *Write) LaneFrame() LaneFrame {
 
 // Plan returns a write for each target, or the reason why the frame is refused at all of them. It
 // is pure, and the writes share the frame's data. The Python package has the same rules in
-// _plan.py, and the tests of both read testdata/plan.json.
+// _frames/plan.py, and the tests of both read testdata/plan.json.
 //
 // Errors, each with its field: ErrInvalidArgument, ErrTooLarge (Meta), ErrConflict (the frame does
 // not suit the metadata, or they are unusable).

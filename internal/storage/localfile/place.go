@@ -28,7 +28,7 @@ type Source struct {
 	IsOriginal bool
 }
 
-// whyNoOriginal is the reason for the copy of a linked file. Python's _link.py has the same.
+// whyNoOriginal is the reason for the copy of a linked file. Python's _storage/link.py has the same.
 const whyNoOriginal = "this program cannot open the linked file by its name: " +
 	"let it read the link's directory, or mount that at the agent's path"
 

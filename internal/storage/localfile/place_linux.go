@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The reasons for a copy. Python's _link.py has the same.
+// The reasons for a copy. Python's _storage/link.py has the same.
 const (
 	whyWritable = "this program could change the stored file: " +
 		"run it as neither root nor the agent's user, or mount the agent's bodies and cache read-only"

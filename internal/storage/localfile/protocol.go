@@ -1,5 +1,5 @@
 // Package localfile is a program's side of getting an object as a file. It receives the descriptor
-// from the agent's socket, and gives it a path. Python's _local.py does the same.
+// from the agent's socket, and gives it a path. Python's _storage/local.py does the same.
 package localfile
 
 // Header is the header with which a HEAD request of an object asks for its descriptor.

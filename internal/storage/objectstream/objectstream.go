@@ -6,7 +6,7 @@
 //	{"key":"a.txt","size":5}
 //	hello{"key":"b.txt","size":0}
 //
-// Nothing separates the entries or ends the stream. Python's _get_many.py reads the same format.
+// Nothing separates the entries or ends the stream. Python's _storage/get_many.py reads the same format.
 package objectstream
 
 import (

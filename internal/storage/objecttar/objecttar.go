@@ -4,7 +4,7 @@
 // name is safe to extract, and its PAX records have the exact key and the metadata.
 //
 // Tar programs accept an archive that ends between two entries. So a tar that has failed ends inside
-// one: in an object's bytes, or in a header. Python's _tar.py reads the same format.
+// one: in an object's bytes, or in a header. Python's _storage/tar.py reads the same format.
 package objecttar
 
 import (

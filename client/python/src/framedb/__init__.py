@@ -9,11 +9,6 @@
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
-from ._bucket_check import BucketCheck
-from ._bucket_links import LeftOut, Link, LinkScan
-from ._buckets import Bucket
-from ._cameras import Camera
-from ._consumer import Consumer
 from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume, job
 from ._errors import (
     ConflictError,
@@ -26,15 +21,20 @@ from ._errors import (
     TooLargeError,
     UnavailableError,
 )
-from ._frame import Frame, FrameData
-from ._job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
-from ._job_frame_jobs import FrameJob, RecordingJob
-from ._job_frames import JobFrame
-from ._job_item import JobItem
-from ._objects import ObjectInfo, Objects
+from ._frames.consumer import Consumer
+from ._frames.frame import Frame, FrameData
+from ._frames.run import Run
+from ._jobs.frame_jobs import FrameJob, RecordingJob
+from ._jobs.frames import JobFrame
+from ._jobs.item import JobItem
+from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
-from ._run import Run
+from ._storage.bucket_check import BucketCheck
+from ._storage.bucket_links import LeftOut, Link, LinkScan
+from ._storage.buckets import Bucket
+from ._storage.objects import ObjectInfo, Objects
 from ._version import installed_version as _installed_version
+from ._video.cameras import Camera
 
 __version__ = _installed_version()
 

@@ -10,10 +10,10 @@ from fnmatch import fnmatchcase
 from typing import Any
 
 from ._db import FrameDB, connect
+from ._encoding.forms import decode_result
 from ._errors import Error, NotFoundError, invalid
-from ._job import Job, _patterns
-from ._job_forms import decode_result
-from ._objects import Objects
+from ._jobs.job import Job, _patterns
+from ._storage.objects import Objects
 
 _log = logging.getLogger("framedb")
 

@@ -9,22 +9,22 @@ from functools import cache
 from types import TracebackType
 from typing import Any, overload
 
-from ._bucket_links import LinkCalls
-from ._buckets import BucketCalls
-from ._cameras import CameraCalls
-from ._client import Client, path
-from ._consumer import Consumer
-from ._data import Data
 from ._errors import Error, NotFoundError, invalid
-from ._frame import FrameData, count_key, split_key
-from ._job import Job
-from ._job_frame_jobs import FrameJob
-from ._objects import Objects
+from ._frames.consumer import Consumer
+from ._frames.data import Data
+from ._frames.frame import FrameData, count_key, split_key
+from ._frames.run import Run
+from ._jobs.frame_jobs import FrameJob
+from ._jobs.job import Job
 from ._recording import Recording
-from ._run import Run
-from ._settings import DEFAULT_RETRY_FOR, Settings
-from ._tls import HAS_TLS
+from ._storage.bucket_links import LinkCalls
+from ._storage.buckets import BucketCalls
+from ._storage.objects import Objects
+from ._transport.client import Client, path
+from ._transport.settings import DEFAULT_RETRY_FOR, Settings
+from ._transport.tls import HAS_TLS
 from ._values import Announcement
+from ._video.cameras import CameraCalls
 
 
 @dataclass(frozen=True)
@@ -456,7 +456,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 @cache
 def _encoder() -> Callable[[Any, str, Any], tuple[dict[str, bytes | memoryview], str]]:
     """Import the encoder at its first use. An import statement in `put` would cost time with each frame."""
-    from ._encode import encode
+    from ._encoding.encode import encode
 
     return encode
 

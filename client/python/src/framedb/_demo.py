@@ -17,9 +17,9 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._consumer import Consumer
 from ._db import FrameDB, connect
 from ._errors import ConflictError, Error, NotFoundError
+from ._frames.consumer import Consumer
 
 _GROUPS = ("python-detector", "python-recorder")
 _SIZE = 608

@@ -19,9 +19,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from ._errors import TooLargeError, UnavailableError
-from ._frame import Frame
-from ._loop_exit import reason_of
-from ._member import MAX_FRAMES, Member
+from ._frames.frame import Frame
+from ._frames.loop_exit import reason_of
+from ._frames.member import MAX_FRAMES, Member
 
 _log = logging.getLogger("framedb")
 

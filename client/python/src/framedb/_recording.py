@@ -14,13 +14,13 @@ from functools import partial
 from typing import Any, Generic, TypeAlias, TypeVar
 from urllib.parse import urlencode
 
-from ._client import Client, path
 from ._errors import ConflictError, Error, UnavailableError
-from ._frame import FrameData
-from ._http import Agent
-from ._job_frame_jobs import RecordingJob
-from ._period import When, period_query
+from ._frames.frame import FrameData
+from ._jobs.frame_jobs import RecordingJob
+from ._transport.client import Client, path
+from ._transport.http import Agent
 from ._values import parse_time
+from ._video.period import When, period_query
 
 T = TypeVar("T")
 S = TypeVar("S", bound="_Answer[Any]")

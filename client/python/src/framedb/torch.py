@@ -31,9 +31,9 @@ from torch.utils.data import Dataset, IterableDataset, get_worker_info
 
 from ._dataset import ObjectDataset
 from ._db import consume
-from ._frame import Frame
+from ._frames.frame import Frame
+from ._frames.loop_exit import is_orderly
 from ._ledger import Ledger, Receipt, close_ledgers
-from ._loop_exit import is_orderly
 from ._shared_ends import SharedEnds
 
 _log = logging.getLogger("framedb")

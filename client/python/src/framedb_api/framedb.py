@@ -13,9 +13,9 @@ from dataclasses import fields
 from typing import Any, TypeAlias
 
 import framedb
-from framedb._client import path
-from framedb._data import Data
-from framedb._frame import split_key
+from framedb._frames.data import Data
+from framedb._frames.frame import split_key
+from framedb._transport.client import path
 
 from .env import Env
 

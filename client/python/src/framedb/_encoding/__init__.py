@@ -1,0 +1,1 @@
+"""The bytes of pictures, arrays and results. Nothing here does I/O."""

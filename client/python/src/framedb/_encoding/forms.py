@@ -1,0 +1,432 @@
+"""The forms in which a job stores what its function returns. The content type tells the form."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import enum
+import functools
+import io
+import json
+import os
+import re
+import sys
+import zipfile
+from collections.abc import Iterable, Mapping, Set
+from typing import Any, TypeAlias
+
+from .._errors import InvalidArgumentError
+from .._optional import installed, required
+from .._values import parse_time
+from .npz import Bytes, from_npy, from_zip, to_npy, to_zip
+
+NOTHING = "application/x-empty"
+BYTES = "application/octet-stream"
+TEXT = "text/plain; charset=utf-8"
+JSON = "application/json"
+JSON5 = "application/json5"  # JSON with NaN or Infinity
+NPY = "application/x-npy"
+NPZ = "application/x-npz"
+PARQUET = "application/vnd.apache.parquet"  # its parameter `library` names the kind of table
+ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
+FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with its place and its `meta`
+SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
+_PILLOW = "; library=pillow"  # after the type of a picture
+
+# This entry of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
+# other entries to their places in that value. `pictures` names those of `bytes` that were pictures of PIL.
+_INDEX = "framedb.json"
+_READABLE = re.compile(r"[\w-]{1,100}")  # a part of the name of an entry
+_MAX_DEPTH = 100
+_SCALARS = frozenset((str, int, float, bool, type(None)))
+_PNG_MODES = ("1", "L", "LA", "I;16", "P", "RGB", "RGBA")
+_REMEDY = "return bytes, a string, a file, numbers, lists, dicts, dataclasses, arrays, pictures or a table"
+
+_to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode
+_to_json5 = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
+_from_json = json.JSONDecoder().raw_decode
+
+Place: TypeAlias = tuple[str | int, ...]  # the keys and indexes that lead to a part of a value
+
+
+def is_file(value: Any) -> bool:
+    """Report whether a result is a path or an open file, whose bytes are streamed."""
+    return isinstance(value, os.PathLike) or callable(getattr(value, "read", None))
+
+
+def encode(value: Any) -> tuple[str, bytes]:
+    """Return the content type and the bytes of a result, which share no memory with it.
+
+    Raises InvalidArgumentError if it has no form.
+    """
+    try:
+        return _encode(value)
+    except UnicodeEncodeError as e:
+        raise _unstorable((), "has a text that is not valid Unicode", "return that text as bytes") from e
+
+
+def _encode(value: Any) -> tuple[str, bytes]:
+    if value is None:
+        return NOTHING, b""
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return BYTES, bytes(value)
+    if isinstance(value, str):
+        return TEXT, value.encode()
+    if type(value) is dict and (archive := _arrays_to_npz(value)):
+        return NPZ, archive
+    if library := table_library(value):
+        return f"{PARQUET}; library={library}", _to_parquet(value, library)
+    if _is_picture(value):
+        content_type, data = _to_picture_file(value, ())
+        return content_type + _PILLOW, data
+
+    parts = _Parts()
+    plain = parts.split(value, ())
+    if () in parts.arrays:
+        return NPY, to_npy(parts.arrays[()])
+    if parts.arrays or parts.bytes:
+        return NPZ, _to_npz(plain, parts)
+
+    try:
+        return JSON, _to_json(plain).encode()
+    except ValueError:
+        return JSON5, _to_json5(plain).encode()
+
+
+def encode_row(row: Any, number: int) -> bytes:
+    """Return the line for a dict that a generator has yielded. Raises InvalidArgumentError."""
+    plain = with_lists(row, (number,))
+    if not isinstance(plain, dict):
+        remedy = "yield a dict for each row, or return a list"
+        raise _unstorable((number,), f"has the type {type(row).__name__}", remedy)
+
+    try:
+        return _to_json5(plain).encode() + b"\n"
+    except UnicodeEncodeError as e:
+        raise _unstorable((number,), "has a text that is not valid Unicode", "replace its surrogates") from e
+
+
+def with_lists(value: Any, place: Place = ()) -> Any:
+    """Return a value as JSON holds it, with lists for its arrays. Raises InvalidArgumentError."""
+    parts = _Parts(lists=True)
+    plain = parts.split(value, place)
+    for found in parts.bytes:
+        raise _unstorable(found, "has bytes or a picture, which a row cannot hold", "store them in a job of their own")
+    return plain
+
+
+def as_meta(value: Any) -> dict[str, Any]:
+    """Return what a function has returned for a frame as a dict. Raises InvalidArgumentError."""
+    meta = value if isinstance(value, dict) else with_lists(value)
+    if not isinstance(meta, dict):
+        raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
+    return meta
+
+
+def check_batch(returned: Any, count: int) -> list[Any]:
+    """Return the values that a function has returned for a batch of frames. Raises InvalidArgumentError."""
+    remedy = "with batch=, return a list with a dict or None for each frame, in their order"
+    if not isinstance(returned, Iterable) or isinstance(returned, (str, bytes, Mapping, Set)):
+        message = f"the function has returned a value of the type {type(returned).__name__}"
+        raise InvalidArgumentError(message, remedy=remedy)
+
+    values = list(returned)
+    if len(values) != count:
+        raise InvalidArgumentError(f"the function has returned {len(values)} results for {count} frames", remedy=remedy)
+    return values
+
+
+def table_library(value: Any) -> str:
+    """Return the library of a table, or "" for any other value. It imports none."""
+    for library, name in (
+        ("pyarrow", "Table"),
+        ("pyarrow", "RecordBatch"),
+        ("pandas", "DataFrame"),
+        ("polars", "DataFrame"),
+    ):
+        if isinstance(value, getattr(sys.modules.get(library), name, ())):
+            return library
+    return ""
+
+
+class _Parts:
+    """Separates a value's arrays and bytes from what JSON can hold."""
+
+    def __init__(self, lists: bool = False) -> None:
+        self._lists = lists  # arrays become lists
+        self.pictures: set[Place] = set()  # among the bytes
+        self.arrays: dict[Place, Any] = {}
+        self.bytes: dict[Place, bytes] = {}
+
+    def split(self, value: Any, place: Place) -> Any:
+        """Return the value with None in place of each array."""
+        if type(value) in _SCALARS:
+            return value
+        if len(place) > _MAX_DEPTH:
+            raise _unstorable(place[:3], f"is nested more than {_MAX_DEPTH} deep", "it must not contain itself")
+
+        if isinstance(value, Mapping):
+            fields = ((_field_name(key, place), part) for key, part in value.items())
+            return {name: self.split(part, (*place, name)) for name, part in fields}
+        if isinstance(value, (list, tuple)):
+            if _SCALARS.issuperset(map(type, value)):
+                return value
+            return [self.split(part, (*place, i)) for i, part in enumerate(value)]
+        return self._split_leaf(value, place)
+
+    def _split_leaf(self, value: Any, place: Place) -> Any:
+        if isinstance(value, (str, int, float)):
+            return value
+
+        if isinstance(value, (bytes, bytearray, memoryview)):
+            self.bytes[place] = bytes(value)
+            return None
+        if _is_numpy_scalar(value):
+            if value.dtype.kind in "biuf" and type(number := value.item()) in _SCALARS:
+                return number
+            raise _unstorable(place, f"is a numpy.{type(value).__name__}", "convert it, or put it into an array")
+        if table_library(value):
+            raise _unstorable(place, "is a table", "return the table alone, with the other values as columns")
+        if not hasattr(value, "__array__"):
+            return self._split_object(value, place)
+
+        array = _to_array(value, place)
+        if not self._lists:
+            self.arrays[place] = array
+            return None
+        return array.tolist() if array.dtype.kind in "biufU" else self.split(array.tolist(), place)
+
+    def _split_object(self, value: Any, place: Place) -> Any:
+        if isinstance(value, (datetime.date, datetime.time)):
+            return value.isoformat()
+        if isinstance(value, enum.Enum):
+            return self.split(value.value, place)
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            return self.split({field.name: getattr(value, field.name) for field in dataclasses.fields(value)}, place)
+        if isinstance(value, getattr(sys.modules.get("pydantic"), "BaseModel", ())):
+            return self._split_model(value, place)
+        if not _is_picture(value):
+            raise _unstorable(place, f"has the type {type(value).__name__}", _REMEDY)
+
+        self.bytes[place] = _to_picture_file(value, place)[1]
+        self.pictures.add(place)
+        return None
+
+    def _split_model(self, model: Any, place: Place) -> Any:
+        """Keep a model's arrays and bytes. If it has types such as a URL or a set, pydantic converts them."""
+        if not hasattr(model, "model_dump"):  # pydantic 1
+            return self.split(model.dict(), place)
+
+        try:
+            return self.split(model.model_dump(), place)
+        except InvalidArgumentError as e:
+            try:
+                return self.split(model.model_dump(mode="json"), place)
+            except ValueError:
+                raise e from None
+
+
+def _is_picture(value: Any) -> bool:
+    return isinstance(value, getattr(sys.modules.get("PIL.Image"), "Image", ()))
+
+
+def _to_picture_file(picture: Any, place: Place) -> tuple[str, bytes]:
+    """Return the content type and the bytes of a file that has all pixels."""
+    format = "png" if picture.mode in _PNG_MODES else "tiff"
+    try:
+        picture.save(out := io.BytesIO(), format)
+    except (OSError, ValueError, SystemError) as e:  # the last is Pillow's error for a picture without pixels
+        raise _unstorable(place, f"is a picture that Pillow cannot save ({e})", 'use convert("RGB")') from e
+    return f"image/{format}", out.getvalue()
+
+
+def _is_numpy_scalar(value: Any) -> bool:
+    return isinstance(value, getattr(sys.modules.get("numpy"), "generic", ()))
+
+
+def _field_name(key: Any, place: Place) -> str:
+    if not isinstance(key, str):
+        raise _unstorable(place, f"has the key {key!r:.40}, which would come back as a string", "use str(key)")
+    return key
+
+
+def _to_array(value: Any, place: Place) -> Any:
+    np = required("numpy")
+    if hasattr(value, "detach"):  # PyTorch
+        value = value.detach().cpu()
+        if re.search("bfloat16|float8", str(value.dtype)):  # numpy lacks these, and float32 holds all their values
+            value = value.float()
+        value = value.numpy()
+
+    if isinstance(value, np.ndarray) and hasattr(value, "mask"):
+        raise _unstorable(place, "is a masked array", "return its data and its mask in a dict")
+    array = np.asarray(value)
+    if array.dtype.hasobject:
+        raise _unstorable(place, "is an array of Python objects", "use tolist(), or astype() with a type of numpy")
+    if array.dtype.isbuiltin == 2:
+        raise _unstorable(place, f"is an array of {array.dtype}, which .npy lacks", 'use astype("float32")')
+    return array
+
+
+def _unstorable(place: Place, reason: str, remedy: str) -> InvalidArgumentError:
+    name = "result" + "".join(f"[{step!r:.40}]" for step in place)
+    return InvalidArgumentError(f"{name} cannot be stored: it {reason}", field="result", remedy=remedy)
+
+
+def _to_npz(plain: Any, parts: _Parts) -> bytes:
+    """Return an archive for `numpy.load`."""
+    index: dict[str, Any] = {"value": plain, "arrays": {}, "bytes": {}}
+    entries = {}
+
+    for kind, found in (("arrays", parts.arrays), ("bytes", parts.bytes)):
+        for number, (place, part) in enumerate(found.items()):
+            is_readable = all(_READABLE.fullmatch(str(step)) for step in place)
+            name = "/".join(map(str, place)) if is_readable else f"{kind}.{number}"
+            name += ".npy" if kind == "arrays" else ".bin"
+
+            index[kind][name] = place
+            entries[name] = to_npy(part) if kind == "arrays" else part
+            if place in parts.pictures:
+                index.setdefault("pictures", []).append(name)
+    return to_zip({**entries, _INDEX: _to_json5(index).encode()})
+
+
+def _arrays_to_npz(value: dict[Any, Any]) -> bytes | None:
+    """Return what `_to_npz` does, if a dict has only arrays of numbers with plain names. Most embeddings look so."""
+    ndarray = getattr(sys.modules.get("numpy"), "ndarray", None)
+    for name, array in value.items():
+        if type(name) is not str or type(array) is not ndarray or not _is_numeric(array.dtype):
+            return None
+
+    index = _index_of_arrays(tuple(value))
+    if index is None:
+        return None
+    return to_zip({f"{name}.npy": to_npy(array) for name, array in value.items()} | {_INDEX: index})
+
+
+def _is_numeric(dtype: Any) -> bool:
+    return dtype.kind in "biuf" and dtype.isbuiltin != 2
+
+
+@functools.lru_cache(256)
+def _index_of_arrays(names: tuple[str, ...]) -> bytes | None:
+    if not names or not all(map(_READABLE.fullmatch, names)):
+        return None
+
+    index = {"value": dict.fromkeys(names), "arrays": {f"{name}.npy": [name] for name in names}, "bytes": {}}
+    return _to_json5(index).encode()
+
+
+def _to_parquet(table: Any, library: str) -> bytes:
+    if library == "polars":
+        table.write_parquet(file := io.BytesIO())
+        return file.getvalue()
+    if library == "pandas" and not installed("pyarrow"):  # it has another engine, or says what to install
+        return bytes(table.to_parquet())
+
+    pa = required("pyarrow")
+    out = pa.BufferOutputStream()  # and no file of Python's; see _arrow_file
+    if library == "pandas":
+        table.to_parquet(out)
+    else:
+        required("pyarrow.parquet").write_table(pa.table(table), out)
+    return bytes(out.getvalue())
+
+
+@functools.lru_cache
+def form_of(content_type: str) -> str:
+    """Return a content type without its parameters."""
+    return content_type.partition(";")[0].strip().lower()
+
+
+def decode(content_type: str, data: bytes, for_table: bool = False) -> Any:
+    """Return the value that was stored. An unknown content type gives the bytes.
+
+    `for_table` leaves pictures as bytes, and does not copy arrays.
+    """
+    form = form_of(content_type)
+    if form == NPZ:
+        return _from_npz(data, for_table)
+    if form == NPY:
+        return from_npy(data, copy=not for_table)
+    if form in (JSON, JSON5):
+        return json.loads(data)
+    if form == NOTHING and not data:
+        return None
+    if form == form_of(TEXT):
+        return data.decode()
+    if form == ROWS:
+        return [json.loads(line) for line in io.BytesIO(data)]
+    if form == FRAMES:
+        return [_from_frame_line(line) for line in io.BytesIO(data)]
+    if form == PARQUET:
+        return _from_parquet(data, content_type.partition("library=")[2])
+    if content_type.endswith(_PILLOW) and not for_table:
+        return _from_picture_file(data)
+    return data
+
+
+def decode_result(key: str, content_type: str, data: bytes, for_table: bool = False) -> Any:
+    """Like `decode`, but an error names the input's key."""
+    try:
+        return decode(content_type, data, for_table)
+    except (ValueError, EOFError, OSError, zipfile.BadZipFile) as e:
+        message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
+        raise InvalidArgumentError(message, remedy="fix the job's program, and run it with a new version") from e
+
+
+def _from_frame_line(line: bytes) -> Any:
+    fields = json.loads(line)
+    if "time" in fields:
+        fields["time"] = parse_time(fields["time"])
+    return fields
+
+
+def _from_picture_file(data: Bytes) -> Any:
+    pillow = installed("PIL.Image")
+    return pillow.open(io.BytesIO(data)) if pillow else bytes(data)
+
+
+def _from_npz(data: bytes, for_table: bool) -> Any:
+    entries = from_zip(data)
+    if _INDEX not in entries:  # another program has written it
+        return {name.removesuffix(".npy"): from_npy(entry) for name, entry in entries.items()}
+
+    index = _from_json(str(entries[_INDEX], "utf-8").lstrip())[0]
+    for name, place in index["arrays"].items():
+        _insert(index["value"], place, from_npy(entries[name], copy=not for_table))
+
+    pictures = () if for_table else index.get("pictures", ())
+    for name, place in index["bytes"].items():
+        _insert(index["value"], place, _from_picture_file(entries[name]) if name in pictures else bytes(entries[name]))
+    return index["value"]
+
+
+def _insert(parent: Any, place: Place, part: Any) -> None:
+    for step in place[:-1]:
+        parent = parent[step]
+    parent[place[-1]] = part
+
+
+def _from_parquet(data: bytes, library: str) -> Any:
+    if library in ("pandas", "polars") and (module := installed(library)):
+        uses_arrow = library == "pandas" and installed("pyarrow")
+        return module.read_parquet(_arrow_file(data) if uses_arrow else io.BytesIO(data))
+    return arrow_table(data)
+
+
+def arrow_table(parquet: bytes) -> Any:
+    """Return the bytes of a Parquet file as a table of pyarrow."""
+    return required("pyarrow.parquet").ParquetFile(_arrow_file(parquet)).read()
+
+
+def _arrow_file(data: bytes) -> Any:
+    """Return a file with a copy of the bytes in Arrow's own memory.
+
+    A thread of Arrow may drop the last reference to a file after the read has returned. To free an object of Python's,
+    that thread needs the interpreter's lock. If the interpreter is ending by then, the process aborts.
+    """
+    pa = required("pyarrow")
+    copy = pa.allocate_buffer(len(data))
+    pa.FixedSizeBufferWriter(copy).write(data)
+    return pa.BufferReader(copy)

@@ -1,0 +1,1 @@
+"""Frames: writing, reading and consuming them, through Redis, an agent or shared memory."""

@@ -1,0 +1,1 @@
+"""Jobs: their handles, their workers and their results."""

@@ -1,0 +1,374 @@
+"""A worker's connection to its agent. One thread reads items ahead and sends results behind."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import selectors
+import socket
+import ssl
+import threading
+import time
+from collections import OrderedDict, deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import islice
+
+from .._errors import Error
+from .._fork import register
+from .._transport.http import Agent
+from .bar import Bar
+from .signals import STOP_SIGNALS, Signals
+from .starter import PROGRESS, tell_starter
+from .wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
+
+MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
+
+_PIECE = 256 << 10  # bytes in one system call
+_TICK = 0.2  # seconds between two looks at signals and at the bar
+_BYE_TIMEOUT = 40.0  # seconds without a sign of life; the agent may take 30 to store the last results
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_NOTHING_RUNS = encode({"op": "start"})
+_Selector = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these have no descriptor to inherit
+
+
+@dataclass(slots=True)
+class Lease:
+    """An item that the worker holds."""
+
+    id: int
+    fields: Message
+    data: bytes
+    is_alone: bool
+    is_revoked: bool = False
+
+
+class Bell:
+    """Wakes the connection's thread. A signal sends its number, and everything else a zero."""
+
+    def __init__(self) -> None:
+        self.reader, self.writer = socket.socketpair()
+        self.reader.setblocking(False)
+        self.writer.setblocking(False)
+
+    def ring(self) -> None:
+        """Wake the thread."""
+        with contextlib.suppress(OSError):  # it is full, or another thread has closed it
+            self.writer.send(b"\0")
+
+    def close(self) -> None:
+        """Release the descriptors."""
+        self.reader.close()
+        self.writer.close()
+
+
+def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket.socket:
+    """Return a new connection for a worker. Raises NoResponseError, and Error for a refusal."""
+    headers = {"Connection": "Upgrade", "Upgrade": PROTOCOL}
+    connection, response = agent.open("GET", target, None, headers, timeout, once=True)
+    response.close()
+    try:
+        if response.status != 101:
+            remedy = "is the address right?"
+            raise Error(f"{agent.address} has answered {response.status}, which is not from FrameDB: {remedy}")
+        confirm(hello, response)
+    except Error:
+        connection.close()
+        raise
+
+    s: socket.socket = connection.sock
+    if not agent.address.socket:  # an idle worker would never notice that its agent's machine has died
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 2), ("TCP_KEEPCNT", 5)):
+            if hasattr(socket, name):
+                s.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    return s
+
+
+class Connection:
+    """Only the worker's thread may take, start and answer. Once the connection has ended, the methods do nothing.
+
+    The connection's own thread uses the socket. So no signal can cut a message, and TLS needs no lock. The exception
+    is a start on an idle socket without TLS, because two changes of the thread cost more than a quick function.
+    """
+
+    def __init__(self, s: socket.socket, hello: Message, bell: Bell, signals: Signals, bar: Bar | None) -> None:
+        self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
+        self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
+        self._active_at = time.monotonic()
+
+        self._changed = threading.Condition()  # guards all below
+        self.has_ended = False
+        self.has_worked = False  # the agent has sent an item or the progress
+        self.has_left = False  # `bye` is queued
+        self.last: Message | None = None  # the agent's `end` or `error`
+        self.error: BaseException | None = None  # why the connection has ended without one
+        self._waiting: OrderedDict[int, Lease] = OrderedDict()  # in the order in which they are processed
+        self._taken: list[Lease] = []
+        self._expects_more = False
+        self._answers: deque[bytes] = deque()
+        self._backlog = 0  # bytes of the answers
+        self._urgent = [encode({"op": "hello", "hello": hello})]  # these overtake a long backlog
+        self._starts = self._sent_starts = 0
+        self._is_running = False  # the agent would blame the items of the last start
+        self._is_sending = False  # the connection's thread has bytes for the socket
+        self._rest = b""  # what the socket has not taken from the worker's thread; it goes before all else
+
+        s.setblocking(False)
+        register(self)
+        self._thread.start()
+
+    def take(self, batch: int, is_called_off: Callable[[], bool]) -> list[Lease]:
+        """Wait for the next items. There are none once the connection has ended, or the wait is called off."""
+
+        def has_batch() -> bool:
+            return len(self._waiting) >= batch or (bool(self._waiting) and not self._expects_more)
+
+        with self._changed:
+            self._taken = []
+            self._wait_idle(lambda: has_batch() or is_called_off())
+            if self.has_ended or not has_batch():
+                return []
+
+            first = next(iter(self._waiting.values()))
+            together = (lease for lease in self._waiting.values() if not lease.is_alone)
+            leases = [first] if first.is_alone or batch == 1 else list(islice(together, batch))
+            for lease in leases:
+                del self._waiting[lease.id]
+            self._taken = leases
+            return leases
+
+    def start(self, leases: list[Lease]) -> bool:
+        """Tell the agent which items the function gets, and wait until that is sent. False means that it was not."""
+        with self._changed:
+            if self.has_left:
+                return False
+
+            self._urgent.append(encode_start([lease.id for lease in leases]))
+            self._is_running = True
+
+            if not self._send_at_once():
+                self._starts += 1
+                self._wait(lambda: self._sent_starts == self._starts)
+            return not self.has_ended
+
+    def try_alone(self, leases: list[Lease]) -> None:
+        """Put the items of a failed batch back, so that each is taken next and alone."""
+        with self._changed:
+            for lease in leases:
+                lease.is_alone = True
+                if lease.is_revoked:
+                    self._queue(encode({"op": "return", "id": lease.id}))
+
+            for lease in reversed(leases):
+                if not lease.is_revoked:
+                    self._waiting[lease.id] = lease
+                    self._waiting.move_to_end(lease.id, last=False)
+
+    def answer(self, message: Message, data: bytes | memoryview = b"") -> None:
+        """Queue a message. It is sent when the worker next waits or starts. A full backlog makes this call wait."""
+        if message["op"] == "result" and not message.get("more"):
+            tell_starter(PROGRESS)
+
+        encoded = encode(message, data)
+        with self._changed:
+            self._wait_idle(lambda: self._backlog < MAX_BACKLOG)
+            self._queue(encoded)
+            if message.get("more"):
+                self._bell.ring()
+
+    def blame_nothing(self) -> None:
+        """Send the answers, and tell the agent that nothing runs. It does not wait."""
+        with self._changed:
+            self._blame_nothing()
+            self._changed.notify_all()
+            self._bell.ring()
+
+    def say_bye(self) -> None:
+        """Say goodbye after all answers. It does not wait."""
+        with self._changed:
+            if not self.has_left and not self.has_ended:
+                self.blame_nothing()
+                self._queue(encode({"op": "bye"}))
+                self.has_left, self._active_at = True, time.monotonic()
+
+    def leave(self) -> None:
+        """Say goodbye, and wait until the agent has stored the results."""
+        with self._changed:
+            self.say_bye()
+            self._wait(lambda: time.monotonic() - self._active_at > _BYE_TIMEOUT)
+
+    def await_end(self, seconds: float) -> None:
+        """Wait until the connection has ended, or for this long."""
+        with self._changed:
+            self._changed.wait_for(lambda: self.has_ended, max(seconds, 0))
+
+    def close(self) -> None:
+        """End the connection and its thread."""
+        with self._changed:
+            self.has_ended = True
+        if self._thread.is_alive():
+            self._bell.ring()
+            self._thread.join()
+        self._socket.close()
+
+    def after_fork(self) -> None:
+        """Close a child's copy of the connection. While that is open, the agent takes the worker for alive."""
+        self._changed, self.has_ended = threading.Condition(), True
+        with contextlib.suppress(OSError):
+            os.close(self._socket.detach())
+
+    def _queue(self, encoded: bytes) -> None:
+        if not self.has_ended and not self.has_left:
+            self._answers.append(encoded)
+            self._backlog += len(encoded)
+
+    def _send_at_once(self) -> bool:
+        """Send all that is queued from the worker's thread. False means that the other thread must send some of it."""
+        is_idle = not self._is_sending and not self._rest and not self.has_ended
+        if not is_idle or self._backlog > _PIECE or isinstance(self._socket, ssl.SSLSocket):
+            return False
+
+        data = b"".join((*self._answers, *self._urgent))
+        self._answers.clear()
+        self._urgent, self._backlog = [], 0
+
+        try:
+            self._rest = data[self._socket.send(data) :]
+        except OSError:  # the other thread waits for room, or meets the error again
+            self._rest = data
+        except BaseException:  # from a signal's handler; nobody knows how much was sent
+            self.has_ended = True
+            raise
+        return not self._rest
+
+    def _blame_nothing(self) -> None:
+        if self._is_running:
+            self._is_running = False
+            self._urgent.append(_NOTHING_RUNS)
+
+    def _wait_idle(self, is_ready: Callable[[], bool]) -> None:
+        """Wait while the function does not run, so that this time does not count towards its timeout."""
+        if not is_ready():
+            self._blame_nothing()
+            self._wait(is_ready)
+
+    def _wait(self, is_ready: Callable[[], bool]) -> None:
+        if not self.has_ended:
+            self._bell.ring()
+        while not self.has_ended and not is_ready():
+            self._signals.check()
+            self._changed.wait(_TICK)
+
+    # The rest runs in the connection's thread.
+
+    def _serve(self) -> None:
+        try:
+            with _Selector() as selector:
+                selector.register(self._socket, selectors.EVENT_READ)
+                selector.register(self._bell.reader, selectors.EVENT_READ)
+                self._exchange(selector)
+        except BaseException as e:
+            self.error = e
+        finally:
+            with self._changed:
+                self.has_ended = True
+                self._changed.notify_all()
+
+    def _exchange(self, selector: selectors.BaseSelector) -> None:
+        parser, unsent, starts = Parser(), memoryview(b""), 0
+
+        while not self.has_ended:
+            if not unsent:
+                unsent, starts = self._next_to_send(starts)
+            had_work = bool(unsent)
+            unsent = self._send(unsent)
+
+            selector.modify(self._socket, selectors.EVENT_READ | (selectors.EVENT_WRITE if unsent else 0))
+            for key, events in selector.select(0 if had_work and not unsent else _TICK):
+                if key.fileobj is self._bell.reader:
+                    self._hear_bell()
+                elif events & selectors.EVENT_READ:
+                    self._receive(parser)
+            if self._bar:
+                self._bar.draw()
+
+    def _next_to_send(self, sent_starts: int) -> tuple[memoryview, int]:
+        """Return the next bytes, and the number of starts that will have been sent with them.
+
+        Some answers go before a start, so that they are safe if the function then kills the process.
+        """
+        with self._changed:
+            parts, size = [], 0
+            while self._answers and size < MAX_DATA:
+                parts.append(self._answers.popleft())
+                size += len(parts[-1])
+            parts += self._urgent
+            self._urgent = []
+
+            if sent_starts != self._sent_starts or self._backlog >= MAX_BACKLOG:
+                self._changed.notify_all()
+            self._sent_starts = sent_starts
+            self._backlog -= size
+
+            data, self._rest = b"".join((self._rest, *parts)), b""
+            self._is_sending = bool(data)
+            return memoryview(data), self._starts
+
+    def _send(self, unsent: memoryview) -> memoryview:
+        """Send what the socket takes now, and return the rest."""
+        try:
+            while unsent:
+                unsent = unsent[self._socket.send(unsent[:_PIECE]) :]
+                self._active_at = time.monotonic()
+        except (*_WOULD_BLOCK, ConnectionError):  # the agent's last message may still wait to be read
+            pass
+        return unsent
+
+    def _hear_bell(self) -> None:
+        """Withdraw the blame at a signal, because the process may be killed before the function notices it."""
+        numbers = self._bell.reader.recv(4096)
+        if any(number in numbers for number in STOP_SIGNALS):
+            with self._changed:
+                self._blame_nothing()
+            self._signals.ensure_stop()
+
+    def _receive(self, parser: Parser) -> None:
+        try:
+            piece = self._socket.recv(_PIECE)  # more than a record of TLS, so that nothing stays in its buffer
+        except _WOULD_BLOCK:
+            return
+        if not piece:
+            raise ConnectionResetError("the agent closed the connection")
+
+        messages = parser.feed(piece)
+        for message, _ in messages:
+            if self._bar and "progress" in message:
+                self._bar.update(message["progress"])
+
+        with self._changed:
+            for message, data in messages:
+                self._handle(message, data)
+            self._changed.notify_all()
+
+    def _handle(self, message: Message, data: bytes) -> None:
+        op = message["op"]
+        self.has_worked |= op in ("item", "progress")
+
+        if op == "item":
+            fields = message["item"]
+            self._waiting[message["id"]] = Lease(message["id"], fields, data, fields.get("alone", False))
+            self._expects_more = message.get("more", False)
+        elif op in ("recall", "revoke") and message["id"] in self._waiting:
+            del self._waiting[message["id"]]
+            self._urgent.append(encode({"op": "return", "id": message["id"]}))
+        elif op == "revoke":
+            self._revoke(message["id"])
+        elif op in ("end", "error"):
+            self.last, self.has_ended = message, True
+
+    def _revoke(self, lease_id: int) -> None:
+        for lease in self._taken:
+            lease.is_revoked |= lease.id == lease_id
+        if self._taken and all(lease.is_revoked for lease in self._taken):
+            self._signals.interrupt()

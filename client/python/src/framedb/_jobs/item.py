@@ -1,0 +1,210 @@
+"""The object that a job's function gets."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import io
+from collections.abc import Generator, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, BinaryIO
+
+from .._encoding.formats import identify
+from .._errors import ConflictError, Error, UnavailableError
+from .._storage.objects import Objects, Progress
+from .._transport.client import Client
+from .._transport.http import Response
+
+if TYPE_CHECKING:
+    from numpy.typing import NDArray
+
+# The mark of UTF-32 begins with that of UTF-16.
+_MARKS = (
+    (codecs.BOM_UTF8, "utf-8-sig"),
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
+
+
+class _WatchedObjects(Objects):
+    """Remembers why a read has failed. The function may wrap or swallow the exception."""
+
+    error: Error | None = None
+
+    def _find_file(self, key: str, checksum: str, wish: str) -> Response:
+        try:
+            return super()._find_file(key, checksum, wish)
+        except Error as e:
+            self.error = e
+            raise
+
+    def _stream(
+        self, key: str, etag: str, start: int, end: int | None, progress: Progress | None = None
+    ) -> Generator[bytes, None, None]:
+        try:
+            yield from super()._stream(key, etag, start, end, progress)
+        except Error as e:
+            self.error = e
+            raise
+
+
+class JobItem:
+    """One object of a job, in the version for which the result will count.
+
+    Its files and its path are valid until the function has returned. If the object changes or cannot be reached, a
+    read raises an Error. The job then ignores the outcome of the call, and processes the object again later.
+    """
+
+    key: str
+    size: int
+    """In bytes."""
+    bucket: str
+    """In a set of buckets, the one that has the object."""
+    checksum: str
+    content_type: str
+    meta: Mapping[str, str]
+
+    def __init__(self, client: Client, fields: Mapping[str, Any], data: bytes) -> None:
+        self.key, self.size = fields["key"], fields["size"]
+        self.bucket, self.checksum = fields["bucket"], fields["checksum"]
+        self.content_type, self.meta = fields.get("content_type", ""), fields.get("user") or {}
+
+        self._client = client
+        self._data = data if fields.get("inline") else None
+        self._is_linked = fields.get("linked", False)
+        self._objects: _WatchedObjects | None = None
+        self._resources: contextlib.ExitStack | None = None
+        self._paths: dict[bool, str] = {}  # by whether the path is unguarded
+        self._is_released = False
+
+    def read(self) -> bytes:
+        """Return all bytes. For a large object, `open` and `path` need less memory."""
+        if self._data is not None:
+            return self._data
+        with self._bucket().open(self.key, checksum=self.checksum) as file:
+            return file.read()
+
+    def text(self, encoding: str | None = None, errors: str = "strict") -> str:
+        """Return the object as a text. The arguments are those of `bytes.decode`.
+
+        Without an encoding, it is UTF-8, or what its byte-order mark says. That mark is dropped.
+        """
+        data = self.read()
+        if encoding is None:
+            encoding = next((name for mark, name in _MARKS if data.startswith(mark)), "utf-8")
+        return data.decode(encoding, errors)
+
+    def numpy(self, *, native: bool = False) -> NDArray[Any]:
+        """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array."""
+        from .._encoding.decode import decode
+
+        data = memoryview(self.read())
+        format, width, height, _ = identify(data, "", 0, 0)
+        try:
+            picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
+        except Error as e:
+            e.message = e.message.replace("the frame", "the object", 1)
+            if self.content_type.startswith("video/"):
+                e.message += "; it is a video, whose frames a job with fps=1 passes to the function"
+            raise
+        return picture
+
+    def image(self) -> Any:
+        """Return a picture as a `PIL.Image.Image`: upright and RGB."""
+        from .._encoding.decode import to_image
+
+        return to_image(self.numpy())
+
+    def value(self) -> Any:
+        """Return what the function of an earlier job has returned. An unknown content type gives the bytes."""
+        from .._encoding.forms import decode
+
+        return decode(self.content_type, self.read())
+
+    def open(self) -> io.BufferedIOBase:
+        """Return the object as a seekable binary file. Only what is read is transferred."""
+        if self._data is not None:
+            return io.BytesIO(self._data)
+        return self._stack().enter_context(self._bucket().open(self.key, checksum=self.checksum))
+
+    @property
+    def path(self) -> str:
+        """The name of a file with the key's extension, also for child processes; see `Objects.local`.
+
+        No write to it changes a stored object, so it may be a temporary copy. A linked file's path is the original.
+        """
+        return self._path(unguarded=False)
+
+    @property
+    def unguarded_path(self) -> str:
+        """Like `path` without the copy, for a caller that only reads, and does not resolve links.
+
+        A write to it can destroy the stored object.
+        """
+        return self._path(unguarded=True)
+
+    def _open_file(self) -> BinaryIO:
+        """Return the object for a library that makes many small reads."""
+        return io.BytesIO(self._data) if self._data is not None else open(self.unguarded_path, "rb")  # noqa: PTH123
+
+    @contextlib.contextmanager
+    def _reading(self) -> Iterator[None]:
+        """Guard other requests for this item. If they get no answer, the item goes back without blame."""
+        try:
+            yield
+        except UnavailableError as e:
+            self._bucket().error = e
+            raise
+
+    def _path(self, unguarded: bool) -> str:
+        stack = self._stack()
+        try:
+            if unguarded not in self._paths:
+                self._paths[unguarded] = self._make_path(stack, unguarded)
+        except OSError as e:  # such as a full disk, which is not the object's fault
+            error = self._bucket().error = Error(f"it cannot be written to a temporary file: {e}", code="unavailable")
+            raise error from e
+        return self._paths[unguarded]
+
+    def _make_path(self, stack: contextlib.ExitStack, unguarded: bool) -> str:
+        from .._storage.local import temporary_path, write
+
+        if self._data is None:
+            return stack.enter_context(self._bucket().local(self.key, checksum=self.checksum, unguarded=unguarded))
+
+        if self._is_linked and (original := self._bucket()._original(self.key, self.checksum, stack)):
+            return original
+
+        path = stack.enter_context(temporary_path(self.key))
+        write(path, [self._data], self.size)
+        return str(path)
+
+    def _bucket(self) -> _WatchedObjects:
+        self._objects = self._objects or _WatchedObjects(self._client, self.bucket)
+        return self._objects
+
+    def _stack(self) -> contextlib.ExitStack:
+        if self._is_released:
+            raise ConflictError(f"the call for {self.key!r} has ended", remedy="use its files within the function")
+        self._resources = self._resources or contextlib.ExitStack()
+        return self._resources
+
+    def _read_error(self, verify: bool = False) -> Error | None:
+        """Return why a read has failed. `verify` asks the agent too, because a child process may have read."""
+        if verify and self._data is None and self._bucket().error is None:
+            with contextlib.suppress(Error):
+                self._bucket().open(self.key, checksum=self.checksum).close()
+        return self._objects.error if self._objects else None
+
+    def _release(self) -> None:
+        self._is_released = True
+        if self._resources:
+            self._resources.close()
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Return the state for pickling. The copy opens its own files."""
+        return {**self.__dict__, "_objects": None, "_resources": None, "_paths": dict(self._paths)}
+
+    def __repr__(self) -> str:
+        return f"<JobItem {self.key!r}, {self.size} bytes>"

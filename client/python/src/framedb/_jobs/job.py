@@ -1,0 +1,366 @@
+"""Jobs: a function processes the objects of a folder, and its results are stored beside them."""
+
+from __future__ import annotations
+
+import dataclasses
+import logging
+from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Literal, TypeVar, overload
+
+from .._errors import Error, invalid
+from .._transport.client import Client, path
+from .._values import whole_number
+from .bar import printable
+from .item import JobItem
+from .results import SCAN_WAIT, read_results, read_sample
+from .starter import BROKEN, tell_starter
+from .wire import MAX_BATCH, Message, older_agent
+
+T = TypeVar("T")
+
+_log = logging.getLogger("framedb")
+
+_MAX_SAMPLE = 10_000
+_MAX_TIMEOUT = 365 * 24 * 3600  # seconds
+_MAX_WORKERS = 1024  # each is a connection
+
+
+@dataclass(frozen=True)
+class JobCounts:
+    """The objects of a job, over all its workers and runs.
+
+    `stored` counts the results of this call of `run`, without those of a connection that was lost.
+    """
+
+    done: int = 0
+    left: int = 0
+    failed: int = 0
+    stored: int = 0
+
+
+@dataclass(frozen=True)
+class JobFailure:
+    """Why an object has no result. `node` is where its last attempt ran, and `time` is in RFC 3339."""
+
+    key: str = ""
+    message: str = ""
+    traceback: str = ""
+    bucket: str = ""
+    node: str = ""
+    time: str = ""
+    crashes: int = 0
+    """How many workers have died while they processed it."""
+
+
+@dataclass(frozen=True)
+class JobWork:
+    """An object that a worker has been processing for some `seconds`."""
+
+    key: str
+    bucket: str
+    node: str
+    seconds: float
+
+
+@dataclass(frozen=True)
+class JobStatus:
+    """The state of a job. `in_work` and `failures` have the first objects of their kind."""
+
+    version: str = ""
+    done: int = 0
+    left: int = 0
+    failed: int = 0
+    workers: int = 0
+    counting: bool = False
+    """True while not all objects have been counted."""
+    paused: str = ""
+    """What holds the job up, such as a full disk."""
+    read_locally: int = 0
+    """The done objects whose worker ran on their node."""
+    read_remotely: int = 0
+    in_work: Sequence[JobWork] = ()
+    failures: Sequence[JobFailure] = ()
+    unreachable: Sequence[str] = ()
+    """The buckets of a set whose objects are missing from the counts."""
+
+
+class JobFailedError(Error):
+    """Objects of a job have failed, or this worker was stopped because it seems to be broken.
+
+    `counts` are those of the whole job, and `failures` has the first causes. `traceback` is that of a stopped
+    worker's last failure, and otherwise empty.
+    """
+
+    __module__ = "framedb"  # for tracebacks
+    code = "job_failed"
+    counts = JobCounts()
+    failures: Sequence[JobFailure] = ()
+    traceback = ""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return *super().__reduce__(), self.__dict__
+
+
+class WorkerBroken(JobFailedError):  # noqa: N818
+    """The worker was stopped, because its function fails for every object. A new process may succeed.
+
+    The objects that it has failed count as left.
+    """
+
+    __module__ = "framedb"
+
+
+class Job:
+    """The processing of a folder, returned by `framedb.job`. It can be pickled."""
+
+    def __init__(
+        self,
+        client: Client,
+        folder: str,
+        name: str,
+        version: str | int,
+        include: str | Sequence[str],
+        exclude: str | Sequence[str] = (),
+    ) -> None:
+        if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
+            raise invalid("folder", f'{folder!r:.100} names no bucket: give BUCKET/FOLDER/, such as "corpus/docs/"')
+        if not isinstance(name, str) or not name or "." in name or "/" in name:
+            raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
+        if not isinstance(version, (str, int)) or version == "":
+            raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
+
+        self.bucket, _, self.folder = folder.partition("/")
+        self.name, self.version = name, str(version)
+        self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
+        self._client, self._path = client, path("jobs", self.bucket, name)
+
+    @overload
+    def run(
+        self,
+        function: Callable[[JobItem], Any],
+        *,
+        batch: None = None,
+        workers: int = ...,
+        follow: bool = ...,
+        timeout: float | None = ...,
+    ) -> JobCounts: ...
+
+    @overload
+    def run(
+        self,
+        function: Callable[[list[JobItem]], Iterable[Any] | Awaitable[Iterable[Any]] | AsyncIterable[Any]],
+        *,
+        batch: int,
+        workers: int = ...,
+        follow: bool = ...,
+        timeout: float | None = ...,
+    ) -> JobCounts: ...
+
+    def run(
+        self,
+        function: Callable[[Any], Any],
+        *,
+        batch: int | None = None,
+        workers: int = 1,
+        follow: bool = False,
+        timeout: float | None = None,
+    ) -> JobCounts:
+        """Call a function for each object that has no result, and store what it returns.
+
+        The function runs in this thread, and gets a `JobItem`. With `batch`, it gets a list of up to that many, and
+        returns a list of the same length. It may return None, bytes, a string, a file or `Path`, what JSON can hold,
+        arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars. Dataclasses and
+        pydantic's models count as dicts. Without `batch`, it may be a generator of dicts, each of which is a row.
+
+        `workers` calls run at the same time, each in a thread. Those of an `async def` are tasks of one event loop.
+
+        Any number of programs may call this at the same time. It returns when the objects of its start are done.
+        With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
+
+        An exception fails its object, after three attempts. While all calls fail, the run pauses, and no object fails.
+        Ctrl-C and SIGTERM keep the finished results.
+
+        Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
+        NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
+        superseded) and UnavailableError.
+        """
+        from .run import Run
+        from .threads import work
+
+        if not callable(function):
+            raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
+
+        hello = self._hello()
+        hello["follow"] = bool(follow)
+        if batch is not None:
+            hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
+        if timeout is not None:
+            hello["timeout_ms"] = _milliseconds(timeout)
+
+        workers = whole_number("workers", workers, 1, _MAX_WORKERS)
+        end = work(Run(self._client, f"{self._path}/work", self.name, hello, function), workers)
+        counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
+        if counts.failed or end.get("message"):
+            raise self._failed(counts, end)
+        return counts
+
+    def sample(self, n: int = 10) -> list[JobItem]:
+        """Return up to `n` of the job's objects for a trial. It stores nothing, and creates no job.
+
+        They are spread over the folder, and the same each time. Raises NotFoundError if there are none.
+        """
+        return self._sample(n, {})
+
+    def _sample(self, n: int, fields: Message) -> list[JobItem]:
+        query = {"n": whole_number("n", n, 1, _MAX_SAMPLE), "folder": self.folder, **self._selection(), **fields}
+        return read_sample(self._client, f"{self._path}/sample", query)
+
+    def _failed(self, counts: JobCounts, end: Message) -> JobFailedError:
+        failures = _failures(end)
+        causes = [f"  {printable(failure.key)}: {printable(failure.message)}" for failure in failures]
+        trace = failures[0].traceback if failures else ""
+
+        if reason := end.get("message"):
+            tell_starter(BROKEN)
+            lines = [f"job {self.name} has stopped this worker: {printable(reason)}", *causes]
+        else:
+            total = counts.done + counts.left + counts.failed
+            lines = [f"job {self.name}: {counts.failed} of {total} objects failed:", *causes]
+            if counts.failed > len(failures):
+                lines.append(f"  and {counts.failed - len(failures)} more")
+            lines.append(f"The next run tries them again. For the causes: framedb job status {self.bucket} {self.name}")
+            trace = ""
+
+        kind = WorkerBroken if reason else JobFailedError
+        error = kind("\n".join([*lines, *map(printable, trace.splitlines())]))
+        error.counts, error.failures, error.traceback = counts, failures, trace
+        return error
+
+    @overload
+    def results(self, *, with_bucket: Literal[False] = False) -> Iterator[tuple[str, Any]]: ...
+
+    @overload
+    def results(self, *, with_bucket: Literal[True]) -> Iterator[tuple[str, str, Any]]: ...
+
+    def results(self, *, with_bucket: bool = False) -> Iterator[tuple[Any, ...]]:
+        """Yield the key of each input that has a result, and what the function has returned for it.
+
+        Only results of the present inputs that this handle selects, and of the job's present version count. They
+        come in the order of the keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if
+        the job has never run.
+
+        The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
+        """
+        from .._encoding.forms import decode_result
+
+        for bucket, key, content_type, data in self._read_results():
+            result = decode_result(key, content_type, data)
+            yield (bucket, key, result) if with_bucket else (key, result)
+
+    def table(self, columns: Sequence[str] | None = None) -> Any:
+        """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
+
+        A dict gives one row, with a column for each field. Arrays become lists. A table and a generator give all their
+        rows. Any other result is in the column `value`. A result's own field `key` is named `result_key`.
+        `columns` selects fields. Numbers widen, and empty results take the type of the others.
+
+        A job with `fps` has a row for each frame, with its `position` in seconds.
+        A job on another job's results also has `first_key`, the key of the object with which that chain began.
+
+        For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
+        It logs a warning if objects are left or have failed.
+        """
+        from .table import join
+
+        return join(self._read_results(warn=True), self.bucket, columns)
+
+    def status(self) -> JobStatus:
+        """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
+        fields = self._request("GET", "")
+        in_work = [
+            JobWork(work["key"], work["bucket"], work["node"], work["running_ms"] / 1000)
+            for work in fields.get("in_work") or ()
+        ]
+        unreachable = tuple(fields.get("unreachable") or ())
+        return _from_json(
+            JobStatus, fields, in_work=tuple(in_work), failures=_failures(fields), unreachable=unreachable
+        )
+
+    def retry(self, *, version: str | int | None = None) -> int:
+        """Let all failed objects be tried again, also those that have killed their workers. Return their number.
+
+        With `version`, the job goes back to that superseded version.
+        """
+        body = {} if version is None else {"version": str(version)}
+        return int(self._request("POST", "/retry", body)["failures"])
+
+    def prune(self, *, force: bool = False) -> int:
+        """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number.
+
+        A missing mount looks like deleted files, so the results of linked files stay unless `force` is true.
+        """
+        changed = self._request("POST", "/prune", force=force)
+        if kept := changed.get("kept"):
+            advice = "if no mount is missing, delete them with force=True"
+            logging.getLogger("framedb").warning("kept %d results of linked files that are gone: %s", kept, advice)
+        return int(changed["results"])
+
+    def remove(self) -> int:
+        """Delete the job with all its results, and return their number. The inputs stay."""
+        return int(self._request("DELETE", "")["results"])
+
+    def _read_results(self, warn: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
+        query = {"folder": self.folder, **self._selection()}
+        missing = yield from read_results(self._client, f"{self._path}/results", query, self._check_older_agent)
+
+        if warn and missing is None:
+            status = self.status()
+            missing = status.left + status.failed
+        if warn and missing:
+            note = "the table of job %s lacks objects that are left or have failed (%d): see framedb job status %s %s"
+            _log.warning(note, self.name, missing, self.bucket, self.name)
+
+    def _hello(self) -> Message:
+        return {"folder": self.folder, "version": self.version, **self._selection()}
+
+    def _selection(self) -> Message:
+        """Return the fields that choose this handle's objects, for a hello or a query."""
+        return {"include": self.include, "exclude": self.exclude}
+
+    def _check_older_agent(self) -> None:
+        """Refuse an agent that ignores a reader's selection, unless the last run's is the same."""
+        if self.exclude:
+            raise older_agent("exclude")
+        if self.include and tuple(self._request("GET", "").get("include") or ()) != self.include:
+            raise older_agent("include")
+
+    def _request(self, method: str, route: str, body: Any = None, force: bool = False) -> Any:
+        query = {"folder": self.folder, "force": "true"} if force else {"folder": self.folder}
+        return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
+
+    def __repr__(self) -> str:
+        return f"<Job {self.name} on {self.bucket + '/' + self.folder!r}, version {self.version}>"
+
+
+def _patterns(field: str, given: Any) -> tuple[str, ...]:
+    patterns = tuple(given) if isinstance(given, (list, tuple)) else (given,)
+    if not all(isinstance(pattern, str) for pattern in patterns):
+        raise invalid(field, f'{given!r:.100} is not a pattern: give one such as "*.txt", or a list of them')
+    return patterns
+
+
+def _milliseconds(timeout: Any) -> int:
+    if not isinstance(timeout, (int, float)) or not 0 < timeout <= _MAX_TIMEOUT:
+        raise invalid("timeout", f"{timeout!r:.100} is out of range: give seconds up to a year, or None for no limit")
+    return max(round(timeout * 1000), 1)
+
+
+def _from_json(kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:
+    """Return a dataclass with those of an agent's fields that it knows."""
+    names = [field.name for field in dataclasses.fields(kind)]  # type: ignore[arg-type]
+    return kind(**{name: fields[name] for name in names if name in fields} | converted)
+
+
+def _failures(fields: Mapping[str, Any]) -> tuple[JobFailure, ...]:
+    return tuple(_from_json(JobFailure, failure) for failure in fields.get("failures") or ())

@@ -1,0 +1,114 @@
+"""Reads a job's results in one request, which resumes after a failure."""
+
+from __future__ import annotations
+
+import contextlib
+import http.client
+import weakref
+from collections.abc import Callable, Generator, Iterator
+from urllib.parse import urlencode
+
+from .._errors import ConflictError, Error, NotFoundError, error_from_json
+from .._transport.client import Backoff, Client, final_error, is_transient
+from .._transport.http import NoResponseError
+from .item import JobItem
+from .wire import Message, Parser, has_feature, older_agent
+
+SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
+_PIECE = 256 << 10
+
+
+def read_results(
+    client: Client, target: str, fields: Message, if_older: Callable[[], None]
+) -> Generator[tuple[str, str, str, bytes], None, int | None]:
+    """Yield the bucket, the input's key, the content type and the bytes of each result.
+
+    `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
+    Return how many inputs have no result, or None if the agent has not counted all.
+    """
+    after, backoff = "", Backoff(client.settings.retry_for)
+
+    while True:
+        began, progress = after, dict[str, int]()
+        query = urlencode({"after": after, **fields}, doseq=True)
+        with contextlib.closing(_items(client, f"{target}?{query}", if_older, progress)) as items:
+            try:
+                for item in items:
+                    yield item.bucket, item.key.split("/", 2)[2], item.content_type, _read(item)
+                    after = f"{item.bucket}/{item.key}"
+                return None if began else progress.get("left")
+            except _InterruptedError as e:
+                error = e.error
+
+        if after != began:
+            backoff = Backoff(client.settings.retry_for)
+        if not backoff.wait(error.retry_after):
+            raise final_error(error, uncertain=False)
+
+
+def read_sample(client: Client, target: str, fields: Message) -> list[JobItem]:
+    """Return the items of a sample. Their files stay until they are collected."""
+    try:
+        items = list(_items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {}))
+    except _InterruptedError as e:
+        raise final_error(e.error, uncertain=False) from None
+    except NotFoundError as e:
+        if e.field:
+            raise
+        raise older_agent("sample") from e  # it lacks the route
+
+    for item in items:
+        weakref.finalize(item, item._stack().close)
+    return items
+
+
+class _InterruptedError(Exception):
+    """Another request may go on where this one has ended."""
+
+    def __init__(self, error: Error) -> None:
+        self.error = error
+
+
+def _read(item: JobItem) -> bytes:
+    try:
+        return item.read()
+    except (ConflictError, NotFoundError) as e:  # the next listing has the result that replaces it, if there is one
+        raise _InterruptedError(e) from e
+    except Error as e:
+        e.message = f"the result {item.key!r} cannot be read: {e.message}"
+        raise
+
+
+def _items(
+    client: Client, target: str, if_older: Callable[[], None], progress: Message
+) -> Generator[JobItem, None, None]:
+    timeout = client.settings.timeout + SCAN_WAIT
+    agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
+
+    try:
+        if not has_feature(response, "selection"):
+            if_older()
+
+        for message, data in _messages(response):
+            if message["op"] == "item":
+                yield JobItem(client, message["item"], data)
+            elif message["op"] == "end":
+                progress.update(message.get("progress", {}))
+                return
+            elif message["op"] == "error":
+                error = error_from_json(message["error"])
+                raise _InterruptedError(error) if is_transient(error) else error
+    finally:
+        response.close()
+        connection.close()
+
+    client.mark_failed(agent)
+    raise _InterruptedError(NoResponseError(agent, ConnectionError("the results broke off"), sent=True))
+
+
+def _messages(response: http.client.HTTPResponse) -> Iterator[tuple[Message, bytes]]:
+    """Yield the messages until the response ends or breaks."""
+    parser = Parser()
+    with contextlib.suppress(OSError, ValueError, http.client.HTTPException):
+        while piece := response.read1(_PIECE):
+            yield from parser.feed(piece)

@@ -1,0 +1,152 @@
+"""What the workers of one call of `Job.run` share."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import os
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from .._errors import Error
+from .._transport.client import Client
+from .._transport.http import Agent
+from .bar import printable
+from .connection import Connection, Lease
+from .wire import Message
+
+_log = logging.getLogger("framedb")
+
+_TICK = 0.2  # seconds between two looks at the calls that have timed out
+_GOOD_BATCHES = 20  # after which a halved batch is doubled
+
+
+class Run:
+    """One call of `Job.run`. Any thread may use it."""
+
+    def __init__(self, client: Client, target: str, name: str, hello: Message, function: Callable[[Any], Any]) -> None:
+        self.client, self.target, self.name, self.function = client, target, printable(name), function
+        self._hello = {**hello, "process": os.urandom(12).hex()}
+        self.has_batches = "batch" in hello
+        self.batch, self.turns = BatchSize(self.name, hello.get("batch", 1)), Turns()
+
+        self.has_timeout = "timeout_ms" in hello
+        self.first_agent: Agent | None = None  # the first that has accepted a connection
+        self.has_succeeded = False
+        self.stopping = threading.Event()  # no further call begins
+        self._first_failure = threading.Lock()  # is taken once
+
+    def hello(self) -> Message:
+        """Return the first message for a connection."""
+        return {**self._hello, "proven": self.has_succeeded}
+
+    def is_at_home(self, agent: Agent) -> bool:
+        """Report whether no better agent can come back. Through another node's, objects are copies."""
+        first = self.first_agent or agent
+        return bool(agent.address.socket) and (not first.address.socket or first.address == agent.address)
+
+    def go_home(self) -> bool:
+        """Let the client use the agent of this node, and report whether that answers."""
+        try:
+            if self.first_agent and self.first_agent.address.socket:
+                self.client.return_to(self.first_agent)
+            return self.is_at_home(self.client.recheck_preferred())
+        except Error:
+            return False
+
+    def log_failure(self, key: str, cause: Message) -> None:
+        """Log the first failure with its traceback. A run that follows has no end to tell of the others."""
+        if self._first_failure.acquire(blocking=False):
+            lines = (cause.get("traceback") or cause["message"]).splitlines()
+            _log.warning("job %s: %s has failed:\n%s", self.name, printable(key), "\n".join(map(printable, lines)))
+        elif self._hello.get("follow"):
+            _log.warning("job %s: %s has failed: %.500s", self.name, printable(key), printable(cause["message"]))
+
+
+class BatchSize:
+    """How many items the function gets at once."""
+
+    def __init__(self, name: str, limit: int) -> None:
+        self._name, self._limit, self.size = name, limit, limit
+        self._lock = threading.Lock()
+        self._good = 0  # full batches since the size has changed
+        self._has_warned = False
+
+    def note_success(self, count: int) -> None:
+        """Follow a batch that has succeeded."""
+        with self._lock:
+            self._good += count >= self.size
+            if self._good >= _GOOD_BATCHES:
+                self.size, self._good = min(2 * self.size, self._limit), 0
+
+    def halve(self, count: int, cause: str) -> None:
+        """Follow a batch that has failed, although each of its items has then succeeded alone."""
+        with self._lock:
+            self.size, self._good = min(self.size, count // 2), 0
+            has_warned, self._has_warned = self._has_warned, True
+
+        if not has_warned:
+            note = "job %s: a batch of %d has failed, but none of its items alone, so batches are halved: %.500s"
+            _log.warning(note, self._name, count, printable(cause))
+
+    def end_batches(self) -> None:
+        """Follow a call that has reordered its list."""
+        with self._lock:
+            limit, self._limit, self.size = self._limit, 1, 1
+
+        if limit > 1:
+            note = "job %s: the function has reordered its list, so it gets one item at a time from now on: %s"
+            _log.warning(note, self._name, "sort a copy, and return the results in the order of the items")
+
+
+class ReorderedError(Exception):
+    """The function has reordered its list, so nobody knows which result belongs to which item."""
+
+
+def check_order(given: list[Any], items: list[Any]) -> None:
+    """Raise ReorderedError if the items that remain in the function's list have another order than before."""
+    positions = {id(item): position for position, item in enumerate(items)}
+    found = [positions[id(item)] for item in given if id(item) in positions]
+    if found != sorted(found):
+        raise ReorderedError
+
+
+class Turns:
+    """Lets the suspect of a crash run while no other call does. If the process dies again, only that is blamed."""
+
+    def __init__(self) -> None:
+        self._changed = threading.Condition()  # guards all below
+        self._calls: dict[Connection, list[Lease]] = {}
+        self._suspects: list[Connection] = []  # the first one runs, or is next
+
+    @contextlib.contextmanager
+    def take(self, connection: Connection, leases: list[Lease]) -> Iterator[None]:
+        """Wait for the turn of a call, or for the end of its connection."""
+        try:
+            with self._changed:
+                if leases[0].fields.get("alone"):
+                    self._suspects.append(connection)
+                while not self._is_free_for(connection) and not connection.has_ended:
+                    connection.blame_nothing()
+                    self._changed.wait(_TICK)
+                self._calls[connection] = leases
+
+            yield
+            if any(suspect is not connection for suspect in self._suspects):
+                connection.start([])  # the results are safe before a suspect runs
+        finally:
+            with self._changed:
+                self._calls.pop(connection, None)
+                if self._suspects:
+                    self._suspects = [suspect for suspect in self._suspects if suspect is not connection]
+                    self._changed.notify_all()
+
+    def _is_free_for(self, connection: Connection) -> bool:
+        if not self._suspects:
+            return True
+
+        # A call that has timed out may never return.
+        running = [other for other, leases in self._calls.items() if not all(lease.is_revoked for lease in leases)]
+        waiting = [suspect for suspect in self._suspects if suspect in running or suspect not in self._calls]
+        return not waiting or (waiting[0] is connection and not running)

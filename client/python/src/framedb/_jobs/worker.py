@@ -1,0 +1,367 @@
+"""Calls a job's function for the items that the agent sends, and decides what each outcome means."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import math
+import os
+import socket
+import threading
+import time
+import traceback
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Set
+from dataclasses import dataclass
+from typing import Any
+
+from .._encoding.forms import BYTES, encode, is_file, table_library
+from .._errors import Error, InvalidArgumentError, UnavailableError, error_from_json
+from .._transport.client import Backoff, final_error, is_transient
+from .._transport.http import Agent, NoResponseError
+from .bar import Bar, printable
+from .connection import Bell, Connection, Lease, upgrade
+from .item import JobItem
+from .rows import Rows, collect
+from .run import ReorderedError, Run, check_order
+from .signals import Signals, Terminated, TimedOut
+from .wire import MAX_DATA, Message
+
+_log = logging.getLogger("framedb")
+
+_MAX_TEXT = 16 << 10  # characters of a message or a traceback; the agent keeps no more
+_HOME_INTERVAL = 2.0  # seconds between two looks for the agent of this node
+_CHANGED = ("precondition_failed", "not_found")
+
+
+class Runner:
+    """One worker, on one connection after the other. Only the one with the bar reports a lost agent."""
+
+    def __init__(self, run: Run, bar: Bar | None) -> None:
+        self._run, self._bar = run, bar
+        self.connection: Connection | None = None  # the latest
+        self._stored = 0  # on earlier connections
+        self._lock = threading.Lock()  # no connection begins after `close`
+        self._is_waiting = False  # the loss of the agent has been logged
+
+    def serve(self, bell: Bell, signals: Signals) -> None:
+        """Work until the agent ends the job, or the run stops. A lost connection is opened again."""
+        client, backoff = self._run.client, self._new_backoff()
+
+        while not self._run.stopping.is_set():
+            try:
+                agent, s = signals.call(client.run, self._upgrade)
+            except Error as e:
+                may_pass = isinstance(e, UnavailableError) or is_transient(e)
+                if not may_pass or not self._is_patient():
+                    raise
+                signals.call(backoff.wait)
+                continue
+
+            connection = self._work(agent, s, bell, signals)
+            if connection is None or self.end():
+                return
+            if connection.has_left:
+                continue
+
+            error = self._why_lost(agent, connection)
+            if connection.has_worked and not connection.last:
+                backoff = self._new_backoff()
+            client.mark_failed(agent)
+            if not signals.call(backoff.wait):
+                raise final_error(error, uncertain=False)
+
+    def end(self) -> Message | None:
+        """Return the agent's `end`, unless that has only answered a goodbye."""
+        connection = self.connection
+        if connection and connection.last and connection.last["op"] == "end" and not connection.has_left:
+            return connection.last
+        return None
+
+    def refusal(self) -> Error | None:
+        """Return the agent's `error`, unless another connection may help."""
+        last = self.connection.last if self.connection else None
+        error = error_from_json(last["error"]) if last and last["op"] == "error" else None
+        return error if error and not is_transient(error) else None
+
+    def stored(self) -> int:
+        """Return the number of its results, without those of a connection that was lost."""
+        last = self.connection.last if self.connection else None
+        return self._stored + int((last or {}).get("stored", 0))
+
+    def close(self) -> None:
+        """End the connection. The run must be stopping."""
+        with self._lock:
+            if self.connection:
+                self.connection.close()
+
+    def _upgrade(self, agent: Agent) -> tuple[Agent, socket.socket]:
+        return agent, upgrade(agent, self._run.target, self._run.hello(), self._run.client.settings.timeout)
+
+    def _is_patient(self) -> bool:
+        return self._run.first_agent is not None and self._run.client.settings.has_default_retry_for()
+
+    def _new_backoff(self) -> Backoff:
+        return Backoff(None if self._is_patient() else self._run.client.settings.retry_for)
+
+    def _work(self, agent: Agent, s: socket.socket, bell: Bell, signals: Signals) -> Connection | None:
+        """Return the connection once it has ended, or None if the run has stopped before it."""
+        with self._lock:
+            if self._run.stopping.is_set():
+                s.close()
+                return None
+            self._stored = self.stored()
+            connection = self.connection = Connection(s, self._run.hello(), bell, signals, self._bar)
+
+        self._run.first_agent = self._run.first_agent or agent
+        with contextlib.closing(connection):
+            _Worker(self._run, connection, signals, self._run.is_at_home(agent)).run()
+        self._is_waiting &= not connection.has_worked
+        return connection
+
+    def _why_lost(self, agent: Agent, connection: Connection) -> Error:
+        """Return why a connection has ended, or raise it if another one cannot help."""
+        if refusal := self.refusal():
+            raise refusal
+
+        if connection.last:
+            error = error_from_json(connection.last["error"])
+        elif isinstance(connection.error, (OSError, ValueError)):
+            error = NoResponseError(agent, connection.error, sent=True)
+        else:
+            raise connection.error or UnavailableError("the job belongs to the parent of this process")
+
+        if self._bar and not self._is_waiting:
+            self._is_waiting = True
+            _log.warning("job %s has lost its agent, and waits for one: %s", self._run.name, printable(error.message))
+        return error
+
+
+@dataclass
+class _FailedBatch:
+    """A batch whose items are tried one by one. `open` has the IDs of those that have not succeeded yet."""
+
+    size: int
+    cause: str
+    open: set[int]
+
+
+class _Worker:
+    """Processes the items of one connection."""
+
+    def __init__(self, run: Run, connection: Connection, signals: Signals, is_at_home: bool) -> None:
+        self._run, self._connection, self._signals = run, connection, signals
+        self._failed_batch: _FailedBatch | None = None
+        self._next_home_check = math.inf if is_at_home else time.monotonic() + _HOME_INTERVAL
+
+    def run(self) -> None:
+        """Return when the connection has ended. Any exception, such as Ctrl-C, makes the worker leave first."""
+        connection, stopping = self._connection, self._run.stopping
+        try:
+            while not connection.has_ended and not stopping.is_set() and not self._is_home_back():
+                if leases := connection.take(self._run.batch.size, self._has_other_business):
+                    with self._run.turns.take(connection, leases):
+                        if not stopping.is_set() and connection.start(leases):
+                            self._process(leases)
+        finally:
+            connection.leave()
+
+    def _has_other_business(self) -> bool:
+        return self._run.stopping.is_set() or time.monotonic() >= self._next_home_check
+
+    def _is_home_back(self) -> bool:
+        if time.monotonic() < self._next_home_check:
+            return False
+
+        self._connection.blame_nothing()
+        is_back = self._run.go_home()
+        self._next_home_check = time.monotonic() + _HOME_INTERVAL
+        return is_back
+
+    def _process(self, leases: list[Lease]) -> None:
+        items = [JobItem(self._run.client, lease.fields, lease.data) for lease in leases]
+        try:
+            values = self._call(self._apply, items, leases, leases=leases)
+        except TimedOut:
+            for lease in leases:
+                self._connection.answer({"op": "return", "id": lease.id})
+        except ReorderedError:
+            self._run.batch.end_batches()
+            self._connection.try_alone(leases)
+        except BaseException as e:
+            self._raise_if_deliberate(e)
+            self._handle_error(leases, items, e)
+        else:
+            self._note_success(leases)
+            for lease, item, value in zip(leases, items, values, strict=True):
+                self._handle_value(lease, item, value)
+        finally:
+            for item in items:
+                item._release()
+
+        if self._run.has_timeout and len(leases) == 1 and leases[0].is_revoked:
+            self._run.log_failure(items[0].key, {"message": "it took longer than the timeout"})
+
+    def _note_success(self, leases: list[Lease]) -> None:
+        failed = self._failed_batch
+        if failed is None or leases[0].id not in failed.open:
+            self._run.batch.note_success(len(leases))
+            return
+
+        failed.open.remove(leases[0].id)
+        if not failed.open:
+            self._run.batch.halve(failed.size, failed.cause)
+
+    def _call(self, function: Callable[..., Any], *arguments: Any, leases: list[Lease]) -> Any:
+        """Call the user's code. If that has swallowed Ctrl-C, its value may be incomplete, and is dropped."""
+        value = self._signals.call(function, *arguments, is_revoked=lambda: all(lease.is_revoked for lease in leases))
+        self._raise_stop()
+        return value
+
+    def _raise_if_deliberate(self, error: BaseException) -> None:
+        """Let a stop signal or an exit end the worker. Anything else, such as a library's panic, fails the object."""
+        self._raise_stop()
+        if isinstance(error, (KeyboardInterrupt, SystemExit, Terminated)):
+            raise error
+
+    def _raise_stop(self) -> None:
+        if self._signals.stop:
+            raise self._signals.stop
+
+    def _resolve(self, value: Any, leases: list[Lease]) -> Any:
+        """Return what a coroutine returns, or a plain generator for an asynchronous one."""
+        if not isinstance(value, (Coroutine, AsyncGenerator)):
+            return value
+
+        from .tasks import iterate, wait_for
+
+        def is_unwanted() -> bool:
+            return self._connection.has_ended or all(lease.is_revoked for lease in leases)
+
+        return wait_for(value, is_unwanted) if isinstance(value, Coroutine) else iterate(value, is_unwanted)
+
+    def _apply(self, items: list[JobItem], leases: list[Lease]) -> list[Any]:
+        """Return the function's value for each item."""
+        if not self._run.has_batches:
+            return [collect(self._resolve(self._run.function(items[0]), leases))]
+
+        given = list(items)
+        returned = self._resolve(self._run.function(given), leases)
+        remedy = "with batch=, return a list with one result for each item, in their order"
+        is_list = isinstance(returned, Iterable) and not isinstance(returned, (str, bytes, Mapping, Set))
+        if not is_list or table_library(returned) or is_file(returned):
+            message = f"the function has returned a value of the type {type(returned).__name__}"
+            raise InvalidArgumentError(message, remedy=remedy)
+
+        values = list(map(collect, returned))
+        check_order(given, items)
+        if len(values) != len(items):
+            message = f"the function has returned {len(values)} results for {len(items)} items"
+            raise InvalidArgumentError(message, remedy=remedy)
+        return values
+
+    def _handle_error(self, leases: list[Lease], items: list[JobItem], error: BaseException) -> None:
+        if len(leases) == 1:
+            self._fail(leases[0], items[0], error)
+            return
+
+        _log.info("a batch has failed, so its items are tried one by one: %r", error)
+        self._failed_batch = _FailedBatch(len(leases), _cause(error)["message"], {lease.id for lease in leases})
+        pairs = zip(leases, items, strict=True)
+        self._connection.try_alone([lease for lease, item in pairs if not self._answer_unread(lease, item)])
+
+    def _handle_value(self, lease: Lease, item: JobItem, value: Any) -> None:
+        if self._answer_unread(lease, item):
+            return
+
+        try:
+            if is_file(value):
+                self._send_file(lease, value)
+            else:
+                self._send_bytes(lease, *encode(value))
+            self._run.has_succeeded = True
+        except TimedOut:
+            self._connection.answer({"op": "return", "id": lease.id})
+        except BaseException as e:
+            self._raise_if_deliberate(e)
+            self._fail(lease, item, e, is_final=isinstance(e, InvalidArgumentError))
+
+    def _send_bytes(self, lease: Lease, content_type: str, data: bytes) -> None:
+        rest = memoryview(data)
+        while len(rest) > MAX_DATA:
+            self._send_part(lease, content_type, rest[:MAX_DATA], more=True)
+            rest = rest[MAX_DATA:]
+        self._send_part(lease, content_type, rest, more=False)
+
+    def _send_file(self, lease: Lease, value: Any) -> None:
+        """Read a file to its end before the next call, which may write to it again, and close it."""
+        file = open(value, "rb") if isinstance(value, os.PathLike) else value  # noqa: PTH123, SIM115
+        with contextlib.closing(file) if hasattr(file, "close") else contextlib.nullcontext():
+            if getattr(file, "closed", False):
+                remedy = "return it outside a `with` statement, or return its Path"
+                raise InvalidArgumentError("result cannot be stored: the file is closed", remedy=remedy)
+            if getattr(file, "seekable", bool)():
+                file.seek(0)  # a file that has just been written stands at its end
+
+            content_type = file.content_type if isinstance(file, Rows) else BYTES
+            part = self._read_part(lease, file)
+            while part and (following := self._read_part(lease, file)) and not self._connection.has_ended:
+                self._send_part(lease, content_type, part, more=True)
+                part = following
+            self._send_part(lease, content_type, part, more=False)
+
+    def _read_part(self, lease: Lease, file: Any) -> bytes:
+        part = self._call(file.read, MAX_DATA, leases=[lease])
+        if not isinstance(part, bytes):
+            raise InvalidArgumentError("result cannot be stored: the file gives no bytes", remedy="open it with 'rb'")
+        return part
+
+    def _send_part(self, lease: Lease, content_type: str, data: bytes | memoryview, more: bool) -> None:
+        self._connection.answer({"op": "result", "id": lease.id, "content_type": content_type, "more": more}, data)
+
+    def _fail(self, lease: Lease, item: JobItem, error: BaseException, is_final: bool = False) -> None:
+        """`is_final` means that the call has succeeded, and another one would be wasted."""
+        self._signals.call(item._read_error, True)
+        if not self._answer_unread(lease, item):
+            cause = _cause(error)
+            self._connection.answer({"op": "fail", "id": lease.id, "final": is_final, **cause})
+            self._run.log_failure(item.key, cause)
+
+    def _answer_unread(self, lease: Lease, item: JobItem) -> bool:
+        """Answer for an item that could not be read, whatever the function has made of that. Report if it is one."""
+        error = item._read_error()
+        if error is None:
+            return False
+
+        answer: Message
+        if error.code in _CHANGED:
+            answer = {"op": "return", "changed": True}
+        elif error.code == "corrupt":
+            answer = {"op": "fail", "message": f"the object is damaged: restore, replace or delete it ({error})"}
+        else:
+            answer = {"op": "return", "message": _clip(f"an object of bucket {item.bucket} cannot be read: {error}")}
+        self._connection.answer({**answer, "id": lease.id})
+        return True
+
+
+def _cause(error: BaseException) -> Message:
+    """Return the message of an exception, and its traceback from the user's function on."""
+    frames = error.__traceback__
+    while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("framedb."):
+        frames = frames.tb_next
+
+    try:
+        text = str(error)
+    except Exception:
+        text = ""
+    is_ours = isinstance(error, Error) and frames is None
+    message = text if is_ours else f"{type(error).__name__}: {text}".removesuffix(": ")
+    if frame := getattr(error, "_framedb_frame", ""):
+        message = f"the frame at {frame}: {message}"
+    lines = traceback.format_exception(type(error), error, frames)
+    return {"message": _clip(message), "traceback": _clip("".join(lines))}
+
+
+def _clip(text: str) -> str:
+    if len(text) <= _MAX_TEXT:
+        return text
+    return f"{text[: _MAX_TEXT // 2]} … {text[-_MAX_TEXT // 2 :]}"

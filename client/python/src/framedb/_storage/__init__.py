@@ -1,0 +1,1 @@
+"""Buckets, their links, and their objects."""

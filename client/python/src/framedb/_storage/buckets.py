@@ -1,0 +1,109 @@
+"""Create, list, change and remove buckets."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from .._transport.client import Client, path
+from .bucket_check import BucketCheck, check_bucket
+
+
+@dataclass(frozen=True)
+class Bucket:
+    """A persistent instance that keeps its large objects as files. `FrameDB.objects` takes its name."""
+
+    name: str
+    state: str
+    """One of "creating", "ready", "degraded", "removing", and "unreachable" if a ready one did not answer."""
+    reason: str
+    """Why it is not ready, or ""."""
+    bytes: int | None
+    """The size of all objects. None after a change, and if it did not answer."""
+    size: str
+    """Its limit, such as "500Gi", or ""."""
+    node: str
+    """The node that keeps the files, or "" if `store` does."""
+    store: str
+    set: str
+    """The name that it shares with the buckets of other nodes, or ""."""
+    copies: int | None
+    """1, or None if a store and a database keep copies that FrameDB cannot count."""
+
+
+def _bucket(fields: dict[str, Any]) -> Bucket:
+    status, bodies = fields["status"], fields["bodies"]
+    unreachable = fields.get("unreachable", "") if status["phase"] == "ready" else ""
+
+    return Bucket(
+        name=fields["framedb_id"],
+        state="unreachable" if unreachable else status["phase"],
+        reason=unreachable or status.get("reason", ""),
+        bytes=fields.get("bytes"),
+        size=bodies.get("size", ""),
+        node=bodies.get("node", ""),
+        store=bodies.get("store", ""),
+        set=bodies.get("set", ""),
+        copies=fields.get("copies"),
+    )
+
+
+class BucketCalls:
+    """The calls of `FrameDB` that manage buckets. The name of a set stands for all its members."""
+
+    _client: Client
+
+    def buckets(self, name: str = "") -> list[Bucket]:
+        """Return all buckets, or those of a name. Raises NotFoundError for an unknown name."""
+        target = path("buckets", name) if name else path("buckets")
+        return [_bucket(b) for b in self._client.request("GET", target).json()]
+
+    def create_bucket(
+        self,
+        name: str,
+        *,
+        size: str | int | None = None,
+        node_tag: str = "",
+        each_node: bool = False,
+        store: str = "",
+        external: str = "",
+        password: str = "",
+        wait: float = 120.0,
+    ) -> list[Bucket]:
+        """Create a bucket, by default on the agent's node, and wait until it is ready.
+
+        `size` limits it, in bytes or like "500Gi". `each_node` creates NAME-NODE on each node of the tag, so the
+        result is a list. `store` names an S3 store of the agents' configuration for the files. `external` has the
+        addresses of a database for the names, separated by commas, and `password` is that of its user root.
+
+        Raises ConflictError if the name is taken.
+        """
+        spec: dict[str, Any] = {"size": str(size or ""), "node_tag": node_tag, "each_node": each_node, "store": store}
+        if external:
+            address, _, fallbacks = external.partition(",")
+            spec["external"] = {"address": address, "fallbacks": fallbacks}
+
+        created = self._change_buckets("POST", path("buckets"), {"name": name, "password": password, **spec}, wait)
+        return [_bucket(b) for b in created["buckets"]]
+
+    def update_bucket(self, name: str, *, size: str | int | None, wait: float = 120.0) -> list[Bucket]:
+        """Change the size of a bucket. None removes the limit."""
+        changed = self._change_buckets("PATCH", path("buckets", name), {"size": str(size or "")}, wait)
+        return [_bucket(b) for b in changed]
+
+    def remove_bucket(self, name: str, *, wait: float = 60.0) -> None:
+        """Remove a bucket with its objects, and wait until it is gone."""
+        self._change_buckets("DELETE", path("buckets", name), None, wait)
+
+    def check_bucket(self, name: str, progress: Callable[[int, int], object] | None = None) -> list[BucketCheck]:
+        """Read all objects of a bucket, or of each member of a set, and return a report for each bucket.
+
+        Damage raises nothing: look at each report's `ok`. `progress` gets the bytes that were checked, and their total.
+        Raises NotFoundError.
+        """
+        return check_bucket(self._client, name, progress)
+
+    def _change_buckets(self, method: str, target: str, body: dict[str, Any] | None, wait: float) -> Any:
+        query = {"wait": f"{round(wait * 1000)}ms"}
+        return self._client.request(method, target, json_body=body, query=query, wait=wait).json()

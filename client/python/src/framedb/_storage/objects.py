@@ -1,0 +1,407 @@
+"""The objects of one instance, accessed through an agent."""
+
+from __future__ import annotations
+
+import builtins
+import contextlib
+import http.client
+import io
+import math
+import os
+import re
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import partial
+from typing import IO, Any, TypeAlias
+from urllib.parse import quote
+
+from .._errors import Error, invalid
+from .._transport.client import Client, path
+from .._transport.http import DESCRIPTOR_HEADER, Agent, Response, read_body
+from .._transport.settings import read_token
+from .._values import header_text, header_value, meta_headers
+from .folder import Folder
+from .get_many import get_many
+from .object_file import ObjectFile
+
+_CHUNK_SIZE = 1 << 20
+_FILE_BUFFER = 64 << 10
+_ORIGINAL_HEADER = "X-Framedb-Original"  # the passed file is the user's own, which a link shows
+
+Progress: TypeAlias = Callable[[int, "int | None"], None]
+"""Called with the bytes that were moved so far, and the size of the object, None if it is not known."""
+
+Content: TypeAlias = "bytes | bytearray | memoryview | os.PathLike[str] | IO[bytes] | Iterable[bytes]"
+
+
+@dataclass(frozen=True)
+class ObjectInfo:
+    """An object's metadata. Times are in RFC 3339; `checksum` is its xxh3-128.
+
+    `damaged` is true in a listing if the object cannot be read. Restore, replace or delete it.
+
+    `linked` is true for a file that a link shows. It is read-only, and its `checksum` is a stamp of its key, size and
+    time, which says nothing about the bytes.
+    """
+
+    key: str
+    size: int
+    checksum: str = ""
+    content_type: str = ""
+    created: str = ""
+    modified: str = ""
+    expires: str = ""
+    meta: Mapping[str, str] = field(default_factory=dict)
+    damaged: bool = False
+    linked: bool = False
+
+    @classmethod
+    def of(cls, told: Mapping[str, Any]) -> ObjectInfo:
+        """Read an agent's answer."""
+        names = ("key", "size", "checksum", "content_type", "created", "modified", "expires", "damaged", "linked")
+        return cls(**{name: told[name] for name in names if name in told}, meta=told.get("user") or {})
+
+
+class Objects:
+    """The objects of a persistent instance, or of a cluster given by its name or a member's ID.
+
+    It can be pickled, for example for the workers of a DataLoader.
+    """
+
+    def __init__(self, client: Client, framedb_id: str) -> None:
+        self._client = client
+        self._base = path("framedbs", framedb_id, "objects")
+        self._tar = path("framedbs", framedb_id, "tar")
+        self._get_many = path("framedbs", framedb_id, "get-many")
+
+    def _object_path(self, key: str) -> str:
+        if not key or any(part in (".", "..") for part in key.split("/")):
+            raise invalid("key", f'{key!r} is not a valid key: give 1 to 255 bytes without a part "." or ".."')
+        return f"{self._base}/{quote(key)}"
+
+    def put(
+        self,
+        key: str,
+        content: Content,
+        *,
+        content_type: str | None = None,
+        ttl: float | None = None,
+        meta: Mapping[str, Any] | None = None,
+        progress: Progress | None = None,
+    ) -> ObjectInfo:
+        """Store an object from bytes, a path, an open binary file or an iterable of bytes.
+
+        The object becomes visible atomically. If an agent fails, the upload is repeated, unless the content can
+        be read only once. `ttl` is the object's lifetime in seconds. The values of `meta` are texts in any script;
+        numbers are stored as text. Errors of the content and of `progress` are raised as they are.
+
+        `content_type` defaults to what the key or the path's name suggests if the content is a path, as in
+        `framedb object put`, and else to "application/octet-stream".
+        """
+        if isinstance(content, str):
+            raise invalid("content", "a str could be a file name or the content: give a pathlib.Path or bytes")
+        if content_type is None:
+            content_type = _content_type(key, content)
+        headers = {"Content-Type": header_value("content_type", content_type), **meta_headers(meta or {})}
+        if ttl is not None:
+            headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
+        if isinstance(content, os.PathLike):
+            with open(content, "rb") as file:
+                return self._put(key, file, headers, progress)
+        return self._put(key, content, headers, progress)
+
+    def _put(self, key: str, content: Any, headers: dict[str, str], progress: Progress | None) -> ObjectInfo:
+        if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
+            content = _as_bytes(content)
+        start, size = _measure(content)
+        if size is not None:
+            headers["Content-Length"] = str(size)
+        target = self._object_path(key)
+
+        def send(agent: Agent) -> ObjectInfo:
+            if start is not None and hasattr(content, "seek"):
+                content.seek(start)
+            body = _chunks(content, size, progress)
+            response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=True)
+            return ObjectInfo.of(response.json())
+
+        try:
+            return self._client.run(send, mutates=True, once=start is None)
+        except _CallerError as e:
+            error = e.error
+        raise error  # outside of the handler, so that it keeps its context
+
+    def get(self, key: str) -> bytes:
+        """Return an object. Raises NotFoundError."""
+        return b"".join(self.stream(key))
+
+    def get_many(self, keys: Iterable[str]) -> builtins.list[bytes | Error]:
+        """Return the objects of some keys, in that order. One request brings up to 1,000 of them.
+
+        A key that cannot be read has its error in its place, such as a NotFoundError. An error that concerns all keys
+        is raised.
+        """
+        return get_many(self._client, self._get_many, keys, self.get)
+
+    def download(self, key: str, target: os.PathLike[str] | IO[bytes], progress: Progress | None = None) -> None:
+        """Write an object to a path or an open file.
+
+        A regular file is replaced only after a complete download, also through a symbolic link. A device, a pipe or
+        /dev/stdout gets the bytes as they arrive.
+        """
+        if hasattr(target, "write"):
+            for chunk in self.stream(key, progress=progress):
+                target.write(chunk)
+            return
+        from .destination import open_destination  # it imports pathlib, which few programs need
+
+        with open_destination(target) as file:
+            self.download(key, file, progress)
+
+    def stream(
+        self, key: str, start: int = 0, end: int | None = None, progress: Progress | None = None
+    ) -> Iterator[bytes]:
+        """Yield the bytes of an object from `start` to before `end` in pieces.
+
+        The download resumes if an agent fails. Raises ConflictError if the object is replaced meanwhile.
+        """
+        if start < 0 or (end is not None and end < start):
+            raise invalid("start", f"there are no bytes from {start} to {end}")
+        if end != start:
+            yield from self._stream(key, "", start, end, progress)
+
+    def open(self, key: str, *, checksum: str = "") -> io.BufferedReader:
+        """Return an object as a buffered, seekable, read-only file.
+
+        On the node of its bucket it is a real file, which has a `fileno()` and keeps its version. Elsewhere, only what
+        is read is transferred, and a read raises ConflictError if the object was replaced since, or NotFoundError if
+        it was deleted. The real file of a link is the original, which changes when somebody writes to it.
+
+        Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
+        """
+        found = self._find_file(key, checksum, "present")
+        if found.file is not None:
+            found.file.name = key
+            return io.BufferedReader(found.file, _FILE_BUFFER)
+
+        file = ObjectFile(key, int(found.headers["Content-Length"]), partial(self._stream, key, found.headers["ETag"]))
+        return io.BufferedReader(file, _FILE_BUFFER)
+
+    @contextlib.contextmanager
+    def local(self, key: str, *, checksum: str = "", unguarded: bool = False) -> Iterator[str]:
+        """Give an object a path, for libraries and child processes that read files. Use it in a `with` statement.
+
+        The path has the key's extension, keeps its version, and is valid until the block ends. Other nodes than that
+        of the object's bucket fetch it into their cache. The path is a link to the agent's file if this program can
+        reach that file and cannot change it. Otherwise it is a temporary copy: for root, for the agent's user, in
+        most containers, and without the agent's socket. So no write to it changes the object.
+
+        A linked file differs on a node that has its directory: the path is the original, which a write changes.
+
+        `unguarded` avoids the copy for a caller that only reads, and does not resolve links. A write to such a path
+        can destroy the stored object.
+
+        Raises NotFoundError, ConflictError if `checksum` is given and the object has another, and OSError if the
+        temporary folder is full.
+        """
+        from .local import placed, temporary_path, write  # it imports tempfile, which few programs need
+
+        found = self._find_file(key, checksum, "fetch")
+        with found.file or contextlib.nullcontext(), contextlib.ExitStack() as resources:
+            if original := _original_path(found, key, resources):
+                yield original
+                return
+
+            local_path = resources.enter_context(temporary_path(key))
+            if found.file is not None:
+                resources.enter_context(placed(found.file, local_path, unguarded, _ORIGINAL_HEADER in found.headers))
+            else:
+                chunks = self._stream(key, found.headers["ETag"] if checksum else "", 0, None)
+                write(local_path, chunks, int(found.headers["Content-Length"]))
+            yield str(local_path)
+
+    def _original(self, key: str, checksum: str, resources: contextlib.ExitStack) -> str:
+        """Return the path of a linked file if this node has its original, and otherwise an empty text."""
+        found = self._find_file(key, checksum, "present")
+        with found.file or contextlib.nullcontext():
+            return _original_path(found, key, resources)
+
+    def _head(self, target: str, headers: Mapping[str, str]) -> Response:
+        """Send a HEAD request. An older agent's refusal has no message, so a listing explains a bad instance."""
+        try:
+            return self._client.request("HEAD", target, headers=headers)
+        except Error as e:
+            if e.field == "framedb_id":
+                self._client.request("GET", self._base, query={"limit": 1})
+            raise
+
+    def _find_file(self, key: str, checksum: str, wish: str) -> Response:
+        """Return the answer to a HEAD request, with the object's file if the agent passes one."""
+        if checksum and not re.fullmatch("[0-9a-f]{32}", checksum):
+            raise invalid("checksum", f"{checksum!r} is not a checksum: give the one from stat or list")
+        target, condition = self._object_path(key), {"If-Match": f'"{checksum}"'} if checksum else {}
+
+        while True:
+            response = self._head(target, {**condition, DESCRIPTOR_HEADER: wish})
+            if response.headers.get(DESCRIPTOR_HEADER) != "pending":
+                return response
+
+    def _stream(
+        self, key: str, etag: str, start: int, end: int | None, progress: Progress | None = None
+    ) -> Generator[bytes, None, None]:
+        offset, size = start, None
+        while True:
+            headers = {"Range": f"bytes={offset}-{'' if end is None else end - 1}"} if offset or end is not None else {}
+            if etag:
+                headers["If-Match"] = etag
+            agent, connection, response = self._client.run(partial(self._open, key, headers))
+            etag = response.headers.get("ETag", "")
+            remaining = int(response.headers["Content-Length"])
+            size = remaining if size is None else size
+            try:
+                while remaining and (chunk := read_body(response, min(remaining, _CHUNK_SIZE))):
+                    offset, remaining = offset + len(chunk), remaining - len(chunk)
+                    if progress:
+                        progress(offset - start, size)
+                    yield chunk
+                if not remaining:
+                    read_body(response, None)
+                    return
+            finally:
+                agent.release(connection, response)
+            self._client.mark_failed(agent)
+
+    def _open(self, key: str, headers: Mapping[str, str], agent: Agent) -> tuple[Agent, Any, http.client.HTTPResponse]:
+        return agent, *agent.open("GET", self._object_path(key), None, headers, self._client.settings.timeout)
+
+    def stat(self, key: str) -> ObjectInfo:
+        """Return an object's metadata. Raises NotFoundError."""
+        headers = self._head(self._object_path(key), {}).headers
+        user = {
+            name.lower().removeprefix("x-framedb-meta-"): header_text(value)
+            for name, value in headers.items()
+            if name.lower().startswith("x-framedb-meta-")
+        }
+        names = ("checksum", "created", "modified", "expires")
+        fields: dict[str, Any] = {name: headers.get(f"X-Framedb-{name}", "") for name in names}
+        fields["linked"] = headers.get("X-Framedb-Linked") == "true"
+        content_type = header_text(headers.get("Content-Type", ""))
+        size = int(headers["Content-Length"])
+        return ObjectInfo(key, size, content_type=content_type, meta=user, damaged=False, **fields)
+
+    def list(self, prefix: str = "") -> Iterator[ObjectInfo]:
+        """Yield the objects whose keys begin with the prefix."""
+        for fields in self._client.pages(self._base, {"prefix": prefix}, "objects"):
+            yield ObjectInfo.of(fields)
+
+    def items(self, prefix: str = "", *, after: str = "") -> Iterator[tuple[ObjectInfo, bytes]]:
+        """Yield the metadata and the bytes of each object whose key begins with the prefix, in the order of the keys.
+
+        All arrive in one request, which resumes if an agent fails. `after` omits the keys up to and including it.
+        Frames, and objects that are deleted meanwhile, are left out. So are damaged objects: after the last item,
+        an Error with the code "corrupt" names them.
+        """
+
+        def get(key: str, checksum: str) -> bytes:
+            return b"".join(self._stream(key, f'"{checksum}"', 0, None))
+
+        for fields, data in Folder(self._client, self._tar, prefix, after, get):
+            yield ObjectInfo.of(fields), data
+
+    def delete(self, key: str) -> None:
+        """Delete an object. Raises NotFoundError."""
+        self._client.request("DELETE", self._object_path(key))
+
+    def storage_options(self) -> dict[str, Any]:
+        """Return the options with which pandas and s3fs reach `s3://<instance>/` at the agent's S3 endpoint.
+
+        They contain the API token. Raises InvalidArgumentError if the agent has no `s3_listen`, or if it asks for a
+        token and the client has none.
+        """
+        session, settings = self._client.request("GET", path("session")).json(), self._client.settings
+        if "s3_url" not in session:
+            raise invalid("s3_listen", f"the agent {session['node']} has no S3 endpoint: start it with --s3-listen")
+        if session["tokens"] and "name" not in session:
+            raise invalid("token_file", "S3 needs a token, also on this node: give token_file or FRAMEDB_TOKEN_FILE")
+        return {
+            "endpoint_url": session["s3_url"],
+            "key": session.get("name", "any"),
+            "secret": read_token(settings.token_file) or "any",
+            "client_kwargs": {"region_name": "us-east-1", "verify": settings.ca_file or None},
+            "config_kwargs": {"signature_version": "s3v4", "s3": {"addressing_style": "path"}},
+        }
+
+
+class _CallerError(Exception):
+    """Carries an error of the caller's own code past the handlers for errors of the network."""
+
+    def __init__(self, error: Exception) -> None:
+        self.error = error
+
+
+def _original_path(found: Response, key: str, resources: contextlib.ExitStack) -> str:
+    """Return the path of the file in an answer, or an empty text unless that is an original within reach."""
+    from .local import original_path
+
+    if found.file is None or _ORIGINAL_HEADER not in found.headers:
+        return ""
+    return str(original_path(found.file, key, resources) or "")
+
+
+def _as_bytes(chunk: Any) -> memoryview:
+    """Return the bytes of a buffer."""
+    try:
+        view = memoryview(chunk)
+    except (TypeError, ValueError) as e:
+        raise invalid("content", f"it gives a {type(chunk).__name__}: give bytes, and open files with 'rb'") from e
+    return view.cast("B") if view.c_contiguous and view.nbytes else memoryview(view.tobytes())
+
+
+def _measure(content: Any) -> tuple[int | None, int | None]:
+    """Return the content's start (None if it can be read only once) and its size (None if unknown)."""
+    if isinstance(content, memoryview):
+        return 0, len(content)
+    if hasattr(content, "read") and hasattr(content, "seekable") and content.seekable():
+        start = content.tell()
+        size = content.seek(0, os.SEEK_END) - start
+        content.seek(start)
+        return start, size
+    return None, None
+
+
+def _chunks(content: Any, size: int | None, progress: Progress | None) -> Iterator[Any]:
+    done = 0
+    try:
+        for chunk in map(_as_bytes, _split(content, size)):
+            yield chunk
+            done += len(chunk)
+            if progress:
+                progress(done, size)
+        if size is not None and done < size:
+            raise invalid("content", f"the file ended after {done} of {size} bytes: do not change it during the upload")
+    except Exception as e:
+        raise _CallerError(e) from e
+
+
+def _split(content: Any, size: int | None) -> Iterator[Any]:
+    if isinstance(content, memoryview):
+        yield from (content[offset : offset + _CHUNK_SIZE] for offset in range(0, len(content), _CHUNK_SIZE))
+    elif hasattr(content, "read"):
+        remaining = math.inf if size is None else size  # what is appended meanwhile does not belong to the object
+        while remaining > 0 and (chunk := content.read(min(remaining, _CHUNK_SIZE))):
+            remaining -= len(chunk)
+            yield chunk
+    else:
+        yield from content
+
+
+def _content_type(key: str, content: Content) -> str:
+    """Guess a file's type from the last extension. `x.json.gz` is not JSON, because readers get no encoding."""
+    if isinstance(content, os.PathLike):
+        import mimetypes  # it reads the system's tables, which few programs need
+
+        for name in (key, os.fsdecode(content)):
+            kind, encoding = mimetypes.guess_type("file" + os.path.splitext(name)[1])
+            if kind and not encoding:
+                return kind
+    return "application/octet-stream"

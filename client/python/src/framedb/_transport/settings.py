@@ -1,0 +1,161 @@
+"""How to reach FrameDB: arguments first, then the environment, then the places where agents listen."""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import os
+import socket
+from collections.abc import Sequence
+from dataclasses import dataclass
+from urllib.parse import urlsplit
+
+from .._errors import invalid
+
+_SOCKETS = ("/run/framedb/agent.sock", "/var/lib/framedb/agent.sock")
+_TCP = "127.0.0.1:5000"
+_SEND_BUFFER = 208 << 10  # bytes; Linux doubles it, which halves the wake-ups for a large frame
+
+
+@dataclass(frozen=True)
+class Address:
+    """Where an agent listens: a unix socket, or host and port."""
+
+    socket: str = ""
+    host: str = ""
+    port: int = 0
+    tls: bool = False
+
+    @classmethod
+    def parse(cls, text: str, tls: bool = False) -> Address:
+        """Read http://host:port, https://host:port, unix:///path, or host:port."""
+        if text.startswith("unix://"):
+            path = text.removeprefix("unix://")
+            if path.startswith("/"):
+                return cls(socket=path)
+        else:
+            full = text if "://" in text else f"{'https' if tls else 'http'}://{text}"
+            try:
+                url = urlsplit(full)
+                port = url.port or (443 if url.scheme == "https" else 80)
+            except ValueError:  # the port is no number
+                url, port = urlsplit(""), 0
+            if url.scheme in ("http", "https") and url.hostname and url.path in ("", "/") and not url.query:
+                return cls(host=url.hostname, port=port, tls=url.scheme == "https")
+        raise invalid("addr", f"{text!r} is not an agent's address: give http://host:port or unix:///path")
+
+    def __str__(self) -> str:
+        if self.socket:
+            return "unix://" + self.socket
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"{'https' if self.tls else 'http'}://{host}:{self.port}"
+
+
+class _Default(float):
+    """A number that the program has not given."""
+
+
+DEFAULT_RETRY_FOR: float = _Default(10.0)
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The arguments of `connect`, with defaults from the environment."""
+
+    addresses: tuple[Address, ...]
+    ca_file: str
+    token_file: str
+    password: str
+    node_tags: tuple[str, ...]
+    timeout: float
+    retry_for: float
+
+    def has_default_retry_for(self) -> bool:
+        """Report whether the program has left `retry_for` open."""
+        return isinstance(self.retry_for, _Default)
+
+    @classmethod
+    def make(
+        cls,
+        addr: str | Sequence[str] | None = None,
+        *,
+        ca_file: str | None = None,
+        token_file: str | None = None,
+        password: str | None = None,
+        node_tags: Sequence[str] = (),
+        timeout: float = 30.0,
+        retry_for: float = DEFAULT_RETRY_FOR,
+    ) -> Settings:
+        """Fill in the defaults. Raises InvalidArgumentError with the field."""
+        env = os.environ
+        ca = ca_file or env.get("FRAMEDB_CACERT", "")
+        texts = [addr] if isinstance(addr, str) else list(addr or ())
+        if not texts and env.get("FRAMEDB_ADDR"):
+            texts = env["FRAMEDB_ADDR"].split(",")
+        if not texts:
+            sockets = [env["FRAMEDB_SOCKET"]] if env.get("FRAMEDB_SOCKET") else []
+            texts = ["unix://" + path for path in (*sockets, *_SOCKETS) if hasattr(socket, "AF_UNIX")] + [_TCP]
+        if timeout <= 0:
+            raise invalid("timeout", f"{timeout} is out of range: give seconds above 0")
+        return cls(
+            addresses=tuple(Address.parse(t.strip(), tls=bool(ca)) for t in texts),
+            ca_file=ca,
+            token_file=token_file or env.get("FRAMEDB_TOKEN_FILE", ""),
+            password=password or _password_file(env.get("FRAMEDB_PASSWORD_FILE", "")),
+            node_tags=tuple(node_tags),
+            timeout=timeout,
+            retry_for=retry_for,
+        )
+
+
+def is_local_socket(path: str) -> bool:
+    """Report whether this program can see a unix socket. It cannot in a directory that it may not enter."""
+    return hasattr(socket, "AF_UNIX") and os.path.exists(path)  # Path.exists raises there
+
+
+def dial_unix(path: str, timeout: float) -> socket.socket:
+    """Connect to a unix socket. Raises OSError."""
+    if not hasattr(socket, "AF_UNIX"):
+        raise ConnectionError("this system has no unix sockets; give an address such as http://host:5000")
+    connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    try:
+        with contextlib.suppress(OSError):  # the default works too
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BUFFER)
+        connection.settimeout(timeout)
+        connection.connect(path)
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+_MAX_SECRET = 1 << 20  # bytes
+
+
+def _read_secret(variable: str, path: str) -> str:
+    """Read a file as the agent does: UTF-8, or UTF-16 with a byte-order mark."""
+    try:
+        with open(path, "rb") as file:
+            data = file.read(_MAX_SECRET + 1)
+    except OSError as e:
+        raise invalid(variable, str(e)) from e
+    if len(data) > _MAX_SECRET:
+        raise invalid(variable, f"{path} is larger than 1 MiB: check that it is the right file")
+    wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+    return data.decode("utf-16" if wide else "utf-8-sig", errors="replace").strip()
+
+
+def _password_file(path: str) -> str:
+    return _read_secret("FRAMEDB_PASSWORD_FILE", path) if path else ""
+
+
+def read_token(path: str) -> str:
+    """Return the API token that a file holds, and nothing for no file."""
+    if not path:
+        return ""
+    words = _read_secret("FRAMEDB_TOKEN_FILE", path).split()
+    if len(words) != 1:
+        raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has {len(words)} words: it must hold the token and nothing else")
+    if not (words[0].isascii() and words[0].isprintable()):
+        raise invalid("FRAMEDB_TOKEN_FILE", f"{path} has a character that is not visible ASCII: save only the token")
+    return words[0]
