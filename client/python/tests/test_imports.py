@@ -1,19 +1,69 @@
-"""The package's modules import each other in one direction."""
+"""The package's modules import each other in one direction, and `import framedb` loads little."""
 
 from __future__ import annotations
 
 import ast
 import graphlib
+import importlib.util
+import subprocess
+import sys
 from pathlib import Path
 
 import framedb
 
+PACKAGE = Path(framedb.__file__).parent
+BASICS = {"_errors", "_fork", "_optional", "_values"}
+
+# What each subpackage may import beside the basics. The other modules at the top put the subjects together.
+MAY_IMPORT = {
+    "_transport": set(),
+    "_encoding": set(),
+    "_frames": {"_transport", "_encoding"},
+    "_storage": {"_transport"},
+    "_video": {"_transport"},
+    "_jobs": {"_transport", "_encoding", "_frames", "_storage", "_video"},
+}
+
+
+def import_graph() -> dict[str, set[str]]:
+    """Return the modules that each one imports. Imports in functions and for type checkers count, too."""
+    paths = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in PACKAGE.rglob("*.py")}
+    graph = {}
+    for module, path in paths.items():
+        package = f"framedb.{module}".rpartition(".")[0]
+        names = set()
+        for node in ast.walk(ast.parse(path.read_text())):
+            if isinstance(node, ast.Import):
+                names.update(name.name for name in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                origin = importlib.util.resolve_name("." * node.level + (node.module or ""), package)
+                names.update([origin, *(f"{origin}.{name.name}" for name in node.names)])
+        graph[module] = {other for other in paths if f"framedb.{other}" in names}
+    return graph
+
 
 def test_imports_have_no_cycle() -> None:
-    """Imports in functions and for type checkers count, too."""
-    graph: dict[str, set[str]] = {}
-    for path in Path(framedb.__file__).parent.glob("*.py"):
-        imports = [node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.ImportFrom)]
-        graph[path.stem] = {node.module or name.name for node in imports if node.level for name in node.names}
-    order = list(graphlib.TopologicalSorter(graph).static_order())
-    assert order.index("_aio") < order.index("_consumer")
+    order = list(graphlib.TopologicalSorter(import_graph()).static_order())
+    assert order.index("_frames.aio") < order.index("_frames.consumer")
+
+
+def test_imports_between_subpackages_point_one_way() -> None:
+    assert {path.parent.name for path in PACKAGE.glob("*/__init__.py")} == set(MAY_IMPORT)
+
+    wrong = []
+    for module, imported in import_graph().items():
+        part = module.partition(".")[0]
+        if part in MAY_IMPORT or part in BASICS:
+            allowed = {part, *BASICS, *MAY_IMPORT.get(part, ())}
+            wrong += [f"{module} imports {other}" for other in imported if other.partition(".")[0] not in allowed]
+    assert not wrong
+
+
+def test_import_of_the_package_leaves_slow_modules_for_later() -> None:
+    program = "import sys; before = set(sys.modules); import framedb; print(*set(sys.modules) - before)"
+    loaded = set(subprocess.check_output([sys.executable, "-c", program], text=True).split())
+    assert "framedb._jobs.job" in loaded
+
+    slow = {"asyncio", "av", "cv2", "multiprocessing", "numpy", "PIL", "pyarrow", "zipfile"}
+    ours = {"framedb._encoding.decode", "framedb._encoding.forms", "framedb._jobs.worker", "framedb._storage.local"}
+    assert not loaded & (slow | ours)

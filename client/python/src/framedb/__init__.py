@@ -29,6 +29,7 @@ from ._jobs.frames import JobFrame
 from ._jobs.item import JobItem
 from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
+from ._released_names import register_released_names as _register_released_names
 from ._storage.bucket_check import BucketCheck
 from ._storage.bucket_links import LeftOut, Link, LinkScan
 from ._storage.buckets import Bucket
@@ -37,6 +38,7 @@ from ._version import installed_version as _installed_version
 from ._video.cameras import Camera
 
 __version__ = _installed_version()
+_register_released_names()
 
 __all__ = [
     "Bucket",
