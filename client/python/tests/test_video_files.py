@@ -108,6 +108,16 @@ def test_video_frame_is_scaled_upright_and_can_be_pickled(odd: Path) -> None:
         assert (copy.size, copy.image().size, number(copy.numpy()), copy.position) == ("64x32", (64, 32), 25, 1)
 
 
+@pytest.mark.parametrize("name", ["v.mkv", "v.avi"])
+def test_video_with_tags_that_are_not_utf8_is_read(tmp_path: Path, name: str) -> None:
+    path = make(tmp_path / name, "-metadata title=Gruesse -metadata:s:v title=Gruesse", frames=3)
+    data = path.read_bytes()
+    assert data.count(b"Gruesse") == 2
+
+    path.write_bytes(data.replace(b"Gruesse", "Grüße!!".encode("latin-1")))
+    assert [number(frame.numpy()) for frame in frames_of(path)] == [0, 1, 2]
+
+
 @pytest.mark.parametrize("name", ["v.mp4", "v.mkv", "v.ts", "v.avi", "v.flv"])
 def test_video_that_is_damaged_or_cut_off_fails(tmp_path: Path, name: str) -> None:
     path = make(tmp_path / name, "-movflags +faststart", NOISE, frames=100)

@@ -36,7 +36,7 @@ def decode(data: memoryview, format: str, width: int, height: int, copy: bool, n
         raise _undecodable(data, format, f"its samples are {picture.dtype}, which needs native=True")
     picture = upright(picture if native else to_bgr(picture, maximum), orientation)
     is_view = is_raw(format) and not copy
-    return np.require(picture, picture.dtype.newbyteorder("="), "C" if is_view else "CW")
+    return np.require(picture, picture.dtype.newbyteorder("="), ["C"] if is_view else ["C", "W"])
 
 
 def to_image(picture: Any) -> Any:

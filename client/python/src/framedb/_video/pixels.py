@@ -52,7 +52,7 @@ class Converter:
 
         if picture.format.name == "bgr24":  # the filters may have passed it on as it is
             return pixels.copy()
-        return required("numpy").require(pixels, requirements="CW")
+        return required("numpy").require(pixels, requirements=["C", "W"])
 
     def _build(self, width: int, height: int, format: str) -> Any:
         graph = required("av.filter").Graph()
