@@ -50,7 +50,7 @@ def use(path: str) -> list[int]:
 
 def become(user: int) -> None:
     """Change the user, who may be unable to read this Python's modules. So they are imported first."""
-    for module in pkgutil.iter_modules(framedb.__path__, "framedb."):
+    for module in pkgutil.walk_packages(framedb.__path__, "framedb."):
         if module.name.startswith("framedb._"):
             importlib.import_module(module.name)
 
