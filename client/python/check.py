@@ -3,17 +3,24 @@
 
 It makes its own virtual environments in the user's cache directory, where all clones share them. The tests run with
 the oldest or the newest Python that is installed, from 3.10 on, and not again while none of their inputs has changed.
+
+    test quick     the newest Python and libraries, without the tests that are marked as slow
+    test slow      the same, with only those
+    test newest    the same, with all tests
+    test oldest    the oldest Python, with the lowest versions that pyproject.toml allows
 """
 
+import contextlib
 import fcntl
 import hashlib
 import json
 import os
 import re
+import resource
 import shutil
-import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -23,8 +30,14 @@ ENVIRONMENTS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") 
 REQUIREMENTS = HERE / "tests" / "requirements.txt"
 PROGRAMS = ("redis-server", "redis-sentinel", "mariadbd", "mysqld", "ffmpeg", "ffprobe")  # that the tests start
 OLDEST = (3, 10)
-TIMEOUT = 1800  # seconds for all tests with one Python
-USAGE = "usage: check.py bench [torch] | lint | models | page FILE [COMMAND] | test newest|oldest [pytest's arguments]"
+TEST_TIMEOUT = 900  # seconds for one test
+MODEL_TIMEOUT = 1800  # seconds after which a test with a real model prints its stacks
+WEEK = 7 * 24 * 3600
+TIERS = {"quick": ["-m", "not slow"], "slow": ["-m", "slow"], "newest": [], "oldest": []}
+USAGE = (
+    "usage: check.py bench [torch] | lint | models | page FILE [COMMAND]"
+    " | test quick|slow|newest|oldest [pytest's arguments]"
+)
 
 
 def pythons():
@@ -49,24 +62,60 @@ def pythons():
     return [found[v] for v in sorted({usable[0], usable[-1]})]
 
 
-def environment(version, program, requirements=REQUIREMENTS):
-    """Return the Python of a virtual environment with all that is needed.
+def extras():
+    """Return what the package's extras require, such as "av>=14.1". Before 3.11, Python cannot read TOML."""
+    section = (HERE / "pyproject.toml").read_text().partition("[project.optional-dependencies]")[2].partition("\n[")[0]
+    return sorted(set(re.findall(r'"([^"]+)"', section)))
+
+
+def environment(version, program, requirements, packages=()):
+    """Return the Python of a virtual environment with the requirements of a file, and some more packages.
 
     A finished environment never changes, because another clone may be using it. Other requirements get another one.
+    So does each week, because the tests must meet the releases that users get.
     """
-    digest = hashlib.sha256(program.encode() + requirements.read_bytes()).hexdigest()
-    place = ENVIRONMENTS / f"{version}-{digest[:16]}"
+    digest = hashlib.sha256(" ".join([program, *packages]).encode() + requirements.read_bytes()).hexdigest()
+    place = ENVIRONMENTS / f"{version}-{digest[:16]}-{time.strftime('%G-W%V')}"
     python, done = str(place / "bin" / "python"), place / "done"
     ENVIRONMENTS.mkdir(parents=True, exist_ok=True)
     with Path(f"{place}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not done.exists():
+            remove_former_environments()
             print(f"client/python: making the environment {place}", file=sys.stderr)
             subprocess.run([program, "-m", "venv", "--clear", str(place)], check=True)
             pip = [python, "-m", "pip", "install", "-q", "--disable-pip-version-check", "--no-compile"]
-            subprocess.run([*pip, "-r", str(requirements)], check=True)
+            subprocess.run([*pip, "-r", str(requirements), *packages], check=True)
             done.touch()
     return python
+
+
+def remove_former_environments():
+    """Remove those whose week is long over, so that no test uses them any more."""
+    for done in ENVIRONMENTS.glob("*-W[0-9][0-9]/done"):
+        with contextlib.suppress(FileNotFoundError):  # another run removes them too
+            if done.stat().st_mtime < time.time() - 2 * WEEK:
+                shutil.rmtree(done.parent)
+                Path(f"{done.parent}.lock").unlink()
+
+
+def newest_environment():
+    """Return the newest Python, with the libraries that pip chooses for a user."""
+    return environment(*pythons()[-1], REQUIREMENTS, extras())
+
+
+def oldest_environment():
+    """Return the oldest Python with the lowest bounds, or None if there is nothing older than the newest to test."""
+    found = pythons()
+    version, program = found[0]
+    if version.startswith("{}.{}.".format(*OLDEST)):
+        return environment(version, program, REQUIREMENTS, [extra.replace(">=", "==") for extra in extras()])
+
+    print("client/python: SKIPPED the lowest versions of the libraries, which need Python {}.{}".format(*OLDEST))
+    if len(found) == 1:
+        print(f"client/python: SKIPPED the tests with an older Python, because there is only {version}")
+        return None
+    return environment(version, program, REQUIREMENTS, extras())
 
 
 def git(*arguments):
@@ -98,49 +147,55 @@ def summary(output):
     return "\n".join([lines[-1], *(f"  {line}" for line in lines if re.match(r"[\d.]+s |SKIPPED ", line))])
 
 
-def test():
-    """Run the tests with the newest or the oldest Python. If there is only one, it counts as the newest."""
-    if sys.argv[2:3] not in (["newest"], ["oldest"]):
-        sys.exit(USAGE)
-    which, arguments = sys.argv[2], sys.argv[3:]
-    found = pythons()
-    if which == "oldest" and len(found) == 1:
-        print(f"client/python: SKIPPED the tests with an older Python, because there is only {found[0][0]}")
-        return 0
+def versions(python):
+    """Return the versions of a Python, and of the libraries of the package's extras."""
+    query = "import importlib.metadata as m, sys; print('Python', sys.version.split()[0], end='')\n"
+    query += "for name in sys.argv[1:]: print(',', name, m.version(name), end='')"
+    names = [extra.partition(">=")[0] for extra in extras()]
+    return subprocess.run([python, "-c", query, *names], stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    version, program = found[0 if which == "oldest" else -1]
-    python = environment(version, program)
-    passed, now = CACHE / f"{version}-passed", state([python])
-    report = CACHE / f"{version}.log"
-    if passed.exists() and passed.read_text() == now and not arguments:
-        print(f"client/python: Python {version} (cached): {summary(report.read_text())}")
-        return 0
-    passed.unlink(missing_ok=True)
 
-    command = [python, "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", str(CACHE / f"{version}-files")]
-    command += ["--durations", "5", "-rfEs", "--no-fold-skipped", *arguments]
-    if version != found[0][0]:
-        print("client/python: SKIPPED tests/test_install.py, which is slow: `make python` runs it with the oldest pip")
-        command += ["--ignore", "tests/test_install.py"]
-    if which == "oldest":
+def pytest_command(python, tier, arguments):
+    """Return the command for a tier. Without arguments, two processes share the files, each with its own agent."""
+    command = [python, "-m", "pytest", "-p", "no:cacheprovider", "--basetemp", str(CACHE / f"{tier}-files")]
+    command += ["--durations", "5", "-rfEs", "--no-fold-skipped", *TIERS[tier]]
+
+    # The first limit raises an exception, so that the test's agents are stopped. The second is for one that ignores it.
+    command += ["--timeout", str(TEST_TIMEOUT), "-o", f"faulthandler_timeout={TEST_TIMEOUT + 300}"]
+    command += ["-o", "faulthandler_exit_on_timeout=true"]
+
+    if tier == "oldest":
         print("client/python: SKIPPED tests/test_manual.py, which is slow: it runs with the newest Python")
         command += ["--ignore", "tests/test_manual.py"]
-        print("client/python: SKIPPED the slow tests of videos too, which need cameras or `framedb ingest`")
-        command += ["--deselect", "tests/test_video_jobs.py::test_recording_job"]
-        command += ["--deselect", "tests/test_video_files.py::test_video_gives_the_frames_of_ingest"]
+    return command + (arguments or ["-n", "2", "--dist", "loadfile"])
 
-    with report.open("w") as log:
-        run = subprocess.Popen(command, cwd=HERE, stdout=log, stderr=log)
-        try:
-            code = run.wait(TIMEOUT)
-        except subprocess.TimeoutExpired:
-            run.send_signal(signal.SIGINT)  # so that it ends the agents that it started
-            code = run.wait() or 1
+
+def test():
+    """Run a tier of the tests, unless it has passed with the same inputs."""
+    if len(sys.argv) < 3 or sys.argv[2] not in TIERS:
+        sys.exit(USAGE)
+    tier, arguments = sys.argv[2], sys.argv[3:]
+    python = oldest_environment() if tier == "oldest" else newest_environment()
+    if not python:
+        return 0
+
+    passed, report, now = CACHE / f"{tier}-passed", CACHE / f"{tier}.log", state([python])
+    is_cached = passed.exists() and passed.read_text() == now and not arguments
+    code = 0
+    if not is_cached:
+        passed.unlink(missing_ok=True)
+        with report.open("w") as log:
+            run = subprocess.Popen(pytest_command(python, tier, arguments), cwd=HERE, stdout=log, stderr=log)
+            code = run.wait()
+        if not code and not arguments:
+            passed.write_text(now)
 
     output = report.read_text()
-    print(f"client/python: Python {version}: {output if code else summary(output)}")
-    if not code and not arguments:
-        passed.write_text(now)
+    print(f"client/python: {versions(python)}{' (cached)' if is_cached else ''}: {output if code else summary(output)}")
+    if tier == "quick" and not arguments and (left_out := re.search(r"(\d+) deselected", output)):
+        print(f"client/python: left out {left_out[1]} slow tests, which `make test-system` runs")
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    print(f"client/python: test {tier} used {used.ru_utime + used.ru_stime:.0f} s of CPU time")
     return code
 
 
@@ -154,22 +209,21 @@ def bench():
 def models():
     """Run the examples with their real models. FRAMEDB_TEST_PYTHON may name a Python that has their packages."""
     python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*pythons()[-1], HERE / "models-requirements.txt")
-    options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={TIMEOUT}"]
+    options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={MODEL_TIMEOUT}"]
     return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
 
 
 def page():
     """Run the examples on one page of the manual, as tests/manual.py describes."""
-    command = [environment(*pythons()[-1]), str(HERE / "tests" / "manual.py"), *sys.argv[2:]]
+    command = [newest_environment(), str(HERE / "tests" / "manual.py"), *sys.argv[2:]]
     return subprocess.run(command, env={**os.environ, "PYTHONPATH": str(HERE / "src")}).returncode
 
 
 def lint():
     """Run ruff on all files, and mypy on the package. Both also check the script that chooses Go's tests."""
-    newest = pythons()[-1]
-    python = environment(*newest, HERE / "lint-requirements.txt")
+    python = environment(*pythons()[-1], HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
-    mypy += ["--python-executable", environment(*newest)]  # for the types of numpy, OpenCV and Pillow
+    mypy += ["--python-executable", newest_environment()]  # for the types of numpy, OpenCV and Pillow
     script = str(ROOT / "deploy" / "dev" / "tiers.py")
     deployed = str(ROOT / "deploy" / "deploytest" / "testdata" / "program.py")
     ruff = ["-q", "--config", "pyproject.toml"]

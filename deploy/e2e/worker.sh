@@ -14,8 +14,7 @@ cd "$(dirname "$0")"
 venv=$KUBELAB_CACHE/python-$(/usr/bin/python3 -c 'import platform; print(platform.python_version())')
 if [ ! -e "$venv/done" ]; then
   /usr/bin/python3 -m venv --clear "$venv"
-  "$venv/bin/pip" install -q --disable-pip-version-check --constraint ../../client/python/tests/requirements.txt \
-    --target "$venv/packages" numpy pillow
+  "$venv/bin/pip" install -q --disable-pip-version-check --target "$venv/packages" numpy pillow
   touch "$venv/done"
 fi
 

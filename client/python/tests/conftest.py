@@ -6,6 +6,7 @@ import itertools
 import os
 import signal
 from collections.abc import Callable, Iterator
+from typing import Any
 
 import pytest
 from agents import ROOT, Agent
@@ -23,6 +24,19 @@ def pytest_collection_finish() -> None:
     """Exclude the objects of the imported modules from the garbage collection after each test."""
     gc.collect()
     gc.freeze()
+
+
+def pytest_deselected(items: list[pytest.Item]) -> None:
+    """Tell the first process how many tests a worker of xdist leaves out, because xdist does not."""
+    if items and hasattr(items[0].config, "workeroutput"):
+        items[0].config.workeroutput.setdefault("deselected", []).extend(item.nodeid for item in items)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    """Count them in pytest's last line. Each worker leaves out the same tests."""
+    if deselected := getattr(node, "workeroutput", {}).get("deselected"):
+        node.config.pluginmanager.get_plugin("terminalreporter").stats["deselected"] = deselected
 
 
 @pytest.fixture(scope="session")

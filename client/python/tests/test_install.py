@@ -8,6 +8,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from agents import ROOT
 
 PACKAGE = ROOT / "client" / "python"
@@ -16,6 +17,7 @@ PACKAGE = ROOT / "client" / "python"
 PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
 
 
+@pytest.mark.slow
 def test_package_installs_by_each_method(tmp_path: Path) -> None:
     wheels = tmp_path / "wheels"
     subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)

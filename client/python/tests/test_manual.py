@@ -10,8 +10,7 @@ import pytest
 from agents import ROOT
 from manual import Shell, Step, check, shell_with_agent
 
-PAGES = [
-    "README.md",
+LATER_PAGES = [
     "docs/consumers.md",
     "docs/details/runs.md",
     "docs/frames.md",
@@ -31,7 +30,7 @@ PAGES = [
 ]
 
 
-@pytest.mark.parametrize("page", PAGES)
+@pytest.mark.parametrize("page", ["README.md", *(pytest.param(page, marks=pytest.mark.slow) for page in LATER_PAGES)])
 def test_page_prints_what_it_shows(page: str) -> None:
     with shell_with_agent() as shell:
         check(shell, (ROOT / page).read_text())
