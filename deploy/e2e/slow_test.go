@@ -165,20 +165,21 @@ func externalDatabase(t *testing.T) string {
 	return fmt.Sprintf("%s:%d", host, processes.DefaultBaseStoragePort)
 }
 
-// upgrade begins with both kinds of buckets that the release has on Kubernetes. The one on TiDB waits for
+// upgrade begins with two buckets of the release, whose image has no MariaDB here. The one on TiDB waits for
 // an operator, because the lab has only its CRDs.
 func (d *deployment) upgrade(t *testing.T) {
 	must(t, "apply", "--server-side", "-f", crds)
 	must(t, "label", "node", "node3", "framedb="+tag)
 	createAgentsNamespace(t)
-	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release")
+	// This limit stays with users who have upgraded from data format 6 with --reuse-values.
+	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release,resources.limits.memory=1Gi")
 
 	inPod(t, "node3", "bucket create old --external "+externalDatabase(t)+" --password-file -", []byte(password))
-	mustAPI(t, "POST", "/v1/buckets?wait=1s", `{"name": "on-tidb", "node": "node3"}`)
+	mustAPI(t, "POST", "/v1/buckets?wait=1s", `{"name": "on-tidb", "node": "node3", "engine": "tidb"}`)
 	waitForPhase(t, "on-tidb", "creating", "TiDB Operator has not looked at its PDGroup yet")
 
 	d.putDuring(t, []wire.FrameDBID{"old"}, func() { rollOut(t, "upgrade", chart, "--reuse-values", "--set", agentImage) })
-	eventually(t, time.Minute, "the release's memory limit has no room for a database", func() error {
+	eventually(t, time.Minute, "the reused memory limit has no room for a database", func() error {
 		if _, err := tryInPod("node1", "bucket create corpus", nil); err == nil || !strings.Contains(err.Error(), "resources.limits.memory") {
 			return fmt.Errorf("got %v", err)
 		}

@@ -20,7 +20,12 @@ func TestMain(m *testing.M) {
 // TestGroupsDeliverOrCount runs one random scenario for each fault, and repeats that under make soak.
 func TestGroupsDeliverOrCount(t *testing.T) {
 	t.Parallel()
-	runScenarios(t, newDeployment(t, agenttest.Binary(), commandsOf(t, releases...), tokenSettings(t)...), faults)
+	runScenarios(t, newDeployment(t, agenttest.Binary(), commandsOf(t, latestRelease), tokenSettings(t)...), faults)
+}
+
+func TestGroupsDeliverOrCountWithOlderWriters(t *testing.T) {
+	t.Parallel()
+	runScenarios(t, newDeployment(t, agenttest.Binary(), commandsOf(t, olderReleases...), tokenSettings(t)...), faults)
 }
 
 func runScenarios(t *testing.T, d *deployment, faults []fault) {

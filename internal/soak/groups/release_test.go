@@ -23,9 +23,10 @@ type released struct {
 	build  func(testing.TB) (tree, binary string)
 }
 
-// releases begins with the latest.
-var releases = []released{
-	{"Latest", 7, agenttest.Release},
+var latestRelease = released{"Latest", 7, agenttest.Release}
+
+// olderReleases put a test into the second ring.
+var olderReleases = []released{
 	{"Format6", 6, agenttest.Format6Release},
 	{"Format5", 5, agenttest.Format5Release},
 	{"Format4", 4, agenttest.Format4Release},
@@ -47,7 +48,7 @@ func commandsOf(t *testing.T, list ...released) (binaries []string) {
 // consumers hold some.
 func TestUpgradeDeliversOrCounts(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
+	for _, r := range append([]released{latestRelease}, olderReleases...) {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			checkUpgrade(t, r)

@@ -39,39 +39,33 @@ func awaitCorpus(a *agenttest.Agent) {
 }
 
 func TestRemovalAfterALostLogKeepsTheFormerBucket(t *testing.T) {
-	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+	eachVersion(t, func(t *testing.T, writer string, isOlder bool) {
+		a := agenttest.New(t)
+		a.Binary = writer
+		a.StartReady()
+		fillCorpus(a)
+		swapLog(a, "intact", "")
 
-	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := agenttest.New(t)
-			a.Binary = writer
-			a.StartReady()
-			fillCorpus(a)
-			swapLog(a, "intact", "")
+		// A new bucket has a folder of its own. Only an older one's database is in the way of an instance.
+		a.Framedb("bucket create corpus", 0, "ready")
+		a.Framedb("bucket remove corpus", 0)
+		if isOlder {
+			a.Execute(t.Context(), "storage", "create", "corpus", "--wait", "0")
+			a.AwaitOutput("storage info corpus", 0, "another bucket", "deletes none of")
+		} else {
+			a.Framedb("storage create corpus", 0)
+		}
+		a.Framedb("storage remove corpus", 0)
 
-			// A new bucket has a folder of its own. Only an older one's database is in the way of an instance.
-			a.Framedb("bucket create corpus", 0, "ready")
-			a.Framedb("bucket remove corpus", 0)
-			if writer == released {
-				a.Execute(t.Context(), "storage", "create", "corpus", "--wait", "0")
-				a.AwaitOutput("storage info corpus", 0, "another bucket", "deletes none of")
-			} else {
-				a.Framedb("storage create corpus", 0)
-			}
-			a.Framedb("storage remove corpus", 0)
+		// A removal that does not wait for the database keeps it too.
+		a.KillServers()
+		a.StartReady()
+		a.Execute(t.Context(), "bucket", "create", "corpus", "--wait", "0")
+		a.Framedb("bucket remove corpus", 0)
 
-			// A removal that does not wait for the database keeps it too.
-			a.KillServers()
-			a.StartReady()
-			a.Execute(t.Context(), "bucket", "create", "corpus", "--wait", "0")
-			a.Framedb("bucket remove corpus", 0)
-
-			swapLog(a, "empty", "intact")
-			awaitCorpus(a)
-		})
-	}
+		swapLog(a, "empty", "intact")
+		awaitCorpus(a)
+	})
 }
 
 func TestRemovalAfterALostLogKeepsTheFormerInstance(t *testing.T) {
@@ -109,24 +103,18 @@ func startWithOutdatedLog(t *testing.T, writer string) *agenttest.Agent {
 }
 
 func TestRemovalByARestoredLogKeepsTheLaterBucket(t *testing.T) {
-	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+	eachVersion(t, func(t *testing.T, writer string, isOlder bool) {
+		a := startWithOutdatedLog(t, writer)
+		if isOlder {
+			a.AwaitOutput("storage info corpus", 0, "another bucket", "Put its own database back")
+		} else {
+			a.AwaitOutput("storage info corpus", 0, "the files of bucket corpus are not in")
+		}
+		a.Framedb("bucket remove corpus", 0)
 
-	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			a := startWithOutdatedLog(t, writer)
-			if writer == released {
-				a.AwaitOutput("storage info corpus", 0, "another bucket", "Put its own database back")
-			} else {
-				a.AwaitOutput("storage info corpus", 0, "the files of bucket corpus are not in")
-			}
-			a.Framedb("bucket remove corpus", 0)
-
-			swapLog(a, "outdated", "intact")
-			awaitCorpus(a)
-		})
-	}
+		swapLog(a, "outdated", "intact")
+		awaitCorpus(a)
+	})
 }
 
 // The database has no label, and its server does not start, so nothing shows whose it is.

@@ -185,15 +185,28 @@ func matchShown(command, out, shown string) error {
 	return nil
 }
 
-// eachWriter runs a story with a bucket of this version, and with one of the latest release.
+// eachWriter runs a story with a bucket of each version.
 func eachWriter(t *testing.T, story func(s *site, isOlder bool)) {
-	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+	eachVersion(t, func(t *testing.T, writer string, isOlder bool) { story(newSite(t, writer), isOlder) })
+}
 
-	for name, writer := range map[string]string{"current": agenttest.Binary(), "released": released} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			story(newSite(t, writer), writer == released)
-		})
-	}
+// eachVersion runs a test with the command of this version, of the latest release, and of data format 6.
+// isOlder marks the last, whose buckets have their database outside their folder.
+func eachVersion(t *testing.T, test func(t *testing.T, binary string, isOlder bool)) {
+	t.Parallel()
+
+	t.Run("current", func(t *testing.T) {
+		t.Parallel()
+		test(t, agenttest.Binary(), false)
+	})
+	t.Run("released", func(t *testing.T) {
+		t.Parallel()
+		_, binary := agenttest.Release(t)
+		test(t, binary, false)
+	})
+	t.Run("format6", func(t *testing.T) {
+		t.Parallel()
+		_, binary := agenttest.Format6Release(t)
+		test(t, binary, true)
+	})
 }

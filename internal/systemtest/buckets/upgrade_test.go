@@ -56,7 +56,23 @@ func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
 
 func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
 	t.Parallel()
+	_, released := agenttest.Release(t)
+	checkRollingUpgrade(t, released, func(*agenttest.Agent) {})
+}
+
+func TestBucketOfFormat6OutlastsARollingUpgrade(t *testing.T) {
+	t.Parallel()
 	_, released := agenttest.Format6Release(t)
+
+	// The other agent would apply these commands differently, or not at all.
+	checkRollingUpgrade(t, released, func(owner *agenttest.Agent) {
+		owner.Framedb("bucket adopt corpus --size 1Gi", 4, "agents on other")
+		owner.Framedb("bucket remove corpus --keep-data", 4, "agents on other")
+	})
+}
+
+// checkRollingUpgrade upgrades two agents of a release in turn. It calls halfway when only the bucket's owner is upgraded.
+func checkRollingUpgrade(t *testing.T, released string, halfway func(owner *agenttest.Agent)) {
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
 	owner, other := d.Agents[0], d.Add("other")
 	owner.Binary, other.Binary = released, released
@@ -89,9 +105,8 @@ func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
 		exchange("after-" + string(a.Name))
 		checkManyObjects(t, a, "after-"+string(a.Name))
 
-		if other.Binary == released { // it would apply these commands differently, or not at all
-			owner.Framedb("bucket adopt corpus --size 1Gi", 4, "agents on other")
-			owner.Framedb("bucket remove corpus --keep-data", 4, "agents on other")
+		if other.Binary == released {
+			halfway(owner)
 		}
 	}
 

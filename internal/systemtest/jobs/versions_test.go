@@ -10,12 +10,20 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
-// The released agent coordinates at first, and the new one after its upgrade.
-func TestJobRunWorksBesideTheRelease(t *testing.T) {
-	t.Parallel()
-	_, released := agenttest.Format6Release(t)
+// wantOutput runs a command line of some version at an agent.
+func wantOutput(a *agenttest.Agent, binary, line, want string) {
+	a.T.Helper()
+	out, _ := a.Command(a.T.Context(), binary, strings.Fields(line)...).CombinedOutput()
+	if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
+		a.T.Errorf("%s at %s: got %q, want %q", line, a.Name, out, want)
+	}
+}
+
+// startBeside returns an agent of a release, which has a bucket with two objects and coordinates its jobs, and one of
+// this version. The command of each version has run a job at the agent of the other.
+func startBeside(t *testing.T, released string) (old, upgraded *agenttest.Agent) {
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
-	old, upgraded := d.Agents[0], d.Add("upgraded")
+	old, upgraded = d.Agents[0], d.Add("upgraded")
 	old.Binary = released
 	d.StartReady()
 
@@ -24,30 +32,51 @@ func TestJobRunWorksBesideTheRelease(t *testing.T) {
 	old.Framedb("object put corpus/docs/b.jpg "+agenttest.File(t, "b"), 0)
 	agenttest.Must(t, d.CatchUp())
 
-	run := func(a *agenttest.Agent, binary, line, want string) {
-		t.Helper()
-		out, _ := a.Command(t.Context(), binary, strings.Fields(line)...).CombinedOutput()
-		if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
-			t.Errorf("%s at %s: got %q, want %q", line, a.Name, out, want)
-		}
-	}
+	current := agenttest.Binary()
+	wantOutput(old, current, "job run corpus/docs/ new-at-old -j 2 -- cat", "new-at-old 2 0 0 2")
+	wantOutput(upgraded, current, "job run corpus/docs/ new-at-new -j 2 -- cat", "new-at-new 2 0 0 2")
+	wantOutput(upgraded, released, "job run corpus/docs/ old-at-new -j 2 -- cat", "old-at-new 2 0 0 2")
+	return old, upgraded
+}
+
+// The released agent coordinates at first, and the new one after its upgrade.
+func TestJobRunWorksBesideTheRelease(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	old, upgraded := startBeside(t, released)
 
 	current := agenttest.Binary()
-	run(old, current, "job run corpus/docs/ new-at-old -j 2 -- cat", "new-at-old 2 0 0 2")
-	run(upgraded, current, "job run corpus/docs/ new-at-new -j 2 -- cat", "new-at-new 2 0 0 2")
-	run(upgraded, released, "job run corpus/docs/ old-at-new -j 2 -- cat", "old-at-new 2 0 0 2")
+	wantOutput(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "some 1 0 0 1")
 
-	run(old, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "too old")
-	run(old, current, "job results corpus new-at-old --include *.jpg", "too old")
-	run(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "first upgrade")
-	run(old, current, "job status corpus some", "has no job")
+	old.Kill()
+	old.Binary = current
+	old.StartReady()
+	old.AwaitOutput("job status corpus old-at-new -o json", 0, `"done": 2,`)
+
+	// The results that the release has stored count, so the last column has no new ones.
+	wantOutput(old, current, "job run corpus/docs/ old-at-new -j 2 -- cat", "old-at-new 2 0 0 0")
+	wantOutput(old, released, "job run corpus/docs/ some -j 2 -- cat", "some 2 0 0 1")
+	wantOutput(old, released, "job run corpus/docs/ fails -- false", "fails 0 0 2 0")
+}
+
+// Data format 6 cannot select a job's objects.
+func TestJobRunWorksBesideFormat6(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Format6Release(t)
+	old, upgraded := startBeside(t, released)
+
+	current := agenttest.Binary()
+	wantOutput(old, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "too old")
+	wantOutput(old, current, "job results corpus new-at-old --include *.jpg", "too old")
+	wantOutput(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "first upgrade")
+	wantOutput(old, current, "job status corpus some", "has no job")
 
 	old.Kill()
 	old.Binary = current
 	old.StartReady()
 	old.AwaitOutput("job run corpus/docs/ some --exclude *.jpg -- cat", 0, "some 1 0 0 1")
-	run(old, released, "job run corpus/docs/ some -j 2 -- cat", "some 2 0 0 1")
-	run(old, released, "job run corpus/docs/ fails -- false", "fails 0 0 2 0")
+	wantOutput(old, released, "job run corpus/docs/ some -j 2 -- cat", "some 2 0 0 1")
+	wantOutput(old, released, "job run corpus/docs/ fails -- false", "fails 0 0 2 0")
 }
 
 func TestJobRunReturnsToItsOwnAgent(t *testing.T) {
