@@ -30,7 +30,11 @@ const childEnv = "FRAMEDB_TEST_PAGE_AGENT"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(childEnv) == "" {
-		os.Exit(m.Run())
+		m.Run()
+		if shared.chromium != nil {
+			shared.chromium.stop()
+		}
+		return
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()

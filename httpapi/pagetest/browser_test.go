@@ -1,17 +1,11 @@
 package pagetest
 
 import (
-	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -19,96 +13,50 @@ import (
 // waitTimeout limits each wait. A passing run stays far below it.
 const waitTimeout = 3 * time.Minute
 
-// browser is Chromium with one tab. It speaks the DevTools protocol over a pipe: JSON with a
-// zero byte behind each message.
+// browser is a tab of Chromium. It shares no cookies, storage or connections with other tabs.
 type browser struct {
-	t       testing.TB
-	to      io.Writer
-	session string // of the tab
+	t        testing.TB
+	chromium *chromium
+	session  string
 	// expectsProblems keeps the browser's errors from failing the test.
 	expectsProblems bool
 
 	mu       sync.Mutex
-	last     int                   // number of the last call
-	waiting  map[int]chan response // guarded by mu
-	problems []string              // guarded by mu: errors that the browser reported
+	problems []string // guarded by mu: errors that the browser reported
 }
 
-type response struct {
-	Result json.RawMessage
-	Error  *struct{ Message string }
-}
-
-type message struct {
-	response
-	ID     int
-	Method string
-	Params json.RawMessage
-}
-
-// open starts a browser with a window of this size. It ends with the test, which fails if the
+// open opens a tab of this size. With flags, it gets a Chromium of its own. It ends with the test, which fails if the
 // browser reported a script error, a malformed request or a violation of the Content-Security-Policy.
 func open(t testing.TB, width, height int, flags ...string) *browser {
 	t.Helper()
-	path, err := exec.LookPath("chromium")
-	if err != nil {
-		t.Fatalf("%v: make test installs it", err)
-	}
-	dir, err := os.MkdirTemp("", "framedb-chromium")
-	if err != nil {
-		t.Fatal(err)
-	}
-	args := []string{"--headless", "--remote-debugging-pipe", "--user-data-dir=" + dir, fmt.Sprintf("--window-size=%d,%d", width, height),
-		"--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-proxy-server", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"}
-	args = append(args, flags...)
-	if os.Geteuid() == 0 {
-		args = append(args, "--no-sandbox") // the sandbox does not work as root
-	}
-	toBrowser, ours := pipe(t)
-	theirs, fromBrowser := pipe(t)
-	cmd := exec.Command(path, append(args, "about:blank")...)
-	cmd.Env = append(os.Environ(), "TMPDIR="+dir)       // it leaves files there when it is killed
-	cmd.ExtraFiles = []*os.File{toBrowser, fromBrowser} // descriptors 3 and 4
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	toBrowser.Close()
-	fromBrowser.Close()
-	b := &browser{t: t, to: ours, waiting: map[int]chan response{}}
-	read := make(chan struct{})
-	go func() { defer close(read); b.read(theirs) }()
+	b := &browser{t: t, chromium: chromiumWith(t, flags)}
+
+	var created struct{ BrowserContextID string }
+	b.call("Target.createBrowserContext", nil, &created)
 	t.Cleanup(func() {
-		syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		cmd.Wait()
-		ours.Close()
-		theirs.Close()
-		<-read
-		os.RemoveAll(dir)
-		if len(b.problems) > 0 && !b.expectsProblems {
-			t.Errorf("the browser reports:\n%s", strings.Join(b.problems, "\n"))
+		problems := b.takeProblems()
+		b.chromium.listen(b.session, nil)
+		if err := b.chromium.call("", "Target.disposeBrowserContext", map[string]any{"browserContextId": created.BrowserContextID}, nil); err != nil {
+			t.Errorf("closing the tab: %v", err)
+		}
+		if len(problems) > 0 && !b.expectsProblems {
+			t.Errorf("the browser reports:\n%s", strings.Join(problems, "\n"))
 		}
 	})
-	b.attach(width, height)
+
+	b.attach(created.BrowserContextID, width, height)
 	return b
 }
 
-func pipe(t testing.TB) (r, w *os.File) {
-	t.Helper()
-	r, w, err := os.Pipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r, w
-}
-
-func (b *browser) attach(width, height int) {
+func (b *browser) attach(contextID string, width, height int) {
 	b.t.Helper()
 	var target struct{ TargetID string }
-	b.call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
+	b.call("Target.createTarget", map[string]any{"url": "about:blank", "browserContextId": contextID}, &target)
 	var attached struct{ SessionID string }
 	b.call("Target.attachToTarget", map[string]any{"targetId": target.TargetID, "flatten": true}, &attached)
 	b.session = attached.SessionID
+	b.chromium.listen(b.session, b.recordEvent)
+
 	for _, domain := range []string{"Runtime", "Log", "Page"} {
 		b.call(domain+".enable", nil, nil)
 	}
@@ -125,58 +73,7 @@ func (b *browser) call(method string, params, result any) {
 }
 
 func (b *browser) try(method string, params, result any) error {
-	answer := make(chan response, 1)
-	b.mu.Lock()
-	b.last++
-	id := b.last
-	b.waiting[id] = answer
-	b.mu.Unlock()
-	text, err := json.Marshal(map[string]any{"id": id, "method": method, "params": params, "sessionId": b.session})
-	if b.session == "" {
-		text, err = json.Marshal(map[string]any{"id": id, "method": method, "params": params})
-	}
-	if err != nil {
-		return err
-	}
-	if _, err := b.to.Write(append(text, 0)); err != nil {
-		return err
-	}
-	select {
-	case r := <-answer:
-		if r.Error != nil {
-			return errors.New(r.Error.Message)
-		}
-		if result == nil {
-			return nil
-		}
-		return json.Unmarshal(r.Result, result)
-	case <-time.After(waitTimeout):
-		return errors.New("the browser does not answer")
-	}
-}
-
-// read takes answers and events until the browser ends.
-func (b *browser) read(from io.Reader) {
-	in := bufio.NewReader(from)
-	for {
-		text, err := in.ReadBytes(0)
-		if err != nil {
-			return
-		}
-		var m message
-		if err := json.Unmarshal(text[:len(text)-1], &m); err != nil {
-			b.addProblem(fmt.Sprintf("a message that cannot be read: %v", err))
-			continue
-		}
-		if m.ID == 0 {
-			b.recordEvent(m)
-			continue
-		}
-		b.mu.Lock()
-		b.waiting[m.ID] <- m.response
-		delete(b.waiting, m.ID)
-		b.mu.Unlock()
-	}
+	return b.chromium.call(b.session, method, params, result)
 }
 
 // malformed matches the log entry of a request that is wrong in itself. Chromium logs every other

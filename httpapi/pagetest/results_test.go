@@ -35,7 +35,8 @@ func TestPageShowsObjectsWithTheirResults(t *testing.T) {
 	n.token = adminToken
 	n.mustRequest(http.MethodPost, "v1/buckets?wait=2m", "application/json", `{"name": "corpus"}`)
 
-	b := open(t, wideWidth, wideHeight, "--hide-scrollbars")
+	b := open(t, wideWidth, wideHeight)
+	b.call("Emulation.setScrollbarsHidden", map[string]any{"hidden": true}, nil)
 	b.visit(n.url())
 	b.fill("token", adminToken)
 	b.click("Continue")
