@@ -1,12 +1,14 @@
-package wire
+package wire_test
 
 import (
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 func TestSourceIDIsSuggested(t *testing.T) {
-	for id, want := range map[SourceID]string{
+	for id, want := range map[wire.SourceID]string{
 		"kamera-süd": "kamera-sued", "Back Porch": "Back-Porch", "cam__1": "cam_1", "Tür?links": "Tuer-links", "(Hof)": "Hof", "Łódź/1": "Lodz-1", "南": "", "": "",
 	} {
 		err := id.Validate()

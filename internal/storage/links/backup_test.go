@@ -1,4 +1,4 @@
-package backup_test
+package links_test
 
 import (
 	"context"
@@ -14,10 +14,41 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/s3test"
 )
+
+// backedUp is the FrameDB whose backups these tests make.
+const backedUp = wire.FrameDBID("corpus")
+
+func newRepository(t *testing.T) *backup.Repository {
+	t.Helper()
+	s3 := s3test.Start(t)
+	s3.MakeBucket("backups")
+
+	repo, err := backup.New(backup.Target{
+		Name: "test", Endpoint: s3.Endpoint, Bucket: "backups", Insecure: true,
+		AccessKeyFile: s3.AccessKeyFile, SecretKeyFile: s3.SecretKeyFile,
+	}, backup.Config{})
+	must(t, err)
+	t.Cleanup(repo.Close)
+	return repo
+}
+
+func putText(t *testing.T, store *objects.Store, key objects.Key, text string) {
+	t.Helper()
+	_, err := store.Put(t.Context(), key, strings.NewReader(text), objects.PutOptions{})
+	must(t, err)
+}
+
+func backUp(t *testing.T, repo *backup.Repository, store *objects.Store, name backup.Name) {
+	t.Helper()
+	_, err := repo.Backup(t.Context(), backedUp, store, backup.Options{Name: name})
+	must(t, err)
+}
 
 func TestBackupLeavesLinksAlone(t *testing.T) {
 	t.Parallel()
@@ -38,36 +69,44 @@ func TestBackupLeavesLinksAlone(t *testing.T) {
 	a.Link("corpus", "in/", origin.Path)
 	origin.Unmount()
 
-	put(t, store, "a", []byte("before"), objects.PutOptions{})
-	put(t, store, "in0", []byte("after"), objects.PutOptions{})
-	repo, links := open(t, target(startS3(t))), backup.Links{"in/"}
+	putText(t, store, "a", "before")
+	putText(t, store, "in0", "after")
+	repo, links := newRepository(t), backup.Links{"in/"}
 
-	job := backup.Job{Name: "planned", Instant: time.Unix(1e9, 0), FrameDB: source, Store: store, Repository: repo, Links: links}
+	job := backup.Job{Name: "planned", Instant: time.Unix(1e9, 0), FrameDB: backedUp, Store: store, Repository: repo, Links: links}
 	report, err := backup.Run(t.Context(), job)
 	if err != nil || report.Objects != 2 || report.Links != 1 || report.Skipped != 1 || report.FirstSkipped[0].Key != "in/" {
 		t.Fatalf("got %+v and %v, want the two stored objects, and the link as skipped", report, err)
 	}
 
 	other := backup.Options{Name: "other", Links: links, Selection: backup.Selection{Prefixes: []string{"a"}}}
-	if report, err := repo.Backup(t.Context(), source, store, other); err != nil || report.Skipped != 0 {
+	if report, err := repo.Backup(t.Context(), backedUp, store, other); err != nil || report.Skipped != 0 {
 		t.Errorf("for another prefix: got %+v and %v, want nothing skipped", report, err)
 	}
 
 	named := backup.Options{Name: "named", Links: links, Selection: backup.Selection{Keys: []objects.Key{"in/0"}}}
-	if _, err := repo.Backup(t.Context(), source, store, named); !errors.Is(err, wire.ErrInvalidArgument) {
+	if _, err := repo.Backup(t.Context(), backedUp, store, named); !errors.Is(err, wire.ErrInvalidArgument) {
 		t.Errorf("for a linked key: got %v, want a refusal", err)
 	}
 
-	plain := sqlAt(t, database.Database())
-	put(t, plain, "in/0", []byte("stored"), objects.PutOptions{})
-	put(t, plain, "z", []byte("last"), objects.PutOptions{})
-	mustBackUp(t, repo, plain, "plain")
+	connector, err := sqlstore.Connector(database.Database())
+	must(t, err)
+	backend, err := sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector})
+	must(t, err)
+	defer backend.Close()
 
-	_, err = repo.Restore(t.Context(), source, "plain", store, backup.RestoreOptions{Links: links, Overwrite: true})
+	plain := objects.New(backend)
+	putText(t, plain, "in/0", "stored")
+	putText(t, plain, "z", "last")
+	backUp(t, repo, plain, "plain")
+
+	_, err = repo.Restore(t.Context(), backedUp, "plain", store, backup.RestoreOptions{Links: links, Overwrite: true})
 	if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), `"in/0"`) {
 		t.Errorf("got %v, want an error that names in/0", err)
 	}
-	expect(t, store, "z", []byte("last"))
+	if got, _, err := store.ReadAll(t.Context(), "z", 100); string(got) != "last" || err != nil {
+		t.Errorf("got %q and %v for z, want it restored", got, err)
+	}
 }
 
 func TestResultsOfLinkedFilesCountAfterARestore(t *testing.T) {
@@ -95,9 +134,10 @@ func TestResultsOfLinkedFilesCountAfterARestore(t *testing.T) {
 	}
 
 	linkAndRun("lost")
-	repo := open(t, target(startS3(t)))
-	mustBackUp(t, repo, storeOf("lost"), "results")
-	restore(t, repo, "results", storeOf("new"), backup.RestoreOptions{})
+	repo := newRepository(t)
+	backUp(t, repo, storeOf("lost"), "results")
+	_, err := repo.Restore(t.Context(), backedUp, "results", storeOf("new"), backup.RestoreOptions{})
+	must(t, err)
 
 	origin.Write("added", "22")
 	if got := fmt.Sprint(linkAndRun("new")); got != "[in/added]" {

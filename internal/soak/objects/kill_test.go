@@ -1,4 +1,4 @@
-package objects_test
+package objects
 
 import (
 	"bufio"
