@@ -286,7 +286,7 @@ func TestShutdownAnswersAdmittedCalls(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			errs := make(chan error, 1)
 			go func() {

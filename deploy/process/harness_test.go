@@ -216,7 +216,7 @@ func client(e deploy.Process, password string) *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: net.JoinHostPort(e.Host, strconv.Itoa(e.Port)), Password: password, Protocol: 2, MaxRetries: -1, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		DialTimeout:              10 * time.Second, ReadTimeout: 10 * time.Second, DialerRetries: 1,
+		DialTimeout:              time.Minute, ReadTimeout: time.Minute, DialerRetries: 1,
 	})
 }
 

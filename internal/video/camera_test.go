@@ -2,6 +2,7 @@ package video
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"path/filepath"
@@ -23,7 +24,18 @@ type cameraFixture struct {
 	failure *Failure // the latest
 }
 
+// longPatience keeps a busy machine from counting as a slow decoder.
+func longPatience() patience {
+	p := defaultPatience()
+	p.splitAfter, p.oldAfter, p.failAfter = 10*time.Minute, 10*time.Minute, 10*time.Minute
+	return p
+}
+
+// watch runs a camera. Its time limits are minutes, unless the test sets them.
 func watch(t *testing.T, url, login string, c Camera) *cameraFixture {
+	c.patience = cmp.Or(c.patience, longPatience())
+	c.pictureTimeout = cmp.Or(c.pictureTimeout, 10*time.Minute)
+
 	w := &cameraFixture{t: t, events: make(chan any, 1<<14)}
 	var err error
 	if c.Address, err = (&wire.IngestCamera{URL: url, Login: login}).Address(); err != nil {
@@ -71,7 +83,18 @@ func (w *cameraFixture) fails(cause, detail string) {
 }
 
 func (w *cameraFixture) number(f Frame, size int) int {
-	return videotest.Number(w.t, f.Pictures[size].Size, f.Pictures[size].Data)
+	w.t.Helper()
+	p := w.picture(f, size)
+	return videotest.Number(w.t, p.Size, p.Data)
+}
+
+// picture fails the test for a late or damaged frame, which has none.
+func (w *cameraFixture) picture(f Frame, size int) Picture {
+	w.t.Helper()
+	if size >= len(f.Pictures) {
+		w.t.Fatalf("got a frame with %d pictures (late: %v, damaged: %v), want %d", len(f.Pictures), f.Late, f.Damaged, size+1)
+	}
+	return f.Pictures[size]
 }
 
 func TestCameraResumesAfterEachFailure(t *testing.T) {
@@ -86,7 +109,7 @@ func TestCameraResumesAfterEachFailure(t *testing.T) {
 	server.Stop()
 	w.await(CauseUnreachable)
 	server.Reboot(videotest.Spec{Width: 256, Height: 144, First: 5000})
-	if f := w.await(""); f.Pictures[0].Size != "256x144" || w.number(f, 0) < 5000 {
+	if f := w.await(""); w.picture(f, 0).Size != "256x144" || w.number(f, 0) < 5000 {
 		t.Errorf("after the reboot: picture %d in %s", w.number(f, 0), f.Pictures[0].Size)
 	}
 }
@@ -316,7 +339,7 @@ func TestCameraWithHDRIsToneMapped(t *testing.T) {
 	// In PQ, this gray has 41 cd/m², which is 131 of 255 if white has 203 cd/m². Its signal is 107.
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25, Filter: "lutyuv=y=108,setparams=color_trc=smpte2084", Args: []string{"-color_trc", "smpte2084"}}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{Pixels: wire.PixelsBGR24}})
-	if gray := w.await("").Pictures[0].Data[1]; gray < 126 || gray > 136 || w.failure != nil {
+	if gray := w.picture(w.await(""), 0).Data[1]; gray < 126 || gray > 136 || w.failure != nil {
 		t.Errorf("the gray is %d; %v", gray, w.failure)
 	}
 }

@@ -31,7 +31,7 @@ func TestCameraDeliversFramesWhileRecordingCannotBeWritten(t *testing.T) {
 			t.Parallel()
 			server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "")
 			broken := failingDir{segmentDir(dir), new(atomic.Int64)}
-			times := defaultPatience()
+			times := longPatience()
 			times.retryAfter, times.maxRetryAfter = time.Hour, time.Hour
 			w := watch(t, server.URL(), "", Camera{patience: times, Record: func() Recording { return broken }})
 

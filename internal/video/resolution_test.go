@@ -24,7 +24,7 @@ func TestCameraFollowsANewResolution(t *testing.T) {
 			for f.Pictures == nil || w.number(f, 0) < 5000 {
 				f = w.await("")
 			}
-			if got := f.Pictures[0].Size; got != "96x128" {
+			if got := w.picture(f, 0).Size; got != "96x128" {
 				t.Errorf("got a picture of the new video in %s, want 96x128", got)
 			}
 		})
@@ -55,7 +55,7 @@ func TestCameraOfJPEGsFollowsANewResolution(t *testing.T) {
 	for f.Pictures == nil || w.number(f, 0) != 64 {
 		f = w.await("")
 	}
-	if got := f.Pictures[0].Size; got != "64x72" {
+	if got := w.picture(f, 0).Size; got != "64x72" {
 		t.Errorf("got the second picture in %s, want 64x72", got)
 	}
 }

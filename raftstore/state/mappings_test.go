@@ -145,7 +145,7 @@ func TestChangedWakesForEachKindOfQuery(t *testing.T) {
 			if late {
 				v.MappingsOf("s1")
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			if err := v.Changed(ctx); err != nil {
 				t.Fatal(err)

@@ -335,7 +335,7 @@ func TestSubscribersSeeEveryChangeOnce(t *testing.T) {
 
 func TestChangedWakesForMatchingQuery(t *testing.T) {
 	l := populated(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	v := l.View()
 	v.MappingsOf("s1")

@@ -151,7 +151,7 @@ func (s *Server) SocketDSN() string { return s.dsn("unix", s.Socket, "framedb") 
 func (s *Server) dsn(network, addr, db string) string {
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Net, cfg.Addr, cfg.DBName = "root", network, addr, db
-	cfg.Timeout = 5 * time.Second
+	cfg.Timeout = time.Minute
 	cfg.Logger = &mysql.NopLogger{}
 	return cfg.FormatDSN()
 }

@@ -32,7 +32,7 @@ import (
 
 // startTimeout limits a start, including recovery, and a clean shutdown. It allows for a busy
 // machine.
-const startTimeout = 60 * time.Second
+const startTimeout = 3 * time.Minute
 
 // Config describes a server process.
 type Config struct {

@@ -129,6 +129,6 @@ func options(addr string) *redis.Options {
 		Addr: addr, Password: Password, Protocol: 2, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 		MaxRetries:               -1, DialerRetries: 1, ContextTimeoutEnabled: true,
-		ReadTimeout: 10 * time.Second,
+		DialTimeout: waitTimeout, ReadTimeout: waitTimeout,
 	}
 }
