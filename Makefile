@@ -22,6 +22,10 @@ FFMPEG      ?= ffmpeg
 FFMPEGS     ?= ffmpeg=5.1 ffmpeg=6.1 ffmpeg=7.1 ffmpeg=8 ffmpeg=9
 MYSQL       ?= mysql-server=9.6.0
 
+# SLOW=1 adds the tests of `make test-system` to `make test`, so that each package is linked once.
+WITH_SLOW := $(filter-out 0,$(SLOW))
+GO_TIER   := $(if $(WITH_SLOW),gate,test)
+
 # deploy/build.sh explains the flags. Only the race detector needs cgo; all other targets share one build cache.
 export GOFLAGS     := $(file <deploy/goflags)
 export CGO_ENABLED := 0
@@ -81,16 +85,29 @@ test-changed: test-tools ## Run the Go tests of the packages that differ from th
 test-short: test-changed
 
 .PHONY: test
-test: test-tools ## Set up, and run the tests of all Go packages, a short system test of each subject, and Python's (RACE=1: with the race detector)
-	@deploy/dev/parts.sh python-agent test-go+python-newest
+test: test-tools ## Set up, and run the quick tests of Go and Python, with a system test of each subject (RACE=1: with the race detector; SLOW=1: and test-system)
+	@deploy/dev/parts.sh python-agent test-go+python-$(if $(WITH_SLOW),newest,quick)
 
 .PHONY: test-go
 test-go: test-tools ## Run the Go tests of `make test` alone
-	@deploy/dev/test-go.sh test | deploy/dev/summarize.py
+	@deploy/dev/test-go.sh $(GO_TIER) | deploy/dev/summarize.py $(GO_TIER)
 
 .PHONY: test-system
-test-system: test-tools ## Run the other system tests, and the models (RACE=1)
-	@deploy/dev/test-go.sh system | deploy/dev/summarize.py
+test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the page's, and the models (RACE=1)
+	@deploy/dev/parts.sh python-agent test-go-system+python-slow
+
+# Kubernetes' probes time out beside other tests, so only builds run beside it.
+.PHONY: test-wide
+test-wide: test-tools ## Run the second ring: all tests on Kubernetes, the older releases, the oldest Python and the newest ffmpeg (as e2e)
+	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg
+
+.PHONY: test-go-system test-go-wide
+test-go-system test-go-wide: test-go-%:
+	@deploy/dev/test-go.sh $* | deploy/dev/summarize.py
+
+.PHONY: releases
+releases:
+	@deploy/dev/step.sh releases "Building the releases" go test -vet=off -count 1 -timeout 0 -run TestReleasesAreBuilt ./internal/testkit/agenttest
 
 .PHONY: test-tools
 test-tools: setup
@@ -145,8 +162,8 @@ python: setup python-agent ## Test the Python package alone, with the oldest and
 	@deploy/dev/parts.sh python-newest+python-oldest
 
 # They install nothing with apt-get, because they run beside Go's tests, and only one apt-get can run at a time.
-.PHONY: python-newest python-oldest
-python-newest python-oldest: python-%:
+.PHONY: python-quick python-slow python-newest python-oldest
+python-quick python-slow python-newest python-oldest: python-%:
 	@python3 client/python/check.py test $*
 
 # `make test` builds it first, because the releases that Go's tests build need the same dependencies.
@@ -157,6 +174,10 @@ python-agent:
 .PHONY: e2e
 e2e: ## Run the tests on a real Kubernetes of three nodes on this machine (sudo, micromamba; E2E_ARGS="-v -run TestClusterScales")
 	@deploy/e2e/run.sh $(E2E_ARGS)
+
+.PHONY: e2e-chart
+e2e-chart: ## Install the chart on that Kubernetes, and run the README's job (as e2e)
+	@E2E_CHART=1 deploy/e2e/run.sh
 
 .PHONY: e2e-slow
 e2e-slow: ## Follow buckets on Kubernetes through an upgrade, deleted pods, an uninstall and a full disk (as e2e, and loop devices)
@@ -175,7 +196,7 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	go vet ./...
 	GOOS=windows go build ./client/...
 	GOOS=darwin go build ./client/...
-	go vet -tags e2e,slow ./deploy/e2e
+	go vet -tags e2e,chart,slow ./deploy/e2e
 	go vet -tags deploy ./deploy/deploytest
 	go vet -tags replicated ./internal/systemtest/replicated
 	go run $(STATICCHECK) ./...
@@ -189,7 +210,7 @@ docs: ## Generate docs/commands.md and docs/routes.md
 
 .PHONY: screenshots
 screenshots: test-tools python-agent ## Run the tutorial, and save pictures of the web page in docs/images
-	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,user,screenshots}_test.go
+	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,chromium,user,screenshots}_test.go
 	python3 client/python/check.py page docs/tutorial.md \
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test"'
 	mkdir -p .cache/shots

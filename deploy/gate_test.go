@@ -86,6 +86,44 @@ func TestPartsEndAfterAFailedStage(t *testing.T) {
 	wantOutput(t, parts("a+idle:spare"), false, `== make spare\noutput of spare\nnice 19\n`, `make spare: ok`)
 	wantOutput(t, parts("a+bad", "later"), true, `output of bad\n== Parts\n`, `make a: ok`, `make bad: FAILED`)
 	wantOutput(t, parts("bad+a", "later"), true, `output of a\n== Parts\n`, `make bad: FAILED`)
+
+	all := parts("bad", "later")
+	all.Env = append(all.Env, "KEEP_GOING=1")
+	wantOutput(t, all, true, `\d s of CPU  make bad: FAILED`, `make later: ok`)
+}
+
+// summaryOf returns the summary of a tier, for one test that a mark has left out and one that has passed.
+func summaryOf(tier, leftTo, lines string) *exec.Cmd {
+	cmd := exec.Command("dev/summarize.py", tier)
+	cmd.Stdin = strings.NewReader(lines + `{"Action":"output","Package":"m","Test":"TestLater/old","Output":"    p_test.go:3: left to ` + leftTo + `\n"}
+{"Action":"skip","Package":"m","Test":"TestLater/old"}
+{"Action":"pass","Package":"m","Test":"TestQuick"}
+{"Action":"pass","Package":"m"}
+`)
+	return cmd
+}
+
+func TestSummaryCountsLeftOutTests(t *testing.T) {
+	const system, wide = "`make test-system`", "`make test-wide`"
+	wantOutput(t, summaryOf("test", system, "4 tests are left to "+system+"\n"), false,
+		"== Left out\n5 tests: "+system+" runs them\n1 passed, 0 failed, 0 skipped\n$")
+
+	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestLater TestOther\n"), false, "1 tests: "+wide)
+	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestOther\n"), true, `== Failures\nFAIL: m TestLater/old\nNo ring runs`)
+}
+
+func TestSummaryWarnsAboveTheBudget(t *testing.T) {
+	const events = `{"Action":"output","Package":"internal/jobs/schedule","Output":"CPU time: 9000.00 s user, 1,50 s system\n"}
+{"Action":"pass","Package":"internal/jobs/schedule","Elapsed":2}
+{"Action":"output","Package":"internal/video","Output":"CPU time: 1.00 s user, 0.00 s system\n"}
+{"Action":"pass","Package":"internal/video","Elapsed":1}
+{"Action":"output","Package":"raftstore","Output":"CPU time: 5000.00 s user, 0.00 s system\n"}
+{"Action":"output","Package":"raftstore","Output":"ok  \traftstore\t(cached)\n"}
+{"Action":"pass","Package":"raftstore"}
+CPU time: 9005.00 s user, 0.50 s system
+`
+	wantOutput(t, summaryOf("test", "`make test-system`", events), false, `2\.0 s  9001\.5 s of CPU  internal/jobs/schedule\n`,
+		`subjects\n 9001\.5 s  jobs  WARNING: above its \d+ s[^\n]*\n    3\.0 s  building\n    1\.0 s  video\n==`)
 }
 
 func TestSummaryNamesSkippedTests(t *testing.T) {
@@ -114,17 +152,24 @@ func gate(t *testing.T) *exec.Cmd {
 	}
 
 	cmd := exec.Command("bash", "../.ci/run")
-	cmd.Env = append(os.Environ(), "RACE=", "PATH="+pathWith(t, map[string]string{"make": `echo "$2 has RACE=$RACE"`})+":"+os.Getenv("PATH"))
+	cmd.Env = append(os.Environ(), "RACE=", "SLOW=", "PATH="+pathWith(t, map[string]string{"make": `echo "$2 has RACE=$RACE SLOW=$SLOW"`})+":"+os.Getenv("PATH"))
 	return cmd
 }
 
 func TestGateRunsEachTier(t *testing.T) {
-	wantOutput(t, gate(t), false, `make test: ok`, `make test-system: ok`, `make python-oldest: ok`, `make test-ffmpeg: ok`, `make e2e: ok`, `make lint: ok`)
-	wantOutput(t, exec.Command("make", "-n", "-C", "..", "test-go", "test-system"), false, `test-go\.sh test `, `test-go\.sh system `)
+	wantOutput(t, gate(t), false, `make test: ok`, `make e2e-chart: ok`, `make lint: ok`, `^test has RACE=1 SLOW=1\n`)
+
+	recipes := func(args ...string) *exec.Cmd {
+		return exec.Command("make", append([]string{"-n", "-C", ".."}, args...)...)
+	}
+	wantOutput(t, recipes("SLOW=1", "test", "test-go"), false, `test-go\+python-newest\n`, `test-go\.sh gate `)
+	wantOutput(t, recipes("SLOW=", "test", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
+	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow\n`, `test-go\.sh system `)
+	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide\+python-oldest\+test-ffmpeg\n`, `test-go\.sh wide `)
 }
 
 func TestGateAsksForTheRaceDetector(t *testing.T) {
-	wantOutput(t, gate(t), false, `^test has RACE=1\n`, `\ntest-system has RACE=1\n`)
+	wantOutput(t, gate(t), false, `^test has RACE=1 `)
 }
 
 func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {

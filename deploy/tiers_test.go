@@ -1,11 +1,15 @@
 package deploy_test
 
 import (
+	"bytes"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // checkout is a git repository with a small module whose packages have the names that tiers.py knows.
@@ -32,7 +36,7 @@ func newCheckout(t *testing.T) checkout {
 		}
 		c.write(name+"/p.go", source)
 		if name != "handlers" {
-			c.write(name+"/p_test.go", "package p\n")
+			c.write(name+"/p_test.go", "package p\n\nimport \"testing\"\n\nfunc TestPlain(t *testing.T) {}\n")
 		}
 	}
 	c.write("other/uses_test.go", "package p_test\nimport _ \"m/store\"\n")
@@ -106,8 +110,8 @@ func TestChangedChoosesPackagesAndTheirImporters(t *testing.T) {
 		"store/queue.lua":            "./groups ./internal/archtest ./other ./store",
 		"store/new_test.go":          "./internal/archtest ./store",
 		"store/testdata/ü 1.json":    "./internal/archtest ./store",
-		"agent/new.go":               "./agent ./internal/archtest ./internal/systemtest/smoke",
-		"internal/soak/model/new.go": "./internal/archtest ./internal/soak/model",
+		"agent/new.go":               "./internal/systemtest/smoke ./agent ./internal/archtest",
+		"internal/soak/model/new.go": "./internal/soak/model ./internal/archtest",
 		"store/DESIGN.md":            "./internal/archtest",
 		"client/python/src/init.py":  "./internal/archtest",
 	} {
@@ -147,9 +151,68 @@ func TestTiersHaveEachPackageOnce(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
 
-	c.wantPackages("test", "./agent ./api ./client ./groups ./internal/archtest ./internal/systemtest/smoke ./other ./page ./store")
-	c.wantPackages("system", "./internal/soak/model ./internal/systemtest/cameras")
+	const quick = "./internal/systemtest/smoke ./agent ./api ./client ./groups ./internal/archtest ./other ./page ./store"
+	const system = "./internal/soak/model ./internal/systemtest/cameras"
+	c.wantPackages("test", quick+" 2 tests are left to `make test-system`")
+	c.wantPackages("system", system+" -run=^(TestPlain)$")
+	c.wantPackages("gate", system+" "+quick+" `make test-wide` runs:")
 	wantOutput(t, c.script("tiers.py", "all"), true, `^usage: `)
+}
+
+func TestTiersFindMarksThroughHelpers(t *testing.T) {
+	t.Parallel()
+	c := newCheckout(t)
+	c.write("store/marks_test.go", `package p
+
+var oldest = agenttest.Format1Release
+
+func (fx *fixture) upgrade() { oldest(fx.t) }
+
+func TestQuick(t *testing.T) { t.Log('"', "tiertest.Wide") }
+
+// Unlike TestQuick, it calls tiertest.Slow.
+func TestSlow(t *testing.T) { tiertest.Slow(t) }
+
+func TestLatest(t *testing.T) { agenttest.Release(t) }
+
+func TestOldest(t *testing.T) { newFixture(t).upgrade() }
+
+func FuzzWide(f *testing.F) { tiertest.Wide(f) }
+`)
+
+	c.wantPackages("system", "./internal/soak/model ./internal/systemtest/cameras ./store -run=^(TestLatest|TestPlain|TestSlow)$")
+	c.wantPackages("wide", "./store -run=^(FuzzWide|TestOldest)$")
+}
+
+func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	c := checkout{t, t.TempDir()}
+	marks, err := os.ReadFile("../internal/testkit/tiertest/tiertest.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.write("go.mod", "module m\n\ngo 1.26\n")
+	c.write("tiertest/tiertest.go", string(marks))
+	c.write("p/p_test.go", strings.Join([]string{
+		`package p; import ("m/tiertest"; "testing")`,
+		`func TestQuick(t *testing.T) {}`,
+		`func TestSlow(t *testing.T) { tiertest.Slow(t) }`,
+		`func TestWide(t *testing.T) { tiertest.Wide(t) }`,
+	}, "\n"))
+
+	passed := regexp.MustCompile(`--- PASS: Test(\w+)`)
+	for tier, want := range map[string]string{"test": "Quick", "system": "Slow", "gate": "QuickSlow", "wide": "Wide"} {
+		out, err := c.script("test-go.sh", tier, "RACE=").Output()
+		got := ""
+		for _, match := range passed.FindAllSubmatch(out, -1) {
+			got += string(match[1])
+		}
+		if err != nil || got != want || bytes.Count(out, []byte("CPU time: ")) != 2 {
+			t.Errorf("%s: got %v and\n%s\nwant the tests %s, and the CPU times of the package and of go", tier, err, out, want)
+		}
+	}
+	wantOutput(t, c.script("test-go.sh", "test", "RACE="), false, `\(cached\)`)
 }
 
 func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
@@ -168,13 +231,16 @@ func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
 		return c.script("test-go.sh", tier, path, "REAL_GO="+realGo, "CGO_ENABLED=0", "PACKAGES_AT_ONCE=3", "RACE="+race, "FAILS="+fails)
 	}
 
-	const system = `\./internal/soak/model \./internal/systemtest/cameras\n$`
+	const cpu = `\nCPU time: [^\n]*\n`
+	const system = `-run=\^\(TestPlain\)\$ \./internal/soak/model \./internal/systemtest/cameras` + cpu + `$`
 	wantOutput(t, script("system", "", ""), false, `^cgo=0 test [^\n]* -p 3 `+system)
 	wantOutput(t, script("system", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* `+system)
-	wantOutput(t, script("test", "", ""), false, `^cgo=0 test [^\n]* -p 3 \./agent [^\n]* \./store\n$`)
 
-	const withoutDetector = `\ncgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store\n$`
-	wantOutput(t, script("test", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* \./agent [^\n]* \./store`+withoutDetector)
+	const leftOut, quick = `^2 tests are left [^\n]*\n`, `\./internal/systemtest/smoke \./agent [^\n]* \./store` + cpu
+	wantOutput(t, script("test", "", ""), false, leftOut+`cgo=0 test [^\n]* -p 3 `+quick+`$`)
+
+	const withoutDetector = `cgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store` + cpu + `$`
+	wantOutput(t, script("test", "1", ""), false, leftOut+`cgo=1 test [^\n]* -race [^\n]* `+quick+withoutDetector)
 
 	wantOutput(t, script("test", "", "0"), true)
 	wantOutput(t, script("test", "1", "0"), true)

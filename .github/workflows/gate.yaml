@@ -6,7 +6,14 @@ on:
 permissions:
   contents: read
 jobs:
-  gate:
+  ring:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+        - {name: gate, command: .ci/run}
+        - {name: wide, command: make test-wide}
+    name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
@@ -14,7 +21,7 @@ jobs:
     steps:
     - uses: actions/checkout@v5
       with:
-        fetch-depth: 0 # the upgrade tests build the latest release from the history
+        fetch-depth: 0 # the upgrade tests build the releases from the history
         persist-credentials: false
     - uses: actions/setup-go@v6
       with:
@@ -25,4 +32,5 @@ jobs:
     - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do
       run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core
     - uses: mamba-org/setup-micromamba@v2 # for the newest ffmpeg
-    - run: .ci/run
+      if: matrix.name == 'wide'
+    - run: ${{ matrix.command }}

@@ -1,23 +1,45 @@
 #!/usr/bin/env python3
-"""tiers.py changed | test | system prints the Go packages of one tier of tests, one on each line.
+"""tiers.py TIER prints what `go test` needs to run one tier: its packages, one on each line, the longest first.
 
-A package's folder decides its tier: "system" has the folders of system tests and models, and "test" all others.
-"changed" has the packages that differ from the last landed commit, and their direct importers in the tier "test".
-The environment variable BASE names another commit to compare with. What was left out goes to the standard error.
+test     the packages outside SYSTEM_FOLDERS. A last line counts the tests of the others.
+system   the tests of SYSTEM_FOLDERS, and those that are marked as slow. A line with -run names them.
+gate     all packages. A last line names the tests of "wide", so that the summary notices one that no tier runs.
+wide     the tests that are marked as wide. A line with -run names them.
+changed  the packages that differ from the last landed commit, and their direct importers in the tier "test".
+         The environment variable BASE names another commit. What was left out goes to the standard error.
+
+The marks are those of internal/testkit/tiertest. test-go.sh tells them which tests to leave out.
 """
 
 import json
 import os
+import re
 import subprocess
 import sys
 from dataclasses import dataclass
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 
 # It checks the import rules, the exported symbols and the manual's links, so each change concerns it.
 RULES = "internal/archtest"
 PYTHON = "client/python/"
-SYSTEM_FOLDERS = ("internal/soak", "internal/systemtest")
+# `make test` does not even build these, except SMOKE.
+SYSTEM_FOLDERS = ("deploy/kubernetes", "httpapi/pagetest", "internal/soak", "internal/systemtest")
 SMOKE = "internal/systemtest/smoke"
+# These start first, in this order, so that none of them runs alone at the end.
+LONGEST = (
+    "internal/soak",
+    "internal/systemtest",
+    "httpapi/pagetest",
+)
+
+MARKS = {
+    "system": re.compile(r"\btiertest\.Slow\b|\bagenttest\.Release\b"),
+    "wide": re.compile(r"\btiertest\.Wide\b|\bagenttest\.Format\d+Release\b"),
+}
+TEST_NAME = re.compile(r"(?!TestMain$)(Test|Fuzz|Example)\w*")
+LITERAL_OR_COMMENT = re.compile(r""" "(\\.|[^"\\])*" | '(\\.|[^'\\])*' | `[^`]*` | //.* """, re.VERBOSE)
+# gofmt begins each declaration at the start of a line.
+DECLARATION = re.compile(r"^(?:func (?:\([^)]*\) )?|var )(\w+)", re.MULTILINE)
 
 
 @dataclass
@@ -26,7 +48,32 @@ class Package:
 
     name: str
     imports: set[str]  # also those of its tests
-    has_tests: bool
+    test_files: list[str]
+
+    def declarations(self) -> list[tuple[str, str]]:
+        """Return the name and the text of each function and variable in the test files."""
+        found: list[tuple[str, str]] = []
+        for file in self.test_files:
+            text = Path(self.name, file).read_text(encoding="utf-8")
+            parts = DECLARATION.split(LITERAL_OR_COMMENT.sub("", text))
+            found += zip(parts[1::2], parts[2::2], strict=True)
+        return found
+
+    def tests(self) -> set[str]:
+        """Return the names of all tests."""
+        return {name for name, _ in self.declarations() if TEST_NAME.fullmatch(name)}
+
+    def marked_tests(self, mark: re.Pattern[str]) -> set[str]:
+        """Return the tests that have a mark, themselves or through the helpers that they name."""
+        declarations = self.declarations()
+        marked = {name for name, text in declarations if mark.search(text)}
+
+        added = marked
+        while added:
+            helpers = re.compile(rf"\b({'|'.join(added)})\b")
+            added = {name for name, text in declarations if helpers.search(text)} - marked
+            marked |= added
+        return {name for name in marked if TEST_NAME.fullmatch(name)}
 
 
 def run(*command: str) -> str:
@@ -72,7 +119,7 @@ def list_packages() -> dict[str, Package]:
         name = listed["ImportPath"].removeprefix(prefix)
         paths = listed.get("Imports", []) + listed.get("TestImports", []) + listed.get("XTestImports", [])
         imports = {path.removeprefix(prefix) for path in paths if path.startswith(prefix)}
-        packages[name] = Package(name, imports, "TestGoFiles" in listed or "XTestGoFiles" in listed)
+        packages[name] = Package(name, imports, listed.get("TestGoFiles", []) + listed.get("XTestGoFiles", []))
     return packages
 
 
@@ -89,12 +136,12 @@ def importers(names: set[str], packages: dict[str, Package]) -> set[str]:
     while names:
         direct = {package.name for package in packages.values() if package.imports & names} - found
         found |= direct
-        names = {name for name in direct if not packages[name].has_tests}
+        names = {name for name in direct if not packages[name].test_files}
     return found
 
 
 def tier_of(name: str) -> str:
-    """Return the tier that runs all tests of a package."""
+    """Return the tier of a package's tests that have no mark."""
     in_system_folder = any(PurePosixPath(name).is_relative_to(folder) for folder in SYSTEM_FOLDERS)
     return "system" if in_system_folder and name != SMOKE else "test"
 
@@ -109,7 +156,7 @@ def choose(files: list[str], packages: dict[str, Package]) -> tuple[set[str], se
     affected = set(packages) if "go.mod" in files else importers(imported, packages)
     left_out = {name for name in affected - differing if tier_of(name) == "system"}
 
-    tested = {name for name, package in packages.items() if package.has_tests}
+    tested = {name for name, package in packages.items() if package.test_files}
     return ((differing | affected | {RULES}) - left_out) & tested, left_out & tested
 
 
@@ -127,18 +174,39 @@ def changed(packages: dict[str, Package]) -> set[str]:
     return chosen
 
 
-def main() -> None:
-    """Print the packages."""
-    if sys.argv[1:] not in (["changed"], ["test"], ["system"]):
-        sys.exit("usage: tiers.py changed | test | system")
-    tier, packages = sys.argv[1], list_packages()
+def tests_of(tier: str, package: Package) -> set[str]:
+    """Return the tests that the tier "system" or "wide" takes from a package."""
+    return package.tests() if tier_of(package.name) == tier else package.marked_tests(MARKS[tier])
 
+
+def rank(name: str) -> int:
+    """Return a package's place in LONGEST, or the place after it."""
+    return next((i for i, folder in enumerate(LONGEST) if PurePosixPath(name).is_relative_to(folder)), len(LONGEST))
+
+
+def main() -> None:
+    """Print the packages, and the further line of their tier."""
+    if sys.argv[1:] not in (["changed"], ["test"], ["system"], ["gate"], ["wide"]):
+        sys.exit("usage: tiers.py changed | test | system | gate | wide")
+    tier, packages = sys.argv[1], list_packages()
+    chosen = {name for name, package in packages.items() if package.test_files}
+
+    further = []
     if tier == "changed":
         chosen = changed(packages)
+    elif tier == "test":
+        left_out = {name for name in chosen if tier_of(name) == "system"}
+        chosen -= left_out
+        further.append(f"{sum(len(packages[name].tests()) for name in left_out)} tests are left to `make test-system`")
+    elif tier == "gate":
+        wide = {test for name in chosen for test in tests_of("wide", packages[name])}
+        further.append(" ".join(["`make test-wide` runs:", *sorted(wide)]))
     else:
-        chosen = {name for name, package in packages.items() if package.has_tests and tier_of(name) == tier}
-    for name in sorted(chosen):
-        print(f"./{name}")
+        tests = {name: tests_of(tier, packages[name]) for name in chosen}
+        chosen = {name for name in chosen if tests[name]}
+        further.append(f"-run=^({'|'.join(sorted({test for names in tests.values() for test in names}))})$")
+
+    print(*(f"./{name}" for name in sorted(sorted(chosen), key=rank)), *further, sep="\n")
 
 
 if __name__ == "__main__":

@@ -139,7 +139,6 @@ volumeMounts: [{name: keys, mountPath: /etc/framedb/s3}]
 // installChart follows the manual's steps for Helm on nodes without a tag, and uninstalls the chart again.
 func installChart(t *testing.T) {
 	t.Helper()
-	must(t, "label", "nodes", "--all", "framedb-")
 	createAgentsNamespace(t)
 
 	// The nodes share the developer's disk, of which less than the default of 20 % may be free.

@@ -92,6 +92,7 @@ func TestDocumentedInstallAndRemovalWork(t *testing.T) {
 	rollingUpdate(t)
 	production(t)
 	remove(t)
+	must(t, "label", "nodes", "--all", "framedb-")
 	installChart(t)
 }
 

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "e2e: these tests run in a lab: make e2e")
 		os.Exit(1)
 	}
-	if os.Getenv("E2E_SLOW") != "" {
+	if os.Getenv("E2E_SLOW") != "" || os.Getenv("E2E_CHART") != "" {
 		os.Exit(m.Run()) // those tests install the agents themselves
 	}
 	if err := deployAgents(); err != nil {

@@ -2,6 +2,7 @@
 # Builds the agent and the tests, makes an image of the agent, and runs the tests in labs of three nodes.
 # With go test flags, such as -run TestFaults -v, it runs this package's tests in one lab. E2E_SHELL=1 gives a shell in a lab instead.
 # E2E_SLOW=1 runs the tests with the build tag "slow" instead, in a lab whose nodes have small disks.
+# E2E_CHART=1 runs only the tests of the chart, with the build tag "chart", in a lab without agents.
 set -euo pipefail
 cd "$(dirname "$0")"
 root=../..
@@ -26,13 +27,10 @@ trap 'rm -rf "$work"' EXIT
 GOFLAGS=$(<../goflags)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 ../image.sh e2e localhost/framedb:e2e "$work" >&2
-(cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
-(cd "$root" && go test -c -vet=off -o "$work/kubernetes.test" ./deploy/kubernetes)
-go test -c -vet=off -tags "e2e${E2E_SLOW:+,slow}" -o "$work/e2e.test" .
-KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
+go test -c -vet=off -tags "e2e${E2E_SLOW:+,slow}${E2E_CHART:+,chart}" -o "$work/e2e.test" .
 ./worker.sh "$work" >&2 || fail "the workers of jobs need Debian's Python with python3-venv"
 
-export KUBELAB_IMAGES="$work/framedb.tar $work/camera.tar $work/worker.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
+export KUBELAB_IMAGES="$work/framedb.tar $work/worker.tar" KUBELAB_GRACE=${KUBELAB_GRACE:-10s} KUBELAB_EVICT_AFTER=${KUBELAB_EVICT_AFTER:-20} KUBELAB_HOSTPATH=1
 export E2E_BINARY="$work/framedb" E2E_PACKAGES="$work/packages"
 
 # lab NAME COMMAND... runs a command that starts a lab. rbac_test.go reads the agents' requests from its audit log.
@@ -42,6 +40,19 @@ lab() {
   shift
   E2E_AUDIT_LOG=$log KUBELAB_APISERVER_ARGS="--audit-policy-file=$PWD/audit.yaml --audit-log-path=$log --audit-log-maxsize=1000 ${KUBELAB_APISERVER_ARGS:-}" "$@"
 }
+
+# part NAME COMMAND... runs tests in a lab of their own, and prints their events.
+part() { E2E_RIGHTS_DIR=$work/$1 lab "$1" go tool test2json -t -p "e2e/$1" "${start_lab[@]}" "${@:2}"; }
+
+if [ -n "${E2E_CHART:-}" ]; then
+  part chart "$work/e2e.test" -test.v=test2json -test.timeout 20m -test.run '^TestChart' | ../dev/summarize.py
+  exit
+fi
+
+(cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
+KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
+KUBELAB_IMAGES+=" $work/camera.tar"
+
 if [ -n "${E2E_SHELL:-}" ]; then lab shell "${start_lab[@]}" bash; exit; fi
 if [ -n "${E2E_SLOW:-}" ]; then
   ../dev/require.sh /sbin/mkfs.ext4 e2fsprogs >&2 || fail "the nodes' small disks need mkfs.ext4"
@@ -52,8 +63,7 @@ if [ -n "${E2E_SLOW:-}" ]; then
 fi
 if (($# > 0)); then lab chosen "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m "${@/#-/-test.}"; exit; fi
 
-# part NAME COMMAND... runs tests in a lab of their own, and prints their events.
-part() { E2E_RIGHTS_DIR=$work/$1 lab "$1" go tool test2json -t -p "e2e/$1" "${start_lab[@]}" "${@:2}"; }
+(cd "$root" && go test -c -vet=off -o "$work/kubernetes.test" ./deploy/kubernetes)
 
 # The tests of one lab share nodes and agents, so most run in turn. They mostly wait, so three labs run at once, for about equally long.
 # Each lab skips the tests of the labs before it, and the third one takes the rest, so every test runs exactly once.
