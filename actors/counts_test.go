@@ -11,12 +11,14 @@ import (
 	"github.com/framedb/framedb/actors/refcount"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 // The owner processes queues, learns sizes, sweeps leaks and enforces retention for two
 // clusters, with separate metrics. It stops when a cluster is being removed.
 func TestOwnerMaintainsReferenceCounts(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t))
 	const shortInterval = 20 * time.Millisecond

@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestSentinelFailoverIsRefused(t *testing.T) {
@@ -45,6 +46,7 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 // While a Sentinel is silent the agent does not demote the old master, so the
 // pause of its writes expires. The same happens when the agent dies.
 func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	fx.create("alpha", spec(3))
@@ -71,6 +73,7 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 // then pauses the old master as soon as it hears of the failover. Sentinel would
 // leave it only 0.1 s for that, so the test delays the promotion until the pause.
 func TestSentinelFailoverLosesNoWrite(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t))
 	fx.oldAgents.Store(true)
@@ -150,6 +153,7 @@ func (fx *fixture) chosenReplica(c *sentinel.Client, at wire.Endpoint) (chosen *
 }
 
 func TestHandoverLosesNoWrite(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, newMachine(t)).start()
 	fx.create("alpha", spec(3))

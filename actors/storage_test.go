@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/external"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -312,6 +313,7 @@ func (s *sweeps) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.S
 
 // TestStorageIsSweptByOwner has every FrameDB swept by its owner alone, every ten minutes.
 func TestStorageIsSweptByOwner(t *testing.T) {
+	tiertest.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		b1, b2, _, _ := twoAgents(t)
 		s1, s2 := &sweeps{of: map[wire.FrameDBID]int{}}, &sweeps{of: map[wire.FrameDBID]int{}}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/actors"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -278,6 +279,7 @@ func TestReturningOwnerCleansUpFirst(t *testing.T) {
 
 // Two nodes run real Redis servers. The owner's agent stops while its Redis keeps running.
 func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s, r := newStore(), newFakeGossip()
 	m1, m2 := newMachine(t), newMachineOf(t, secondNode)

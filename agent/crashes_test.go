@@ -25,6 +25,7 @@ import (
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // panicEnv makes a test's agent log through a panicHandler.
@@ -129,6 +130,7 @@ func (f *feed) receiveAll() {
 
 // Each part of cluster c1 panics once while frames are ingested into c1 and c2.
 func TestPanicsAreContained(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	p := agenttest.New(t, agenttest.DebugLog, panicEnv+"=1")
 	p.Binary = os.Args[0] // only this binary has runWithPanics
@@ -235,6 +237,7 @@ func TestPanicsAreContained(t *testing.T) {
 }
 
 func TestIngestedFramesArriveWhileOwnerIsDown(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := agenttest.NewDeployment(t, 3)
 	for i, p := range s.Agents {

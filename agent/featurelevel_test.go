@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -69,6 +70,7 @@ func TestFeatureLevelIsNotRecordedWhileAnOlderAgentJoins(t *testing.T) {
 }
 
 func TestFeaturesOfTheAPIAndOfGroupsWaitForAnOlderAgent(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	d := agenttest.NewDeployment(t, 1, "FRAMEDB_MAX_VOTERS=1")
 	current, older := d.Agents[0], d.Add("n2")

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore"
 	"github.com/framedb/framedb/raftstore/peer"
 	"github.com/framedb/framedb/raftstore/state"
@@ -178,6 +179,7 @@ func (c countedConn) Write(b []byte) (int, error) {
 // The last agent to join becomes ready, and an acknowledged change reaches all agents.
 // It runs alone: under the race detector, the agents' heartbeats need most of a core.
 func TestManyAgentsConverge(t *testing.T) {
+	tiertest.Slow(t)
 	f := startFleet(t, 20)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
@@ -198,6 +200,7 @@ func TestManyAgentsConverge(t *testing.T) {
 // are cut off long enough to be declared dead. In the end all agents form one deployment
 // and have every acknowledged change.
 func TestAgentsConvergeOnABadNetwork(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const size = 7
 	f := &fleet{gossip: memnet.New(), raft: memnet.New()}

@@ -18,11 +18,13 @@ import (
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kustomize"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // Each overlay sets only environment variables that the agent knows, and they form a valid
 // configuration.
 func TestManifestsConfigureAgent(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	secret := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(secret, nil, 0o600); err != nil {

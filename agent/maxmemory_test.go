@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -168,6 +169,7 @@ func TestMaxMemoryStaysWhereItMustNotFollow(t *testing.T) {
 }
 
 func TestMaxMemoryAboveTheNodesIsInTheStatus(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := agenttest.Start(t)
 	a.Framedb("cluster create c --node-tag node-1 --replicas 1 --max-memory 100000GiB", 0)

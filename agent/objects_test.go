@@ -10,9 +10,11 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestDamagedObjectIsInTheStatusUntilItIsDeleted(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := agenttest.Start(t)
 	a.Change(http.MethodPost, "/v1/storage", `{"framedb_id": "disk", "node_tag": "node-1"}`)

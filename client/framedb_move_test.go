@@ -12,9 +12,11 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMovedSourceLosesNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	p := newControlPlane(t)
 	p.addCluster(t, "old", 1)

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // consume returns what a consumer finds in shared memory under a size of a frame, or nil.
@@ -29,6 +30,7 @@ func (s *cacheFixture) consume(reader uint64, key wire.FrameKey, size string) []
 }
 
 func TestDefaultSharingServesOnlyConsumers(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.plane.write(cam, "tag-a", "c1", `{"groups":true}`)

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestDeleteChannelAppliesAllBeforeClose(t *testing.T) {
@@ -86,6 +87,7 @@ func TestCloseReportsFailedDecrements(t *testing.T) {
 }
 
 func TestAsyncReadsCallBackOnceInOrder(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	p := newControlPlane(t)
 	p.addCluster(t, "c1", 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/sharedmem"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // metric returns a counter or gauge of the frame cache.
@@ -46,6 +47,7 @@ func (s *cacheFixture) text(db *client.FrameDB, opts client.ViewOptions, key str
 }
 
 func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.plane.write(cam, "tag-a", "c1", `{"groups":true}`)
@@ -79,6 +81,7 @@ func TestSharedFramesAreNotReadFromRedis(t *testing.T) {
 }
 
 func TestRedisStaysAuthoritativeForSharedFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, n := s.open(), uint64(0)

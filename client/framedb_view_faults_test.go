@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // contentOf returns what a view shows now, "" if the frame is missing, and whether it is
@@ -28,6 +29,7 @@ func (s *cacheFixture) contentOf(db *client.FrameDB, opts client.ViewOptions, ke
 
 // TestViewsFollowFailover: no frame of the former master is seen any more.
 func TestViewsFollowFailover(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixtureOf(t, 64<<20, 3)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -59,6 +61,7 @@ func TestViewsFollowFailover(t *testing.T) {
 // The agent does not serve cached frames of an unresponsive master, because they may be
 // stale.
 func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -79,6 +82,7 @@ func TestCacheIsBypassedWhenMasterIsUnresponsive(t *testing.T) {
 
 // Redis stops tracking the keys of a connection that it closes.
 func TestViewsStayCurrentAfterRedisDisconnects(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -130,6 +134,7 @@ func TestViewsIgnoreAgentWithDifferentMaster(t *testing.T) {
 
 // Expired frames disappear for readers even before Redis removes them.
 func TestViewsHideExpiredFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const life = 50 * time.Millisecond
 	s := newCacheFixture(t, 64<<20)
@@ -160,6 +165,7 @@ func TestViewsHideExpiredFrames(t *testing.T) {
 
 // A refused client reads from Redis and tries shared memory again later.
 func TestRefusedClientReadsFromRedis(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	s.refused.Store(true)
@@ -176,6 +182,7 @@ func TestRefusedClientReadsFromRedis(t *testing.T) {
 
 // Held views do not change while frames are overwritten and shared memory is scarce.
 func TestHeldViewsDoNotChange(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 4<<20)
 	const keys = 8

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // mib is n MiB of one letter.
@@ -34,6 +35,7 @@ func TestViewsReadSharedMemory(t *testing.T) {
 
 // TestFreshViewsAreNeverStale: the frame is written again before each call.
 func TestFreshViewsAreNeverStale(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 256<<20)
 	db, key := s.open(), frame(1).Data("8x8")
@@ -96,6 +98,7 @@ func TestViewsFollowChanges(t *testing.T) {
 
 // Frames stay correct while held views fill the shared memory, and afterwards.
 func TestFullSharedMemoryFallsBackToCopies(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 8<<20)
 	var keys []string
@@ -135,6 +138,7 @@ func TestFullSharedMemoryFallsBackToCopies(t *testing.T) {
 
 // Views stay valid when the agent stops. Reads use Redis until it is back.
 func TestViewsOutliveTheAgent(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newCacheFixture(t, 64<<20)
 	db, one, two := s.open(), frame(1).Data("8x8"), frame(2).Data("8x8")

@@ -25,6 +25,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // jobFixture is a job on the real API, with a folder of its own.
@@ -94,6 +95,7 @@ type readFunc func([]byte) (int, error)
 func (f readFunc) Read(p []byte) (int, error) { return f(p) }
 
 func TestJob(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	api := apitest.Start(t)
 	api.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0"))

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // localAgent has tokens, the bucket "corpus" and the persistent instance "archive".
@@ -46,6 +47,7 @@ func (a *localAgent) put(id wire.FrameDBID, key objects.Key, data []byte) object
 }
 
 func TestLocalObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := &localAgent{t: t, folder: t.TempDir()}
 	a.API = apitest.StartWith(t, func(cfg *httpapi.Config) {

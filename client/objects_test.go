@@ -25,6 +25,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -53,6 +54,7 @@ func wantString(t testing.TB, s *objects.Store, key objects.Key, want string) {
 
 // On this machine a program goes over the servers' own sockets.
 func TestObjectsAreReachedDirectly(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
@@ -117,6 +119,7 @@ func TestObjectsRejectBadInstanceOrPassword(t *testing.T) {
 
 // A store follows its instance to a new master or server.
 func TestObjectsFollowInstance(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	rc := redistest.StartCluster(t, 2)
@@ -190,6 +193,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // A client killed during a put leaves the previous object intact and nothing else visible.
 func TestKilledClientLeavesPreviousObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
@@ -263,6 +267,7 @@ func killWhile(t *testing.T, a *apitest.API, id wire.FrameDBID, mib int) {
 
 // Concurrent calls stay within the pool's limit.
 func TestObjectCallsStayWithinPoolLimit(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // groupKind is one way to be a named group with keep_last 1.
@@ -25,6 +26,7 @@ type groupKind struct {
 }
 
 func TestRunsEndApart(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	agent := runtest.StartAgent(t, "small")
 	for kindName, kind := range map[string]groupKind{

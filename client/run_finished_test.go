@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // finishedLog keeps what RunOptions.Finished was given.
@@ -92,6 +93,7 @@ func finishedNamesFailure(fx *runtest.Fixture) {
 }
 
 func TestRunFinishedLeavesOutLostFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	var finished finishedLog

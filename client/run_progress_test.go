@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // progressLog keeps what RunOptions.Progress was given.
@@ -67,6 +68,7 @@ func giveUpFirst(fx *runtest.Fixture, c *client.Consumer) {
 }
 
 func TestRunProgress(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t).RunAll(t, map[string]func(*runtest.Fixture){
 		"Oldest":   progressStopsAtOldestFrame,
@@ -146,6 +148,7 @@ func progressExcludesFinished(fx *runtest.Fixture) {
 }
 
 func TestRunProgressLeavesOutLostFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	var progress progressLog

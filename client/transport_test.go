@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // interception handles a request for objects in place of the agent, which it may call.
@@ -74,6 +75,7 @@ func refuseWhileStarting(w http.ResponseWriter, _ *http.Request, _ http.Handler)
 }
 
 func TestBucketStore(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))

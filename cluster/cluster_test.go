@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/memnet"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // memberlist does not wait for its own goroutines, the longest of which ends a
@@ -177,6 +178,7 @@ func TestSingleAgentLeavesWithoutWaiting(t *testing.T) {
 // TestCrashIsDetectedAndNameRejoins is the restart of an agent that was
 // killed: same name, another port.
 func TestCrashIsDetectedAndNameRejoins(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := open(t, config("a"))
 	b := open(t, config("b", a.Addr()))

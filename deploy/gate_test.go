@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // wantOutput runs a command, and checks whether it fails and that its output matches each pattern.
@@ -27,6 +29,7 @@ func wantOutput(t *testing.T, cmd *exec.Cmd, fails bool, patterns ...string) {
 }
 
 func TestSummaryShowsFailuresAndTimes(t *testing.T) {
+	tiertest.Slow(t)
 	test := func(body string) *fstest.MapFile {
 		return &fstest.MapFile{Data: []byte("package p\nimport \"testing\"\nfunc TestIt(t *testing.T) {" + body + "}\n")}
 	}
@@ -131,7 +134,9 @@ func TestSummaryNamesSkippedTests(t *testing.T) {
 	if err := os.CopyFS(dir, fstest.MapFS{
 		"go.mod": {Data: []byte("module m\n")},
 		"p/p_test.go": {Data: []byte(`package p
-import "testing"
+import (
+	"testing"
+)
 func TestRuns(t *testing.T) { t.Run("part", func(t *testing.T) { t.SkipNow() }) }
 func TestPartition(t *testing.T) { t.Log("starting"); t.Skip("namespaces need root") }`)},
 	}); err != nil {

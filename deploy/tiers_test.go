@@ -104,6 +104,7 @@ func (c checkout) wantPackages(tier, want string, env ...string) {
 }
 
 func TestChangedChoosesPackagesAndTheirImporters(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for file, want := range map[string]string{
 		"groups/new.go":              "./agent ./api ./groups ./internal/archtest", // handlers has no tests, and two importers are system tests
@@ -133,6 +134,7 @@ func TestChangedNamesWhatItLeavesOut(t *testing.T) {
 }
 
 func TestChangedComparesWithTheLandedCommit(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("page/new.go", "package p\n")
@@ -148,6 +150,7 @@ func TestChangedComparesWithTheLandedCommit(t *testing.T) {
 }
 
 func TestTiersHaveEachPackageOnce(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 
@@ -216,6 +219,7 @@ func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
 }
 
 func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c := newCheckout(t)
 	c.write("store/memory_test.go", "//go:build !race\n\npackage p\n\nfunc TestMemory() {}\nfunc helper() {}\nfunc FuzzSize() {}\n")

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -101,6 +102,7 @@ func result200[Report any](t *testing.T, r answer) Report {
 const backupsOfDisk = "/v1/framedbs/disk/backups"
 
 func TestBackupsAreCreatedRestoredAndDeleted(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "a/1", "one")
@@ -161,6 +163,7 @@ func TestBackupsAreCreatedRestoredAndDeleted(t *testing.T) {
 }
 
 func TestInvalidBackupsAreRefused(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "a", "one")
@@ -230,6 +233,7 @@ func TestInvalidSchedulesAreRefused(t *testing.T) {
 
 // Disconnecting cancels a job, and a new request resumes it. Concurrent jobs are limited.
 func TestBackupResumesAfterDisconnect(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	for i := range 20 {
@@ -324,6 +328,7 @@ func (fx backupFixture) blockUploads(pieces int) (held <-chan struct{}) {
 }
 
 func TestBackupsOfASetAreThoseOfItsMembers(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newBackupFixture(t)
 	a.put("disk", "k", "data")

@@ -9,6 +9,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // endpoint is a route with a call of it that succeeds on a populated API.
@@ -302,6 +303,7 @@ func encoded(t testing.TB, v any) string {
 }
 
 func TestValidCallsSucceed(t *testing.T) {
+	tiertest.Slow(t)
 	for _, e := range endpoints() {
 		if e.status == 0 {
 			continue
@@ -404,6 +406,7 @@ func TestMissingAndMistypedFieldsAreNamed(t *testing.T) {
 // The first FrameDB's endpoints ignore unknown fields and take the last of two;
 // v1 refuses both.
 func TestUnknownAndRepeatedFieldsAreRefusedOnlyInV1(t *testing.T) {
+	tiertest.Slow(t)
 	for _, e := range endpoints() {
 		if e.body == "" {
 			continue

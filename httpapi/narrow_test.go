@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -55,6 +56,7 @@ func (a *api) doNarrow(method, path, body string, header ...string) answer {
 }
 
 func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	tokens := newNarrowTokens(t)
 	a := newAPI(t, tokens.configure).populate()

@@ -13,10 +13,12 @@ import (
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // A bucket changes its layout at 128 KiB, so the suite's large objects can be small.
 func TestRESTPassesStoreSuiteOnABucket(t *testing.T) {
+	tiertest.Slow(t)
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	for name, place := range buckettest.Places(t) {
 		t.Run(name, func(t *testing.T) { testStoreSuiteOnABucket(t, database, place) })

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -116,6 +117,7 @@ func (b manyBucket) postFrom(t *testing.T, route string, body io.Reader, header 
 }
 
 func TestManyObjectsOfABucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, origin := apitest.Start(t), linktest.NewOrigin(t)
 	origin.WriteAll(map[string]string{"a": "linked", "changed": "old", "gone": "old", "empty": ""})
@@ -284,6 +286,7 @@ func TestManyObjectsCheckTheTokenForEachKey(t *testing.T) {
 }
 
 func TestManyObjectsOfABucketCheckTheTokenForEachKey(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const segment, results = "recordings/vault/2026-01-01/00/00-00.000.ts", "recordings/detector.vault/2026-01-31/10/more.jsonl"
 	tokens := newNarrowTokens(t)

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -72,6 +73,7 @@ func rest(t testing.TB, base string, id wire.FrameDBID) *reststore.Backend {
 
 // TestRESTPassesStoreSuiteOnMariaDB runs the suite through the routes and a MariaDB.
 func TestRESTPassesStoreSuiteOnMariaDB(t *testing.T) {
+	tiertest.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	a := newAPI(t)
 	base := a.tcp()
@@ -120,6 +122,7 @@ func (f fixedMaster) Redis(context.Context) (*redis.Client, error) { return f.Cl
 // TestRESTPassesStoreSuiteOnRedis runs the suite through the routes and a real Redis, a database
 // for each test.
 func TestRESTPassesStoreSuiteOnRedis(t *testing.T) {
+	tiertest.Slow(t)
 	s := redistest.Start(t, "--databases", "100")
 	opened := &stores{by: map[wire.FrameDBID]*objects.Store{}}
 	a := newAPI(t, func(cfg *httpapiConfig) { cfg.Objects = opened })

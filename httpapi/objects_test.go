@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // withObjects is an API with the persistent instance "corpus", which a MariaDB
@@ -44,6 +45,7 @@ func (a *api) allObjects(path string) string {
 }
 
 func TestObjectsAreStoredAndServedOverHTTP(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	c := newContract(t, a)
@@ -135,6 +137,7 @@ func TestObjectsAreStoredAndServedOverHTTP(t *testing.T) {
 
 // A missing instance is not reported as a missing object.
 func TestMissingInstanceDiffersFromMissingObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	for path, field := range map[string]string{corpus + "/nothing": "key", "/v1/framedbs/nobody/objects/nothing": "framedb_id", "/v1/framedbs/a-redis-node-7/objects/x": "framedb_id"} {
@@ -154,6 +157,7 @@ func TestMissingInstanceDiffersFromMissingObject(t *testing.T) {
 }
 
 func TestBadObjectRequestsChangeNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	a.do("PUT", corpus+"/there", "there").want(t, 201)
@@ -215,6 +219,7 @@ func TestBadObjectRequestsChangeNothing(t *testing.T) {
 
 // Keys are decoded once, and a '+' is a '+'.
 func TestObjectKeysInPathsAreDecodedOnce(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	for path, key := range map[string]string{
@@ -266,6 +271,7 @@ func raw(t *testing.T, base, method, text string) (*http.Response, *bufio.Reader
 }
 
 func TestInvalidUploadsAreRejected(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -321,6 +327,7 @@ func TestInvalidUploadsAreRejected(t *testing.T) {
 
 // Valid uploads succeed, and bytes after Content-Length are not stored.
 func TestValidUploadsAreStoredUpToContentLength(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -345,6 +352,7 @@ func TestValidUploadsAreStoredUpToContentLength(t *testing.T) {
 
 // A request that can be rejected from its headers gets no 100 Continue.
 func TestUploadIsRejectedBeforeContinue(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := withObjects(t)
 	base := a.tcp()
@@ -377,6 +385,7 @@ func TestUploadIsRejectedBeforeContinue(t *testing.T) {
 
 // A wrong byte is never sent as part of an answer that looks whole.
 func TestDamagedObjectDownloadIsAborted(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	a := newAPI(t)
@@ -426,6 +435,7 @@ func replicated(t *testing.T, c *redistest.Cluster) {
 
 // A cluster's name and each member ID resolve to the master, also after a failover.
 func TestObjectsOfAClusterGoToItsMaster(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, c := withRedis(t, 2)
 	paths := []string{"/v1/framedbs/real-redis-node-0/objects/", "/v1/framedbs/real-redis-node-1/objects/", "/v1/framedbs/real/objects/"}

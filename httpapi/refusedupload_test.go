@@ -15,10 +15,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // Simple clients send all of a request before they read anything.
 func TestRefusedUploadIsReadSoThatItsSenderLearnsWhy(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	a.BucketWith("corpus", mysqltest.Start(t), wire.Bodies{Node: "n1", Size: "1Ki"})
@@ -75,6 +77,7 @@ func TestRefusedUploadIsReadSoThatItsSenderLearnsWhy(t *testing.T) {
 }
 
 func TestSlowUploadsIntoABucketLeaveOtherCallsWorking(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	a.Bucket("corpus", mysqltest.Start(t))

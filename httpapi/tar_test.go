@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 const (
@@ -101,6 +102,7 @@ func withBothKinds(t *testing.T) (*api, map[wire.FrameDBID]func(key, data string
 }
 
 func TestTarHasAFolderInKeyOrder(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, writers := withBothKinds(t)
 	for id, writeDirectly := range writers {
@@ -297,6 +299,7 @@ func TestTarHasTheLimitsOfATransfer(t *testing.T) {
 }
 
 func TestTarOfABucketEndsInADamagedBody(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.Start(t)
 	files := a.Bucket("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -22,6 +23,7 @@ func clipOf(t *testing.T, spec videotest.Spec) string {
 }
 
 func TestThumbnailGoesByTheContent(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, _ := withRedis(t, 1)
 	photo := string(solidJPEG(t, 640, 320))

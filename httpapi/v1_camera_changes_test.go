@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -33,6 +34,7 @@ func settingsOfGate(a *api) wire.IngestionSpec {
 }
 
 func TestCameraResponsesMatchOpenAPI(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newAPI(t).populate()
 	c := newContract(t, a)

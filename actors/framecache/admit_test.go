@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // onlyMaster is the master of every cluster.
@@ -200,6 +201,7 @@ func responds(nc net.Conn, packet []byte) bool {
 var helloPacket, requestPacket = (&sharedmem.Hello{Version: sharedmem.Version, Reader: 1}).Append(nil), new(sharedmem.Request).Append(nil)
 
 func TestHelloTimesOut(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server, socket := listen(t, newStore(t), nil)
 	go server.Serve()

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -101,6 +102,7 @@ func TestServerHandlesInvalidRequests(t *testing.T) {
 
 // Unneeded segments are closed, unless they hold a frame.
 func TestUnneededSegmentsAreClosed(t *testing.T) {
+	tiertest.Slow(t)
 	s := newStore(t)
 	grow := func() {
 		t.Helper()

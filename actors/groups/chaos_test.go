@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The tests in this file run once in make test, and for minutes in make soak.
@@ -64,6 +65,7 @@ func (w *worker) run() {
 // agents and connections to Redis are ended at random: each group gets every frame, no data
 // is missing, and only the history is left.
 func TestSoakEveryFrameReachesEveryGroup(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	random, delay := soaktest.Random(t), soaktest.Times(t, "announced to delivered")
 	fx := newFixture(t, "cam-1")
@@ -123,6 +125,7 @@ func TestSoakEveryFrameReachesEveryGroup(t *testing.T) {
 // The master is killed while frames are written as fast as a replica confirms them. Each of
 // these reaches the group, and only the history is left.
 func TestSoakFramesOutliveTheMaster(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	random, delay := soaktest.Random(t), soaktest.Times(t, "announced to delivered")
 	soaktest.Repeat(t, func(t *testing.T) {
@@ -173,6 +176,7 @@ func TestSoakFramesOutliveTheMaster(t *testing.T) {
 // does. Then the writer restarts and overwrites frames that wait. All that is in memory comes
 // once and in order; the overwritten frames are lost, and their successors stay.
 func TestSoakFramesSurviveLostSubscription(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	random, delay := soaktest.Random(t), soaktest.Times(t, "last write to all announced")
 	soaktest.Repeat(t, func(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // wait starts a Take, and returns when Redis has its credit and can push against it. result
@@ -189,6 +190,7 @@ func (fx *fixture) awaitSubscribed(c *Consumer) {
 func errOf[T any](_ T, err error) error { return err }
 
 func TestCreditSurvivesFailover(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixtureOf(t, 3, "cam-1")
 	c := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "g", KeepLast: 10})

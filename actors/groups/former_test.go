@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -48,6 +49,7 @@ func TestSourceMovesBackAfterItsGroupBecamePermanent(t *testing.T) {
 
 // The stage forwards the frames of the first stay when the third has begun on the same cluster.
 func TestForwardKeepsTheOrderOfASourceThatMovesBack(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	stage := fx.join(wire.Consume{Sources: []string{"cam-1"}, Group: "d", KeepLast: 10, Forward: true})
@@ -86,6 +88,7 @@ func TestForwardKeepsTheOrderOfASourceThatMovesBack(t *testing.T) {
 }
 
 func TestConsumerGivesUpADownClusterThatItsGroupHasLeft(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 2, 1)
 	c := f[0].joinAs("a")

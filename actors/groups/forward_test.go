@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -60,6 +61,7 @@ func TestForwardSubscribesTheNextGroupFirst(t *testing.T) {
 }
 
 func TestForwardReachesTheNextGroupLongAfterAMove(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	forward := fx.holdingStage()

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/groups/internal/keeper"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -48,6 +49,7 @@ func (c *largeCluster) grow() {
 // The API, the owner and the consumer each ask for a new subscription once, and nobody reads
 // a whole group. Consumers do that after they have connected, so the test waits for its end.
 func TestMappingUpdatesOnlyItsSubscriptions(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c := newLargeCluster(t, 5)
 	reads := func() int { return int(c.calls("smembers") + c.calls("hgetall") + c.calls("llen")) }

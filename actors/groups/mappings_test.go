@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -125,6 +126,7 @@ func TestGroupReadsSourceFromOnlyOneOfTwoClusters(t *testing.T) {
 
 // Each case changes where cam-1 is mapped, and writes frames 1 to 40 on the way.
 func TestFramesStayInOrderAcrossRemapping(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	unmap := func(fx *fixture) { fx.request(state.RemoveMapping{Source: "cam-1", NodeTag: "t1"}) }
 	for name, steps := range map[string]func(a, fx *fixture, subscribed func(*fixture)){
@@ -177,6 +179,7 @@ func TestFramesStayInOrderAcrossRemapping(t *testing.T) {
 }
 
 func TestRemovedClusterIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, movedBefore := range []bool{false, true} {
 		a := newFixture(t, "cam-1")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // wantNumber takes and keeps a frame of any source, and returns its ID.
@@ -60,6 +61,7 @@ func TestPoolKeepsItsOrderAcrossAMove(t *testing.T) {
 }
 
 func TestKeeperEndsTheWaitForAnOlderFrame(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	slow, id, next := fx.overtakenWorker()

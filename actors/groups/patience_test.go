@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // newImpatientFleet returns a fleet whose first Hub has an agent's patience. No call times out, so
@@ -61,6 +62,7 @@ func (h *Hub) listenerOf(m *membership.Membership) *listener {
 }
 
 func TestStalledClustersDelayOnlyTheirOwnSources(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newImpatientFleet(t, 3)
 	c := f[0].joinAs("a")
@@ -169,6 +171,7 @@ func TestForwardGoesOnWhileAClusterIsStalled(t *testing.T) {
 }
 
 func TestForwardWaitsInTheAgentWhileAClusterIsDown(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 2, 1)
 	stage := f[0].join(wire.Consume{Sources: []string{"cam-*"}, Group: "d", KeepLast: 10, Forward: true})
@@ -234,6 +237,7 @@ func TestAcknowledgementDuringACallIsSentAfterIt(t *testing.T) {
 }
 
 func TestLateFrameGoesBackIfTheProgramDoesNotAsk(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newImpatientFleet(t, 2)
 	c := f[0].joinAs("a")
@@ -277,6 +281,7 @@ func TestTakeMakesTwoCallsForAFrameOnAnyNumberOfClusters(t *testing.T) {
 }
 
 func TestTakeFindsFramesWhoseNotificationWasLost(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 2, 1)
 	c := f[0].joinAs("a")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -111,6 +112,7 @@ func TestReadersThatJoinAfterMovesGetTheBacklogInOrder(t *testing.T) {
 }
 
 func TestReadersKeepTheOrderWhenAnEarlierStageChangesBetweenMoves(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, returns := range map[string]bool{"Replaced": true, "Removed": false} {
 		t.Run(name, func(t *testing.T) {

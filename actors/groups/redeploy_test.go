@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -186,6 +187,7 @@ func (fx *fixture) awaitParent(parent wire.SourceID) {
 }
 
 func TestRerouteInsertsAStageInAnyOrder(t *testing.T) {
+	tiertest.Slow(t)
 	for order, note := range map[string]string{
 		"tracker stop start": "",
 		"stop start tracker": "no source matches t.* yet",

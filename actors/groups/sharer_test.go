@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/locality"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -90,6 +91,7 @@ func TestSourcesAreSharedAcrossClustersAndComeHome(t *testing.T) {
 }
 
 func TestSourcesOfAnExpiredConsumerGoToOtherNodes(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 3, 2)
 	dead := f[0].joinAs("a")
@@ -118,6 +120,7 @@ func TestSourceGetsAnOwnerWhileTheFirstConsumerIsAway(t *testing.T) {
 }
 
 func TestConsumerOnADrainingNodeKeepsOnlyLocalSources(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFleet(t, 3, 2)
 	defer f[0].joinAs("a").Close(false)

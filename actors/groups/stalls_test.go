@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // A decoder always crashes on the fourth of eight frames. That frame fails without
@@ -114,6 +115,7 @@ func TestConsumerLosesFramesAfterAckTimeout(t *testing.T) {
 
 // A recorder misses five minutes at 25 frames a second, and later more than ten.
 func TestGroupKeepsBacklogDuringRecorderOutage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	in := wire.Consume{Sources: []string{"cam-1"}, Group: "recorder", KeepLast: 3000}
@@ -243,6 +245,7 @@ func TestConsumerRetriesJoin(t *testing.T) {
 }
 
 func TestDeadClusterDoesNotBlockOthers(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, "cam-1")
 	remote := fx.addCluster("c2", "t1", 1)

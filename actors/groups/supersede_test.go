@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -35,6 +36,7 @@ func TestFormerSessionYieldsOnClusterThatItReachesLate(t *testing.T) {
 }
 
 func TestFormerSessionKeepsFramesOnClusterThatNewSessionHasNotReached(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := newFixture(t, "cam-1")
 	fx := a.addCluster("c2", "t1", 1)

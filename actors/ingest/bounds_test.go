@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // bitmap returns a PNM of about n bytes.
@@ -55,6 +56,7 @@ func heapAllocated() uint64 {
 // All entrances and the spool carry more than the limit at once (issue 16.12). The test
 // is not parallel because it measures the heap.
 func TestIngestPathsShareMemoryLimit(t *testing.T) {
+	tiertest.Slow(t)
 	const bound, one, each = 24 << 20, 5_000_000, 5
 	fx := newFixture(t, func(c *Config) { c.MemoryBytes = bound })
 	fx.service.memory.maxWait = time.Hour

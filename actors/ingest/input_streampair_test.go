@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -61,6 +62,7 @@ func runCameras(t *testing.T, cameras ...*video.Camera) {
 }
 
 func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "admin:right")
 	fx := newPairFixture(t, server.URL(), "admin:wrong")
@@ -89,6 +91,7 @@ func TestStreamPairTriesWrongLoginOnlyInDecoder(t *testing.T) {
 }
 
 func TestStreamPairStartsCopierOnceLoginIsAccepted(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, "admin:right")
 	fx := newPairFixture(t, server.URL(), "admin:right")

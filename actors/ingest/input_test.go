@@ -19,6 +19,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // fetching runs a fetcher until the returned function is called.
@@ -76,6 +77,7 @@ func (fx *fixture) length(key string, want int64) {
 }
 
 func TestFetcherReportsStatus(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	dir := filepath.Join(t.TempDir(), "in")
@@ -217,6 +219,7 @@ func TestQueueInputReadsStream(t *testing.T) {
 }
 
 func TestDirInputWatchesDirectory(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newFixture(t, nil)
 	dir := t.TempDir()

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // object is what is stored under a key.
@@ -26,6 +27,7 @@ func object(s *objects.Store, key string) (string, error) {
 }
 
 func TestFramesGoToStorage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	db := mysqltest.Start(t)
 	c, err := sqlstore.Connector(db.SocketDSN())

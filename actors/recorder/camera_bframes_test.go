@@ -18,6 +18,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -205,6 +206,7 @@ func numberOf(t *testing.T, f video.Frame) int {
 }
 
 func TestRecordingOfCameraWithBFramesHasEachPictureInItsPlace(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	plain, pyramid := videotest.BFrames{Count: 2}, videotest.BFrames{Count: 3, Pyramid: true}
 	open := videotest.BFrames{Count: 4, Pyramid: true, OpenGOP: true}
@@ -240,6 +242,7 @@ func TestRecordingOfCameraWithBFramesHasEachPictureInItsPlace(t *testing.T) {
 }
 
 func TestRecordingOfCameraWithBFramesResumesAndStampsLaterPackets(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	quirks := videotest.Quirks{BFrames: videotest.BFrames{Count: 3, Pyramid: true}, JoinsAt: new(0)}
 	server := videotest.NewCameraWith(t, quirks, videotest.Spec{Frames: loopLength}, "")

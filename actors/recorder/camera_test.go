@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -33,6 +34,7 @@ func numbersIn(t *testing.T, data []byte) (numbers []int) {
 }
 
 func TestRecordingOfSlowDecoderContinuesInSecondConnection(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	reordered := videotest.Quirks{BFrames: videotest.BFrames{Count: 2}, JoinsAt: new(0)}
 	for name, quirks := range map[string]videotest.Quirks{"in order": {}, "B-frames": reordered} {

@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -123,6 +124,7 @@ func (fx *fixture) awaitFinding(r *Recorder, text string) {
 }
 
 func TestRecorderHandlesFaultsAndRetention(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	var videos [][]byte
 	for i := range 4 {

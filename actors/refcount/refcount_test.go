@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) {
@@ -130,6 +131,7 @@ func sources() map[wire.SourceID]frames.SourceRule {
 }
 
 func TestServiceProcessesAllPendingWork(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := fx.Master().Client(), fx.plainClient()
@@ -217,6 +219,7 @@ func TestRetentionFollowsSource(t *testing.T) {
 // Two agents both act as the owner while producers push, and one of them restarts
 // repeatedly.
 func TestConcurrentOwnersCountOnce(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 1), t}
 	rdb, old := fx.Master().Client(), fx.plainClient()
@@ -249,6 +252,7 @@ func TestConcurrentOwnersCountOnce(t *testing.T) {
 }
 
 func TestServiceFollowsFailover(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := fixture{redistest.StartCluster(t, 3), t}
 	reg := prometheus.NewRegistry()

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -221,6 +222,7 @@ func TestBucketKeepsItsDatabaseAtOtherAddresses(t *testing.T) {
 }
 
 func TestObjectCommandsTakeABucket(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newBucketFixture(t)
 	server := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	fx.Bucket("corpus", server)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
@@ -41,6 +42,7 @@ func TestStatusFoldsFindingsOfOneKind(t *testing.T) {
 }
 
 func TestGroupListSumsUpManySources(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	list := wire.GroupList{Unread: []wire.UnreadSource{{Source: "door"}}}
 	for i := range 30 {

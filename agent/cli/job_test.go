@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // jobFixture runs commands against the real API.
@@ -101,6 +102,7 @@ func (fx jobFixture) awaitGone(file string) {
 }
 
 func TestJobCommands(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	shared := newJobFixture(t, func(*httpapi.Config) {})
 
@@ -260,6 +262,7 @@ func testJobChanges(fx jobFixture) {
 }
 
 func TestJobResultsOfASetNameTheirBuckets(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := newJobFixture(t, func(*httpapi.Config) {})
 	for _, id := range []wire.FrameDBID{"site-a", "site-b"} {

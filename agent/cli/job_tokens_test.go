@@ -9,11 +9,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestJobCommandsAreBoundByNarrowTokens(t *testing.T) {
+	tiertest.Slow(t)
 	folder := t.TempDir()
 	write := func(name, text string) string {
 		path := filepath.Join(folder, name)

@@ -24,6 +24,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // objectFixture runs object commands against real databases.
@@ -118,6 +119,7 @@ func read(t *testing.T, file string) []byte {
 func randomBytes(seed byte, n int) []byte { return noisetest.Bytes(fmt.Sprint(seed), n) }
 
 func TestObjectCommandsTransferSingleObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir := t.TempDir()
@@ -185,6 +187,7 @@ func TestObjectCommandsTransferSingleObject(t *testing.T) {
 }
 
 func TestObjectCommandsTransferDirectories(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		dir, back := filepath.Join(t.TempDir(), "in"), filepath.Join(t.TempDir(), "out")
@@ -254,6 +257,7 @@ func TestObjectCommandsTransferDirectories(t *testing.T) {
 
 // Long transfers show their progress.
 func TestObjectTransfersShowProgress(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	onObjects(t, func(t *testing.T, s objectFixture) {
 		s.bars = true
@@ -274,6 +278,7 @@ func TestObjectTransfersShowProgress(t *testing.T) {
 
 // An interrupted get resumes, but only if the object is unchanged.
 func TestObjectGetResumes(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a := apitest.StartRemote(t)
 	a.Persistent("corpus", mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))

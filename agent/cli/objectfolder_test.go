@@ -16,9 +16,11 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestObjectFoldersAreSynchronized(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, cluster := apitest.StartRemote(t), redistest.StartCluster(t, 1)
 	a.Cluster("hot", cluster)

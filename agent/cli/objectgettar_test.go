@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // tarProxy stands before an agent, counts the downloads, and lets a test change the first tar.
@@ -60,6 +61,7 @@ func (p *tarProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestObjectGetReadsAFolderFromTars(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, cluster := apitest.StartRemote(t), redistest.StartCluster(t, 1)
 	a.Cluster("hot", cluster)

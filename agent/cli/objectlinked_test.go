@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/linktest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,6 +24,7 @@ type linkedFixture struct {
 }
 
 func TestCommandsTakeLinkedFiles(t *testing.T) {
+	tiertest.Slow(t)
 	fx := linkedFixture{bucketFixture: newBucketFixture(t), origin: linktest.NewOrigin(t)}
 	fx.files = map[string]string{
 		"empty": "", "large.bin": string(randomBytes(1, 300<<10)), "a b/caf\u00e9.txt": "composed", "a b/cafe\u0301.txt": "decomposed",

@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // streamProxy stands before an agent, counts the uploads, and lets a test spoil the streams.
@@ -56,6 +57,7 @@ func (p *streamProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestObjectPutSendsAFolderInStreams(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	a, cluster := apitest.StartRemote(t), redistest.StartCluster(t, 1)
 	a.Cluster("hot", cluster)

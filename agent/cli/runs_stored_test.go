@@ -11,10 +11,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 func TestIngestTakesStoredVideos(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	agent := runtest.StartAgent(t)
 

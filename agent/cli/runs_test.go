@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/runtest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -44,6 +45,7 @@ func command(fx *runtest.Fixture, line string, code int, words ...string) (wait 
 }
 
 func TestVideoRunsDeliverEveryFrameOrReportFailure(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t, "c2").RunAll(t, map[string]func(*runtest.Fixture){
 		"Pauses":    groupListShowsEnd,
@@ -176,6 +178,7 @@ func consumeWarnsOfDrops(fx *runtest.Fixture) {
 }
 
 func TestRunsCoverStages(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	runtest.StartAgent(t).RunAll(t, map[string]func(*runtest.Fixture){
 		"Shell": runThroughShellStage,
@@ -197,6 +200,7 @@ func runThroughShellStage(fx *runtest.Fixture) {
 }
 
 func TestFailedFileIsExplained(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	fx := runtest.StartAgent(t).Fixture(t)
 	folder := runtest.Folder(t, map[string][]byte{"a.txt": []byte("bad"), "b.txt": []byte("good")})

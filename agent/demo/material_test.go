@@ -12,9 +12,11 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestLoopIsValidJPEG(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	l, err := loadFrameSource("", 2)
 	if err != nil {

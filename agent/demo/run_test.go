@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // fakeStore has frames that a run left.
@@ -71,6 +72,7 @@ func TestRunSucceeds(t *testing.T) {
 }
 
 func TestRunDetectsFaults(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for fault, want := range map[string]Group{
 		"lost":    {Name: groups[1], Received: 19, Lost: 1},
@@ -105,6 +107,7 @@ func TestRunEndsWhenProgramFails(t *testing.T) {
 }
 
 func TestLeftoversAreCountedAndRemoved(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := &fakeStore{left: []wire.FrameInfo{{Frame: "demo-cam?0?7__19", Count: 2, Sizes: map[string]int64{"8x8": 1, "4x4": 1}}}}
 	r, err := runWithFault(t, "none", s)

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func key(n int) wire.FrameKey { return wire.NewFrameKey(source, 1, 2, uint64(n)) }
@@ -439,6 +440,7 @@ func TestMissingFunctionIsReloaded(t *testing.T) {
 }
 
 func TestLargeBatchIsAtomic(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 1)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

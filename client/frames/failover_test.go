@@ -16,11 +16,13 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // TestKillingTheMasterLosesNoAcknowledgedWrite writes with WAIT 1, reads and
 // counts down while the master is killed.
 func TestKillingTheMasterLosesNoAcknowledgedWrite(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -166,6 +168,7 @@ func (l *load) check(t *testing.T) {
 }
 
 func TestPlannedFailoverIsFollowed(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -189,6 +192,7 @@ func TestPlannedFailoverIsFollowed(t *testing.T) {
 
 // The master stops responding, but its connections stay open.
 func TestClientLeavesHungMasterAfterFailover(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))
@@ -225,6 +229,7 @@ func TestClientFindsMovedMembers(t *testing.T) {
 
 // A failover interrupts a WAIT that could last a minute.
 func TestFailoverInterruptsWaitOnHungMaster(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // join makes a consumer of a group of the source.
@@ -42,6 +43,7 @@ func take(t testing.TB, c *frames.Cluster, m frames.Consumer, n int) []frames.De
 }
 
 func TestFrameIsStoredAndAnnouncedAtomically(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	m := join(t, c, "g", "A", 100)

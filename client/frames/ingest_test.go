@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // laneFrame returns frame n at position n, with a unique token.
@@ -291,6 +292,7 @@ func TestStoreOnceSetsTTL(t *testing.T) {
 }
 
 func TestStoreOnceSurvivesMasterKill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	c := open(t, frames.Config{}, cluster.Members("c1"))

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func use(n int, by int64) frames.Use { return frames.Use{Key: key(n).Count(), By: by} }
@@ -154,6 +155,7 @@ func TestLeaseReleasesReferencesOnce(t *testing.T) {
 }
 
 func TestLargeLeaseIsReleasedInSteps(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	rdb, c := single(t)
 	var uses []frames.Use

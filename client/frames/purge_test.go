@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func crop(i int) string { return fmt.Sprintf("%dx8", i+1) }
@@ -82,6 +83,7 @@ func countCommands(t *testing.T, rdb *redis.Client, f func()) (peak, total int) 
 }
 
 func TestDecrementDeletesUnlistedSizesWithoutBlockingRedis(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		known    int

@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func waitForSocket(t *testing.T, c *frames.Cluster, want string) {
@@ -124,6 +125,7 @@ func TestCloseEndsRedisClientFromBeforeSocket(t *testing.T) {
 }
 
 func TestSocketIsTriedAgain(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, cancels := range map[string]bool{"after a timeout": false, "after the caller gave up": true} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -108,6 +109,7 @@ func TestSentinelThatNamesReplicaIsIgnored(t *testing.T) {
 }
 
 func TestNewestEpochWinsOverRunningFormerMaster(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 3)
 	former := redistest.Start(t) // reports ROLE master, but no longer belongs to the cluster
@@ -131,6 +133,7 @@ func TestNewestEpochWinsOverRunningFormerMaster(t *testing.T) {
 }
 
 func TestWatchReportsFailoversAndReconnects(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := newClient(t)
@@ -166,6 +169,7 @@ func TestWatchReportsFailoversAndReconnects(t *testing.T) {
 }
 
 func TestWatchReportsReplacedMaster(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	cluster := redistest.StartCluster(t, 2)
 	c := newClient(t)

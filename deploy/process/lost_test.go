@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // removeFiles removes what matches the patterns, below the directory of all clusters.
@@ -63,6 +64,7 @@ func (fx *fixture) restored(name wire.ClusterName, s wire.ClusterSpec, pids map[
 }
 
 func TestMasterWithoutDirectoryIsRediscovered(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", spec(3))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -136,6 +138,7 @@ func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
 
 // TestClusterRecoversFromLostFiles loses each cluster-wide file while member 0 is not the master.
 func TestClusterRecoversFromLostFiles(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	s := specWithoutFailover(3)
 	s.Backup = true
@@ -206,6 +209,7 @@ func TestRemoveStopsOnlyClusterProcesses(t *testing.T) {
 }
 
 func TestLostSocketIsRestoredByRestart(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(2))
 	fx.do(members[0].Redis, "SET", "frame", "content")
@@ -306,6 +310,7 @@ func (fx *fixture) emptySentinels(members []deploy.Member, extra ...deploy.Proce
 }
 
 func TestSentinelsLearnMasterFromMembers(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	fx.create("alpha", spec(3))
 	fx.failover("alpha", 2)

@@ -5,9 +5,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestPortConflictWithOtherAgentIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	port := fx.applyStorage(disk, storageSpec(), secret("first")).Port
 	fx.killStorage(disk)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // savedIn reports whether a key is in the one file that was saved in dir.
@@ -23,6 +25,7 @@ func (fx *fixture) savedIn(dir, key string) bool {
 
 // A cluster that is set aside stops, and its data stays on disk.
 func TestQuarantineKeepsData(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	members := fx.create("alpha", specWithoutFailover(3))
 	fx.do(members[0].Redis, "SET", "cam-1?0?0__1__1x1", "frame")

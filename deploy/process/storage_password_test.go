@@ -9,10 +9,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The former password works until it is removed, and the new one as soon as it is set.
 func TestStoragePasswordChangesUnderLoad(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	fx.put(login(seen, "first"), "k", "v")
@@ -75,6 +77,7 @@ func TestStoragePasswordChangesUnderLoad(t *testing.T) {
 
 // Apply sets the password, whichever one the database has and whether or not it runs.
 func TestStoragePasswordIsReconciled(t *testing.T) {
+	tiertest.Slow(t)
 	fx := newFixture(t)
 	seen := fx.applyStorage(disk, storageSpec(), secret("first"))
 	fx.put(login(seen, "first"), "k", "v")

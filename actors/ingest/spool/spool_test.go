@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) {
@@ -275,6 +276,7 @@ func TestAppendAndDrainRunConcurrently(t *testing.T) {
 
 // TestLogMatchesModel checks a log against a list, over restarts, crashes and rewinds.
 func TestLogMatchesModel(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	root := t.TempDir()
 	run := 0

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -23,6 +24,7 @@ func awaitProbe(t *testing.T, want node) {
 }
 
 func TestProbeNamesTheProblem(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	db := mysqltest.Start(t)
 	awaitProbe(t, node{address: db.Address(), isStandalone: true, lacksTables: true})

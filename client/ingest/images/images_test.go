@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // picture is noise: its JPEG has many bytes 0xff in it.
@@ -119,6 +120,7 @@ func TestPartHeadersAreSkipped(t *testing.T) {
 }
 
 func TestTruncatedStreamIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, f := range formats {
 		one := encode(t, f, 9, 9)
@@ -205,6 +207,7 @@ func BenchmarkScan(b *testing.B) {
 
 // The limit may fall on any byte of a picture, including its header.
 func TestOversizedPictureIsSkippedAtEveryLimit(t *testing.T) {
+	tiertest.Slow(t)
 	const next = "P5 1 1 255 x"
 	for _, format := range []images.Format{images.JPEG, images.PNG, images.PNM, images.BMP} {
 		data := encode(t, format, 8, 8)

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/ingest/images"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestPhotoYieldsOnePicture(t *testing.T) {
@@ -146,6 +147,7 @@ func TestUnsupportedFormatsAreNamed(t *testing.T) {
 // Pictures are joined, truncated and padded at random. Complete ones must come out
 // unchanged and in order, and truncated ones must be reported.
 func TestScannerReturnsCompletePicturesInOrder(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for seed := range uint64(60) {
 		stream := randomStream(t, rand.New(rand.NewPCG(seed, 1)))

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // statIncrease returns by how much a field of INFO stats grows while f runs.
@@ -42,6 +43,7 @@ func mustPut(t *testing.T, store *objects.Store, key objects.Key, data []byte, o
 }
 
 func TestListSortedCostIsProportionalToResult(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	rdb := redistest.Start(t, "--enable-debug-command", "yes").Client().WithTimeout(5 * time.Minute)
 	store := storeAt(t, rdb, redisstore.Config{})

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func storeAt(t *testing.T, rdb *redis.Client, cfg redisstore.Config) *objects.Store {
@@ -30,6 +31,7 @@ func random(n int64) []byte { return noisetest.Bytes(fmt.Sprint(n), n) }
 
 // TestObjectsAroundPartSizeRoundTrip stores objects around the default PartSize.
 func TestObjectsAroundPartSizeRoundTrip(t *testing.T) {
+	tiertest.Slow(t)
 	s := redistest.Start(t)
 	store := storeAt(t, s.Client(), redisstore.Config{})
 	const part = 64 << 20
@@ -116,6 +118,7 @@ func TestChangeIsAppliedOnceAfterLostReply(t *testing.T) {
 
 // An unconfirmed change is reported as ErrOutcomeUnknown.
 func TestUnconfirmedChangeHasUnknownOutcome(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := redistest.Start(t)
 	store, proxy := proxiedStore(t, s)
@@ -136,6 +139,7 @@ func TestUnconfirmedChangeHasUnknownOutcome(t *testing.T) {
 
 // TestFullRedisRefusesPutAndKeepsObjects: a Redis without room refuses, and keeps what it has.
 func TestFullRedisRefusesPutAndKeepsObjects(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := redistest.Start(t, "--maxmemory", "24mb")
 	store := storeAt(t, s.Client(), redisstore.Config{PartSize: redisstore.BlockSize})

@@ -19,11 +19,13 @@ import (
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // A reader gets its whole version even if the object is replaced. Without readers, the old
 // version is freed.
 func TestReaderKeepsReplacedVersion(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	rdb := redistest.Start(t).Client()
 	store := storeAt(t, rdb, redisstore.Config{PartSize: partSize})
@@ -109,6 +111,7 @@ func expectExpiry(t *testing.T, rdb *redis.Client) {
 
 // TestSlowReaderKeepsReplacedObject reads more slowly than replaced objects expire.
 func TestSlowReaderKeepsReplacedObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	rdb := redistest.Start(t).Client()
 	const grace = 8 * time.Second

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // cluster is a store on the master that frames.Cluster finds.
@@ -23,6 +24,7 @@ func cluster(t *testing.T, servers *redistest.Cluster) *objects.Store {
 // TestObjectsSurviveRedisRestart: Redis comes back at its address, with its data, between two calls
 // and in the middle of an upload and of a download. No call notices.
 func TestObjectsSurviveRedisRestart(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	servers := redistest.StartCluster(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	store := cluster(t, servers)

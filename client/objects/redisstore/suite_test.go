@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -29,6 +30,7 @@ func (f fixedMaster) Redis(context.Context) (*redis.Client, error) { return f.Cl
 // TestRedisPassesStoreSuite runs the suite against a real redis-server, a database for each
 // test.
 func TestRedisPassesStoreSuite(t *testing.T) {
+	tiertest.Slow(t)
 	s := redistest.Start(t, "--databases", "100")
 	var databases atomic.Int64
 	objecttest.Run(t, objecttest.Backend{

@@ -12,10 +12,12 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The other tests' objects are so small that a bucket keeps them as rows. These touch bodies.
 func TestEndpointServesTheBodiesOfABucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	for name, place := range buckettest.Places(t) {

@@ -13,10 +13,12 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // MariaDB returns the bytes before a page with a wrong checksum, and no error.
 func TestObjectWithAChangedBitOnDiskIsNotServed(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	e, database := &endpoint{}, mysqltest.Start(t)
 	e.api = apitest.StartWith(t, func(cfg *httpapi.Config) { cfg.Tokens, e.store = openTokens(t), cfg.Objects.Store })

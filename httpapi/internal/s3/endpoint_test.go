@@ -24,10 +24,12 @@ import (
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
 func TestEndpointServesS3Clients(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	e := startEndpoint(t)
 	t.Run("narrow token", func(t *testing.T) { testNarrowToken(e.user(t, "mem", "narrow")) })

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // vanish makes a socket drop all packets, as if its machine were gone.
@@ -27,6 +28,7 @@ func vanish(c *net.TCPConn) (err error) {
 
 // With data in flight the kernel sends no keepalives, and would go on for a quarter of an hour.
 func TestBusyPeerIsCutIfItsMachineIsGone(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

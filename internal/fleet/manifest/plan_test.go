@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // running returns a deployment with one entry of each kind.
@@ -170,6 +171,7 @@ func TestUnreadablePasswordsAreReportedAndKept(t *testing.T) {
 }
 
 func TestPlanGrowsLinearly(t *testing.T) {
+	tiertest.Slow(t)
 	allocations := func(n int) float64 {
 		d, text := running(), []byte("mappings:\n")
 		for i := range n {

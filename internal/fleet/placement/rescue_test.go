@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -337,6 +338,7 @@ func TestUnwellNodeGetsNoSources(t *testing.T) {
 // Each phase repairs all nodes, and breaks a random part of one or two. The plant itself checks that no
 // camera runs twice.
 func TestCamerasDeliverAndComeToRestUnderRandomFaults(t *testing.T) {
+	tiertest.Slow(t)
 	parts := []breakage{hungRedis, redisPort, closedRaft, fullDisk, noRoute, noFFmpeg}
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

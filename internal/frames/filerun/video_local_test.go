@@ -11,11 +11,13 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
 
 func TestVideoInABucketOfThisNodeIsReadAsAFile(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()
