@@ -165,6 +165,17 @@ func TestPictureRejectsUnsupportedFormats(t *testing.T) {
 	}
 }
 
+// Only the scan of the cluster's keys finds a size that no writer has announced.
+func TestPictureIsNotCalledGoneIfItsSizeCannotBeLookedUp(t *testing.T) {
+	t.Parallel()
+	a, c := withRedis(t, 1, func(cfg *httpapiConfig) { cfg.Agent.ActivityTimeout = time.Nanosecond })
+	to := frames.New(frames.Config{Password: a.cfg.Password, Sentinels: a.cfg.Sentinels}, "real", c.Members("real"))
+	defer to.Close()
+
+	frame := a.write(t, to, 1, solidJPEG(t, 640, 360), false)
+	a.get("/v1/frames/cam/picture?frame="+url.QueryEscape(frame.String())).want(t, 503)
+}
+
 // Findings combine the status with the clusters' activity.
 func TestFindingsCombineStatusAndActivity(t *testing.T) {
 	t.Parallel()

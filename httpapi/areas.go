@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -153,7 +154,7 @@ type areas struct {
 }
 
 func newAreas(cfg *Config, s *sharedDeps) areas {
-	samples := activity.NewCache(s.clusters, s.listings)
+	samples := activity.NewCache(s.clusters, s.listings, cmp.Or(cfg.Agent.ActivityTimeout, activity.Timeout))
 	usage := func(ctx context.Context, id wire.FrameDBID) (int64, error) { return cfg.Objects.Usage(ctx, id) }
 	guard := objectguard.New(objectguard.Config{
 		View: func() *state.View { return cfg.Store.View() }, Memory: samples.Memory, Usage: usage,

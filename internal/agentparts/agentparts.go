@@ -4,6 +4,7 @@ package agentparts
 
 import (
 	"context"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/placement"
@@ -18,6 +19,8 @@ type API struct {
 	// CheckPodDatabase is set on Kubernetes. It refuses another database in the pod of a node's
 	// agent, which has that many already.
 	CheckPodDatabase func(node wire.NodeName, existing int) error
+	// ActivityTimeout limits the query for the activity of a cluster. 0 means the default. Tests set it.
+	ActivityTimeout time.Duration
 }
 
 // Actors is the field Agent of actors.Config.

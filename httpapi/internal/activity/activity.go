@@ -33,6 +33,7 @@ const (
 // Cache caches the latest activity of each cluster. Redis is queried on demand, once
 // for all concurrent callers. There is no timer.
 type Cache struct {
+	timeout  time.Duration
 	clusters *clusterpool.Pool
 	listings *web.Budget
 
@@ -96,9 +97,10 @@ func (f *Frame) bytes() (all int64) {
 	return all
 }
 
-// NewCache returns an empty cache. Each scan of all keys takes one unit of listings.
-func NewCache(clusters *clusterpool.Pool, listings *web.Budget) *Cache {
-	return &Cache{clusters: clusters, listings: listings, entries: map[wire.ClusterName]*entry{}}
+// NewCache returns an empty cache. Each scan of all keys takes one unit of listings, and each
+// query at most timeout.
+func NewCache(clusters *clusterpool.Pool, listings *web.Budget, timeout time.Duration) *Cache {
+	return &Cache{timeout: timeout, clusters: clusters, listings: listings, entries: map[wire.ClusterName]*entry{}}
 }
 
 // Of returns a cluster's activity, and queries the cluster if the cache is stale.
@@ -109,7 +111,7 @@ func (cache *Cache) Of(ctx context.Context, v *state.View, name wire.ClusterName
 	if time.Since(w.last.at) < w.validFor {
 		return w.last
 	}
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	ctx, cancel := context.WithTimeout(ctx, cache.timeout)
 	defer cancel()
 	start := time.Now()
 	next, err := cache.query(ctx, v, name, w.last)

@@ -127,7 +127,8 @@ func (s *Service) frameNamed(ctx context.Context, to destination, name string) (
 	if frame.Source() != to.source {
 		return activity.Frame{}, wire.InField("frame", web.NotOf(frame, to.source))
 	}
-	found, err := activity.MeasureFrame(ctx, to.Cluster, frame, s.sizesOf(ctx, to))
+	sample := s.cfg.Activity.Of(ctx, s.cfg.Store.View(), to.mapping.Cluster)
+	found, err := activity.MeasureFrame(ctx, to.Cluster, frame, sizesOf(to, &sample))
 	if err == nil && len(found.Sizes) == 0 { // a crop, or the source has just changed its size
 		var sizes []string
 		if sizes, err = to.LikelySizes(ctx, frame); err == nil {
@@ -143,6 +144,9 @@ func (s *Service) frameNamed(ctx context.Context, to destination, name string) (
 	if err != nil {
 		return activity.Frame{}, err
 	}
+	if len(found.Sizes) == 0 && sample.Err != nil { // it may have a size that only the sample would have shown
+		return activity.Frame{}, wire.Errorf(wire.CodeUnavailable, "the sizes of frame %s cannot be looked up: %v; retry later", frame, sample.Err)
+	}
 	if len(found.Sizes) == 0 {
 		return activity.Frame{}, wire.Errorf(wire.CodeNotFound, "frame %s is not in memory any more", frame)
 	}
@@ -151,9 +155,9 @@ func (s *Service) frameNamed(ctx context.Context, to destination, name string) (
 
 // sizesOf returns the sizes listed in the source's mapping and the sizes of its newest
 // frame.
-func (s *Service) sizesOf(ctx context.Context, to destination) []string {
+func sizesOf(to destination, sample *activity.Sample) []string {
 	sizes := metadata.Parse(to.mapping.Metadata).Sizes
-	for size := range s.cfg.Activity.Of(ctx, s.cfg.Store.View(), to.mapping.Cluster).Sources[to.source].Sizes {
+	for size := range sample.Sources[to.source].Sizes {
 		sizes = append(sizes, size)
 	}
 	return sizes
