@@ -262,8 +262,13 @@ func (fx *fixture) scanAsNobody(progress links.Progress) (scan wire.LinkScan, er
 	var done sync.WaitGroup
 	done.Go(func() {
 		const nobody = 65534
-		runtime.LockOSThread()                                 // it ends with the goroutine
+
+		// The thread must not end with the goroutine: that would kill a server which it has started.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
 		syscall.RawSyscall(syscall.SYS_SETFSUID, nobody, 0, 0) // no mode binds root
+		defer syscall.RawSyscall(syscall.SYS_SETFSUID, uintptr(os.Geteuid()), 0, 0)
+
 		scan, err = fx.Buckets.Links().ScanOnThisThread(fx.t.Context(), "corpus", "photos/", progress)
 	})
 	done.Wait()
