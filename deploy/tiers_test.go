@@ -154,7 +154,7 @@ func TestTiersHaveEachPackageOnce(t *testing.T) {
 	t.Parallel()
 	c := newCheckout(t)
 
-	const quick = "./internal/systemtest/smoke ./agent ./api ./client ./groups ./internal/archtest ./other ./page ./store"
+	const quick = "./internal/systemtest/smoke ./client ./agent ./api ./groups ./internal/archtest ./other ./page ./store"
 	const system = "./internal/soak/model ./internal/systemtest/cameras"
 	c.wantPackages("test", quick+" 2 tests are left to `make test-system`")
 	c.wantPackages("system", system+" -run=^(TestPlain)$")
@@ -240,7 +240,7 @@ func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
 	wantOutput(t, script("system", "", ""), false, `^cgo=0 test [^\n]* -p 3 `+system)
 	wantOutput(t, script("system", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* `+system)
 
-	const leftOut, quick = `^2 tests are left [^\n]*\n`, `\./internal/systemtest/smoke \./agent [^\n]* \./store` + cpu
+	const leftOut, quick = `^2 tests are left [^\n]*\n`, `\./internal/systemtest/smoke \./client [^\n]* \./store` + cpu
 	wantOutput(t, script("test", "", ""), false, leftOut+`cgo=0 test [^\n]* -p 3 `+quick+`$`)
 
 	const withoutDetector = `cgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store` + cpu + `$`

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -82,6 +83,7 @@ func (c *chaos) checkAgreement(follower *node, source wire.SourceID) {
 
 // Issue 66.
 func TestRecoveredFollowerEndsWithTheLeadersState(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name                 string

@@ -30,6 +30,15 @@ LONGEST = (
     "internal/soak",
     "internal/systemtest",
     "httpapi/pagetest",
+    "internal/video",
+    "actors/groups",
+    "internal/frames/groupstore",
+    "internal/jobs",
+    "raftstore",
+    "internal/storage",
+    "httpapi",
+    "client",
+    "actors",
 )
 
 MARKS = {

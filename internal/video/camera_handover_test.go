@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -69,6 +70,7 @@ func readsAhead(t *testing.T) bool {
 
 // Issue 67: the camera closed the first connection before its decoder had reached the second one's start.
 func TestHandoverLosesNothingWhileDecoderStandsStill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const frames = 400
 	noisy := videotest.Spec{Frames: frames, Width: 256, Height: 144, Filter: "noise=alls=30:allf=t", Args: []string{"-qp", "8"}}
@@ -311,6 +313,7 @@ func stuckHandover(t *testing.T, c Camera) *cameraFixture {
 
 // Issue 67: a camera that started on a busy machine seemed to be connecting during the whole handover.
 func TestHandoverReportsLateFramesOfDecoderThatWasNeverIdle(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	var b brake
 	b.set(400 * time.Millisecond)

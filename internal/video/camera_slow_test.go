@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -32,6 +33,7 @@ func (b *brake) wait() { <-time.After(time.Duration(b.perPicture.Load())) }
 var slowVideo = videotest.Spec{FPS: 10, Frames: 1800}
 
 func TestCameraWithSlowDecoderKeepsTimesAndDropsOldFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	var b brake
 	server := videotest.NewCamera(t, slowVideo, "")
@@ -76,6 +78,7 @@ func TestCameraWithSlowDecoderKeepsTimesAndDropsOldFrames(t *testing.T) {
 }
 
 func TestCameraThatNeverCatchesUpDecodesKeyframesForAWhile(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	var b brake
 	b.set(200 * time.Millisecond)

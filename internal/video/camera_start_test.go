@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -34,6 +35,7 @@ func TestCameraConnectsBeforeItChecksFFmpeg(t *testing.T) {
 }
 
 func TestCameraNamesOldFFmpegAndUsesItsReplacement(t *testing.T) {
+	tiertest.Slow(t)
 	program := wrapperScript(t, `case "$*" in *-version) echo ffmpeg version 4.4.2;; *) exit 1;; esac`)
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program, Pixels: wire.PixelsBGR24, DirectRead: true}})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -98,6 +99,7 @@ func (w *cameraFixture) picture(f Frame, size int) Picture {
 }
 
 func TestCameraResumesAfterEachFailure(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, login)
 	w := watch(t, server.URL()+"?token=s3cret", login, Camera{pictureTimeout: 4 * time.Second})
@@ -115,6 +117,7 @@ func TestCameraResumesAfterEachFailure(t *testing.T) {
 }
 
 func TestCameraRestartsAfterClockJump(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{FPS: 5}})
@@ -127,6 +130,7 @@ func TestCameraRestartsAfterClockJump(t *testing.T) {
 }
 
 func TestCameraKeepsRateAndTimeAcrossNetworkPause(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{}, login)
 	began := time.Now()
@@ -162,6 +166,7 @@ func TestCameraKeepsRateAndTimeAcrossNetworkPause(t *testing.T) {
 }
 
 func TestCameraErrorsNameRemedy(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25}, login)
 	watch(t, server.URL(), "admin:s3cret-wrong", Camera{}).fails(CauseLogin, "check the user")
@@ -269,6 +274,7 @@ func TestCaptureTimesFollowWallClockThatStepsBack(t *testing.T) {
 }
 
 func TestCameraWithWrongRateGetsArrivalTimes(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCameraWith(t, videotest.Quirks{StampedFPS: 25}, videotest.Spec{FPS: 5, Frames: 25}, "")
 	w := watch(t, server.URL(), "", Camera{})
@@ -283,6 +289,7 @@ func TestCameraWithWrongRateGetsArrivalTimes(t *testing.T) {
 }
 
 func TestCameraWithOneFrameASecondIsProbedQuickly(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	header25 := videotest.Spec{FPS: 1, Frames: 10, Args: []string{"-bsf:v", "h264_metadata=tick_rate=50"}}
 	w := watch(t, videotest.NewCamera(t, header25, "").URL(), "", Camera{})
@@ -292,6 +299,7 @@ func TestCameraWithOneFrameASecondIsProbedQuickly(t *testing.T) {
 }
 
 func TestCameraGivesNoFrameBeforeKeyframe(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	// It names no matrix either, so the first connection is replaced.
 	server := videotest.NewCameraWith(t, videotest.Quirks{H265: true}, videotest.Spec{Frames: 75, Args: []string{"-g", "75"}}, "")
@@ -305,6 +313,7 @@ func TestCameraGivesNoFrameBeforeKeyframe(t *testing.T) {
 }
 
 func TestCameraDropsFramesAfterLostPacket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 50, Filter: "noise=alls=40:allf=t", Args: []string{"-qp", "10"}}, "")
 	w := watch(t, server.URL(), "", Camera{})
@@ -324,6 +333,7 @@ func TestCameraDropsFramesAfterLostPacket(t *testing.T) {
 }
 
 func TestCameraFallsBackToUDP(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, status := range []int{461, 400} {
 		server := videotest.NewCameraWith(t, videotest.Quirks{RefuseTCP: status}, videotest.Spec{Frames: 25}, login)
@@ -335,6 +345,7 @@ func TestCameraFallsBackToUDP(t *testing.T) {
 }
 
 func TestCameraWithHDRIsToneMapped(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	// In PQ, this gray has 41 cd/m², which is 131 of 255 if white has 203 cd/m². Its signal is 107.
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 25, Filter: "lutyuv=y=108,setparams=color_trc=smpte2084", Args: []string{"-color_trc", "smpte2084"}}, "")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -47,6 +48,7 @@ func TestCameraUsesItsThreadsExceptForKeyframes(t *testing.T) {
 }
 
 func TestCameraSubtractsTimeThatThreadsHoldFramesBack(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{FPS: 5, Frames: 900}, "")
 	w := watch(t, server.URL(), "", Camera{Options: Options{Pixels: wire.PixelsBGR24, DirectRead: true}, relief: relief{threads: 3}})

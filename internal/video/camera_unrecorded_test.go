@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -20,6 +21,7 @@ type failingDir struct {
 func (d failingDir) Fail(string) { d.failures.Add(1) }
 
 func TestCameraDeliversFramesWhileRecordingCannotBeWritten(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	full := t.TempDir()
 	if err := os.Symlink("/dev/full", filepath.Join(full, "000000.ts")); err != nil {

@@ -13,11 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
 
 func TestDamagedFileIsReportedWithPosition(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	source := videotest.File(t, videotest.Spec{Frames: 100, Filter: "noise=alls=20:allf=t"})
 	for _, name := range []string{"v.mp4", "v.mkv", "v.ts", "cut.ts", "end.ts"} {
@@ -48,6 +50,7 @@ func TestDamagedFileIsReportedWithPosition(t *testing.T) {
 }
 
 func TestFileBeginsAtItsFirstKeyframe(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for codec, args := range map[string][]string{"h264": nil, "h265": videotest.H265(), "mpeg4": {"-c:v", "mpeg4", "-q:v", "2"}} {
 		path := filepath.Join(t.TempDir(), "late.ts")
@@ -61,6 +64,7 @@ func TestFileBeginsAtItsFirstKeyframe(t *testing.T) {
 }
 
 func TestFileIsReadAsPlayersShowIt(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	source := videotest.File(t, videotest.Spec{Frames: 60, First: -10})
 	edited := filepath.Join(t.TempDir(), "edited.mp4") // an edit list hides its keyframe
@@ -149,6 +153,7 @@ func TestFileWithStrayTimestampKeepsItsTimes(t *testing.T) {
 }
 
 func TestFileDecodesLessButFillsEachInterval(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, between := range []string{"3", "12"} { // B-frames, none of which is a reference
 		path := videotest.File(t, videotest.Spec{Width: 640, Height: 360, Args: []string{"-x264-params", "b-pyramid=none:b-adapt=0:bframes=" + between}})
@@ -174,6 +179,7 @@ func TestFileWithDisposableFramesGivesItsKeyframes(t *testing.T) {
 }
 
 func TestAnimationIsReadAsVideo(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for format, spec := range map[string]videotest.Spec{"GIF": {Name: "a.gif", Args: []string{"-c:v", "gif"}}, "PNG": {Name: "a.apng", Args: []string{"-c:v", "apng"}}} {
 		spec.Frames = 20

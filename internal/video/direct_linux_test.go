@@ -23,6 +23,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -86,6 +87,7 @@ func compareWays(t *testing.T, path string, opts Options, wantDirect bool, alloc
 }
 
 func TestDirectReadEqualsTheSocket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	noisy := videotest.File(t, videotest.Spec{Frames: 20, Filter: changingNoise})
 	uncompressed := videotest.File(t, videotest.Spec{Frames: 5, Filter: changingNoise, Name: "v.nut", Args: []string{"-c:v", "rawvideo", "-pix_fmt", "bgr24"}})
@@ -228,6 +230,7 @@ func TestDirectReadWorksBehindExec(t *testing.T) {
 }
 
 func TestDirectReadFallsBackBehindAWrapperScript(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	script := wrapperScript(t, `ffmpeg "$@"; exit $?`)
 	wantCameraWay(t, script, "the self-test failed")
@@ -235,6 +238,7 @@ func TestDirectReadFallsBackBehindAWrapperScript(t *testing.T) {
 }
 
 func TestDirectReadFallsBackAfterAPassedSelfTest(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	wantCameraWay(t, wrapperScript(t, `case "$*" in *rgb24*) exec ffmpeg "$@";; esac; ffmpeg "$@"; exit $?`), "another process")
 }
@@ -261,6 +265,7 @@ func forbidReadingMemory(t *testing.T) {
 }
 
 func TestDirectReadFallsBackUnderSeccomp(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const inChild = "FRAMEDB_TEST_SECCOMP"
 	if os.Getenv(inChild) == "" {

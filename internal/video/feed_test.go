@@ -28,6 +28,7 @@ import (
 	"github.com/icholy/digest"
 
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -145,6 +146,7 @@ func recordedFrames(t *testing.T, dir string) (all []Frame) {
 }
 
 func TestCameraStreamsAreDecodedAndCopied(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	clip := videotest.File(t, videotest.Spec{})
 	overHTTP := func(format string) func(*testing.T) string {
@@ -197,6 +199,7 @@ func (f flusher) Write(p []byte) (int, error) {
 }
 
 func TestCameraThatIsOnlyRecordedDecodesNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	c, dir := recorded(t, Camera{RecordOnly: true})
 	w := watch(t, rtmpServer(t, videotest.File(t, videotest.Spec{})), "", c)
@@ -212,6 +215,7 @@ func TestCameraThatIsOnlyRecordedDecodesNothing(t *testing.T) {
 }
 
 func TestCameraIgnoresStrayTimestamp(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := videotest.NewCamera(t, videotest.Spec{Frames: 50}, "")
 	c, dir := recorded(t, Camera{})
@@ -229,6 +233,7 @@ func TestCameraIgnoresStrayTimestamp(t *testing.T) {
 }
 
 func TestCameraCertificateIsVerifiedOnlyWithAuthority(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	picture, clip := jpeg77(t), videotest.File(t, videotest.Spec{})
 	rtsp := videotest.NewCamera(t, videotest.Spec{Frames: 25}, login)

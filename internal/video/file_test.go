@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -99,6 +100,7 @@ func write(t *testing.T, name string, data []byte) string {
 }
 
 func TestFileYieldsEachFrameInEachSize(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	path := videotest.File(t, videotest.Spec{Name: "-a 'b':%03d\n.mp4", Args: []string{"-bf", "3", "-metadata", "creation_time=2024-05-06T07:08:09Z"}})
 	if f, err := video.Probe(t.Context(), "", path); err != nil || f.Duration != 2*time.Second || !f.Created.Equal(time.Date(2024, 5, 6, 7, 8, 9, 0, time.UTC)) {
@@ -115,6 +117,7 @@ func TestFileYieldsEachFrameInEachSize(t *testing.T) {
 }
 
 func TestFileWithIrregularTimestampsKeepsItsFrames(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	pauses := videotest.File(t, videotest.Spec{Filter: "setpts='PTS+floor(N/10)*20'", Args: []string{"-use_editlist", "0"}})
 	wantNumbers(t, decodeAll(t, pauses, video.Options{}), 50, 1, "128x72")
@@ -127,6 +130,7 @@ func TestFileWithIrregularTimestampsKeepsItsFrames(t *testing.T) {
 }
 
 func TestFileIsRotatedAndKeepsItsFirstSize(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	// The matrix of the track's header turns the picture by 90 degrees.
 	data := read(t, videotest.File(t, videotest.Spec{Filter: "transpose=cclock"}))
@@ -160,6 +164,7 @@ func meanError(t *testing.T, picture, bgr []byte) (squared float64) {
 }
 
 func TestJPEGKeepsColors(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	want := bytes.Repeat([]byte{0x20, 0xc0, 0x30}, 64*64)
 	for _, span := range []string{"tv", "pc"} {
@@ -176,6 +181,7 @@ func TestJPEGKeepsColors(t *testing.T) {
 
 // ffmpeg's default is a low bit rate, which ruins later frames.
 func TestJPEGKeepsDetail(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	path := videotest.File(t, videotest.Spec{Width: 320, Height: 240, Filter: "lutyuv=y=128,noise=c0s=30:c0f=t"})
 	picture, raw := decodeAll(t, path, video.Options{})[49], decodeAll(t, path, video.Options{Pixels: wire.PixelsBGR24})[49]
@@ -185,6 +191,7 @@ func TestJPEGKeepsDetail(t *testing.T) {
 }
 
 func TestTruncatedFileIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for _, name := range []string{"v.mp4", "v.mkv", "v.avi"} {
 		whole := videotest.File(t, videotest.Spec{Name: name, Frames: 100, Filter: "noise=alls=20:allf=t", Args: []string{"-movflags", "+faststart"}})
@@ -204,6 +211,7 @@ func TestTruncatedFileIsReported(t *testing.T) {
 }
 
 func TestFileWithLongerAudioOrLateStartIsComplete(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	silent := videotest.File(t, videotest.Spec{})
 	for _, name := range []string{"v.mp4", "v.mkv"} {
@@ -216,6 +224,7 @@ func TestFileWithLongerAudioOrLateStartIsComplete(t *testing.T) {
 }
 
 func TestProbeRefusesNonVideo(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	good := videotest.File(t, videotest.Spec{Name: "v.ts"})
 	dir := filepath.Dir(good)
@@ -299,6 +308,7 @@ func TestDecoderDropsFramesWithoutMemoryAndReleasesTheRest(t *testing.T) {
 }
 
 func TestSkipDecidesOnceForAllSizes(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	path := videotest.File(t, videotest.Spec{Frames: 12})
 	direct := video.CheckDirectRead(t.Context(), "") == nil // a fallback would ask again for the first frames

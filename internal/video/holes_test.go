@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -44,6 +45,7 @@ func noisy(t testing.TB, name string, args ...string) []byte {
 }
 
 func TestHoleInWMVIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	whole := noisy(t, "v.wmv", "-c:v", "wmv2", "-g", "1", "-q:v", "8")
 	if err := endOf(t, whole); err != io.EOF {

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
 
 func TestOggWithPaddingIsWholeOnlyWithEachPage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	whole := clip(t, "v.ogv", "", "-g 5 -c:v libvpx -deadline realtime")
 	padding := make([]byte, 100<<10)

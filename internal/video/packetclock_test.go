@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -43,6 +44,7 @@ func TestRecordingHasClockWithoutDecodedFrames(t *testing.T) {
 }
 
 func TestKeyframeThatDecoderHoldsBackKeepsItsTime(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	clip := videotest.File(t, videotest.Spec{Frames: 250, Args: []string{"-bf", "2"}})
 	w := watch(t, rtmpServer(t, clip), "", Camera{Options: Options{Keyframes: true}})

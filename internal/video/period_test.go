@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -63,6 +64,7 @@ func describe(t *testing.T, all []video.Frame) (lines []string) {
 }
 
 func TestPeriodHasTheFramesOfTheWholeFile(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	reordered := []string{"-bf", "2", "-x264-params", "open-gop=1:b-adapt=0", "-output_ts_offset", "7"}
 	for name, c := range map[string]struct {
@@ -98,6 +100,7 @@ func TestPeriodBehindTheEndIsRefused(t *testing.T) {
 }
 
 func TestPeriodMayBeginBehindDeclaredDuration(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, data := range map[string][]byte{
 		"FLV":      declare(clip(t, "v.flv", "", ""), "duration\x00", 1),
@@ -117,6 +120,7 @@ func TestPeriodMayBeginBehindDeclaredDuration(t *testing.T) {
 }
 
 func TestPeriodReportsOnlyDamageBeforeItsEnd(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	data := read(t, videotest.File(t, videotest.Spec{Name: "v.ts", Frames: 100}))
 	packets := len(data) / 188

@@ -9,12 +9,14 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
 
 // The reference is ffmpeg's own conversion of the file to raw pixels.
 func TestJPEGHasColorsOfEachKindOfVideo(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	source := write(t, "green", bytes.Repeat([]byte{0x20, 0xc0, 0x30}, 64*64))
 	const bt709 = "out_color_matrix=bt709 -colorspace bt709 "
@@ -49,6 +51,7 @@ func TestJPEGHasColorsOfEachKindOfVideo(t *testing.T) {
 }
 
 func TestHDRIsToneMapped(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	// The signals of BT.2100 for the color (200, 30, 40) of BT.709, with white at 203 cd/m².
 	linear := func(v float64) float64 { return math.Pow(v/255, 2.4) * 203 }

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 func TestCameraFollowsANewResolution(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, opts := range map[string]Options{"JPEG": {}, "raw": {Pixels: wire.PixelsBGR24, DirectRead: true}} {
 		t.Run(name, func(t *testing.T) {

@@ -7,10 +7,12 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
 func TestCameraEndsItsSessionInOrder(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]Camera{
 		"JPEG":        {},

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -51,6 +52,7 @@ func packetStarts(t *testing.T, data []byte, signature string, lead int) (offset
 
 // Each frame is a keyframe and each hole takes whole packets, so the decoder has no complaint.
 func TestHoleBetweenPacketsIsReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const cluster = "\x1f\x43\xb6\x75"
 	for name, c := range map[string]struct {
@@ -97,6 +99,7 @@ func declare(data []byte, label string, duration float64) []byte {
 }
 
 func TestWholeFileIsAccepted(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	trailer := bytes.Repeat([]byte("\x00\x00trailer"), 100)
 	for name, content := range map[string]func(*testing.T) []byte{
@@ -123,6 +126,7 @@ func TestWholeFileIsAccepted(t *testing.T) {
 
 // ffmpeg has no complaint about these ends, so only the duration shows the loss.
 func TestFileThatEndsBetweenPacketsIsCutOff(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, args := range map[string]string{"v.flv": "", "v.mxf": "-c:v mpeg2video"} {
 		whole := clip(t, name, "", args)
@@ -136,6 +140,7 @@ func TestFileThatEndsBetweenPacketsIsCutOff(t *testing.T) {
 }
 
 func TestIVFThatEndsInZerosIsJudgedByItsDuration(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	data := append(clip(t, "v.ivf", "", "-c:v libvpx -deadline realtime"), make([]byte, 120)...)
 	wantNumbers(t, decodeAll(t, write(t, "v.ivf", data), video.Options{}), 50, 1, "128x72")
@@ -147,6 +152,7 @@ func TestIVFThatEndsInZerosIsJudgedByItsDuration(t *testing.T) {
 }
 
 func TestAVIWithBytesBetweenChunksIsWhole(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	data := clip(t, "v.avi", "", "-c:v mpeg4 -sc_threshold 1000000")
 	data = slices.Insert(data, bytes.LastIndex(data, []byte("idx1")), 0, 0)
@@ -181,6 +187,7 @@ func TestPauseKeepsLaterPositions(t *testing.T) {
 }
 
 func TestFrameNumberIsTrueAtVariableRate(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	for name, args := range map[string]string{"v.mp4": "-bf 2 -use_editlist 0", "v.mkv": "-bf 2", "v.avi": "-c:v mpeg4"} {
 		t.Run(name, func(t *testing.T) {

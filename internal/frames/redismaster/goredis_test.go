@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -50,6 +51,7 @@ func TestClientLeaksNothingWithAWrongPassword(t *testing.T) {
 }
 
 func TestLinkLeaksNothingAfterFailedLogins(t *testing.T) {
+	tiertest.Slow(t)
 	// A link without a run ID takes each server for a restarted one.
 	for cause, password := range map[string]string{"wrong password": "wrong", "restarted server": redistest.Password} {
 		newFailingLink := func(t *testing.T) (*link, *redistest.Server) {

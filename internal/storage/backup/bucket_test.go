@@ -11,9 +11,11 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestBackupOfABucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 
@@ -89,6 +91,7 @@ func testRepairWithoutOverwrite(t *testing.T, database *mysqltest.Server, place 
 }
 
 func TestBackupSkipsAFileThatCannotBeOpened(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	repo := open(t, target(startS3(t)))
 	b := buckettest.New(t, mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0"))

@@ -13,11 +13,13 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // An object that is constantly replaced and deleted is backed up in one complete version,
 // or not at all.
 func TestBackupStoresOneVersionOfChangingObject(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

@@ -10,10 +10,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // Bytes that S3 returns damaged are never restored, and the error names the object.
 func TestRestoreRejectsCorruptBytes(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -127,6 +129,7 @@ func TestManifestDamageIsDetected(t *testing.T) {
 
 // An unreadable object fails the backup, unless SkipDamaged is set.
 func TestBackupFailsOnDamagedSource(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

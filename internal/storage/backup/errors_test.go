@@ -15,10 +15,12 @@ import (
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // Every call reports a bad target with a code and a field, and without secrets.
 func TestInvalidTargetsAreReported(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	store, _ := newRedis(t)
@@ -89,6 +91,7 @@ func TestInvalidTargetsAreReported(t *testing.T) {
 
 // TestTargetTrustsOnlyConfiguredCA: the authority of CAFile is trusted, and no other unknown one.
 func TestTargetTrustsOnlyConfiguredCA(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	proxy, ca := s3.ProxyTLS()
@@ -195,6 +198,7 @@ func TestKeysAreReadForEachRequest(t *testing.T) {
 // An S3 error during a backup gets the right code, and the next attempt resumes the
 // backup.
 func TestBackupResumesAfterS3Errors(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	proxy := s3.Proxy()

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // movingMaster is a master that another server replaces after some calls.
@@ -30,6 +31,7 @@ func (m *movingMaster) Redis(context.Context) (*redis.Client, error) {
 
 // Whenever the failover happens, the backup contains exactly the new master's objects.
 func TestBackupIsConsistentAcrossFailover(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	const many = 1100 // more than a page
 	m := &movingMaster{first: redistest.Start(t).Client(), then: redistest.Start(t).Client()}
@@ -56,6 +58,7 @@ func TestBackupIsConsistentAcrossFailover(t *testing.T) {
 // TestBackupAndRestoreSurviveRedisRestart: it comes back at its address, with its data, in the
 // middle of a backup and of a restore.
 func TestBackupAndRestoreSurviveRedisRestart(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	servers := redistest.StartCluster(t, 1, "--appendonly", "yes", "--appendfsync", "always")
 	c := frames.New(frames.Config{Password: redistest.Password}, "c1", servers.Members("c1"))

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // kills returns how many times a test kills its victim: n, or 50 with FRAMEDB_TEST_LARGE.
@@ -147,12 +148,14 @@ func refill(t *testing.T, store *objects.Store, all map[objects.Key][]byte, seed
 // TestBackupResumesAfterKill kills processes during backups. Each backup must be complete or absent,
 // and the next attempt must resume it.
 func TestBackupResumesAfterKill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	killBackups(t, plan{Redis: redistest.Start(t).Addr()})
 }
 
 // TestStorageBackupResumesAfterKill does the same with a persistent instance.
 func TestStorageBackupResumesAfterKill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	killBackups(t, plan{DSN: mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").SocketDSN()})
 }
@@ -225,6 +228,7 @@ func checkSweeps(t *testing.T, repo *backup.Repository, s3 *s3test.Server) {
 // TestRestoreResumesAfterKill kills processes during restores. Each object must be complete, old or
 // restored, and the next attempt must resume the restore.
 func TestRestoreResumesAfterKill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -262,6 +266,7 @@ func TestRestoreResumesAfterKill(t *testing.T) {
 // TestBackupSurvivesS3Outage cuts all S3 connections during backups and restores. They must succeed, at
 // the latest on the next attempt.
 func TestBackupSurvivesS3Outage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	from, _ := newRedis(t)
@@ -271,6 +276,7 @@ func TestBackupSurvivesS3Outage(t *testing.T) {
 
 // TestBackupSurvivesDatabaseKill does the same with a kill and restart of the database.
 func TestBackupSurvivesDatabaseKill(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	db := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=2") // enough for the death of a process
 	db.Settle()

@@ -9,10 +9,12 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // TestTransferMemoryIsBounded: a transfer holds at most 32 MiB, however large the object.
 func TestTransferMemoryIsBounded(t *testing.T) {
+	tiertest.Slow(t)
 	const size = 128 << 20
 	s3 := startS3(t)
 	repo := open(t, target(s3))

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // shelf is the backup "one" of numbered objects, behind a proxy.
@@ -91,6 +92,7 @@ func TestRestoreGoesOnBehindARottenPiece(t *testing.T) {
 }
 
 func TestVerifyTakesManyFailingPiecesForAnOutage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newShelf(t)
 	for i := shelved; i < 2*shelved; i++ {
@@ -170,6 +172,7 @@ func TestVerifyMarksNothingWhileTheServerDoesNotList(t *testing.T) {
 }
 
 func TestVerifyMarksEachRottenPiece(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := newShelf(t)
 	large := content("large", backup.PieceSize+1000)
@@ -196,6 +199,7 @@ func TestVerifyMarksEachRottenPiece(t *testing.T) {
 }
 
 func TestRestoreGoesOnBehindARottenPartOfTheManifest(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

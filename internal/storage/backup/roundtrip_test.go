@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // sampleObjects returns objects with sizes around every limit.
@@ -29,6 +30,7 @@ func sampleObjects(large int64) map[objects.Key][]byte {
 // TestBackupRoundTripsBetweenBackends backs up either backend and restores into either, itself
 // included.
 func TestBackupRoundTripsBetweenBackends(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))
@@ -200,6 +202,7 @@ func TestRestoreKeepsExistingObjects(t *testing.T) {
 }
 
 func TestRestoreHonorsExpiry(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

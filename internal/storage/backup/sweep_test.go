@@ -10,10 +10,12 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // A sweep deletes exactly the pieces that no backup uses.
 func TestSweepDeletesOnlyUnusedPieces(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s3 := startS3(t)
 	repo := open(t, target(s3))

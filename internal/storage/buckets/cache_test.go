@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // countedOrigin counts the reads that pass the cache.
@@ -60,6 +61,7 @@ func (b cachedBucket) get(offset, wantOpens int64) {
 }
 
 func TestCacheInFrontOfBodies(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := startDatabase(t)
 

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // checked is a bucket whose store lets a test step in.
@@ -41,6 +42,7 @@ func (c checked) beforeOpen(f func(bodies.Section) error) {
 }
 
 func TestDamageIsMarkedAndChecked(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := startDatabase(t)
 

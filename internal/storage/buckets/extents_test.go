@@ -10,10 +10,12 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The checksums of 64 MiB share a row.
 func TestBodyWithSeveralRowsOfChecksums(t *testing.T) {
+	tiertest.Slow(t)
 	const extent, size = 64 << 20, 64<<20 + 300_000
 	b := buckettest.New(t, startDatabase(t))
 	noError(t, putNoise(t.Context(), b.Store, "a", size))

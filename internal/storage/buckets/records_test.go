@@ -23,6 +23,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -51,6 +52,7 @@ func (h *hookedRecorder) WriteRecord(ctx context.Context, name bodies.Name, reco
 }
 
 func TestRecordsAndRebuild(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := startDatabase(t)
 

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // startRefusingServer answers each connection with MySQL's error 1045. The servers of mysqltest have no
@@ -40,6 +41,7 @@ func startRefusingServer(t *testing.T) sqlstore.Server {
 }
 
 func TestRemovalOwnsOnlyTheDatabaseOfItsIdentity(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := startDatabase(t)
 

@@ -7,9 +7,11 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestStoreBucketIsRemovedAndCreatedAgain(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := startDatabase(t)
 	const size = 140_000

@@ -17,9 +17,11 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestSizeOfABucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	database := startDatabase(t)
 

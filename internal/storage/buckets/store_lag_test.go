@@ -14,9 +14,11 @@ import (
 	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestStoreThatLagsDamagesNothing(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	b := newInStore(t, startDatabase(t), true)
 	b.proxy.Fail(s3test.Lag(func(string) bool { return true }))

@@ -21,9 +21,11 @@ import (
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestStoreBucketPassesStoreSuite(t *testing.T) {
+	tiertest.Slow(t)
 	database := startDatabase(t)
 
 	suite := suiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {
@@ -153,6 +155,7 @@ func TestStoreThatHangsIsUnavailable(t *testing.T) {
 }
 
 func TestStoreTakesPartsThroughFailures(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	b := newInStore(t, nil, true)
 	store, ctx := b.bare(), t.Context()

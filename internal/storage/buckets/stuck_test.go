@@ -9,9 +9,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestBodyThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	b := newInStore(t, startDatabase(t), true)
 	store := b.ready()

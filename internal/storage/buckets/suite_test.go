@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // suiteOf keeps the suite cheap: a bucket changes its layout at 128 KiB, so its large objects can be small.
@@ -15,6 +16,7 @@ func suiteOf(open func(t testing.TB) (*objects.Store, objecttest.RawAccess)) obj
 }
 
 func TestBucketWithFilesPassesStoreSuite(t *testing.T) {
+	tiertest.Slow(t)
 	database := startDatabase(t)
 
 	objecttest.Run(t, suiteOf(func(t testing.TB) (*objects.Store, objecttest.RawAccess) {

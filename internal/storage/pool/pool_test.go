@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestMain(m *testing.M) { leaktest.Main(m) }
@@ -279,6 +280,7 @@ func TestPoolSharesOneOpenAttempt(t *testing.T) {
 
 // A reader keeps its instance open until it is closed. Closing twice is harmless.
 func TestReadersKeepInstanceOpen(t *testing.T) {
+	tiertest.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	f := &fixedLocator{places: map[wire.FrameDBID]Place{}}
 	f.set("disk", storageAt(s))

@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 const bucket = "bodies"
@@ -129,6 +130,7 @@ func TestUploadRepeatsWhatMayPass(t *testing.T) {
 }
 
 func TestUploadSurvivesItsCompletion(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	blanks := func(w http.ResponseWriter) {
 		io.WriteString(w, "  ")
@@ -158,6 +160,7 @@ func TestUploadSurvivesItsCompletion(t *testing.T) {
 }
 
 func TestUploadReportsProgressDuringALongCompletion(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 

@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func mustExec(t testing.TB, db *sql.DB, statements ...string) {
@@ -57,6 +58,7 @@ func clone(t *testing.T, db *sql.DB, key, prefix string, n int) {
 }
 
 func TestListCostIsProportionalToResult(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
 	store, db := objects.New(open(t, dsn, sqlstore.Config{})), plain(t, dsn)
@@ -90,6 +92,7 @@ func TestListCostIsProportionalToResult(t *testing.T) {
 }
 
 func TestSweepFreesAllExpiredObjects(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
 	store, old := objects.New(open(t, dsn, sqlstore.Config{})), rawSQL{DB: plain(t, dsn)}

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // tidbVars are TiDB's default limits, but with smaller rows to keep tests fast.
@@ -29,6 +30,7 @@ var tidbVars = map[string]string{
 // TestTiDBFaultsAreRetried runs the suite with TiDB's limits. One operation in a hundred gets a
 // transient error or loses its reply.
 func TestTiDBFaultsAreRetried(t *testing.T) {
+	tiertest.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	transient := []error{
 		driver.ErrBadConn, mysql.ErrInvalidConn, tidbError(1105), tidbError(1205), tidbError(1213), tidbError(8002), tidbError(8022),
@@ -68,6 +70,7 @@ func newFaulty(t testing.TB, dsn string) *faulty {
 
 // A persistent error at any step of a put yields the right code and keeps the old object.
 func TestPutKeepsOldObjectAfterPersistentError(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	dsn := s.Database()

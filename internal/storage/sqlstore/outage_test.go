@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // failNext makes the next n statements or transactions fail as if the server were down.
@@ -30,6 +31,7 @@ func (f *faulty) failNext(n int) {
 
 // Calls with and without a deadline wait out an outage that outlasts the normal retries.
 func TestCallsSurviveDatabaseOutage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	const tries = 10
@@ -67,6 +69,7 @@ func TestCallsSurviveDatabaseOutage(t *testing.T) {
 
 // In a lasting outage, a call fails at its deadline and reports the cause.
 func TestCallsFailAtDeadlineInLongOutage(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0").Database()
 	f := newFaulty(t, dsn)

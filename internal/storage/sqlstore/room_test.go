@@ -11,11 +11,13 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // All clients together stay within the room, and deleting objects makes room for small and
 // large ones although the files keep their size.
 func TestQuotaLimitsPuts(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	dsn := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0").Database()
 	agent := open(t, dsn, sqlstore.Config{})

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // utf8mb4_bin treats "a" and "a " as equal, so another program's row "a " blocks the
@@ -55,6 +56,7 @@ func TestKeyWithTrailingSpaceConflicts(t *testing.T) {
 // TestListHandlesTrailingSpaces: every object and every row is on one page,
 // whatever the pages' size, though the table sorts "a\t" before "a".
 func TestListHandlesTrailingSpaces(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0")
 	var noPad string // MariaDB and MySQL have different names for it

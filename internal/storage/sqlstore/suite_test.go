@@ -8,10 +8,12 @@ import (
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/objecttest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // TestMariaDBPassesStoreSuite runs the suite against MariaDB.
 func TestMariaDBPassesStoreSuite(t *testing.T) {
+	tiertest.Slow(t)
 	s := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 	objecttest.Run(t, suite(t, s.Database))
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // encode returns the JPEG of a picture whose bytes repeat a pattern, and the color of its last pixel.
@@ -27,6 +28,7 @@ func encode(t *testing.T, r *Reader, id string, s shape, pattern ...byte) ([]byt
 }
 
 func TestReaderGetsEachPictureBeforeItGivesTheNext(t *testing.T) {
+	tiertest.Slow(t)
 	var pool Pool
 	r := pool.Open()
 	defer r.Close()

@@ -11,11 +11,13 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // Of the other tests, one reads whole segments in every way. The rest differ only in what they make
 // of the bytes.
 func TestRecordingsAreBodiesInABucket(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := mysqltest.Start(t)
 

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 )
 
@@ -88,6 +89,7 @@ func TestTimestampsRoundTripAcrossWraparound(t *testing.T) {
 }
 
 func TestScanVideoStopsBeforeUnusableData(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	data := cutSegments(t, videotest.Spec{}, 100)[0]
 	rapid.Check(t, func(t *rapid.T) {

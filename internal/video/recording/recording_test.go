@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/internal/testkit/videotest"
 	"github.com/framedb/framedb/internal/video"
 )
@@ -157,6 +158,7 @@ func wantNumbers(t *testing.T, desc string, got []int, want ...[]int) {
 }
 
 func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
+	tiertest.Slow(t)
 	t.Parallel()
 	server := mysqltest.Start(t)
 	for name, test := range map[string]func(*archive){
