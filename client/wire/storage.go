@@ -152,7 +152,7 @@ type StorageStatus struct {
 	// Version is the version that the server reports.
 	Version string `json:"version,omitempty"`
 	// URL is mysql://host:port, without credentials. Of several external addresses, it has the
-	// active one.
+	// active one. For EngineSQLite it is sqlite:///path, which only the agent on Node opens.
 	URL string `json:"url,omitempty"`
 	// AddressReason names the external addresses that are down, and why, if there are several.
 	AddressReason string `json:"address_reason,omitempty"`
@@ -179,13 +179,15 @@ type StorageStatus struct {
 	OwnerEpoch uint64 `json:"owner_epoch"`
 }
 
-// Engine is a kind of database server.
+// Engine is a kind of database.
 type Engine string
 
 const (
 	EngineTiDB    Engine = "tidb"
 	EngineMariaDB Engine = "mariadb"
 	EngineMySQL   Engine = "mysql"
+	// EngineSQLite runs inside the agent. Only a bucket on one machine has it.
+	EngineSQLite Engine = "sqlite"
 )
 
 // CreateStorage is the body of POST /v1/storage.

@@ -23,6 +23,10 @@ type Checker interface {
 	// Damaged returns the first keys of the objects that are marked. It reads no other object's row.
 	Damaged(ctx context.Context, limit int) ([]objects.Key, error)
 
+	// CheckDatabase reads all pages of an embedded database. It does nothing on a server.
+	//
+	// Errors: ErrCorrupt if one is damaged.
+	CheckDatabase(ctx context.Context) error
 	// Unknown returns those names that belong to no object, upload or dead version. The body of such
 	// a name may have been swept just now.
 	Unknown(ctx context.Context, names []Name) ([]Name, error)

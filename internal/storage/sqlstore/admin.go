@@ -26,6 +26,10 @@ type About struct {
 // Errors: ErrForbidden (the server rejects the password), ErrUnavailable (also for a Galera
 // node that is not synced), those of Backend, ctx.Err().
 func (s Server) Ask(ctx context.Context) (About, error) {
+	if s.embedded != nil {
+		return s.embedded.ask(ctx)
+	}
+
 	s.Database = ""
 	var info About
 	err := onOwnConnection(ctx, s.config(), func(db *sql.DB) error {

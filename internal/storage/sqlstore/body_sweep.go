@@ -50,13 +50,13 @@ func (b *Backend) giveUpUploads(ctx context.Context, age time.Duration) error {
 		return err
 	}
 
-	query := "UPDATE framedb_uploads SET dead = 1, touched = 0 WHERE version " + inList(silent) + " AND dead = 0 AND touched <= " + nowMS + " - ?"
+	query := "UPDATE framedb_uploads SET dead = 1, touched = 0 WHERE version " + inList(silent) + " AND dead = 0 AND touched <= " + b.dialect.now + " - ?"
 	_, err = b.change(ctx, query, append(silent, milliseconds(age))...)
 	return err
 }
 
 // versionsOlder returns versions of framedb_uploads, as arguments for a statement.
 func (b *Backend) versionsOlder(ctx context.Context, dead bool, age time.Duration, skip int) ([]any, error) {
-	const query = "SELECT version FROM framedb_uploads WHERE dead = ? AND touched <= " + nowMS + " - ? ORDER BY touched, version LIMIT ? OFFSET ?"
+	query := "SELECT version FROM framedb_uploads WHERE dead = ? AND touched <= " + b.dialect.now + " - ? ORDER BY touched, version LIMIT ? OFFSET ?"
 	return list[any](ctx, b, query, dead, milliseconds(age), sweepBodies, skip)
 }

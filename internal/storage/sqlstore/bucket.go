@@ -69,12 +69,12 @@ func (b *Backend) stamp(ctx context.Context) error {
 
 func (b *Backend) createBucketTables(ctx context.Context) error {
 	for _, create := range bucketTables {
-		if _, err := b.db.ExecContext(ctx, create); err != nil {
+		if _, err := b.db.ExecContext(ctx, b.dialect.create(create)); err != nil {
 			return err
 		}
 	}
-	for _, insert := range []string{createSlots(), "INSERT IGNORE INTO framedb_check VALUES (1, '', 0, 0)"} {
-		if _, err := b.db.ExecContext(ctx, insert); err != nil {
+	for _, rows := range []string{emptySlots(), "framedb_check VALUES (1, " + b.dialect.noBytes + ", 0, 0)"} {
+		if _, err := b.db.ExecContext(ctx, b.dialect.insertIgnore+" INTO "+rows); err != nil {
 			return err
 		}
 	}

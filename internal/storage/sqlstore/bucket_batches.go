@@ -10,11 +10,11 @@ import (
 )
 
 // unexpired subtracts, so that the server cannot prefer the index by_expiry to the order of the keys.
-const unexpired = "(expires = 0 OR expires - " + nowMS + " > 0)"
+func (b *Backend) unexpired() string { return "(expires = 0 OR expires - " + b.dialect.now + " > 0)" }
 
 func (c catalog) List(ctx context.Context, prefix, from string, limit int) ([]bodies.Entry, error) {
 	condition, args := where[[]byte]("k", span{">=", max(prefix, from), upperBound(prefix)})
-	return c.selectEntries(ctx, condition+" AND "+unexpired+" ORDER BY k LIMIT ?", append(args, limit))
+	return c.selectEntries(ctx, condition+" AND "+c.b.unexpired()+" ORDER BY k LIMIT ?", append(args, limit))
 }
 
 func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
@@ -23,7 +23,7 @@ func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.K
 	}
 
 	args := keyArguments[[]byte](keys)
-	entries, err := c.selectEntries(ctx, "k "+inList(args)+" AND "+unexpired, args)
+	entries, err := c.selectEntries(ctx, "k "+inList(args)+" AND "+c.b.unexpired(), args)
 
 	found := make(map[objects.Key]bodies.Entry, len(entries))
 	for _, entry := range entries {

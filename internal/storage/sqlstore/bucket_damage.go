@@ -37,7 +37,7 @@ func (b *Backend) noteDamage(ctx context.Context, key objects.Key, v version, ca
 // setFlaw sets the mark of a version, or clears it if flaw is empty. It leaves other versions alone.
 func (b *Backend) setFlaw(ctx context.Context, key objects.Key, v version, flaw string) error {
 	return b.inTx(ctx, b.keepWaiting(ctx), "note damage", func(ctx context.Context, tx *sql.Tx, _ bool) error {
-		metas, _, err := b.selectMeta(ctx, tx, "k = ? FOR UPDATE", []any{[]byte(key)})
+		metas, _, err := b.selectMeta(ctx, tx, "k = ?"+b.dialect.forUpdate, []any{[]byte(key)})
 		if err != nil || len(metas) == 0 {
 			return err
 		}
@@ -76,7 +76,7 @@ func (h *lockedKey) forgetDamage(ctx context.Context) error {
 }
 
 func (c catalog) Damaged(ctx context.Context, limit int) ([]objects.Key, error) {
-	// Without STRAIGHT_JOIN, a server with stale statistics might begin with all objects.
-	const query = "SELECT d.k FROM framedb_damage d STRAIGHT_JOIN framedb_objects o ON o.k = d.k AND o.version = d.version ORDER BY d.k LIMIT ?"
+	// With a plain JOIN, a server with stale statistics might begin with all objects.
+	query := "SELECT d.k FROM framedb_damage d " + c.b.dialect.orderedJoin + " framedb_objects o ON o.k = d.k AND o.version = d.version ORDER BY d.k LIMIT ?"
 	return list[objects.Key](ctx, c.b, query, limit)
 }

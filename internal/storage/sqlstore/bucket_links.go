@@ -33,7 +33,7 @@ type linkRows struct{ b *Backend }
 func (l linkRows) Prepare(ctx context.Context) error {
 	return l.b.withRetries(ctx, "prepare links", func(ctx context.Context) error {
 		for _, create := range linkTables {
-			if err := createMissing(ctx, l.b.db, create); err != nil {
+			if err := l.b.createMissing(ctx, create); err != nil {
 				return err
 			}
 		}
@@ -100,7 +100,7 @@ func (l linkRows) query(ctx context.Context, query string, args []any, read func
 // PutFiles writes its values into the statements, as numbers and hexadecimal digits. Parameters
 // would cost two more round trips, and a packet for each long key.
 func (l linkRows) PutFiles(ctx context.Context, link bodies.LinkID, files []bodies.LinkedFile) error {
-	const onConflict = " ON DUPLICATE KEY UPDATE size = VALUES(size), modified = VALUES(modified), stamp = VALUES(stamp)"
+	onConflict := l.b.dialect.orReplace("size", "modified", "stamp")
 
 	statement := make([]byte, 0, minPacket)
 	for len(files) > 0 {
@@ -146,13 +146,13 @@ func (l linkRows) States(ctx context.Context) (map[bodies.LinkID][]byte, error) 
 }
 
 func (l linkRows) SaveState(ctx context.Context, link bodies.LinkID, state []byte) error {
-	_, err := l.b.change(ctx, "INSERT INTO framedb_links VALUES (?, ?) ON DUPLICATE KEY UPDATE state = VALUES(state)", int64(link), state)
+	_, err := l.b.change(ctx, "INSERT INTO framedb_links VALUES (?, ?)"+l.b.dialect.orReplace("state"), int64(link), state)
 	return err
 }
 
 func (l linkRows) Forget(ctx context.Context, link bodies.LinkID) error {
 	for {
-		deleted, err := l.b.change(ctx, "DELETE FROM framedb_linked WHERE link = ? LIMIT ?", int64(link), forgottenTogether)
+		deleted, err := l.b.change(ctx, l.b.dialect.deleteLinked, int64(link), forgottenTogether)
 		if err != nil {
 			return err
 		}

@@ -53,7 +53,7 @@ func (b *Backend) beginRebuild(ctx context.Context) error {
 		return wire.Errorf(wire.CodeConflict, "the database for bucket %s is in use: a rebuild needs an empty one", b.bucket.ID)
 	}
 
-	if err := createMissing(ctx, b.db, createRebuild); err != nil {
+	if err := b.createMissing(ctx, createRebuild); err != nil {
 		return err
 	}
 	return b.createBucketTables(ctx)
@@ -149,7 +149,7 @@ func (b *Backend) insertRecords(ctx context.Context, tx *sql.Tx, records []*Reco
 	if err := b.insertMany(ctx, tx, insertMetas, metas); err != nil {
 		return err
 	}
-	return b.insertMany(ctx, tx, putChunks, extents)
+	return b.insertMany(ctx, tx, b.putChunks, extents)
 }
 
 // insertMany inserts rows of four values. statement returns the text for a number of rows.
@@ -177,7 +177,8 @@ func (r *Rebuilder) Count(ctx context.Context) (bodies.Totals, error) {
 // Finish stamps the database, after which it is served.
 func (r *Rebuilder) Finish(ctx context.Context) error {
 	b := r.b
-	if _, err := b.change(ctx, "INSERT IGNORE INTO framedb_bucket VALUES (?, ?, ?)", stampInUse, string(b.bucket.ID), b.bucket.Identity); err != nil {
+	insert := b.dialect.insertIgnore + " INTO framedb_bucket VALUES (?, ?, ?)"
+	if _, err := b.change(ctx, insert, stampInUse, string(b.bucket.ID), b.bucket.Identity); err != nil {
 		return err
 	}
 

@@ -135,7 +135,7 @@ func (b *Backend) swapRows(ctx context.Context, tx *sql.Tx, rows []*insertion) e
 	if err := b.writeRows(ctx, tx, replacing, true); err != nil {
 		return err
 	}
-	if err := b.writeRows(ctx, tx, fresh, false); hasNumber(err, 1062) {
+	if err := b.writeRows(ctx, tx, fresh, false); isDuplicate(err) {
 		return errNotTogether
 	} else if err != nil {
 		return err
@@ -158,7 +158,7 @@ func (b *Backend) lockMetas(ctx context.Context, tx *sql.Tx, rows []*insertion) 
 	}
 
 	args := keyArguments[[]byte](keysOfRows(rows))
-	locked, err := tx.QueryContext(ctx, "SELECT k, version, expires, meta FROM framedb_objects WHERE k "+inList(args)+" FOR UPDATE", args...)
+	locked, err := tx.QueryContext(ctx, "SELECT k, version, expires, meta FROM framedb_objects WHERE k "+inList(args)+b.dialect.forUpdate, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +184,7 @@ func (b *Backend) lockDataRows(ctx context.Context, tx *sql.Tx, rows []*insertio
 	}
 
 	args := keyArguments[string](keysOfRows(rows))
-	locked, err := tx.QueryContext(ctx, "SELECT `key` FROM data_table WHERE `key` "+inList(args)+" FOR UPDATE", args...)
+	locked, err := tx.QueryContext(ctx, "SELECT `key` FROM data_table WHERE `key` "+inList(args)+b.dialect.forUpdate, args...)
 	if err != nil {
 		return err
 	}
@@ -222,12 +222,11 @@ func (b *Backend) writeRows(ctx context.Context, tx *sql.Tx, rows []*insertion, 
 		return b.insertInto(ctx, tx, len(rows), metas, data)
 	}
 
-	const orUpdate = " ON DUPLICATE KEY UPDATE "
-	query := insertMetas(len(rows)) + orUpdate + "version = VALUES(version), expires = VALUES(expires), meta = VALUES(meta)"
+	query := insertMetas(len(rows)) + b.dialect.orReplace("version", "expires", "meta")
 	if _, err := tx.ExecContext(ctx, query, metas...); err != nil {
 		return err
 	}
 
-	_, err := tx.ExecContext(ctx, insertRows(len(rows))+orUpdate+"data = VALUES(data)", data...)
+	_, err := tx.ExecContext(ctx, insertRows(len(rows))+b.dialect.orReplace("data"), data...)
 	return err
 }

@@ -17,6 +17,13 @@ const (
 	stampRemoving = 2
 )
 
+// allTables returns the statements that create the lasting tables of a bucket. The stamp is the last.
+func allTables() []string {
+	hidden := Backend{tables: hiddenTables}
+	all := []string{hidden.sql(tables[0]), hidden.sql(tables[1]), createRebuild}
+	return slices.Concat(all, tables[:], linkTables[:], bucketTables[:])
+}
+
 // stamp is the row of framedb_bucket.
 type stamp struct {
 	claim          bodies.Claim
@@ -61,13 +68,11 @@ func (b *Backend) hasRows(ctx context.Context, tables ...string) (bool, error) {
 //
 // Errors: those of OpenServer, ErrNotFound (the server lacks the database).
 func OpenTables(ctx context.Context, s Server, cfg Config) (bodies.Tables, error) {
-	connector, err := connectorOf(cfg.Route.Lead(s.config()))
+	b, err := s.bare(cfg)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Connector = connector
 
-	b := newBackend(cfg)
 	never := func() bool { return false }
 	if err := b.retry(ctx, never, "connect", b.db.PingContext); err != nil {
 		b.db.Close()
@@ -145,22 +150,15 @@ func (t bareTables) removeBatch(ctx context.Context, table string, removal *body
 }
 
 func (t bareTables) Drop(ctx context.Context) error {
-	const stampTable = "framedb_bucket"
-
-	names := []string{hiddenTables.rows, hiddenTables.metadata, tableOf(createRoom), tableOf(createRebuild)}
-	for _, create := range slices.Concat(tables[:], bucketTables[:], linkTables[:]) {
-		if name := tableOf(create); name != stampTable {
-			names = append(names, name)
-		}
-	}
-
-	for _, name := range append(names, stampTable) {
-		if _, err := t.b.change(ctx, "DROP TABLE IF EXISTS "+name); err != nil {
+	for _, create := range slices.Concat([]string{createRoom}, allTables()) {
+		if _, err := t.b.change(ctx, "DROP TABLE IF EXISTS "+tableOf(create)); err != nil {
 			return err
 		}
 	}
 
-	t.dropOwnDatabase(ctx)
+	if t.b.embedded == nil {
+		t.dropOwnDatabase(ctx)
+	}
 	return nil
 }
 

@@ -18,12 +18,13 @@ import (
 // puts take turns.
 const usageSlots = 64
 
-func createSlots() string {
+// emptySlots returns the table and the rows of an INSERT.
+func emptySlots() string {
 	rows := make([]string, 2*usageSlots)
 	for slot := range rows {
 		rows[slot] = fmt.Sprintf("(%d, 0)", slot)
 	}
-	return "INSERT IGNORE INTO framedb_usage (slot, bytes) VALUES " + strings.Join(rows, ", ")
+	return "framedb_usage (slot, bytes) VALUES " + strings.Join(rows, ", ")
 }
 
 // firstSlot returns the first row of b's key space.

@@ -102,7 +102,7 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 // back the write to that row.
 func (h *lockedKey) collisionError(ctx context.Context) error {
 	var row string
-	if err := h.tx.QueryRowContext(ctx, h.b.sql("SELECT `key` FROM data_table WHERE `key` = ? FOR UPDATE"), string(h.key)).Scan(&row); err != nil {
+	if err := h.tx.QueryRowContext(ctx, h.b.sql("SELECT `key` FROM data_table WHERE `key` = ?"+h.b.dialect.forUpdate), string(h.key)).Scan(&row); err != nil {
 		return err
 	}
 	return wire.InField("key", wire.Errorf(wire.CodeConflict,

@@ -44,7 +44,8 @@ type Config struct {
 	// Bucket, if not nil, makes the database that of a bucket, which is always Exclusive.
 	Bucket *bodies.Bucket
 
-	rebuilding bool // see OpenRebuilder
+	rebuilding bool      // see OpenRebuilder
+	embedded   *Embedded // see Server
 }
 
 // Timeouts and defaults of connections.
@@ -131,6 +132,8 @@ type Backend struct {
 // server holds what the backends of the visible and the hidden objects share.
 type server struct {
 	db        *sql.DB
+	dialect   *dialect
+	embedded  *Embedded      // nil for a server
 	bucket    *bodies.Bucket // nil unless the database is that of a bucket
 	limits    Limits
 	exclusive bool
@@ -184,7 +187,10 @@ func newBackend(cfg Config) *Backend {
 	db.SetConnMaxIdleTime(idleTimeout)
 	db.SetConnMaxLifetime(connLifetime)
 	b := &Backend{server: &server{db: db, exclusive: cfg.Exclusive, waitLimit: cfg.Patience, log: cfg.Logger}, tables: visibleTables}
-	b.answerLimit = answerTimeout
+	b.answerLimit, b.dialect = answerTimeout, serverDialect()
+	if cfg.embedded != nil {
+		b.embedded, b.dialect = cfg.embedded, sqliteDialect()
+	}
 	if cfg.Bucket != nil {
 		b.bucket, b.exclusive = cfg.Bucket, true
 	}
@@ -207,12 +213,12 @@ func (b *Backend) prepare(ctx context.Context, rebuilding bool) error {
 				return err
 			}
 		}
-		order, err := createTables(ctx, b.db)
+		order, err := b.createTables(ctx)
 		if err != nil {
 			return err
 		}
 		b.order = order
-		limits, err := readLimits(ctx, b.db)
+		limits, err := b.readLimits(ctx)
 		b.limits = limits
 		return err
 	})

@@ -35,6 +35,12 @@ func classify(err error) (fault, error) {
 	var we *wire.Error
 	var me *mysql.MySQLError
 	switch {
+	case errors.Is(err, ErrNotApplied):
+		return transient, err
+	case errors.Is(err, ErrMaybeApplied):
+		return unknown, err
+	case errors.Is(err, ErrNoTable), errors.Is(err, ErrDuplicate):
+		return final, withCode(wire.CodeInternal, "the database refused", err)
 	case errors.As(err, &we), errors.Is(err, sql.ErrNoRows):
 		return final, err
 	case errors.Is(err, context.Canceled):

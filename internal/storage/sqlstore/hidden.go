@@ -35,7 +35,7 @@ func (b *Backend) Hidden(ctx context.Context) (objects.Backend, error) {
 	hidden := &Backend{server: b.server, tables: hiddenTables}
 	err := b.withRetries(ctx, "prepare", func(ctx context.Context) (err error) {
 		for _, create := range tables {
-			if err := createMissing(ctx, b.db, hidden.sql(create)); err != nil {
+			if err := hidden.createMissing(ctx, create); err != nil {
 				return err
 			}
 		}
@@ -68,7 +68,9 @@ func (b *Backend) sweepHidden(ctx context.Context, rules sweepRules, s *objects.
 	return b.hidden.Load().sweepExpired(ctx, rules, s)
 }
 
-func noSuchTable(err error) bool { return hasNumber(err, 1146) }
+func noSuchTable(err error) bool { return hasNumber(err, 1146) || errors.Is(err, ErrNoTable) }
+
+func isDuplicate(err error) bool { return hasNumber(err, 1062) || errors.Is(err, ErrDuplicate) }
 
 func hasNumber(err error, number uint16) bool {
 	var me *mysql.MySQLError

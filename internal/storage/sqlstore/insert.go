@@ -153,7 +153,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	switch err := tx.Commit(); {
 	case err == nil:
 		return inserted
-	case isUncertain(err) && !hasNumber(err, 1062): // an optimistic TiDB finds duplicates at COMMIT
+	case isUncertain(err) && !isDuplicate(err): // an optimistic TiDB finds duplicates at COMMIT
 		return maybeInserted
 	}
 	return notInserted

@@ -2,7 +2,6 @@ package sqlstore
 
 import (
 	"context"
-	"database/sql"
 	"encoding/json"
 	"strconv"
 
@@ -74,8 +73,12 @@ type tidbConfig struct {
 const limitsQuery = "SHOW VARIABLES WHERE Variable_name IN" +
 	" ('version', 'max_allowed_packet', 'tidb_config', 'tidb_txn_entry_size_limit')"
 
-func readLimits(ctx context.Context, db *sql.DB) (Limits, error) {
-	vars, err := sqlconn.Show(ctx, db, limitsQuery)
+func (b *Backend) readLimits(ctx context.Context) (Limits, error) {
+	if b.embedded != nil {
+		return embeddedLimits(), nil
+	}
+
+	vars, err := sqlconn.Show(ctx, b.db, limitsQuery)
 	if err != nil {
 		return Limits{}, err
 	}

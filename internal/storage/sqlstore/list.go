@@ -132,7 +132,7 @@ type querier interface {
 
 // selectMeta returns the metadata that meets a condition, and the server's time.
 func (b *Backend) selectMeta(ctx context.Context, q querier, condition string, args []any) (metas []listed, now int64, err error) {
-	rows, err := q.QueryContext(ctx, b.sql("SELECT "+nowMS+", k, version, expires, meta FROM framedb_objects WHERE "+condition), args...)
+	rows, err := q.QueryContext(ctx, b.sql("SELECT "+b.dialect.now+", k, version, expires, meta FROM framedb_objects WHERE "+condition), args...)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -111,7 +111,9 @@ func (b *Backend) resumeTx(ctx context.Context, waits waitFunc, op string, uncer
 			return err
 		}
 		if err := f(ctx, tx, uncertain); err != nil {
-			tx.Rollback()
+			if lost := tx.Rollback(); b.embedded != nil && errors.As(lost, new(*wire.Error)) {
+				return lost // see File
+			}
 			return err
 		}
 		err = tx.Commit()

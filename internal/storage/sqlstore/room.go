@@ -26,7 +26,9 @@ const createRoom = "CREATE TABLE IF NOT EXISTS framedb_room (id TINYINT NOT NULL
 	" for_rows BIGINT NOT NULL, for_parts BIGINT NOT NULL, measured BIGINT NOT NULL, refused BIGINT NOT NULL) ENGINE = MEMORY"
 
 // roomIsCurrent ignores a row that nobody has written for an hour, as after a downgrade.
-const roomIsCurrent = "id = 1 AND measured > " + nowMS + " - 3600000"
+func (b *Backend) roomIsCurrent() string {
+	return "id = 1 AND measured > " + b.dialect.now + " - 3600000"
+}
 
 // roomKind is a column of framedb_room. Each table has its own file, and so its own room.
 type roomKind string
@@ -62,6 +64,10 @@ type room struct {
 // They may also reuse the space of deleted objects, which stays in the tables' files.
 // On TiKV it has no effect: there each client asks TiKV for its free space.
 func (b *Backend) SetRoom(ctx context.Context, disk Disk) (bytes int64, err error) {
+	if b.embedded != nil {
+		return b.embedded.setRoom(ctx, b.db, disk)
+	}
+
 	err = b.withRetries(ctx, "set the room", func(ctx context.Context) error {
 		const unused = "SELECT CAST(COALESCE(SUM(data_free), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
 		var inRows, inParts int64
@@ -70,7 +76,7 @@ func (b *Backend) SetRoom(ctx context.Context, disk Disk) (bytes int64, err erro
 		}
 		rows, parts := disk.room(inRows, inParts), disk.room(inParts, inRows)
 		bytes = min(rows, parts)
-		const set = "INSERT INTO framedb_room VALUES (1, ?, ?, " + nowMS + ", 0) ON DUPLICATE KEY UPDATE" +
+		set := "INSERT INTO framedb_room VALUES (1, ?, ?, " + b.dialect.now + ", 0) ON DUPLICATE KEY UPDATE" +
 			" for_rows = VALUES(for_rows), for_parts = VALUES(for_parts), measured = VALUES(measured)"
 		_, err := b.db.ExecContext(ctx, set, rows, parts)
 		if noSuchTable(err) {
@@ -102,17 +108,23 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		}
 		return wire.Errorf(wire.CodeDiskFull, "the database's disk is full, apart from what TiKV needs for deletes: delete objects or enlarge its volumes")
 	}
+	if b.embedded != nil {
+		if b.embedded.takeRoom(n) {
+			return nil
+		}
+		return b.limits.diskFull()
+	}
 	if b.room.take(kind, n, following) {
 		return nil
 	}
 	column, lease := string(kind), max(n, roomLease)
-	res, err := b.db.ExecContext(ctx, "UPDATE framedb_room SET "+column+" = "+column+" - ? WHERE "+column+" >= ? AND "+roomIsCurrent, lease, lease+following)
+	res, err := b.db.ExecContext(ctx, "UPDATE framedb_room SET "+column+" = "+column+" - ? WHERE "+column+" >= ? AND "+b.roomIsCurrent(), lease, lease+following)
 	if affected(res, err) {
 		b.room.add(kind, lease-n)
 		return nil
 	}
 	if err == nil {
-		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+nowMS+" WHERE "+roomIsCurrent)
+		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+b.dialect.now+" WHERE "+b.roomIsCurrent())
 	}
 	if affected(res, err) {
 		return b.limits.diskFull()
@@ -168,7 +180,7 @@ func (b *Backend) isScarce(ctx context.Context) (scarce bool) {
 		space, err := b.volumes.Measure(ctx, b.db)
 		return err == nil && space.Room() < scarceBelow
 	}
-	err := b.db.QueryRowContext(ctx, "SELECT LEAST(for_rows, for_parts) < ? OR refused > "+nowMS+" - ? FROM framedb_room WHERE "+roomIsCurrent,
+	err := b.db.QueryRowContext(ctx, "SELECT LEAST(for_rows, for_parts) < ? OR refused > "+b.dialect.now+" - ? FROM framedb_room WHERE "+b.roomIsCurrent(),
 		scarceBelow, scarceTTL.Milliseconds()).Scan(&scarce)
 	if err != nil && !noSuchTable(err) && !errors.Is(err, sql.ErrNoRows) {
 		b.log.Debug("the room on the disk is unknown", "error", err)

@@ -9,7 +9,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// tables holds the statements that create the tables. data_table is shared with the
+// tables holds the statements that create the tables on a server; sqliteTables has the others.
+// data_table is shared with the
 // first FrameDB and its clients. Do not add columns to it, because those clients may
 // insert rows without naming the columns.
 var tables = [...]string{
@@ -45,15 +46,19 @@ var byteCollations = [...]string{mayPad, "utf8mb4_0900_bin", "utf8mb4_nopad_bin"
 const mayPad = "utf8mb4_bin"
 
 // createTables creates the missing tables and returns data_table's sort order.
-func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
+func (b *Backend) createTables(ctx context.Context) (o keyOrder, err error) {
 	for _, t := range tables {
-		if err := createMissing(ctx, db, t); err != nil {
+		if err := b.createMissing(ctx, t); err != nil {
 			return o, err
 		}
 	}
+	if b.embedded != nil {
+		return bytewise, nil
+	}
+
 	var collation sql.NullString
 	var ignoresSpaces, pads bool
-	err = db.QueryRowContext(ctx, "SELECT collation_name, 'a' COLLATE "+mayPad+" = 'a ', 'a\t' COLLATE "+mayPad+" < 'a'"+
+	err = b.db.QueryRowContext(ctx, "SELECT collation_name, 'a' COLLATE "+mayPad+" = 'a ', 'a\t' COLLATE "+mayPad+" < 'a'"+
 		" FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name = 'data_table' AND column_name = 'key'").Scan(&collation, &ignoresSpaces, &pads)
 	if err != nil {
 		return o, err
@@ -73,22 +78,21 @@ func createTables(ctx context.Context, db *sql.DB) (o keyOrder, err error) {
 
 // createMissing runs a CREATE TABLE IF NOT EXISTS, unless the table exists. On Galera, even one that
 // changes nothing stops the writes of all nodes, and aborts the table's transactions.
-func createMissing(ctx context.Context, db *sql.DB, create string) error {
-	_, err := db.ExecContext(ctx, "SELECT 1 FROM "+tableOf(create)+" LIMIT 0")
+func (b *Backend) createMissing(ctx context.Context, create string) error {
+	_, err := b.db.ExecContext(ctx, b.sql("SELECT 1 FROM "+tableOf(create)+" LIMIT 0"))
 	if noSuchTable(err) {
-		_, err = db.ExecContext(ctx, create)
+		_, err = b.db.ExecContext(ctx, b.sql(b.dialect.create(create)))
 	}
 	return err
 }
 
+const createPrefix = "CREATE TABLE IF NOT EXISTS "
+
 // tableOf returns the table that a CREATE TABLE IF NOT EXISTS names.
 func tableOf(create string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(create, "CREATE TABLE IF NOT EXISTS "), " ")
+	name, _, _ := strings.Cut(strings.TrimPrefix(create, createPrefix), " ")
 	return name
 }
-
-// nowMS is the server's clock in milliseconds; the session's zone is UTC.
-const nowMS = "CAST(UNIX_TIMESTAMP(NOW(3)) * 1000 AS SIGNED)"
 
 // selectKeys reads keys of data_table without their data. InnoDB keeps large values apart
 // from the keys. TiDB does not, and needs the index by_key. Without that index, and on other
@@ -124,32 +128,31 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 		stmt **sql.Stmt
 		text string
 	}
+	d := b.dialect
 	all := []statement{
 		{&s.read, "SELECT m.meta, d.data, d." + isPadded + " FROM data_table d LEFT JOIN framedb_objects m ON m.k = ? WHERE d.`key` = ?"},
-		{&s.now, "SELECT " + nowMS},
-		{&s.stat, "SELECT " + nowMS + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + joinedTables},
+		{&s.now, "SELECT " + d.now},
+		{&s.stat, "SELECT " + d.now + ", m.meta, d.`key` IS NOT NULL, COALESCE(d." + isPadded + ", 0), COALESCE(LENGTH(d.data), 0), CRC32(COALESCE(d.data, ''))" + joinedTables},
 		{&s.chunks, "SELECT n, sum, data FROM framedb_chunks WHERE version = ? AND n >= ? AND n < ? ORDER BY n"},
 		// place locks a key by upserting its row. Locking a missing row would take a gap lock,
 		// which causes deadlocks in InnoDB.
-		{&s.place, "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, '') ON DUPLICATE KEY UPDATE k = k"},
-		{&s.lock, "SELECT " + nowMS + ", version, expires, meta FROM framedb_objects WHERE k = ? FOR UPDATE"},
-		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ? FOR UPDATE"},
-		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ? FOR UPDATE"},
-		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?) ON DUPLICATE KEY UPDATE data = VALUES(data)"},
+		{&s.place, "INSERT INTO framedb_objects (k, version, expires, meta) VALUES (?, ?, 0, " + d.noBytes + ")" + d.orUpdate + "k = k"},
+		{&s.lock, "SELECT " + d.now + ", version, expires, meta FROM framedb_objects WHERE k = ?" + d.forUpdate},
+		{&s.lockRow, "SELECT " + isPadded + ", COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, '')) FROM data_table WHERE `key` = ?" + d.forUpdate},
+		{&s.lockData, "SELECT data FROM data_table WHERE `key` = ?" + d.forUpdate},
+		{&s.putRow, "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + d.orReplace("data")},
 		{&s.dropRow, "DELETE FROM data_table WHERE `key` = ? AND LENGTH(`key`) = ?"},
 		{&s.setMeta, "UPDATE framedb_objects SET version = ?, expires = ?, meta = ? WHERE k = ?" +
 			" AND NOT EXISTS (SELECT 1 FROM data_table WHERE `key` = ? AND LENGTH(`key`) > ?)"},
 		{&s.dropMeta, "DELETE FROM framedb_objects WHERE k = ?"},
 		{&s.newMeta, insertMetas(1)},
 		{&s.newRow, insertRows(1)},
-		{&s.begin, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 0, " + nowMS + ")" +
-			" ON DUPLICATE KEY UPDATE touched = VALUES(touched)"},
-		{&s.touch, "UPDATE framedb_uploads SET touched = " + nowMS + " WHERE version = ? AND dead = 0"},
+		{&s.begin, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 0, " + d.now + ")" + d.orReplace("touched")},
+		{&s.touch, "UPDATE framedb_uploads SET touched = " + d.now + " WHERE version = ? AND dead = 0"},
 		{&s.finish, "DELETE FROM framedb_uploads WHERE version = ? AND dead = 0"},
-		{&s.retire, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 1, ?)" +
-			" ON DUPLICATE KEY UPDATE dead = 1, touched = VALUES(touched)"},
-		{&s.putChunk, putChunks(1)},
-		{&s.putChunks, putChunks(chunkBatch)},
+		{&s.retire, "INSERT INTO framedb_uploads (version, dead, touched) VALUES (?, 1, ?)" + d.orReplace("dead", "touched")},
+		{&s.putChunk, b.putChunks(1)},
+		{&s.putChunks, b.putChunks(chunkBatch)},
 	}
 	if b.bucket != nil {
 		all = append(all,
@@ -170,9 +173,9 @@ func (b *Backend) prepareAll(ctx context.Context) (statements, error) {
 // chunkBatch is the number of parts per statement, about 1 MiB.
 const chunkBatch = 4
 
-func putChunks(n int) string {
+func (b *Backend) putChunks(n int) string {
 	return "INSERT INTO framedb_chunks (version, n, sum, data) VALUES (?, ?, ?, ?)" + strings.Repeat(", (?, ?, ?, ?)", n-1) +
-		" ON DUPLICATE KEY UPDATE sum = VALUES(sum), data = VALUES(data)"
+		b.dialect.orReplace("sum", "data")
 }
 
 func (s *statements) close() {

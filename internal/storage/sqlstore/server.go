@@ -22,24 +22,49 @@ type Server struct {
 	TLS bool
 	// CA holds the certificates, in PEM format, that replace the system's for that check.
 	CA string
+
+	embedded *Embedded // if set, the other fields are unused
 }
 
 // DSN returns the data source name for Connector, including the password. It cannot
 // express CA, or a socket path that contains '@'; OpenServer can.
 func (s Server) DSN() string { return s.config().FormatDSN() }
 
-func (s Server) config() *mysql.Config { return sqlconn.Login(s).Config() }
+func (s Server) config() *mysql.Config {
+	return sqlconn.Login{
+		Address: s.Address, Socket: s.Socket, User: s.User, Password: s.Password, Database: s.Database, TLS: s.TLS, CA: s.CA,
+	}.Config()
+}
+
+// complete returns cfg with the connector for s.
+func (s Server) complete(cfg Config) (_ Config, err error) {
+	if s.embedded != nil {
+		cfg.Connector, cfg.embedded = s.embedded.file, s.embedded
+		return cfg, nil
+	}
+
+	cfg.Connector, err = connectorOf(cfg.Route.Lead(s.config()))
+	return cfg, err
+}
+
+// bare returns a Backend that has not connected, and has no prepared statements.
+func (s Server) bare(cfg Config) (*Backend, error) {
+	cfg, err := s.complete(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return newBackend(cfg), nil
+}
 
 // OpenServer is like Open, but connects to s. It creates a missing database if the user
 // has permission.
 //
 // Errors: those of Open, ErrInvalidArgument, ErrForbidden.
 func OpenServer(ctx context.Context, s Server, cfg Config) (*Backend, error) {
-	connector, err := connectorOf(cfg.Route.Lead(s.config()))
+	cfg, err := s.complete(cfg)
 	if err != nil {
 		return nil, err
 	}
-	cfg.Connector = connector
 	b, err := Open(ctx, cfg)
 	if !errors.Is(err, wire.ErrNotFound) {
 		return b, err

@@ -38,7 +38,7 @@ func (b *Backend) rulesOf(ctx context.Context, ages objects.SweepAges) (sweepRul
 	}
 
 	asked := time.Now()
-	now, err := list[int64](ctx, b, "SELECT "+nowMS)
+	now, err := list[int64](ctx, b, "SELECT "+b.dialect.now)
 	if err != nil || time.Since(asked) > clocks.MaxLatency || !limit.Trusts(time.UnixMilli(now[0])) {
 		return sweepRules{ages, 0}, err
 	}
@@ -93,7 +93,9 @@ func list[T any](ctx context.Context, b *Backend, query string, args ...any) ([]
 	return all, err
 }
 
-const selectExpired = "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= " + nowMS
+func (b *Backend) selectExpired() string {
+	return "SELECT k FROM framedb_objects WHERE expires > 0 AND expires <= " + b.dialect.now
+}
 
 func (b *Backend) sweepExpired(ctx context.Context, rules sweepRules, s *objects.Swept) error {
 	if rules.trusted == 0 {
@@ -101,7 +103,7 @@ func (b *Backend) sweepExpired(ctx context.Context, rules sweepRules, s *objects
 	}
 
 	for {
-		keys, err := list[string](ctx, b, selectExpired+" AND expires <= ? LIMIT ?", rules.trusted, expireBatch)
+		keys, err := list[string](ctx, b, b.selectExpired()+" AND expires <= ? LIMIT ?", rules.trusted, expireBatch)
 		if err != nil || len(keys) == 0 {
 			return err
 		}
@@ -118,7 +120,7 @@ func (b *Backend) sweepExpired(ctx context.Context, rules sweepRules, s *objects
 func (b *Backend) sweepForRoom(ctx context.Context, _ sweepRules, s *objects.Swept) error {
 	limit, _ := clocks.LimitOf(ctx)
 	for room := limit.Room; room != nil && room.Freed < room.Bytes; {
-		keys, err := list[string](ctx, b, selectExpired+" AND LEFT(k, ?) = ? ORDER BY expires LIMIT 1", len(room.Prefix), []byte(room.Prefix))
+		keys, err := list[string](ctx, b, b.selectExpired()+" AND SUBSTR(k, 1, ?) = ? ORDER BY expires LIMIT 1", len(room.Prefix), []byte(room.Prefix))
 		if err != nil || len(keys) == 0 {
 			return err
 		}
@@ -156,7 +158,7 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 	for i, key := range keys {
 		binary[i] = []byte(key)
 	}
-	metas, now, err := b.selectMeta(ctx, tx, "k "+inList(binary)+" FOR UPDATE", binary)
+	metas, now, err := b.selectMeta(ctx, tx, "k "+inList(binary)+b.dialect.forUpdate, binary)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +199,7 @@ func (b *Backend) expireIn(ctx context.Context, tx *sql.Tx, keys []string, until
 func (b *Backend) lockRows(ctx context.Context, tx *sql.Tx, metas []listed) (map[string]row, error) {
 	keys := keysOf(metas)
 	rows, err := tx.QueryContext(ctx, b.sql("SELECT `key`, COALESCE(LENGTH(data), 0), CRC32(COALESCE(data, ''))"+
-		" FROM data_table WHERE `key` "+inList(keys)+" FOR UPDATE"), keys...)
+		" FROM data_table WHERE `key` "+inList(keys)+b.dialect.forUpdate), keys...)
 	if err != nil {
 		return nil, err
 	}
@@ -253,7 +255,7 @@ func (b *Backend) tidy(ctx context.Context, key objects.Key) (done int, err erro
 }
 
 func (b *Backend) sweepUploads(ctx context.Context, rules sweepRules, s *objects.Swept) error {
-	old := nowMS + " - IF(dead = 1, ?, ?)"
+	old := b.dialect.now + " - IF(dead = 1, ?, ?)"
 	if rules.trusted == 0 {
 		old += " AND dead = 1"
 	}

@@ -1,0 +1,171 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// One statement of a conversion inserts at most this many rows, and ends with the row that reaches this size.
+const (
+	convertedRows  = 1000
+	convertedBytes = 4 << 20
+)
+
+// Convert copies the tables of a bucket to an empty database of a server, and compares each with its
+// copy. The stamp comes last. Nobody else may use either database meanwhile. progress gets the number
+// of rows so far. After a failure, the server's database must be discarded.
+//
+// Errors: those of OpenServer, ErrCorrupt.
+func Convert(ctx context.Context, from *Embedded, to Server, progress func(rows int64)) error {
+	source, err := from.Server().bare(Config{PoolSize: 1})
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+
+	target, err := to.bare(Config{PoolSize: 1})
+	if err != nil {
+		return err
+	}
+	defer target.Close()
+
+	c := conversion{source: source, target: target, progress: progress}
+	for _, create := range allTables() {
+		if err := c.convertTable(ctx, create); err != nil {
+			_, err = classify(err)
+			return fmt.Errorf("copy the table %s: %w", tableOf(create), err)
+		}
+	}
+	return nil
+}
+
+type conversion struct {
+	source, target *Backend
+	progress       func(rows int64)
+	rows           int64
+}
+
+func (c *conversion) convertTable(ctx context.Context, create string) error {
+	table := tableOf(create)
+	if _, err := c.source.db.ExecContext(ctx, "SELECT 1 FROM "+table+" LIMIT 0"); noSuchTable(err) {
+		return nil
+	}
+	if _, err := c.target.db.ExecContext(ctx, create); err != nil {
+		return err
+	}
+
+	batch := rowBatch{db: c.target.db, table: table}
+	original, err := digestOf(ctx, c.source.db, table, func(row []any) error {
+		c.rows++
+		c.progress(c.rows)
+		return batch.add(ctx, row)
+	})
+	if err == nil {
+		err = batch.flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+
+	copied, err := digestOf(ctx, c.target.db, table, func([]any) error { return nil })
+	if err == nil && copied != original {
+		return wire.Errorf(wire.CodeConflict, "its copy of %d rows differs from the original of %d rows", copied.rows, original.rows)
+	}
+	return err
+}
+
+// digest describes the rows of a table, in whatever order they are read.
+type digest struct {
+	rows int64
+	sum  uint64
+}
+
+// digestOf reads a table, and calls visit with each row. The row is valid only during that call, but
+// its values stay.
+func digestOf(ctx context.Context, db *sql.DB, table string, visit func(row []any) error) (d digest, err error) {
+	rows, err := db.QueryContext(ctx, "SELECT * FROM "+table)
+	if err != nil {
+		return d, err
+	}
+	defer rows.Close()
+
+	columns, err := rows.Columns()
+	if err != nil {
+		return d, err
+	}
+	row, targets := make([]any, len(columns)), make([]any, len(columns))
+	for i := range row {
+		targets[i] = &row[i]
+	}
+
+	var encoded []byte
+	for rows.Next() {
+		if err := rows.Scan(targets...); err != nil {
+			return d, err
+		}
+
+		encoded = appendRow(encoded[:0], row)
+		d.rows++
+		d.sum += xxh3.Hash(encoded)
+
+		if err := visit(row); err != nil {
+			return d, err
+		}
+	}
+	return d, rows.Err()
+}
+
+// appendRow encodes equal values alike, although the drivers give numbers different types.
+func appendRow(encoded []byte, row []any) []byte {
+	for _, value := range row {
+		if bytes, isBytes := value.([]byte); isBytes {
+			encoded = binary.AppendUvarint(append(encoded, 'b'), uint64(len(bytes)))
+			encoded = append(encoded, bytes...)
+		} else {
+			encoded = fmt.Appendf(encoded, "v%v;", value)
+		}
+	}
+	return encoded
+}
+
+// rowBatch collects the rows of one INSERT.
+type rowBatch struct {
+	db    *sql.DB
+	table string
+
+	values      []any
+	rows, bytes int
+}
+
+func (b *rowBatch) add(ctx context.Context, row []any) error {
+	b.values = append(b.values, row...)
+	b.rows++
+	for _, value := range row {
+		bytes, _ := value.([]byte)
+		b.bytes += len(bytes)
+	}
+
+	if b.rows < convertedRows && b.bytes < convertedBytes {
+		return nil
+	}
+	return b.flush(ctx)
+}
+
+func (b *rowBatch) flush(ctx context.Context) error {
+	if b.rows == 0 {
+		return nil
+	}
+
+	row := "(?" + strings.Repeat(", ?", len(b.values)/b.rows-1) + ")"
+	_, err := b.db.ExecContext(ctx, "INSERT INTO "+b.table+" VALUES "+row+strings.Repeat(", "+row, b.rows-1), b.values...)
+
+	b.values, b.rows, b.bytes = nil, 0, 0
+	return err
+}
