@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/sentinel"
@@ -35,6 +36,7 @@ import (
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
+	"github.com/framedb/framedb/internal/storage/sqlitedb"
 	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore"
 )
@@ -76,6 +78,8 @@ type agent struct {
 	damaged   damage.Objects
 
 	bucketMonitor *buckets.Monitor
+	sqlite        *sqlitedriver.Driver // is storage, or the driver of inPod
+	sqliteFiles   sqlitedb.Files
 
 	space     *spaceMonitor
 	backups   *backups

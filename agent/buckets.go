@@ -34,7 +34,7 @@ func (a *agent) openBuckets(context.Context) error {
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: config.StorageMinFreeOn(&a.cfg, a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
-		HasDatabase: a.hasDatabase, Features: a.features(),
+		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At,
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},

@@ -37,7 +37,10 @@ func (a *agent) openProcesses(context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.driver, a.storage = driver, driver
-	a.lifecycle.started("process driver", driver.Close)
+	if err := a.addSQLite(driver); err != nil {
+		return err
+	}
+	a.driver, a.storage = driver, a.sqlite
+	a.lifecycle.started("process driver", a.sqlite.Close)
 	return nil
 }

@@ -18,7 +18,7 @@ func (a *agent) locator() pool.Locator {
 // openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
 	a.objects = pool.New(pool.Config{
-		Locator: a.locator(), BucketOf: a.buckets.BucketOf, ObserveObject: a.damaged.ObserveObject,
+		Locator: a.locator(), BucketOf: a.buckets.BucketOf, Embedded: a.sqliteFiles.At, ObserveObject: a.damaged.ObserveObject,
 		Sentinels: a.sentinels, Logger: a.log,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,
@@ -42,5 +42,6 @@ func (a *agent) damageFindings() []wire.Finding {
 		p, exists := a.store.View().Persistent(id)
 		return exists && p.Bodies == nil
 	})
+	list = append(list, a.sqlite.Findings(a.store.View().PersistentInstances())...)
 	return slices.Concat(list, a.bucketMonitor.Findings(), a.buckets.Links().Findings())
 }

@@ -16,7 +16,7 @@ const databaseMemory = 256 << 20
 
 // podDatabases runs the databases of buckets on Kubernetes, as processes in the agent's pod.
 type podDatabases struct {
-	driver     *process.Driver
+	driver     deploy.StorageDriver
 	hasMariaDB bool
 	// room is the number of databases that fit. All pods of the DaemonSet have the same limit.
 	room int
@@ -33,11 +33,15 @@ func (a *agent) openPodDatabases() error {
 		return err
 	}
 
+	if err := a.addSQLite(driver); err != nil { // a folder from a laptop may be adopted
+		return err
+	}
+
 	a.inPod = &podDatabases{
-		driver: driver, hasMariaDB: driver.HasMariaDB(),
+		driver: a.sqlite, hasMariaDB: driver.HasMariaDB(),
 		room: databasesThatFit(memoryLimits(), a.cfg.SharedMemoryBytes, a.cfg.IngestMemoryBytes),
 	}
-	a.lifecycle.started("databases of buckets", driver.Close)
+	a.lifecycle.started("databases of buckets", a.sqlite.Close)
 	return nil
 }
 

@@ -77,6 +77,8 @@ type Storage struct {
 	Port    int
 	Socket  string        // unix socket, on Node; empty where there is none
 	Node    wire.NodeName // set if the instance is on a single node
+	// File is the database of wire.EngineSQLite, which has no address. It is empty during a conversion.
+	File string
 	// Engine and Version come from the server or its operator. They are empty while unknown.
 	Engine  wire.Engine
 	Version string

@@ -60,11 +60,17 @@ func (l Locator) memory(v *state.View, id wire.FrameDBID, name wire.ClusterName)
 
 func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place, error) {
 	u, err := url.Parse(p.Status.URL)
+	isEmbedded := err == nil && u.Scheme == string(wire.EngineSQLite)
 	switch {
 	case p.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, removingError(p.ID)
-	case err != nil || u.Host == "":
+	case err != nil || (u.Host == "" && !isEmbedded):
 		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "instance %q does not run yet: %s", p.ID, p.Status.Reason)
+	case isEmbedded && u.Path == "":
+		return pool.Place{}, pool.Converting(web.RetryableError(wire.CodeUnavailable, "bucket %s must wait: %s", p.ID, p.Status.Reason))
+	case isEmbedded && p.Status.Node != l.Node:
+		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "bucket %s is in SQLite, so only the agent on node %s serves it. "+
+			"It converts itself once that node has MariaDB (apt-get install mariadb-server-core) and room for a copy", p.ID, p.Status.Node)
 	}
 	place := pool.Place{
 		ID: p.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: p.Exclusive, Passwords: control.StoragePasswords(v, p.ID, l.Password),
@@ -75,6 +81,9 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		if p.External.Fallbacks != "" {
 			place.Addresses = p.External.Address + "," + p.External.Fallbacks
 		}
+	}
+	if isEmbedded {
+		place.File = u.Path
 	}
 	if p.Status.Node == l.Node {
 		place.Socket = p.Status.Socket

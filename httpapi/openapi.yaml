@@ -3691,7 +3691,7 @@ components:
               alive: {type: boolean}
     StorageSize: {type: string, description: "size of each TiKV's volume, as Kubernetes writes it", examples: [10Gi]}
     StoragePassword: {type: string, maxLength: 128, description: the database password; the deployment's password if absent or empty. It is never returned}
-    Engine: {enum: [tidb, mariadb, mysql], description: the database engine; absent until the server was queried}
+    Engine: {enum: [tidb, mariadb, mysql, sqlite], description: the database engine; absent until the server was queried}
     StorageReplicas:
       type: object
       additionalProperties: false
@@ -3953,7 +3953,7 @@ components:
         url: {type: string, description: 'mysql://host:port; on Kubernetes mysql://<framedb_id>.framedb-storage.svc.cluster.local:4000'}
         status: {$ref: '#/components/schemas/Phase'}
         reason: {type: string}
-        engine: {enum: ['', tidb, mariadb, mysql], description: the database engine; empty until the server was queried}
+        engine: {enum: ['', tidb, mariadb, mysql, sqlite], description: the database engine; empty until the server was queried}
         version: {type: string}
     SeedMemory:
       type: object

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -221,7 +222,10 @@ func (p *planner) report() wire.StorageStatus {
 	if !p.Seen.responds() {
 		s.Ready.TiDB = 0
 	}
-	if p.Seen.Running {
+	switch {
+	case p.Seen.Engine == wire.EngineSQLite:
+		s.URL = (&url.URL{Scheme: string(wire.EngineSQLite), Path: p.Seen.File}).String()
+	case p.Seen.Running:
 		s.URL = "mysql://" + net.JoinHostPort(p.Seen.Host, strconv.Itoa(p.Seen.Port))
 	}
 	if e := p.Row.External; e != nil && e.Fallbacks == "" {

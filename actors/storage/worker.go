@@ -137,6 +137,10 @@ func (w *worker) observe(ctx context.Context, row *wire.PersistentInstance, secr
 
 // login returns the login with the desired password.
 func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *deploy.Storage) sqlstore.Server {
+	if seen.File != "" {
+		return w.cfg.Buckets.Embedded(seen.File).Server()
+	}
+
 	at := sqlstore.Server{
 		Address: net.JoinHostPort(seen.Host, strconv.Itoa(seen.Port)),
 		User:    wire.DefaultStorageUser, Database: wire.DefaultDatabase, Password: secret.Password,

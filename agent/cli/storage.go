@@ -138,7 +138,7 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 // engineLine names the engine and points out if it is not TiDB.
 func engineLine(st *wire.StorageStatus) string {
 	line := strings.TrimSpace(string(st.Engine) + " " + st.Version)
-	if notTiDB(st.Engine) {
+	if notTiDB(st.Engine) && st.Engine != wire.EngineSQLite {
 		line += ", which speaks TiDB's protocol but is not TiDB"
 	}
 	return line

@@ -47,10 +47,11 @@ func replace(path string, r io.Reader, mode fs.FileMode, flag int) error {
 		return err
 	}
 	dir, _ := filepath.Split(path) // Dir would drop a link that ".." follows
-	return syncDir(dir + ".")
+	return SyncDir(dir + ".")
 }
 
-func syncDir(path string) error {
+// SyncDir makes the creations, renames and removals in a directory survive a power failure.
+func SyncDir(path string) error {
 	dir, err := os.Open(path)
 	if errors.Is(err, fs.ErrPermission) { // a directory that may be written but not listed cannot be synced
 		return nil

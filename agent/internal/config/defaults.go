@@ -52,10 +52,19 @@ func (c *Config) applyDefaults(stopGiven bool) {
 	}
 }
 
+// isStandalone reports whether the agent accepts no others.
+func isStandalone(c *Config) bool { return len(c.Join) == 0 && c.Expect <= 1 }
+
+// PrefersSQLite reports whether a new bucket gets SQLite while its node is the only one.
+func PrefersSQLite(c *Config, hasMariaDB bool) bool {
+	hasServer := hasMariaDB || c.TiDBServer != ""
+	return c.Personal || (isStandalone(c) && c.Driver != KubernetesDriver && !hasServer)
+}
+
 // fillMembership sets the defaults that depend on whether the agent is standalone.
 func (c *Config) fillMembership() {
 	fill(&c.MaxVoters, raftstore.DefaultMaxVoters)
-	if len(c.Join) == 0 && c.Expect <= 1 {
+	if isStandalone(c) {
 		fill(&c.Expect, 1)
 		fill(&c.RaftBind, "127.0.0.1:0")
 		fill(&c.GossipBind, "127.0.0.1:0")

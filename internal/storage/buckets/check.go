@@ -21,7 +21,7 @@ const (
 // Check reads all objects of a bucket, and looks for strays. It is meant for the node that has the
 // bodies. progress is called often, and must not block.
 //
-// Errors: those of bodies.Catalogs. What the check finds is in the report.
+// Errors: those of bodies.Catalogs, ErrCorrupt for a damaged database. What else the check finds is in the report.
 func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
 	err = s.Catalog(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
 		report, err = Check(ctx, catalog, s.Dir(p), progress)
@@ -34,6 +34,10 @@ func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progres
 
 // Check is like Service.Check, for an open database. dir is nil if the bodies are not on this node.
 func Check(ctx context.Context, catalog bodies.Checker, dir *Dir, progress func(wire.BackupProgress)) (wire.BucketCheck, error) {
+	if err := catalog.CheckDatabase(ctx); err != nil {
+		return wire.BucketCheck{}, err
+	}
+
 	totals, err := catalog.Recount(ctx)
 	if err != nil {
 		return wire.BucketCheck{}, err

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -18,15 +19,22 @@ import (
 const (
 	// databaseFolder is deploy.DatabaseFolder, which the driver fills.
 	databaseFolder = "database"
+	// SQLiteFolder takes its place while the bucket is in SQLite.
+	SQLiteFolder = "sqlite"
 	// lockFile is locked by the agent that serves the folder. A disk may be mounted on several machines.
 	lockFile = "lock"
 )
 
 // HasDatabase reports whether the folder has a directory for a database. It may be incomplete.
 func (d *Dir) HasDatabase() bool {
-	_, err := os.Stat(filepath.Join(d.path, databaseFolder))
-	return err == nil
+	return slices.ContainsFunc([]string{databaseFolder, SQLiteFolder}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(d.path, name))
+		return err == nil
+	})
 }
+
+// Embedded returns the SQLite database in a file.
+func (s *Service) Embedded(path string) *sqlstore.Embedded { return s.cfg.Embedded(path) }
 
 // TakesDatabases reports whether a new bucket of this node gets its database in its folder. An agent
 // of data format 6 would not find it there, and MariaDB must not run on a network file system.

@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -47,6 +48,8 @@ type Config struct {
 	// directory. It and Features may be nil.
 	HasDatabase func(ctx context.Context, id wire.FrameDBID, identity string, inFolder bool) (bool, error)
 	Features    feature.Gate
+	// Embedded returns the SQLite database in a file. It may be nil if no bucket has one.
+	Embedded func(path string) *sqlstore.Embedded
 	// Origins says what links may show. It and Logger may be nil.
 	Origins *links.Origins
 	Logger  *slog.Logger

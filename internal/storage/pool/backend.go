@@ -43,11 +43,13 @@ func (b *backend) enter(ctx context.Context) (*instance, error) {
 	}
 	var unavailable error
 	for {
+		var o *instance
 		place, err := b.pool.locate(ctx, b.id)
-		if err != nil {
+		if err == nil {
+			o, err = b.pool.acquire(ctx, place)
+		} else if !errors.As(err, &converting{}) || ctx.Err() != nil {
 			return nil, err
 		}
-		o, err := b.pool.acquire(ctx, place)
 		b.invalidate(err)
 		b.pool.noteRefusal(b.id, err)
 		err = b.explain(err)

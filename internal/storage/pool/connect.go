@@ -76,6 +76,13 @@ func (p *Pool) openMemory(o *instance, place Place) {
 
 // openStorage logs in with the first password that works. It prefers the unix socket.
 func (p *Pool) openStorage(ctx context.Context, o *instance, place Place) error {
+	if place.File != "" && p.cfg.Embedded == nil {
+		return wire.Errorf(wire.CodeForbidden, "instance %q is in SQLite: reach it through an agent", place.ID)
+	}
+	if place.File != "" {
+		return p.login(ctx, o, p.cfg.Embedded(place.File).Server(), place)
+	}
+
 	server := sqlstore.Server{Address: place.Address, User: place.User, Database: place.Database, TLS: place.TLS, CA: place.CA}
 	if _, err := os.Stat(place.Socket); err == nil {
 		server.Socket = place.Socket

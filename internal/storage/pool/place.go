@@ -35,6 +35,8 @@ type Place struct {
 	User, Database string
 	TLS            bool
 	CA             string // see wire.ExternalStorage
+	// File is the SQLite database of a bucket, in place of an address. Only an agent opens it.
+	File string
 
 	bucket *bodies.Bucket // set by Pool.locate
 }
@@ -46,6 +48,14 @@ type Place struct {
 type Locator interface {
 	Locate(ctx context.Context, id wire.FrameDBID) (Place, error)
 }
+
+// Converting marks the ErrUnavailable of a Locator for a database that is moving to another engine.
+// A call then waits, as for one that restarts.
+func Converting(err error) error { return converting{err} }
+
+type converting struct{ error }
+
+func (c converting) Unwrap() error { return c.error }
 
 // Doubter is implemented by a Locator with a cache. The pool calls Doubt when a call to
 // the instance has failed; the next Locate should then refresh the entry.
@@ -65,7 +75,7 @@ func (p *Place) key() string {
 // an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
 	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive && p.bucket.Same(q.bucket) &&
-		p.sameServers(q) && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
+		p.sameServers(q) && p.File == q.File && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
 }
 
 // sameServers ignores which of several addresses is active, because open connections follow that.

@@ -42,6 +42,8 @@ type Config struct {
 	// BucketOf returns nil for an instance that is not a bucket. It is asked on every call. Only an
 	// agent sets it, because only agents open the database of a bucket.
 	BucketOf func(wire.FrameDBID) (*bodies.Bucket, error)
+	// Embedded returns the database for a Place.File. Only an agent sets it.
+	Embedded func(path string) *sqlstore.Embedded
 	// ObserveObject gets the result of each Open, Stat and Delete of a visible object, and of each
 	// successful Put. It is called concurrently, and must not block. It may be nil.
 	ObserveObject func(id wire.FrameDBID, key objects.Key, err error)

@@ -1,0 +1,288 @@
+package sqlitedriver
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/sqlitedb"
+	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/noisetest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
+)
+
+const (
+	identity = "0123456789abcdef"
+	password = "the-password-of-the-deployment"
+)
+
+func must(t testing.TB, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// node has the bucket corpus, and plays its actor.
+type node struct {
+	t        *testing.T
+	dir      string
+	row      *wire.PersistentInstance
+	driver   *Driver
+	isShared atomic.Bool
+	room     atomic.Int64
+	// stored has the size of each object.
+	stored map[objects.Key]int
+}
+
+func newNode(t *testing.T) *node {
+	n := &node{t: t, dir: proctest.TempDir(t), row: &wire.PersistentInstance{ID: "corpus"}, stored: map[objects.Key]int{}}
+	n.row.StorageSpec = wire.StorageSpec{NodeTag: "site", Bodies: &wire.Bodies{Node: "n1", Identity: identity}}
+	n.row.ApplyDefaults()
+	n.room.Store(math.MaxInt64)
+
+	n.start()
+	t.Cleanup(func() { must(t, n.driver.Close(context.Background())) })
+	must(t, n.bodies().Create())
+
+	n.settle()
+	for key, size := range map[objects.Key]int{"empty": 0, "größe 😀": 100, "row": bodies.MaxInline, "body": 300_000} {
+		n.put(key, size)
+	}
+	return n
+}
+
+func (n *node) start() {
+	servers, err := process.New(process.Config{
+		Dir: filepath.Join(n.dir, "p"), FoldersDir: n.dir, Host: proctest.Loopback(), Node: "n1", Password: password,
+		StorageOnly: true, DieWithParent: true,
+	})
+	must(n.t, err)
+
+	n.driver = New(servers, Config{
+		Node: "n1", Dir: n.dir, Files: &sqlitedb.Files{}, Password: password, Logger: slog.New(slog.DiscardHandler),
+		IsPreferred: func() bool { return true }, IsShared: n.isShared.Load,
+		Room: func() (int64, error) { return n.room.Load(), nil },
+	})
+}
+
+func (n *node) restart() {
+	must(n.t, n.driver.Close(n.t.Context()))
+	n.start()
+}
+
+func (n *node) bodies() *buckets.Dir {
+	return buckets.New(buckets.Config{Node: "n1", Dir: n.dir}).Dir(n.row)
+}
+
+func (n *node) apply() {
+	must(n.t, n.driver.InFolder(identity).ApplyStorage(n.t.Context(), n.row.ID, n.row.StorageSpec, deploy.StoragePassword{}))
+}
+
+// settle applies until the database runs, and has nothing left to do.
+func (n *node) settle() (seen deploy.Storage) {
+	polltest.Eventually(n.t, func() (err error) {
+		seen, err = n.driver.InFolder(identity).ObserveStorage(n.t.Context(), n.row.ID)
+		must(n.t, err)
+		if seen.NeedsApply || !seen.Exists {
+			n.apply()
+		}
+		if seen.NeedsApply || !seen.Running {
+			return fmt.Errorf("got %+v", seen)
+		}
+		return nil
+	})
+	return seen
+}
+
+// withBackend opens the database that has the bucket now.
+func (n *node) withBackend(f func(*sqlstore.Backend)) {
+	seen := n.settle()
+	at := sqlstore.Server{Address: net.JoinHostPort(seen.Host, strconv.Itoa(seen.Port)), User: "root", Password: password, Database: "framedb"}
+	if seen.File != "" {
+		at = n.driver.cfg.Files.At(seen.File).Server()
+	}
+
+	bucket := &bodies.Bucket{ID: n.row.ID, Identity: identity, Store: n.bodies(), Creating: len(n.stored) == 0}
+	backend, err := sqlstore.OpenServer(n.t.Context(), at, sqlstore.Config{Bucket: bucket})
+	must(n.t, err)
+	defer backend.Close()
+	f(backend)
+}
+
+func (n *node) put(key objects.Key, size int) {
+	n.withBackend(func(b *sqlstore.Backend) {
+		_, err := objects.New(b).Put(n.t.Context(), key, noisetest.Reader(string(key), int64(size)), objects.PutOptions{})
+		must(n.t, err)
+	})
+	n.stored[key] = size
+}
+
+func (n *node) wantAll(inSQLite bool) {
+	n.t.Helper()
+	if seen := n.settle(); (seen.File != "") != inSQLite {
+		n.t.Fatalf("got %+v, want SQLite to have the bucket: %t", seen, inSQLite)
+	}
+
+	n.withBackend(func(b *sqlstore.Backend) {
+		var total int64
+		for key, size := range n.stored {
+			total += int64(size)
+			got, _, err := objects.New(b).ReadAll(n.t.Context(), key, 1<<20)
+			if err != nil || !bytes.Equal(got, noisetest.Bytes(string(key), size)) {
+				n.t.Errorf("%s: got %d bytes and %v, want the %d that were put", key, len(got), err, size)
+			}
+		}
+		if used, err := b.Usage(n.t.Context()); err != nil || used != total {
+			n.t.Errorf("got a usage of %d and %v, want %d", used, err, total)
+		}
+	})
+}
+
+func (n *node) folder() *folder { return n.driver.folderOf(n.row.ID, identity) }
+
+func (n *node) wantFinding(words string) {
+	n.t.Helper()
+	n.row.Status.Engine = wire.EngineSQLite
+	if got := n.driver.Findings([]*wire.PersistentInstance{n.row}); len(got) != 1 || !strings.Contains(got[0].What, words) {
+		n.t.Errorf("got the findings %+v, want one with %q", got, words)
+	}
+}
+
+// interruptBefore ends a conversion before a step, and leaves its files as a kill would.
+func (n *node) interruptBefore(step string) {
+	f := n.folder()
+	n.driver.beforeStep = func(next string) {
+		if next == step {
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			f.conversion.cancel()
+		}
+	}
+
+	n.isShared.Store(true)
+	n.apply()
+	<-f.conversion.done
+	if !errors.Is(f.conversion.err, context.Canceled) {
+		n.t.Fatalf("got %v, want the conversion to end before %q", f.conversion.err, step)
+	}
+
+	n.isShared.Store(false)
+	n.restart()
+}
+
+func TestConversionLosesNothingWhereverItIsKilled(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	n := newNode(t)
+
+	// Each put after a kill would be missing if a later attempt trusted the former copy.
+	for _, step := range []string{"mark the folder", "discard a former copy", "start MariaDB", "close SQLite", "copy the rows", "switch to MariaDB"} {
+		n.interruptBefore(step)
+		n.wantAll(true)
+		n.put(objects.Key("after the kill before "+step), 10)
+
+		if _, err := os.Stat(filepath.Join(n.folder().path, deploy.DatabaseFolder)); err == nil {
+			t.Errorf("%s: the unfinished copy stays", step)
+		}
+	}
+
+	n.interruptBefore("set SQLite aside")
+	n.wantAll(false)
+	n.put("only in MariaDB", 10)
+
+	// Not even a former file that is put back is opened again.
+	kept, _ := filepath.Glob(filepath.Join(n.folder().path, setAsidePrefix+"*"))
+	if len(kept) != 1 {
+		t.Fatalf("got %v, want the former database", kept)
+	}
+	must(t, exec.Command("cp", "-a", kept[0], n.folder().dir()).Run())
+	n.restart()
+	n.wantAll(false)
+}
+
+func TestConversionKeepsLinksAndHiddenObjects(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	n, ctx := newNode(t), t.Context()
+
+	files := make([]bodies.LinkedFile, 2500) // several statements
+	for i := range files {
+		files[i] = bodies.LinkedFile{Key: objects.Key(fmt.Sprintf("l/%04d", i)), Size: int64(i) << 32, Modified: -int64(i)}
+	}
+	n.withBackend(func(b *sqlstore.Backend) {
+		links := sqlstore.CatalogOf(b).Links()
+		must(t, errors.Join(links.Prepare(ctx), links.PutFiles(ctx, 7, files), links.SaveState(ctx, 7, []byte("state"))))
+
+		hidden, err := b.Hidden(ctx)
+		must(t, err)
+		_, err = objects.New(hidden).Put(ctx, "part", strings.NewReader("hidden"), objects.PutOptions{})
+		must(t, err)
+	})
+
+	n.isShared.Store(true)
+	n.wantAll(false)
+
+	n.withBackend(func(b *sqlstore.Backend) {
+		links := sqlstore.CatalogOf(b).Links()
+		got, err := links.Files(ctx, 7, "", "", 5000)
+		must(t, err)
+		states, err := links.States(ctx)
+		must(t, err)
+		if fmt.Sprint(got) != fmt.Sprint(files) || string(states[7]) != "state" {
+			t.Errorf("got %d files and the states %q, want the same %d files and their state", len(got), states, len(files))
+		}
+
+		hidden, err := b.Hidden(ctx)
+		must(t, err)
+		if part, _, err := objects.New(hidden).ReadAll(ctx, "part", 100); string(part) != "hidden" {
+			t.Errorf("got %q and %v for the hidden object", part, err)
+		}
+	})
+}
+
+func TestConversionWaitsForRoom(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+
+	n.room.Store(100 << 20)
+	n.isShared.Store(true)
+	n.wantAll(true)
+	n.wantFinding("a copy in MariaDB needs 193")
+}
+
+func TestConversionThatChangesAValueIsDiscarded(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	n := newNode(t)
+
+	// MariaDB pads this version to 16 bytes.
+	raw := sql.OpenDB(n.driver.cfg.Files.At(n.folder().file()).File())
+	defer raw.Close()
+	_, err := raw.Exec("INSERT INTO framedb_uploads VALUES (x'01', 1, 0)")
+	must(t, err)
+
+	n.isShared.Store(true)
+	n.wantAll(true)
+	n.wantFinding("framedb_uploads: its copy of 1 rows differs")
+}
