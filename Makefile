@@ -94,12 +94,18 @@ test-go: test-tools ## Run the Go tests of `make test` alone
 
 .PHONY: test-system
 test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the page's, and the models (RACE=1)
-	@deploy/dev/parts.sh python-agent test-go-system+python-slow
+	@deploy/dev/parts.sh python-agent test-go-system+python-slow test-sqlite
 
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
 .PHONY: test-wide
 test-wide: test-tools ## Run the second ring: all tests on Kubernetes, the older releases, the oldest Python and the newest ffmpeg (as e2e)
 	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg
+
+.PHONY: test-sqlite
+test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backups again, on SQLite
+	@export FRAMEDB_TEST_ENGINE=sqlite; \
+	{ go test -json -vet=off ./internal/storage/buckets ./internal/storage/links ./internal/jobs; \
+	  go test -json -vet=off -run TestBackupOfABucket ./internal/storage/backup; } | deploy/dev/summarize.py
 
 .PHONY: test-go-system test-go-wide
 test-go-system test-go-wide: test-go-%:

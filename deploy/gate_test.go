@@ -162,14 +162,14 @@ func gate(t *testing.T) *exec.Cmd {
 }
 
 func TestGateRunsEachTier(t *testing.T) {
-	wantOutput(t, gate(t), false, `make test: ok`, `make e2e-chart: ok`, `make lint: ok`, `^test has RACE=1 SLOW=1\n`)
+	wantOutput(t, gate(t), false, `make test: ok`, `make test-sqlite: ok`, `make e2e-chart: ok`, `make lint: ok`, `^test has RACE=1 SLOW=1\n`)
 
 	recipes := func(args ...string) *exec.Cmd {
 		return exec.Command("make", append([]string{"-n", "-C", ".."}, args...)...)
 	}
 	wantOutput(t, recipes("SLOW=1", "test", "test-go"), false, `test-go\+python-newest\n`, `test-go\.sh gate `)
 	wantOutput(t, recipes("SLOW=", "test", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
-	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow\n`, `test-go\.sh system `)
+	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow test-sqlite\n`, `test-go\.sh system `)
 	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide\+python-oldest\+test-ffmpeg\n`, `test-go\.sh wide `)
 }
 

@@ -28,10 +28,10 @@ go_test=("$here/cpu-time.sh" go test -json -vet=off -timeout 60m -exec "'$here/c
 [ "${RACE:-0}" != 0 ] || exec "${go_test[@]}" "${chosen[@]}" "${packages[@]}"
 
 # By default, the detector sleeps for a second before a process exits, maps its memory anew for each large buffer,
-# and checks each pixel inside Go's JPEG codec.
+# and checks each pixel inside Go's JPEG codec, and each byte inside SQLite.
 status=0
 CGO_ENABLED=1 GORACE='atexit_sleep_ms=0 clear_shadow_mmap_threshold=1073741824' \
-  "${go_test[@]}" -race -gcflags=image/jpeg=-race=false "${chosen[@]}" "${packages[@]}" || status=$?
+  "${go_test[@]}" -race -gcflags=image/jpeg=-race=false -gcflags=modernc.org/...=-race=false "${chosen[@]}" "${packages[@]}" || status=$?
 
 # That has left out the files with the constraint !race. Their tests run now, and no others.
 mapfile -t files < <(find "${packages[@]}" -maxdepth 1 -name '*_test.go' -exec grep -l '^//go:build .*!race' {} +)

@@ -198,8 +198,8 @@ func testFollowerTriesFailuresAgain(fx *fixture) {
 // putLater stores an object with a later time than all before it.
 func (fx *fixture) putLater(name, text string) {
 	fx.t.Helper()
-	_, err := fx.files.DB.Exec("DO SLEEP(0.002)") // times have milliseconds, by the database's clock
-	must(fx.t, err)
+	before := time.Now().UnixMilli() // times have milliseconds, by this machine's clock
+	polltest.Eventually(fx.t, polltest.Holds(func() bool { return time.Now().UnixMilli() > before+1 }))
 	fx.put(name, text)
 }
 

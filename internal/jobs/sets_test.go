@@ -40,12 +40,12 @@ func (fx *fixture) addMember(id wire.FrameDBID, names ...string) buckettest.File
 // disable makes each statement about a bucket's objects fail at once, until the returned function is called.
 func (fx *fixture) disable(files buckettest.Files) (enable func()) {
 	rename := func(how string) {
-		_, err := files.DB.Exec("RENAME TABLE " + how)
+		_, err := files.DB.Exec("ALTER TABLE " + how)
 		must(fx.t, err)
 	}
 
-	rename("framedb_objects TO away")
-	return func() { rename("away TO framedb_objects") }
+	rename("framedb_objects RENAME TO away")
+	return func() { rename("away RENAME TO framedb_objects") }
 }
 
 // startAll starts so many items, once the job's coordinator has listed all buckets.

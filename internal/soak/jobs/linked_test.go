@@ -35,7 +35,7 @@ func (r *round) link() {
 		prefix: r.folder + "linked/", origins: map[string]*linktest.Origin{}, vanished: map[place][]byte{}, sums: map[fileVersion]objects.Sum{},
 	}
 
-	for _, member := range members {
+	for _, member := range r.members {
 		origin := linktest.NewOrigin(r.t)
 		r.linked.origins[member] = origin
 		r.request(http.MethodPost, "/v1/buckets/"+member+"/links", fmt.Appendf(nil, `{"folder": %q, "origin": %q}`, r.linked.prefix, origin.Path))
@@ -85,7 +85,7 @@ func (r *round) remove(at place) {
 
 // loseMount demands that no file counts as deleted while its mount is missing, also after a restart.
 func (r *round) loseMount() {
-	member := members[r.random.IntN(len(members))]
+	member := r.someMember()
 	listing := "/v1/framedbs/" + member + "/objects?prefix=" + r.linked.prefix
 	r.awaitScan(member, wire.LinkReady)
 	_, before := r.request(http.MethodGet, listing, nil)

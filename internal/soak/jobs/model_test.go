@@ -34,9 +34,6 @@ func TestMain(m *testing.M) {
 	leaktest.Main(m)
 }
 
-// The set site has a bucket on the first two of three nodes.
-var members = []string{"site-n1", "site-n2"}
-
 const (
 	keysPerBucket = 70
 	// shortLife is how many objects a program processes before it is killed.
@@ -45,18 +42,30 @@ const (
 
 func TestJobGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
 	t.Parallel()
-	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+os.TempDir())
+	runModel(t, agenttest.NewDeployment(t, 3), wire.EngineMariaDB, "site-n1", "site-n2")
+}
+
+func TestJobInSQLiteGivesEachObjectItsResultOrANamedFailure(t *testing.T) {
+	t.Parallel()
+	runModel(t, agenttest.NewDeployment(t, 1, agenttest.WithoutMariaDB), wire.EngineSQLite, "site-n1")
+}
+
+// runModel gives the set site a bucket on each of the first nodes.
+func runModel(t *testing.T, d *agenttest.Deployment, engine wire.Engine, members ...string) {
+	d.Env = append(d.Env, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+os.TempDir())
 	d.StartReady()
+
+	last := d.Agents[len(d.Agents)-1]
 	for i, id := range members {
 		const create = `{"framedb_id": %q, "node_tag": "site", "bodies": {"set": "site", "node": %q}}`
-		d.Agents[2].Change(http.MethodPost, "/v1/storage", fmt.Sprintf(create, id, d.Agents[i].Name))
-		d.Agents[2].AwaitDatabase(id, "")
+		last.Change(http.MethodPost, "/v1/storage", fmt.Sprintf(create, id, d.Agents[i].Name))
+		last.AwaitEngine(id, engine)
 	}
 
 	random, rounds := soaktest.Random(t), 0
 	soaktest.Repeat(t, func(t *testing.T) {
 		rounds++
-		r := &round{t: t, agents: d.Agents, random: random, name: fmt.Sprint("job", rounds), contents: map[place][]byte{}}
+		r := &round{t: t, agents: d.Agents, members: members, random: random, name: fmt.Sprint("job", rounds), contents: map[place][]byte{}}
 		r.folder = r.name + "-docs/"
 		r.function = newFunction()
 		r.version.Store(r.nextVersion())
@@ -80,6 +89,7 @@ func (p place) path() string { return "/v1/framedbs/" + p.bucket + "/objects/" +
 type round struct {
 	t            *testing.T
 	agents       []*agenttest.Agent
+	members      []string
 	random       *rand.Rand
 	name, folder string
 
@@ -98,6 +108,8 @@ func (r *round) nextVersion() int64 {
 }
 
 func (r *round) someAgent() *agenttest.Agent { return r.agents[r.random.IntN(len(r.agents))] }
+
+func (r *round) someMember() string { return r.members[r.random.IntN(len(r.members))] }
 
 // request repeats a request until it succeeds. A missing object counts as a success.
 func (r *round) request(method, path string, body []byte) (header http.Header, answer []byte) {
@@ -122,7 +134,7 @@ func (r *round) change(count int) {
 			folder = r.linked.prefix
 		}
 
-		at := place{members[r.random.IntN(len(members))], fmt.Sprint(folder, number)}
+		at := place{r.someMember(), fmt.Sprint(folder, number)}
 		content := fmt.Append(nil, kindFine, r.random.IntN(3)) // so an object often gets the same bytes again
 
 		switch n := r.random.IntN(100); {
@@ -198,13 +210,13 @@ func (r *round) killAgent() {
 }
 
 func (r *round) killDatabase() {
-	for _, pid := range r.agents[r.random.IntN(len(members))].PIDs("mariadb") {
+	for _, pid := range r.agents[r.random.IntN(len(r.members))].PIDs("mariadb") {
 		syscall.Kill(pid, syscall.SIGKILL)
 	}
 }
 
 func (r *round) killNode() {
-	a := r.agents[r.random.IntN(len(members))]
+	a := r.agents[r.random.IntN(len(r.members))]
 	a.PowerOff()
 	a.StartReady()
 }
@@ -339,7 +351,7 @@ func (r *round) cleanUp() {
 	}
 	r.unlink()
 
-	for _, member := range members {
+	for _, member := range r.members {
 		var page objects.Page
 		_, text := r.request(http.MethodGet, "/v1/framedbs/"+member+"/objects", nil)
 		if err := json.Unmarshal(text, &page); err != nil || len(page.Objects) > 0 {

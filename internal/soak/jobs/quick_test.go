@@ -25,7 +25,7 @@ func (r *round) runQuickly() {
 		if number%4 == 0 {
 			folder = r.folder
 		}
-		r.write(place{members[r.random.IntN(len(members))], fmt.Sprint(folder, "crowd-", number)}, fmt.Append(nil, kindFine, number))
+		r.write(place{r.someMember(), fmt.Sprint(folder, "crowd-", number)}, fmt.Append(nil, kindFine, number))
 	}
 
 	mostAhead := 0

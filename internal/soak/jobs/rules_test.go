@@ -44,7 +44,7 @@ func (r *round) takeVersionBack() {
 // resultsOfVersion returns when each was stored.
 func (r *round) resultsOfVersion(version string) map[place]time.Time {
 	found := map[place]time.Time{}
-	for _, member := range members {
+	for _, member := range r.members {
 		var page objects.Page
 		_, text := r.request(http.MethodGet, "/v1/framedbs/"+member+"/objects?prefix="+jobwire.ResultsFolder(wire.JobName(r.name)), nil)
 		agenttest.Must(r.t, json.Unmarshal(text, &page))

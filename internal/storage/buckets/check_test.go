@@ -154,7 +154,7 @@ func testMarkEnds(c checked) {
 	keys := []objects.Key{"deleted", "expired", "expired row", "large", "small"}
 	c.put(bodySize, "deleted", "expired", "large", "small")
 	c.put(10, "expired row")
-	c.exec("UPDATE data_table SET data = 'other data'")
+	c.exec("UPDATE data_table SET data = ?", "other data")
 	for _, key := range keys {
 		if key != "expired row" {
 			c.Damage(c.T, string(key))
@@ -171,7 +171,7 @@ func testMarkEnds(c checked) {
 	// Only the column can be changed here, and the sweep goes by it if the metadata is damaged.
 	c.DamageMetadata(c.T, "expired")
 	c.DamageMetadata(c.T, "expired row")
-	c.exec("UPDATE framedb_objects SET expires = 1 WHERE k LIKE 'expired%'")
+	c.exec("UPDATE framedb_objects SET expires = 1 WHERE SUBSTR(k, 1, 7) = ?", "expired")
 	_, err := c.Sweep(c.Context(), objects.SweepAges{})
 	c.must(err)
 	c.wantMarked()
@@ -248,13 +248,13 @@ func testCheckNamesAllKinds(c checked) {
 	c.put(0, "empty")
 
 	var metadata []byte
-	c.must(c.DB.QueryRow("SELECT meta FROM framedb_objects WHERE k = 'metadata'").Scan(&metadata))
+	c.must(c.DB.QueryRow("SELECT meta FROM framedb_objects WHERE k = ?", "metadata").Scan(&metadata))
 	sums := c.NameOf(c.T, "sums")
 	c.Damage(c.T, "bit")
 	c.DamageMetadata(c.T, "metadata")
 	c.must(errors.Join(os.Remove(c.PathOf(c.T, "gone")), os.Chmod(c.PathOf(c.T, "short"), 0o600), os.Truncate(c.PathOf(c.T, "short"), 5)))
 	c.exec("DELETE FROM framedb_chunks WHERE version = ?", sums[:])
-	c.exec("UPDATE data_table SET data = 'other data' WHERE `key` = 'row'")
+	c.exec("UPDATE data_table SET data = ? WHERE `key` = ?", "other data", "row")
 
 	for range 2 {
 		report := c.check()
@@ -266,8 +266,8 @@ func testCheckNamesAllKinds(c checked) {
 	}
 
 	c.Damage(c.T, "bit") // undoes it
-	c.exec("UPDATE framedb_objects SET meta = ? WHERE k = 'metadata'", metadata)
-	c.exec("UPDATE data_table SET data = ? WHERE `key` = 'row'", noisetest.Bytes("row", 10))
+	c.exec("UPDATE framedb_objects SET meta = ? WHERE k = ?", metadata, "metadata")
+	c.exec("UPDATE data_table SET data = ? WHERE `key` = ?", noisetest.Bytes("row", 10), "row")
 	if report := c.check(); report.Mended != 3 || report.Damaged != 3 {
 		c.Errorf("got %+v, want three mended objects", report)
 	}
@@ -385,7 +385,7 @@ func testSlowFaults(c checked) {
 func testChangedRowExpires(c checked) {
 	_, err := c.Put(c.Context(), "a", strings.NewReader("right"), objects.PutOptions{TTL: time.Millisecond})
 	c.must(err)
-	c.exec("UPDATE data_table SET data = 'wrong'")
+	c.exec("UPDATE data_table SET data = ?", "wrong")
 
 	polltest.Until(c.T, "the object expires", polltest.Holds(func() bool {
 		swept, err := c.Sweep(c.Context(), objects.SweepAges{Quick: true})

@@ -214,8 +214,8 @@ func testDamageGivesNoWrongByte(t *testing.T, database *mysqltest.Server) {
 			return change("DELETE FROM framedb_chunks WHERE version = ?", name[:])
 		},
 		"the file and the checksums of another": func(path string, name bodies.Name) error {
-			const copySums = "UPDATE framedb_chunks c JOIN framedb_chunks o ON o.version = ? SET c.sum = o.sum, c.data = o.data WHERE c.version = ?"
-			return errors.Join(os.Remove(path), os.Link(other, path), change(copySums, otherName[:], name[:]))
+			const copySums = "REPLACE INTO framedb_chunks SELECT ?, n, sum, data FROM framedb_chunks WHERE version = ?"
+			return errors.Join(os.Remove(path), os.Link(other, path), change(copySums, name[:], otherName[:]))
 		},
 	} {
 		noError(t, putNoise(t.Context(), b.Store, objects.Key(key), bodySize))
@@ -309,7 +309,7 @@ func testStampKeepsOtherBucketsOut(t *testing.T, database *mysqltest.Server) {
 	grown.Creating = false
 	_, err = buckettest.Open(t, b.DSN, grown)
 	noError(t, err)
-	_, err = buckettest.Open(t, database.Database(), grown)
+	_, err = buckettest.Open(t, buckettest.NewDatabase(t, database), grown)
 	wantErrorCode(t, "an empty database in place of its own", err, wire.CodeUnavailable)
 
 	noError(t, putNoise(t.Context(), b.Store, "a", 10))

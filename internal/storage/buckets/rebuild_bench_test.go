@@ -104,7 +104,7 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, co
 		peak = max(peak, memory.HeapInuse)
 	}
 
-	at := serverOf(b, server.Database())
+	at := buckettest.ServerOf(b, buckettest.NewDatabase(b, server))
 	start, agent, database := time.Now(), processorTime(b, os.Getpid()), processorTime(b, server.PID())
 	noError(b, buckets.Rebuild(b.Context(), rowOn("n1"), dir, at, sample, func(report wire.BucketRebuild) error {
 		if sample(0); report.Objects != int64(count) {

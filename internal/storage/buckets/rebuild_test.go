@@ -12,8 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/go-sql-driver/mysql"
-
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
@@ -23,17 +21,9 @@ import (
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
-func serverOf(t testing.TB, dsn string) sqlstore.Server {
-	t.Helper()
-	cfg, err := mysql.ParseDSN(dsn)
-	noError(t, err)
-
-	return sqlstore.Server{Socket: cfg.Addr, User: cfg.User, Database: cfg.DBName}
-}
-
 func rebuildInto(t testing.TB, dsn string, dir *buckets.Dir) (report wire.BucketRebuild, err error) {
 	t.Helper()
-	err = buckets.Rebuild(t.Context(), rowOn("n1"), dir, serverOf(t, dsn), func(int64) {}, func(got wire.BucketRebuild) error {
+	err = buckets.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), func(int64) {}, func(got wire.BucketRebuild) error {
 		report = got
 		return nil
 	})
@@ -59,7 +49,7 @@ func (r recorded) open(dsn string) (recorded, error) {
 // rebuild returns the bucket with a new database.
 func (r recorded) rebuild() (recorded, wire.BucketRebuild) {
 	r.Helper()
-	dsn := r.server.Database()
+	dsn := buckettest.NewDatabase(r, r.server)
 	report, err := rebuildInto(r, dsn, r.Dir)
 	r.must(err)
 
@@ -177,14 +167,14 @@ func testRebuildNamesBadFiles(r recorded) {
 func testInterruptedRebuild(r recorded) {
 	r.writeRecords(0)
 	r.put(bodySize, "a", "b")
-	dsn := r.server.Database()
+	dsn := buckettest.NewDatabase(r, r.server)
 
 	afterABatch, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	interrupt := func(wire.BucketRebuild) error { return context.Canceled }
 
 	for _, ctx := range []context.Context{afterABatch, r.Context()} {
-		err := buckets.Rebuild(ctx, rowOn("n1"), r.Dir, serverOf(r, dsn), func(int64) { cancel() }, interrupt)
+		err := buckets.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), func(int64) { cancel() }, interrupt)
 		if err == nil {
 			r.Fatal("got no error from an interrupted rebuild")
 		}
@@ -208,7 +198,7 @@ func testRebuildNeedsAllRecords(r recorded) {
 	r.putWithoutRecord("old")
 	r.put(bodySize, "new")
 
-	_, err := rebuildInto(r, r.server.Database(), r.Dir)
+	_, err := rebuildInto(r, buckettest.NewDatabase(r, r.server), r.Dir)
 	wantErrorCode(r, "a rebuild", err, wire.CodeConflict)
 }
 

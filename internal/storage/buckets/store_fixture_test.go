@@ -122,7 +122,7 @@ func (b *inStore) count(query string) (n int) {
 }
 
 func (b *inStore) tables() int {
-	return b.count("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE()")
+	return b.count("SELECT COUNT(*) FROM (" + b.TablesQuery() + ") AS found")
 }
 
 // announce adds the bodies of puts that have not committed.

@@ -23,6 +23,8 @@ type site struct {
 	// work is the operator's directory, and config the agents' configuration file.
 	work, config string
 	identity     string
+	// env has further settings of the agents that server prepares.
+	env []string
 	// want is what contents has returned while the bucket was whole.
 	want string
 }
@@ -36,12 +38,12 @@ const (
 )
 
 // newSite lets writer fill the bucket, and this version open it.
-func newSite(t *testing.T, writer string) *site {
+func newSite(t *testing.T, writer string, env ...string) *site {
 	t.Helper()
 	s3 := s3test.Start(t)
 	s3.MakeBucket("backups")
 
-	s := &site{t: t, work: t.TempDir()}
+	s := &site{t: t, work: t.TempDir(), env: env}
 	s.config = agenttest.File(t, fmt.Sprintf(
 		"backup_targets:\n- {name: s3, endpoint: '%s', bucket: backups, access_key_file: %s, secret_key_file: %s, insecure: true}\n",
 		s3.Endpoint, s3.AccessKeyFile, s3.SecretKeyFile))
@@ -73,6 +75,7 @@ func newSite(t *testing.T, writer string) *site {
 // server gives an agent the site's configuration, and a data disk.
 func (s *site) server(a *agenttest.Agent, dataDisk string) *agenttest.Agent {
 	a.Env = []string{"FRAMEDB_CONFIG=" + s.config, "FRAMEDB_BODIES_DIR=" + dataDisk, "FRAMEDB_NODE_TAG=site"}
+	a.Env = append(a.Env, s.env...)
 	return a
 }
 

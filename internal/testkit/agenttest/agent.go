@@ -24,6 +24,8 @@ const (
 	DebugLog = "FRAMEDB_LOG_LEVEL=debug"
 	// QuickSpill lets frames go to the spool after a short outage, so that a test's faults reach it.
 	QuickSpill = "FRAMEDB_INGEST_SPILL_AFTER=100ms"
+	// WithoutMariaDB hides MariaDB, so the new buckets of a single agent get SQLite.
+	WithoutMariaDB = "FRAMEDB_MARIADBD=/nonexistent/mariadbd"
 )
 
 // Agent is an agent process with the process driver, and the servers that it starts.

@@ -37,6 +37,9 @@ func NewDeployment(t testing.TB, size int, env ...string) *Deployment {
 	return d
 }
 
+// Deployment returns the deployment of an agent.
+func (a *Agent) Deployment() *Deployment { return a.deployment }
+
 // Add prepares a further agent, which joins the founders when it starts.
 func (d *Deployment) Add(name wire.NodeName, env ...string) *Agent {
 	d.T.Helper()

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // LimitDisk puts the data directory on a tmpfs of this size, such as "16m", from the next Start.
@@ -56,7 +58,10 @@ func (a *Agent) LoseDisk() {
 }
 
 // Disk is a file system of its own below an agent's data directory.
-type Disk struct{ agent *Agent }
+type Disk struct {
+	agent *Agent
+	image string
+}
 
 // MountDisk puts the data directory on an ext4 in a file. Call it before the first Start. It needs
 // root, and otherwise skips the test with that reason.
@@ -66,8 +71,8 @@ func (a *Agent) MountDisk() Disk {
 		a.T.Skip("a loop mount needs root")
 	}
 
-	d := Disk{a}
 	image := filepath.Join(a.T.TempDir(), "disk")
+	d := Disk{a, image}
 	d.run("mkfs.ext4", "-q", "-d", a.Dir, image, "2G")
 
 	// Nothing can kill a process that waits for a frozen disk. So a process of its own cleans up when
@@ -95,6 +100,24 @@ func (d Disk) Freeze() { d.run("fsfreeze", "--freeze", d.agent.Dir) }
 
 // Thaw lets the writes go on.
 func (d Disk) Thaw() { d.run("fsfreeze", "--unfreeze", d.agent.Dir) }
+
+// CutPower ends the agent and its servers. The disk then has only what was synced.
+func (d Disk) CutPower() {
+	a := d.agent
+	a.T.Helper()
+
+	root, err := os.Open(a.Dir)
+	Must(a.T, err)
+	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN
+	Must(a.T, errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutDown, withoutFlush), root.Close()))
+	a.PowerOff()
+
+	// Another test's child may have a copy of the mount, so the image gets a new file.
+	d.run("umount", "--lazy", a.Dir)
+	d.run("cp", "--sparse=always", d.image, d.image+".next")
+	Must(a.T, os.Rename(d.image+".next", d.image))
+	d.run("mount", "-o", "loop", d.image, a.Dir)
+}
 
 func (d Disk) run(program string, args ...string) {
 	d.agent.T.Helper()

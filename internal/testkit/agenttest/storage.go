@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
@@ -32,8 +33,12 @@ func (a *Agent) Storage(id string) map[string]any {
 // login with this password.
 func (a *Agent) AwaitDatabase(id, password string) sqlstore.Server {
 	a.T.Helper()
-	server := sqlstore.Server{User: "root", Password: password, Database: "framedb"}
+	return sqlstore.Server{Address: a.AwaitEngine(id, wire.EngineMariaDB).Host, User: "root", Password: password, Database: "framedb"}
+}
 
+// AwaitEngine waits until the instance's latest generation is ready on this engine, and returns its URL.
+func (a *Agent) AwaitEngine(id string, engine wire.Engine) (at *url.URL) {
+	a.T.Helper()
 	polltest.Eventually(a.T, func() error {
 		row := a.Storage(id)
 		status, _ := row["status"].(map[string]any)
@@ -41,14 +46,14 @@ func (a *Agent) AwaitDatabase(id, password string) sqlstore.Server {
 			return fmt.Errorf("it is %v", row)
 		}
 
-		at, err := url.Parse(fmt.Sprint(status["url"]))
-		if err != nil || status["engine"] != "mariadb" {
+		var err error
+		at, err = url.Parse(fmt.Sprint(status["url"]))
+		if err != nil || status["engine"] != string(engine) {
 			return fmt.Errorf("it is %v, %v", row, err)
 		}
-		server.Address = at.Host
 		return nil
 	})
-	return server
+	return at
 }
 
 // AwaitStorageGone waits until the agent's only persistent instance is completely removed.

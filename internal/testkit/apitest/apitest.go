@@ -35,6 +35,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/s3client"
+	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/storetest"
@@ -131,6 +132,7 @@ func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, co
 	objects = pool.New(pool.Config{
 		Locator:   httpapi.Locator{Node: "n1", Password: redistest.Password, View: a.store.View},
 		BucketOf:  a.Buckets.BucketOf,
+		Embedded:  buckettest.Embedded,
 		Sentinels: sentinels,
 	})
 	metrics := prometheus.NewRegistry()
@@ -211,10 +213,15 @@ func (a *API) Persistent(id wire.FrameDBID, s *mysqltest.Server) *sql.DB {
 // SetStorageAddress records the address of a persistent instance.
 func (a *API) SetStorageAddress(id wire.FrameDBID, s *mysqltest.Server) {
 	a.t.Helper()
+	a.reportReady(id, "mysql://"+address(s), s.Socket)
+}
+
+func (a *API) reportReady(id wire.FrameDBID, url, socket string) {
+	a.t.Helper()
 	row, _ := a.store.View().Persistent(id)
 	a.Propose(state.ReportStorage{ID: id, Status: wire.StorageStatus{
 		Owner: row.Status.Owner, OwnerEpoch: row.Status.OwnerEpoch,
-		Phase: wire.PhaseReady, ObservedGeneration: 1, URL: "mysql://" + address(s), Node: "n1", Socket: s.Socket,
+		Phase: wire.PhaseReady, ObservedGeneration: 1, URL: url, Node: "n1", Socket: socket,
 	}})
 }
 

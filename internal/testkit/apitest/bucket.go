@@ -3,11 +3,9 @@ package apitest
 import (
 	"fmt"
 
-	"github.com/go-sql-driver/mysql"
 	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/raftstore/state"
@@ -22,25 +20,25 @@ func (a *API) Bucket(id wire.FrameDBID, s *mysqltest.Server) buckettest.Files {
 // BucketWith is like Bucket, for other settings. It chooses the identity.
 func (a *API) BucketWith(id wire.FrameDBID, s *mysqltest.Server, bodies wire.Bodies) buckettest.Files {
 	a.t.Helper()
-	dsn := s.Database()
-	cfg, err := mysql.ParseDSN(dsn)
-	if err != nil {
-		a.t.Fatal(err)
-	}
+	dsn := buckettest.NewDatabase(a.t, s)
+	server := buckettest.ServerOf(a.t, dsn)
 
 	bodies.Identity = fmt.Sprintf("%016x", xxh3.HashString(dsn))
 	a.Propose(state.CreateStorage{ID: id, Spec: wire.StorageSpec{
-		NodeTag: "node-1", External: &wire.ExternalStorage{Address: address(s), Database: cfg.DBName}, Exclusive: true, Bodies: &bodies,
+		NodeTag: "node-1", External: &wire.ExternalStorage{Address: address(s), Database: server.Database}, Exclusive: true, Bodies: &bodies,
 	}})
 
 	row, _ := a.store.View().Persistent(id)
-	server := sqlstore.Server{Socket: s.Socket, User: cfg.User, Database: cfg.DBName}
 	if err := a.Buckets.PrepareBucket(a.t.Context(), row, server); err != nil {
 		a.t.Fatal(err)
 	}
 
 	a.Propose(state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
-	a.SetStorageAddress(id, s)
+	if buckettest.IsSQLite(dsn) {
+		a.reportReady(id, dsn, "") // the pool follows the status, not the spec
+	} else {
+		a.SetStorageAddress(id, s)
+	}
 	return buckettest.FilesOf(a.t, dsn, a.Buckets.Dir(row))
 }
 

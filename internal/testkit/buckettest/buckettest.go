@@ -3,7 +3,6 @@
 package buckettest
 
 import (
-	"database/sql"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -38,7 +37,7 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 	dir := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir()}).Dir(row)
 	must(t, dir.Create())
 
-	b := &Bucket{DSN: server.Database(), Config: bodies.Bucket{ID: row.ID, Identity: row.Bodies.Identity, Creating: true, Store: dir, Recorder: dir}}
+	b := &Bucket{DSN: NewDatabase(t, server), Config: bodies.Bucket{ID: row.ID, Identity: row.Bodies.Identity, Creating: true, Store: dir, Recorder: dir}}
 	for _, change := range configure {
 		change(&b.Config)
 	}
@@ -54,10 +53,7 @@ func New(t testing.TB, server *mysqltest.Server, configure ...func(*bodies.Bucke
 // Open opens a database as a bucket, as another agent would, until the test ends.
 func Open(t testing.TB, dsn string, bucket bodies.Bucket) (*sqlstore.Backend, error) {
 	t.Helper()
-	connector, err := sqlstore.Connector(dsn)
-	must(t, err)
-
-	backend, err := sqlstore.Open(t.Context(), sqlstore.Config{Connector: connector, Bucket: &bucket})
+	backend, err := sqlstore.OpenServer(t.Context(), ServerOf(t, dsn), sqlstore.Config{Bucket: &bucket})
 	if err == nil {
 		t.Cleanup(func() { backend.Close() })
 	}
@@ -68,16 +64,22 @@ func Open(t testing.TB, dsn string, bucket bodies.Bucket) (*sqlstore.Backend, er
 type Files struct {
 	objecttest.SQL
 	Dir *buckets.Dir
+
+	isSQLite bool
 }
 
 // FilesOf returns the Files of a bucket with this database and folder.
 func FilesOf(t testing.TB, dsn string, dir *buckets.Dir) Files {
 	t.Helper()
-	db, err := sql.Open("mysql", dsn)
-	must(t, err)
-	t.Cleanup(func() { db.Close() })
+	return Files{SQL: objecttest.SQL{DB: openRaw(t, dsn)}, Dir: dir, isSQLite: IsSQLite(dsn)}
+}
 
-	return Files{SQL: objecttest.SQL{DB: db}, Dir: dir}
+// TablesQuery returns a statement that selects the names of the database's tables.
+func (f Files) TablesQuery() string {
+	if f.isSQLite {
+		return "SELECT name FROM sqlite_schema WHERE type = 'table'"
+	}
+	return "SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE()"
 }
 
 // NameOf returns the name of an object's body.

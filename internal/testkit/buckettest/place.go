@@ -1,15 +1,15 @@
 package buckettest
 
 import (
+	"fmt"
 	"testing"
 
-	"github.com/go-sql-driver/mysql"
+	"github.com/zeebo/xxh3"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/s3client"
-	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
@@ -53,17 +53,15 @@ func (p Place) Spec() wire.Bodies {
 // New returns an empty bucket in this place.
 func (p Place) New(t testing.TB, server *mysqltest.Server) (*objects.Store, Raw) {
 	t.Helper()
-	dsn := server.Database()
-	cfg, err := mysql.ParseDSN(dsn)
-	must(t, err)
+	dsn := NewDatabase(t, server)
 
 	spec := p.Spec()
 	spec.Identity = "0123456789abcdef"
-	row := &wire.PersistentInstance{ID: wire.FrameDBID(cfg.DBName)}
+	row := &wire.PersistentInstance{ID: wire.FrameDBID(fmt.Sprintf("b%x", xxh3.HashString(dsn)))}
 	row.Bodies = &spec
 
 	service := buckets.New(buckets.Config{Node: "n1", Dir: t.TempDir(), Stores: p.Stores})
-	must(t, service.PrepareBucket(t.Context(), row, sqlstore.Server{Socket: server.Socket, User: cfg.User, Database: cfg.DBName}))
+	must(t, service.PrepareBucket(t.Context(), row, ServerOf(t, dsn)))
 	bucket, err := service.Bucket(row)
 	must(t, err)
 	backend, err := Open(t, dsn, *bucket)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// SQL implements Under for a server with the MySQL protocol.
+// SQL implements Under for a server with the MySQL protocol. All but Damage also work in SQLite.
 type SQL struct{ DB *sql.DB }
 
 func (s SQL) Write(t testing.TB, key string, data []byte) {
@@ -40,7 +40,7 @@ func (s SQL) Damage(t testing.TB, key string) {
 
 func (s SQL) DamageMetadata(t testing.TB, key string) {
 	t.Helper()
-	s.exec(t, "UPDATE framedb_objects SET meta = LEFT(meta, 20) WHERE k = ?", []byte(key))
+	s.exec(t, "UPDATE framedb_objects SET meta = SUBSTR(meta, 1, 20) WHERE k = ?", []byte(key))
 }
 
 func (s SQL) Hidden(t testing.TB) int {
