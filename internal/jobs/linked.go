@@ -9,7 +9,6 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -248,24 +247,4 @@ func (s *Service) checkNoScan(ctx context.Context, job *storedJob) error {
 		}
 	}
 	return nil
-}
-
-// judgeLinked decides what it means that a worker has no result for a linked file. The function reads
-// the user's own file, so any of its errors may come from a change of that, or from its mount.
-func (se *session) judgeLinked(l *lease, n note) note {
-	t := &l.task
-	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, true)
-
-	switch wire.CodeOf(err) {
-	case wire.CodePrecondition:
-		return note{Kind: noteDrop, HasChanged: true}
-	case wire.CodeForbidden:
-		return note{Kind: noteFail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
-	}
-
-	if err != nil {
-		return note{Kind: noteDrop, Reason: wire.AsError(err).Message}
-	}
-	n.HasChanged = n.Kind == noteDrop && n.Reason == ""
-	return n
 }

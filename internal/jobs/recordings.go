@@ -9,7 +9,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/listing"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -130,25 +129,6 @@ func (s selection) keptResults(ctx context.Context) entries {
 				yield(nil, err)
 			}
 		}
-	}
-}
-
-// describeForRecording gives a segment's result its period and its own lifetime.
-func (se *session) describeForRecording(opts *bodies.SwapOptions, t *schedule.Task) {
-	recording.DescribeJobResult(opts.User, t.User)
-	if opts.ContentType == recording.ContentSkipped {
-		return
-	}
-
-	keep := se.hello.KeepMS
-	if stage, found := se.service.cfg.View().RecordedStage(wire.GroupName(se.Job.Name)); found {
-		keep = cmp.Or(keep, stage.Keep)
-	}
-
-	// A result that expired before its segment would be computed again and again.
-	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
-	if !t.Expires.IsZero() && expires.After(t.Expires) {
-		opts.Expires = expires
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"path"
 	"runtime/debug"
 	"slices"
@@ -195,3 +196,26 @@ func isPassing(err error) bool {
 	}
 	return false
 }
+
+// dial opens a link to the owner of a bucket. A link to this agent takes the same way as any other.
+func (s *Service) dial(ctx context.Context, home *wire.PersistentInstance) (*link, error) {
+	if home.Status.Owner != s.cfg.Node {
+		conn, err := s.cfg.Dial(ctx, home.Status.Owner, home.ID)
+		if err != nil {
+			return nil, wire.Errorf(wire.CodeUnavailable, "node %s, which coordinates the job, does not answer: %s", home.Status.Owner, wire.AsError(err).Message)
+		}
+		return newLink(conn), nil
+	}
+
+	if !s.enter() {
+		return nil, errStopping()
+	}
+	ours, theirs := net.Pipe()
+	go func() {
+		defer s.work.Done()
+		s.ServeLink(home.ID, theirs)
+	}()
+	return newLink(ours), nil
+}
+
+func errStopping() error { return wire.Errorf(wire.CodeUnavailable, "the agent is stopping") }

@@ -2,10 +2,8 @@ package jobs
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -137,22 +135,4 @@ func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*
 		return nil
 	}
 	return leases
-}
-
-// withConfirmedInputs is like confirmInput. It returns the results that have passed.
-func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult) []wholeResult {
-	var files []objects.Info
-	for _, r := range results {
-		if t := &r.lease.task; t.IsLinked {
-			files = append(files, objects.Info{Key: t.Key, Sum: t.Sum})
-		}
-	}
-	if files == nil {
-		return results
-	}
-
-	isConfirmed := se.service.cfg.Links.ConfirmAll(se.storing, id, files)
-	return slices.DeleteFunc(slices.Clone(results), func(r wholeResult) bool {
-		return r.lease.task.IsLinked && !isConfirmed[r.lease.task.Key]
-	})
 }

@@ -2,16 +2,19 @@ package jobs
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/video/recording"
 )
 
 var (
@@ -200,22 +203,6 @@ func (se *session) swapOptions(t *schedule.Task, contentType string) bodies.Swap
 	return opts
 }
 
-// confirmInput compares the stamp of a linked file again, because an open file does not keep its version.
-func (se *session) confirmInput(t *schedule.Task) error {
-	if !t.IsLinked {
-		return nil
-	}
-
-	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, false)
-	if known, hasCode := errors.AsType[*wire.Error](err); hasCode {
-		return &wire.Error{Code: known.Code, Message: known.Message, Field: fieldInput}
-	}
-	return err
-}
-
-// fieldInput marks an error that concerns the linked file of a result, and not its bucket.
-const fieldInput = "input"
-
 func (se *session) resultKey(l *lease) objects.Key {
 	return objects.Key(jobwire.ResultsFolder(se.Job.Name)) + l.task.Key
 }
@@ -278,5 +265,24 @@ func (se *session) setPausedLocked(reason string) {
 	if reason != se.paused {
 		se.paused = reason
 		se.reportLocked(note{Kind: notePause, Reason: reason})
+	}
+}
+
+// describeForRecording gives a segment's result its period and its own lifetime.
+func (se *session) describeForRecording(opts *bodies.SwapOptions, t *schedule.Task) {
+	recording.DescribeJobResult(opts.User, t.User)
+	if opts.ContentType == recording.ContentSkipped {
+		return
+	}
+
+	keep := se.hello.KeepMS
+	if stage, found := se.service.cfg.View().RecordedStage(wire.GroupName(se.Job.Name)); found {
+		keep = cmp.Or(keep, stage.Keep)
+	}
+
+	// A result that expired before its segment would be computed again and again.
+	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
+	if !t.Expires.IsZero() && expires.After(t.Expires) {
+		opts.Expires = expires
 	}
 }

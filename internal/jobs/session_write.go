@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"bufio"
-	"maps"
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
@@ -111,87 +110,4 @@ func (se *session) dropFinished(items []*lease) []*lease {
 		}
 		return isFinished
 	})
-}
-
-// readInline reads the small objects. It leaves out those that have changed or cannot be read: the
-// worker asks for them itself, and so learns why.
-func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key][]byte {
-	wanted := map[wire.FrameDBID]map[objects.Key]objects.Sum{}
-	linked := map[wire.FrameDBID][]objects.Info{}
-	for _, l := range items {
-		if !l.isInline {
-			continue
-		}
-		if t := &l.task; t.IsLinked {
-			linked[t.Bucket] = append(linked[t.Bucket], objects.Info{Key: t.Key, Size: t.Size, Sum: t.Sum, Linked: true})
-			continue
-		}
-
-		if wanted[l.task.Bucket] == nil {
-			wanted[l.task.Bucket] = map[objects.Key]objects.Sum{}
-		}
-		wanted[l.task.Bucket][l.task.Key] = l.task.Sum
-	}
-
-	data := map[wire.FrameDBID]map[objects.Key][]byte{}
-	for id, sums := range wanted {
-		data[id], _ = se.service.bucket(id).readSmall(se.storing, sums)
-	}
-	for id, files := range linked {
-		stored := data[id]
-		data[id] = se.service.cfg.Links.ReadSmall(se.storing, id, files)
-		maps.Copy(data[id], stored)
-	}
-	return data
-}
-
-// prefetch makes the large objects ready as files, in the order of their items.
-func (se *session) prefetch() {
-	var fetched []*lease
-
-	for {
-		select {
-		case <-se.prefetches.ready:
-		case <-se.storing.Done():
-			return
-		}
-
-		queued, _ := se.prefetches.take()
-		for _, l := range queued {
-			fetched = se.awaitTurn(l, fetched)
-			if se.isAhead(l) {
-				fetched = append(fetched, l)
-				se.service.cfg.Prefetch(se.storing, l.task.Bucket, l.task.Key, l.task.Sum)
-			}
-		}
-	}
-}
-
-// awaitTurn waits until an item fits beside those that are fetched and not started, and returns those.
-// Fetching more could push the next items out of the cache.
-func (se *session) awaitTurn(next *lease, fetched []*lease) []*lease {
-	for {
-		fetched = slices.DeleteFunc(fetched, func(l *lease) bool { return !se.isAhead(l) })
-		size := next.task.Size
-		for _, l := range fetched {
-			size += l.task.Size
-		}
-		if len(fetched) == 0 || size <= maxAheadBytes || !se.isAhead(next) {
-			return fetched
-		}
-
-		select {
-		case <-se.advanced:
-		case <-se.storing.Done():
-			return nil
-		}
-	}
-}
-
-// isAhead reports whether the worker holds an item and has not started it.
-func (se *session) isAhead(l *lease) bool {
-	se.mu.Lock()
-	defer se.mu.Unlock()
-
-	return se.leases[l.id] == l && !l.isRunning && !l.isAnswered
 }

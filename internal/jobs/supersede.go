@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/retry"
@@ -87,36 +86,4 @@ func (s *Service) fence(ctx context.Context, job *storedJob) error {
 
 	all.Wait()
 	return ctx.Err()
-}
-
-// abandonResults returns when the session stores nothing any more.
-func (se *session) abandonResults(cause error) {
-	se.fail(cause)
-
-	se.mu.Lock()
-	for _, l := range se.leases {
-		se.releaseLocked(l)
-	}
-	se.mu.Unlock()
-
-	// A store that has passed its last check ends by itself. Canceling it would leave its outcome unknown.
-	patience := time.AfterFunc(crashGrace, se.stopStoring)
-	defer patience.Stop()
-	se.stores.Wait()
-}
-
-// checkVersion reads the job's definition, unless a coordinator would tell of a change.
-func (se *session) checkVersion(bucket wire.FrameDBID) error {
-	se.mu.Lock()
-	isAdmitted := se.isAdmitted
-	se.mu.Unlock()
-	if isAdmitted {
-		return nil
-	}
-
-	_, err := se.service.bucket(bucket).confirm(se.storing, se.Job, se.definition)
-	if isVerdict(err) {
-		return errLeaseLost
-	}
-	return err
 }

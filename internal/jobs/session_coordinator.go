@@ -245,3 +245,35 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 		se.out.push(outgoing{items: items})
 	}
 }
+
+// abandonResults returns when the session stores nothing any more.
+func (se *session) abandonResults(cause error) {
+	se.fail(cause)
+
+	se.mu.Lock()
+	for _, l := range se.leases {
+		se.releaseLocked(l)
+	}
+	se.mu.Unlock()
+
+	// A store that has passed its last check ends by itself. Canceling it would leave its outcome unknown.
+	patience := time.AfterFunc(crashGrace, se.stopStoring)
+	defer patience.Stop()
+	se.stores.Wait()
+}
+
+// checkVersion reads the job's definition, unless a coordinator would tell of a change.
+func (se *session) checkVersion(bucket wire.FrameDBID) error {
+	se.mu.Lock()
+	isAdmitted := se.isAdmitted
+	se.mu.Unlock()
+	if isAdmitted {
+		return nil
+	}
+
+	_, err := se.service.bucket(bucket).confirm(se.storing, se.Job, se.definition)
+	if isVerdict(err) {
+		return errLeaseLost
+	}
+	return err
+}

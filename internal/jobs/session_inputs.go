@@ -1,0 +1,148 @@
+package jobs
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+)
+
+// readInline reads the small objects. It leaves out those that have changed or cannot be read: the
+// worker asks for them itself, and so learns why.
+func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key][]byte {
+	wanted := map[wire.FrameDBID]map[objects.Key]objects.Sum{}
+	linked := map[wire.FrameDBID][]objects.Info{}
+	for _, l := range items {
+		if !l.isInline {
+			continue
+		}
+		if t := &l.task; t.IsLinked {
+			linked[t.Bucket] = append(linked[t.Bucket], objects.Info{Key: t.Key, Size: t.Size, Sum: t.Sum, Linked: true})
+			continue
+		}
+
+		if wanted[l.task.Bucket] == nil {
+			wanted[l.task.Bucket] = map[objects.Key]objects.Sum{}
+		}
+		wanted[l.task.Bucket][l.task.Key] = l.task.Sum
+	}
+
+	data := map[wire.FrameDBID]map[objects.Key][]byte{}
+	for id, sums := range wanted {
+		data[id], _ = se.service.bucket(id).readSmall(se.storing, sums)
+	}
+	for id, files := range linked {
+		stored := data[id]
+		data[id] = se.service.cfg.Links.ReadSmall(se.storing, id, files)
+		maps.Copy(data[id], stored)
+	}
+	return data
+}
+
+// prefetch makes the large objects ready as files, in the order of their items.
+func (se *session) prefetch() {
+	var fetched []*lease
+
+	for {
+		select {
+		case <-se.prefetches.ready:
+		case <-se.storing.Done():
+			return
+		}
+
+		queued, _ := se.prefetches.take()
+		for _, l := range queued {
+			fetched = se.awaitTurn(l, fetched)
+			if se.isAhead(l) {
+				fetched = append(fetched, l)
+				se.service.cfg.Prefetch(se.storing, l.task.Bucket, l.task.Key, l.task.Sum)
+			}
+		}
+	}
+}
+
+// awaitTurn waits until an item fits beside those that are fetched and not started, and returns those.
+// Fetching more could push the next items out of the cache.
+func (se *session) awaitTurn(next *lease, fetched []*lease) []*lease {
+	for {
+		fetched = slices.DeleteFunc(fetched, func(l *lease) bool { return !se.isAhead(l) })
+		size := next.task.Size
+		for _, l := range fetched {
+			size += l.task.Size
+		}
+		if len(fetched) == 0 || size <= maxAheadBytes || !se.isAhead(next) {
+			return fetched
+		}
+
+		select {
+		case <-se.advanced:
+		case <-se.storing.Done():
+			return nil
+		}
+	}
+}
+
+// isAhead reports whether the worker holds an item and has not started it.
+func (se *session) isAhead(l *lease) bool {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	return se.leases[l.id] == l && !l.isRunning && !l.isAnswered
+}
+
+// judgeLinked decides what it means that a worker has no result for a linked file. The function reads
+// the user's own file, so any of its errors may come from a change of that, or from its mount.
+func (se *session) judgeLinked(l *lease, n note) note {
+	t := &l.task
+	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, true)
+
+	switch wire.CodeOf(err) {
+	case wire.CodePrecondition:
+		return note{Kind: noteDrop, HasChanged: true}
+	case wire.CodeForbidden:
+		return note{Kind: noteFail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
+	}
+
+	if err != nil {
+		return note{Kind: noteDrop, Reason: wire.AsError(err).Message}
+	}
+	n.HasChanged = n.Kind == noteDrop && n.Reason == ""
+	return n
+}
+
+// confirmInput compares the stamp of a linked file again, because an open file does not keep its version.
+func (se *session) confirmInput(t *schedule.Task) error {
+	if !t.IsLinked {
+		return nil
+	}
+
+	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, false)
+	if known, hasCode := errors.AsType[*wire.Error](err); hasCode {
+		return &wire.Error{Code: known.Code, Message: known.Message, Field: fieldInput}
+	}
+	return err
+}
+
+// fieldInput marks an error that concerns the linked file of a result, and not its bucket.
+const fieldInput = "input"
+
+// withConfirmedInputs is like confirmInput. It returns the results that have passed.
+func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult) []wholeResult {
+	var files []objects.Info
+	for _, r := range results {
+		if t := &r.lease.task; t.IsLinked {
+			files = append(files, objects.Info{Key: t.Key, Sum: t.Sum})
+		}
+	}
+	if files == nil {
+		return results
+	}
+
+	isConfirmed := se.service.cfg.Links.ConfirmAll(se.storing, id, files)
+	return slices.DeleteFunc(slices.Clone(results), func(r wholeResult) bool {
+		return r.lease.task.IsLinked && !isConfirmed[r.lease.task.Key]
+	})
+}
