@@ -6,36 +6,29 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 )
 
 // maxListed bounds the objects in work, and the failures, that the status of a job names.
 const maxListed = 100
 
-// activity is what only the coordinators of a job know.
-type activity struct {
-	// Job has the workers, the objects in work, and the reason for a pause.
-	Job wire.Job `json:"job"`
-	// HasCounts is true if Job also has the counts for the scope that asks, and for this version.
-	HasCounts bool `json:"has_counts,omitempty"`
-}
-
-// inspect answers noteInspect and noteRefresh.
-func (s *Service) inspect(ask note) *activity {
-	all := &activity{}
+// inspect answers notes.Inspect and notes.Refresh.
+func (s *Service) inspect(ask notes.Note) *notes.JobActivity {
+	all := &notes.JobActivity{}
 	for _, c := range s.coordinatorsOf(ask.Job) {
 		c.inspect(ask, all)
 	}
 	return all
 }
 
-func (c *coordinator) inspect(ask note, all *activity) {
+func (c *coordinator) inspect(ask notes.Note, all *notes.JobActivity) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
 		return
 	}
 
-	if ask.Kind == noteRefresh {
+	if ask.Kind == notes.Refresh {
 		c.beginRunLocked()
 		c.settleLocked()
 	}
@@ -105,8 +98,8 @@ func (c *coordinator) summary() wire.Job {
 	return c.summaryLocked()
 }
 
-// askCoordinator sends noteInspect or noteRefresh to the agent that coordinates a job.
-func (s *Service) askCoordinator(ctx context.Context, ask note) (*activity, error) {
+// askCoordinator sends notes.Inspect or notes.Refresh to the agent that coordinates a job.
+func (s *Service) askCoordinator(ctx context.Context, ask notes.Note) (*notes.JobActivity, error) {
 	home, err := s.home(ask.Job.Bucket)
 	if err != nil {
 		return nil, err
@@ -115,23 +108,23 @@ func (s *Service) askCoordinator(ctx context.Context, ask note) (*activity, erro
 }
 
 // askOwner sends a note to the owner of a bucket, and returns the answer.
-func (s *Service) askOwner(ctx context.Context, home *wire.PersistentInstance, ask note, limit time.Duration) (*activity, error) {
+func (s *Service) askOwner(ctx context.Context, home *wire.PersistentInstance, ask notes.Note, limit time.Duration) (*notes.JobActivity, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	l, err := s.dial(ctx, home)
+	conn, err := s.dial(ctx, home)
 	if err != nil {
 		return nil, err
 	}
-	defer l.close()
-	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
+	defer conn.Close()
+	defer context.AfterFunc(ctx, conn.Abort)()
 
-	l.send(ask)
-	answer, err := l.receive()
+	conn.Send(ask)
+	answer, err := conn.Receive()
 	switch {
 	case err != nil:
 		return nil, err
 	case answer.Error != nil:
 		return nil, answer.Error
 	}
-	return cmp.Or(answer.Activity, &activity{}), nil
+	return cmp.Or(answer.Activity, &notes.JobActivity{}), nil
 }

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 )
 
 // memberTimeout is how long a bucket of a set may take to answer before the others are asked.
@@ -26,21 +28,27 @@ type activeKey struct {
 	scope, selection, version string
 }
 
-// ServeLink serves a connection that another Service has dialed for a bucket, and closes it.
-func (s *Service) ServeLink(bucket wire.FrameDBID, conn io.ReadWriteCloser) {
-	l := newLink(conn)
-	defer l.close()
+// joinRequest is a notes.JoinRequest whose definition has been read.
+type joinRequest struct {
+	notes.JoinRequest
+	Definition definition
+}
+
+// ServeNotes serves a connection that another Service has dialed for a bucket, and closes it.
+func (s *Service) ServeNotes(bucket wire.FrameDBID, peer io.ReadWriteCloser) {
+	conn := notes.NewConn(peer)
+	defer conn.Close()
 	if !s.enter() {
 		return
 	}
 	defer s.work.Done()
-	defer context.AfterFunc(s.ctx, func() { conn.Close() })()
+	defer context.AfterFunc(s.ctx, conn.Abort)()
 
-	first, err := l.receive()
+	first, err := conn.Receive()
 	if err != nil {
 		return
 	}
-	defer s.contain(first.Job, l.finish)
+	defer s.contain(first.Job, conn.Finish)
 
 	members, err := s.Members(first.Job.Bucket)
 	if err == nil && !slices.ContainsFunc(members, func(p *wire.PersistentInstance) bool { return p.ID == bucket }) {
@@ -50,29 +58,34 @@ func (s *Service) ServeLink(bucket wire.FrameDBID, conn io.ReadWriteCloser) {
 	switch {
 	case err != nil:
 		err = wire.Errorf(wire.CodeUnavailable, "%s", wire.AsError(err).Message) // the other agent knows better, or soon will
-	case first.Kind == noteJoin && first.Join != nil:
-		err = s.serveJoin(l, first, members)
-	case first.Kind == noteFence:
+	case first.Kind == notes.Join && first.Join != nil:
+		err = s.serveJoin(conn, first, members)
+	case first.Kind == notes.Fence:
 		s.serveFence(familyID(first.Job.Name, members), first.Version)
-		l.send(note{Kind: noteActivity})
+		conn.Send(notes.Note{Kind: notes.Activity})
 	default:
-		l.send(note{Kind: noteActivity, Activity: s.inspect(first)})
+		conn.Send(notes.Note{Kind: notes.Activity, Activity: s.inspect(first)})
 	}
 	if err != nil {
-		l.send(note{Kind: noteError, Error: wire.AsError(err)})
+		conn.Send(notes.Note{Kind: notes.Error, Error: wire.AsError(err)})
 	}
 }
 
 // serveJoin returns when the worker has left, or with the reason why it cannot join.
-func (s *Service) serveJoin(l *link, first note, members []*wire.PersistentInstance) error {
-	c, w, err := s.admit(l, first, members)
+func (s *Service) serveJoin(conn *notes.Conn, first notes.Note, members []*wire.PersistentInstance) error {
+	join := &joinRequest{JoinRequest: *first.Join}
+	if err := json.Unmarshal(first.Join.Definition, &join.Definition); err != nil {
+		return wire.Errorf(wire.CodeUnavailable, "the worker's agent has sent a definition that cannot be read: %v", err)
+	}
+
+	c, w, err := s.admit(conn, first, join, members)
 	if err != nil {
 		return err
 	}
 	defer c.leave(w)
 
 	for {
-		n, err := l.receive()
+		n, err := conn.Receive()
 		if err != nil {
 			return nil
 		}
@@ -81,8 +94,8 @@ func (s *Service) serveJoin(l *link, first note, members []*wire.PersistentInsta
 }
 
 // admit adds a worker to the job's coordinator, which it starts if there is none.
-func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance) (*coordinator, *worker, error) {
-	id, join := first.Job, first.Join
+func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, members []*wire.PersistentInstance) (*coordinator, *worker, error) {
+	id := first.Job
 	family := familyID(id.Name, members)
 	admission := s.admissionOf(family)
 	admission.Lock()
@@ -97,7 +110,7 @@ func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance)
 			continue
 		}
 
-		if w := c.join(l, join); w != nil {
+		if w := c.join(conn, join); w != nil {
 			if c.hasHadRelatives() && !join.Resumed {
 				s.claimInAny(id, c.definition, live) // only for the status, which counts by the last run's selection
 			}
@@ -116,7 +129,7 @@ func (s *Service) admit(l *link, first note, members []*wire.PersistentInstance)
 	}
 
 	s.supersedeOthers(family, join.Definition.Version)
-	return s.startCoordinator(key, scope, members, l, join)
+	return s.startCoordinator(key, scope, members, conn, join)
 }
 
 func (s *Service) admissionOf(family ID) *sync.Mutex {
@@ -269,5 +282,5 @@ func (s *Service) claimInAny(id ID, wanted definition, members []*wire.Persisten
 
 // isVerdict reports whether an error is about the job itself, so that waiting cannot help.
 func isVerdict(err error) bool {
-	return err != nil && !isPassing(err) && slices.Contains([]string{"name", "version", "folder", "include", "bucket"}, wire.AsError(err).Field)
+	return err != nil && !notes.IsPassing(err) && slices.Contains([]string{"name", "version", "folder", "include", "bucket"}, wire.AsError(err).Field)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -59,7 +60,7 @@ type coordinator struct {
 // worker is a worker as its coordinator sees it.
 type worker struct {
 	id     schedule.WorkerID
-	link   *link
+	conn   *notes.Conn
 	follow bool
 	joined uint64 // by coordinator.clock
 	paused string // why its agent cannot store results
@@ -71,7 +72,7 @@ type worker struct {
 	trouble string
 }
 
-func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.PersistentInstance, l *link, join *joinRequest) (*coordinator, *worker, error) {
+func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.PersistentInstance, conn *notes.Conn, join *joinRequest) (*coordinator, *worker, error) {
 	if !s.enter() {
 		return nil, nil, errStopping()
 	}
@@ -89,7 +90,7 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 		c.scanners = append(c.scanners, newScanner(c, member, len(members)))
 	}
 	c.enterFamily(familyID(key.Name, members))
-	w := c.join(l, join)
+	w := c.join(conn, join)
 
 	s.mu.Lock()
 	former := s.active[key]
@@ -154,7 +155,7 @@ func (c *coordinator) end(cause error) {
 
 	c.cancel()
 	for _, w := range c.workers {
-		c.dismissLocked(w, note{Kind: noteError, Error: wire.AsError(cause)})
+		c.dismissLocked(w, notes.Note{Kind: notes.Error, Error: wire.AsError(cause)})
 	}
 }
 
@@ -169,9 +170,9 @@ func (c *coordinator) replace() {
 	}
 }
 
-func (c *coordinator) dismissLocked(w *worker, last note) {
-	w.link.send(last)
-	w.link.finish()
+func (c *coordinator) dismissLocked(w *worker, last notes.Note) {
+	w.conn.Send(last)
+	w.conn.Finish()
 	c.removeLocked(w)
 }
 
@@ -197,7 +198,7 @@ func (c *coordinator) surveyWorkersLocked() {
 }
 
 // join returns nil if the coordinator has ended.
-func (c *coordinator) join(l *link, join *joinRequest) *worker {
+func (c *coordinator) join(conn *notes.Conn, join *joinRequest) *worker {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil || c.superseded != nil {
@@ -215,14 +216,14 @@ func (c *coordinator) join(l *link, join *joinRequest) *worker {
 		c.lastStart = c.clock
 	}
 
-	w := &worker{id: schedule.WorkerID(c.clock), link: l, follow: join.Follow, joined: c.clock}
+	w := &worker{id: schedule.WorkerID(c.clock), conn: conn, follow: join.Follow, joined: c.clock}
 	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
 
 	joining := schedule.Worker{Node: join.Node, Process: join.Process, Batch: join.Batch, Proven: join.Proven}
 	for _, ref := range c.scheduler.Join(w.id, joining, join.Holding) {
-		l.send(note{Kind: noteRevoke, Ref: ref})
+		conn.Send(notes.Note{Kind: notes.Revoke, Ref: ref})
 	}
 
 	c.tellLocked(w, c.summaryLocked().JobProgress)
@@ -239,29 +240,29 @@ func (c *coordinator) leave(w *worker) {
 }
 
 // report applies a note of a worker's agent.
-func (c *coordinator) report(w *worker, n note) {
+func (c *coordinator) report(w *worker, n notes.Note) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	c.scheduler.SetTime(time.Now())
 	switch n.Kind {
-	case noteStart:
+	case notes.Start:
 		c.scheduler.Start(w.id, n.Refs, time.Now())
-	case noteAnswer:
+	case notes.Answer:
 		c.scheduler.Answer(w.id, n.Ref)
-	case noteStored:
+	case notes.Stored:
 		c.scheduler.Stored(w.id, n.Ref)
 		c.endTroubleLocked(w, n.Ref.Bucket)
 		if sc := c.scannerOf(n.Ref.Bucket); sc != nil {
 			delete(sc.linked.changes, n.Ref.Key)
 		}
-	case noteWait:
+	case notes.Wait:
 		c.scheduler.Wait(w.id, n.Ref)
-	case noteFail:
+	case notes.Fail:
 		c.scheduler.Fail(w.id, n.Ref, n.Cause)
-	case noteReturn:
+	case notes.Return:
 		c.scheduler.Return(w.id, n.Ref)
-	case noteDrop:
+	case notes.Drop:
 		if sc := c.scannerOf(n.Ref.Bucket); sc != nil && n.HasChanged {
 			sc.linked.noteChange(n.Ref.Key)
 		}
@@ -270,19 +271,19 @@ func (c *coordinator) report(w *worker, n note) {
 		} else {
 			c.noteTroubleLocked(w, n.Ref, n.Reason)
 		}
-	case noteTimeOut:
+	case notes.TimeOut:
 		c.scheduler.TimeOut(w.id, n.Cause)
-	case noteResume:
+	case notes.Resume:
 		c.scheduler.Resume(w.id)
-	case noteCrash:
+	case notes.Crash:
 		c.scheduler.Crash(w.id)
 		c.removeLocked(w)
-	case noteLeave:
-		c.dismissLocked(w, note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress})
-	case notePause:
+	case notes.Leave:
+		c.dismissLocked(w, notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress})
+	case notes.Pause:
 		w.paused = n.Reason
-	case notePace:
-		c.scheduler.Pace(w.id, min(n.Ahead, maxAhead))
+	case notes.Pace:
+		c.scheduler.Pace(w.id, min(n.Ahead, notes.MaxAhead))
 	}
 	c.settleLocked()
 }
@@ -325,26 +326,26 @@ func (c *coordinator) settleLocked() {
 }
 
 // lastNoteLocked is for a worker that has nothing left to do.
-func (c *coordinator) lastNoteLocked() note {
+func (c *coordinator) lastNoteLocked() notes.Note {
 	if err := c.errLeftOutLocked(); err != nil {
-		return note{Kind: noteError, Error: err}
+		return notes.Note{Kind: notes.Error, Error: err}
 	}
-	return note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress}
+	return notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress}
 }
 
 // carryOutLocked reports whether it has dropped tasks, so that workers have room for others.
 func (c *coordinator) carryOutLocked(plan schedule.Plan) (hasDropped bool) {
 	for _, lease := range plan.Revoke {
-		c.workers[lease.Worker].link.send(note{Kind: noteRevoke, Ref: lease.Ref})
+		c.workers[lease.Worker].conn.Send(notes.Note{Kind: notes.Revoke, Ref: lease.Ref})
 	}
 	for _, a := range plan.Assign {
 		hasDropped = c.assignLocked(a) || hasDropped
 	}
 	for _, lease := range plan.Recall {
-		c.workers[lease.Worker].link.send(note{Kind: noteRecall, Ref: lease.Ref})
+		c.workers[lease.Worker].conn.Send(notes.Note{Kind: notes.Recall, Ref: lease.Ref})
 	}
 	for _, stop := range plan.Stop {
-		c.dismissLocked(c.workers[stop.Worker], note{Kind: noteEnd, Progress: c.summaryLocked().JobProgress, Reason: stop.Reason, Ref: stop.Last, Cause: stop.Cause})
+		c.dismissLocked(c.workers[stop.Worker], notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress, Reason: stop.Reason, Ref: stop.Last, Cause: stop.Cause})
 	}
 	for _, record := range plan.Write {
 		c.unwritten++
@@ -432,6 +433,6 @@ func (c *coordinator) tellLocked(w *worker, progress wire.JobProgress) {
 	progress.Paused = cmp.Or(progress.Paused, w.trouble, c.scheduler.Pause(w.id))
 	if w.told == nil || *w.told != progress {
 		w.told = &progress
-		w.link.send(note{Kind: noteProgress, Progress: progress})
+		w.conn.Send(notes.Note{Kind: notes.Progress, Progress: progress})
 	}
 }

@@ -118,14 +118,14 @@ func (b bucket) definition(ctx context.Context, name wire.JobName) (d storedDefi
 	}
 	entry, exists := found[key]
 	if !exists {
-		return d, errUnknownJob(ID{b.id, name})
+		return d, errUnknownJob(ID{Bucket: b.id, Name: name})
 	}
 	d.name = entry.Name
 
 	text, _, err := b.store().ReadAll(ctx, key, bodies.MaxInline)
 	switch {
 	case errors.Is(err, wire.ErrNotFound):
-		return d, errUnknownJob(ID{b.id, name})
+		return d, errUnknownJob(ID{Bucket: b.id, Name: name})
 	case err != nil && !errors.Is(err, wire.ErrTooLarge):
 		return d, err
 	case json.Unmarshal(text, &d.definition) != nil || d.Format != d.format() || d.Name != name:

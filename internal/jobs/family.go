@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -87,7 +88,7 @@ func (c *coordinator) assignLocked(a schedule.Assignment) (hasDropped bool) {
 	}
 
 	if len(tasks) > 0 {
-		c.workers[a.Worker].link.send(note{Kind: noteAssign, Tasks: tasks, IsShared: c.isShared})
+		c.workers[a.Worker].conn.Send(notes.Note{Kind: notes.Assign, Tasks: tasks, IsShared: c.isShared})
 	}
 	return len(tasks) < len(a.Tasks)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -164,7 +165,7 @@ func (c *coordinator) errLeftOutLocked() *wire.Error {
 	progress := c.summaryLocked().JobProgress
 	return wire.InField("folder", wire.Errorf(wire.CodeConflict,
 		"the job may have missed files: %s. Fix that, or link the folder again with --exclude, and run the job again. "+
-			"Of the other files, %d are done and %d have failed", clip(strings.Join(faults, "; "), maxMessage), progress.Done, progress.Failed))
+			"Of the other files, %d are done and %d have failed", notes.Clip(strings.Join(faults, "; "), notes.MaxMessage), progress.Done, progress.Failed))
 }
 
 // noteChange counts a call during which a linked file has changed.

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -41,7 +42,7 @@ func (s *Service) Retry(ctx context.Context, id ID, scope Scope, version string)
 	}
 
 	// Without a coordinator, nobody needs to be told.
-	defer s.askCoordinator(ctx, note{Kind: noteRefresh, Job: id})
+	defer s.askCoordinator(ctx, notes.Note{Kind: notes.Refresh, Job: id})
 
 	if version != "" {
 		if err := s.goBack(ctx, job, scope, version); err != nil {
@@ -284,7 +285,7 @@ func (s *Service) Remove(ctx context.Context, id ID, scope Scope) (changed wire.
 }
 
 func (s *Service) checkRemovable(ctx context.Context, job *storedJob, scope Scope) error {
-	active, err := s.askCoordinator(ctx, note{Kind: noteInspect, Job: job.ID})
+	active, err := s.askCoordinator(ctx, notes.Note{Kind: notes.Inspect, Job: job.ID})
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -146,7 +147,7 @@ func (s selection) outcomes(ctx context.Context, pairs []pair) ([]Outcome, error
 // Running is like List, but returns only the jobs that have workers. It lists nothing for the others.
 func (s *Service) Running(ctx context.Context, bucket wire.FrameDBID, scope Scope) ([]wire.Job, error) {
 	return s.list(ctx, bucket, scope, func(id ID) bool {
-		active, _ := s.askCoordinator(ctx, note{Kind: noteInspect, Job: id, Scope: scope})
+		active, _ := s.askCoordinator(ctx, notes.Note{Kind: notes.Inspect, Job: id, Scope: scope})
 		return active != nil && active.Job.Workers > 0
 	})
 }

@@ -1,13 +1,16 @@
 package jobs
 
-import "time"
+import (
+	"time"
+
+	"github.com/framedb/framedb/internal/jobs/notes"
+)
 
 const (
 	// aheadTime is how much work a quick worker holds. That includes its results until they are stored, so
 	// it also bounds the finished calls that the death of an agent repeats.
 	aheadTime = 500 * time.Millisecond
-	// maxAhead bounds those items, and aheadBytes their bytes with those of their results.
-	maxAhead   = 1024
+	// aheadBytes bounds the bytes of those items with those of their results.
 	aheadBytes = maxInlineBytes / 2
 	// minAhead is the least that makes a worker quick. So an item takes it 25 ms at most.
 	minAhead = 20
@@ -74,7 +77,7 @@ func (p *pace) review() bool {
 
 	byTime := all.results * int64(aheadTime) / max(int64(all.busy), 1)
 	byBytes := all.results * aheadBytes / max(all.bytes, 1)
-	ahead := int(min(byTime, byBytes, maxAhead, 2*int64(p.total))) // a few quick calls prove little
+	ahead := int(min(byTime, byBytes, notes.MaxAhead, 2*int64(p.total))) // a few quick calls prove little
 	if ahead < minAhead || ahead <= p.usual || p.total < minResults {
 		ahead = 0
 	}

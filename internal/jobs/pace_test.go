@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -44,11 +45,11 @@ func TestPaceIsHalfASecondOfQuickCalls(t *testing.T) {
 		"calls of 2 ms":               {[]calls{{count: 500, each: 2 * ms}}, 240, 250},
 		"the same with a slow agent":  {[]calls{{count: 500, each: 2 * ms, wait: 50 * ms}}, 240, 250},
 		"quick batches":               {[]calls{{count: 50, batch: 64, each: 64 * ms}}, 490, 500},
-		"very quick calls":            {[]calls{quick}, maxAhead, maxAhead},
+		"very quick calls":            {[]calls{quick}, notes.MaxAhead, notes.MaxAhead},
 		"only a few quick calls":      {[]calls{{count: 20, each: 5 * ms}}, 0, 0},
 		"quick calls of 100 KiB":      {[]calls{{count: 500, each: ms, bytes: 100 << 10}}, 75, 82},
 		"quick calls of large inputs": {[]calls{{count: 500, each: ms, bytes: 1 << 20}}, 0, 0},
-		"one stall":                   {[]calls{quick, {count: 1, each: 300 * ms}}, minAhead, maxAhead},
+		"one stall":                   {[]calls{quick, {count: 1, each: 300 * ms}}, minAhead, notes.MaxAhead},
 		"a function that turns slow":  {[]calls{quick, {count: 2, each: 2 * time.Second}}, 0, 0},
 		"quick failures":              {[]calls{quick, {count: 500, each: ms, fails: true}}, 0, 0},
 	} {

@@ -74,7 +74,7 @@ func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) err
 	var readErr, sendErr error
 	go func() {
 		defer close(pages)
-		defer s.bucket.service.contain(ID{s.bucket.id, s.definition.Name}, func() {
+		defer s.bucket.service.contain(ID{Bucket: s.bucket.id, Name: s.definition.Name}, func() {
 			readErr = wire.Errorf(wire.CodeInternal, "the results could not be read: see the agent's log")
 		})
 		readErr = s.readResults(ctx, pages)

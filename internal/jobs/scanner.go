@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/queue"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -75,7 +77,7 @@ func (sc *scanner) run() {
 	for sc.await(sc.c.ctx, sc.isDueLocked) == nil {
 		p := sc.begin()
 		err := p.run()
-		if isSuperseded(err) {
+		if notes.IsSuperseded(err) {
 			sc.c.supersede(err)
 			return
 		} else if isVerdict(err) {
@@ -107,7 +109,7 @@ func (sc *scanner) await(ctx context.Context, ready func() bool) error {
 
 func (sc *scanner) nudgeLocked() {
 	if sc.ready != nil && sc.ready() {
-		signal(sc.wake)
+		queue.Signal(sc.wake)
 	}
 }
 

@@ -109,7 +109,7 @@ func testRetryStopsAWorkerThatIsCutOff(fx *fixture) {
 	fx.connect("corpus/upper", docsOf("good")).run()
 
 	ours, theirs := net.Pipe()
-	go fx.secondService(func(string) {}).ServeLink("corpus", theirs)
+	go fx.secondService(func(string) {}).ServeNotes("corpus", theirs)
 
 	var isDialed atomic.Bool
 	cfg := fx.serviceConfig(func(string) {})

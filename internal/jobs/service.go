@@ -8,10 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"path"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -20,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/keysource"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/links"
@@ -34,7 +33,7 @@ type Config struct {
 	Alive    func(wire.NodeName) bool
 	Store    func(wire.FrameDBID) *objects.Store
 	Catalogs bodies.Catalogs
-	// Dial opens a link to the Service of another node, which passes it to ServeLink. The link
+	// Dial connects to the Service of another node, which passes the connection to ServeNotes. It
 	// concerns the jobs of this bucket, or of its set.
 	Dial func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error)
 	// Prefetch verifies a large object of this node, or brings any other into this node's cache.
@@ -110,14 +109,10 @@ func (s *Service) contain(job ID, end func()) {
 }
 
 // ID names a job.
-type ID struct {
-	// Bucket is a bucket or a set of buckets.
-	Bucket wire.FrameDBID `json:"bucket"`
-	Name   wire.JobName   `json:"name"`
-}
+type ID = notes.JobID
 
-// String returns the job as the commands take it.
-func (id ID) String() string { return string(id.Bucket) + " " + string(id.Name) }
+// Scope says which keys a caller may use.
+type Scope = keysource.Scope
 
 // Members returns the bucket of this name, or the buckets of this set.
 //
@@ -161,50 +156,14 @@ func (s *Service) home(id wire.FrameDBID) (*wire.PersistentInstance, error) {
 	return nil, wire.Errorf(wire.CodeUnavailable, "the node of bucket %s is down: framedb status shows why", id)
 }
 
-// Scope says which keys a caller may use. The zero value allows all.
-type Scope struct {
-	Narrow bool `json:"narrow,omitempty"`
-	// Sources has the patterns of a narrow token.
-	Sources []string `json:"sources,omitempty"`
-}
-
-// Allows reports whether the caller may use an object.
-func (s Scope) Allows(key objects.Key) bool {
-	if !s.Narrow {
-		return true
-	}
-
-	source, found := keysource.Of(key)
-	return !found || slices.ContainsFunc(s.Sources, func(pattern string) bool {
-		matches, _ := path.Match(pattern, source)
-		return matches
-	})
-}
-
-func (s Scope) String() string {
-	if !s.Narrow {
-		return ""
-	}
-	return "sources=" + strings.Join(s.Sources, ",")
-}
-
-// isPassing reports whether an error says nothing about the job or an object, and may pass by itself.
-func isPassing(err error) bool {
-	switch wire.CodeOf(err) {
-	case wire.CodeUnavailable, wire.CodeTimeout, wire.CodeOverloaded, wire.CodeDiskFull, wire.CodeOutcomeUnknown, wire.CodeInternal:
-		return true
-	}
-	return false
-}
-
-// dial opens a link to the owner of a bucket. A link to this agent takes the same way as any other.
-func (s *Service) dial(ctx context.Context, home *wire.PersistentInstance) (*link, error) {
+// dial connects to the owner of a bucket. Notes to this agent take the same way as any others.
+func (s *Service) dial(ctx context.Context, home *wire.PersistentInstance) (*notes.Conn, error) {
 	if home.Status.Owner != s.cfg.Node {
 		conn, err := s.cfg.Dial(ctx, home.Status.Owner, home.ID)
 		if err != nil {
 			return nil, wire.Errorf(wire.CodeUnavailable, "node %s, which coordinates the job, does not answer: %s", home.Status.Owner, wire.AsError(err).Message)
 		}
-		return newLink(conn), nil
+		return notes.NewConn(conn), nil
 	}
 
 	if !s.enter() {
@@ -213,9 +172,9 @@ func (s *Service) dial(ctx context.Context, home *wire.PersistentInstance) (*lin
 	ours, theirs := net.Pipe()
 	go func() {
 		defer s.work.Done()
-		s.ServeLink(home.ID, theirs)
+		s.ServeNotes(home.ID, theirs)
 	}()
-	return newLink(ours), nil
+	return notes.NewConn(ours), nil
 }
 
 func errStopping() error { return wire.Errorf(wire.CodeUnavailable, "the agent is stopping") }

@@ -13,6 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/queue"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -64,35 +66,35 @@ type session struct {
 	cancel, stopStoring context.CancelFunc
 	goroutines, stores  sync.WaitGroup
 
-	out        *queue[outgoing]
-	prefetches *queue[*lease]
+	out        *queue.Queue[outgoing]
+	prefetches *queue.Queue[*lease]
 	// advanced has an element if the worker has started or lost an item.
 	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
 	stream      *resultStream // the result of which more will come; only the reader uses it
 	// ended gets the first reason to end the session.
 	ended chan ending
-	// unlinked is closed when the session follows no coordinator any more.
-	unlinked chan struct{}
+	// detached is closed when the session follows no coordinator any more.
+	detached chan struct{}
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
-	link       *link // nil while there is no coordinator
-	isEnding   bool
-	isJoined   bool // a coordinator has accepted the worker
-	isAdmitted bool // the coordinator of link has
-	isProven   bool // the worker has returned a result
-	leases     map[uint64]*lease
-	byRef      map[schedule.Ref]*lease
-	lastID     uint64
-	inline     int64 // bytes of the leases
-	waiting    int   // the leases whose results wait for room
-	stored     int64
-	paused     string
-	progress   wire.JobProgress
-	watch      watch
-	pace       pace
-	group      group
+	coordinator *notes.Conn // nil while there is none
+	isEnding    bool
+	isJoined    bool // a coordinator has accepted the worker
+	isAdmitted  bool // the present coordinator has
+	isProven    bool // the worker has returned a result
+	leases      map[uint64]*lease
+	byRef       map[schedule.Ref]*lease
+	lastID      uint64
+	inline      int64 // bytes of the leases
+	waiting     int   // the leases whose results wait for room
+	stored      int64
+	paused      string
+	progress    wire.JobProgress
+	watch       watch
+	pace        pace
+	group       group
 
 	isProgressQueued bool
 }
@@ -102,7 +104,7 @@ type lease struct {
 	id       uint64
 	task     schedule.Task
 	isInline bool
-	isShared bool // see note.IsShared
+	isShared bool // see notes.Note.IsShared
 	// The remaining fields are guarded by session.mu.
 	isRunning bool
 	// isAnswered is true from the first part of the result, and isComplete from the last.
@@ -128,8 +130,8 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	defer s.contain(w.Job, func() {})
 
 	se := &session{
-		Worker: w, service: s, out: newQueue[outgoing](), prefetches: newQueue[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
-		ended: make(chan ending, 1), unlinked: make(chan struct{}), advanced: make(chan struct{}, 1),
+		Worker: w, service: s, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
+		ended: make(chan ending, 1), detached: make(chan struct{}), advanced: make(chan struct{}, 1),
 		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
 	}
 	se.ctx, se.cancel = context.WithCancel(ctx)
@@ -148,7 +150,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	if err := se.greet(); err != nil {
 		se.fail(err)
 	} else {
-		se.spawn(se.stayLinked)
+		se.spawn(se.stayAttached)
 		se.spawn(se.prefetch)
 	}
 
@@ -252,24 +254,24 @@ func (se *session) conclude(reason ending) {
 		se.completeEnd(reason.last, stored, progress)
 	}
 	if reason.last != nil {
-		se.out.push(outgoing{message: reason.last})
+		se.out.Push(outgoing{message: reason.last})
 	}
-	se.out.close()
+	se.out.Close()
 }
 
 // awaitLastCounts waits for the progress that includes this worker's last results.
 func (se *session) awaitLastCounts() {
 	se.mu.Lock()
-	isLinked := se.link != nil && se.isJoined
-	se.reportLocked(note{Kind: noteLeave})
+	isAttached := se.coordinator != nil && se.isJoined
+	se.reportLocked(notes.Note{Kind: notes.Leave})
 	se.mu.Unlock()
-	if !isLinked {
+	if !isAttached {
 		return
 	}
 
-	// A coordinator that does not answer ends the link after linkSilence.
+	// A coordinator that does not answer loses its connection after notes.Silence.
 	select {
-	case <-se.unlinked:
+	case <-se.detached:
 	case <-se.ctx.Done():
 	}
 }
@@ -277,16 +279,16 @@ func (se *session) awaitLastCounts() {
 // leave returns when the coordinator has got the session's last notes, or cannot get them.
 func (se *session) leave(hasCrashed bool) (stored int64, progress wire.JobProgress) {
 	se.mu.Lock()
-	l := se.link
+	conn := se.coordinator
 	if hasCrashed {
-		se.reportLocked(note{Kind: noteCrash})
+		se.reportLocked(notes.Note{Kind: notes.Crash})
 	}
-	se.link, se.isAdmitted = nil, false
+	se.coordinator, se.isAdmitted = nil, false
 	stored, progress = se.stored, se.progress
 	se.mu.Unlock()
 
-	if l != nil {
-		l.close()
+	if conn != nil {
+		conn.Close()
 	}
 	return stored, progress
 }
@@ -306,15 +308,15 @@ func (se *session) completeEnd(end *jobwire.Message, stored int64, progress wire
 }
 
 // reportLocked sends a note to the coordinator. If there is none, the next one learns from the leases.
-func (se *session) reportLocked(n note) {
-	isRoutine := n.Kind == noteStart || n.Kind == noteAnswer
+func (se *session) reportLocked(n notes.Note) {
+	isRoutine := n.Kind == notes.Start || n.Kind == notes.Answer
 
 	switch {
-	case se.link == nil:
+	case se.coordinator == nil:
 	case isRoutine && se.isQuickLocked():
-		se.link.sendSoon(n)
+		se.coordinator.SendSoon(n)
 	default:
-		se.link.send(n)
+		se.coordinator.Send(n)
 	}
 }
 
@@ -336,19 +338,19 @@ func (se *session) releaseLocked(l *lease) bool {
 		}
 	}
 
-	signal(se.advanced)
+	queue.Signal(se.advanced)
 	return true
 }
 
 // settle ends a lease with a report about it.
-func (se *session) settle(l *lease, n note) {
+func (se *session) settle(l *lease, n notes.Note) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
 	se.settleLocked(l, n)
 }
 
-func (se *session) settleLocked(l *lease, n note) {
+func (se *session) settleLocked(l *lease, n notes.Note) {
 	if se.releaseLocked(l) {
 		n.Ref = l.task.Ref
 		se.reportLocked(n)

@@ -2,18 +2,20 @@ package jobs
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
-// stayLinked connects the worker with the job's coordinator, and with each of its successors.
-func (se *session) stayLinked() {
-	defer close(se.unlinked)
+// stayAttached connects the worker with the job's coordinator, and with each of its successors.
+func (se *session) stayAttached() {
+	defer close(se.detached)
 	pause := retry.NewBackoff(100*time.Millisecond, time.Second)
 
 	for attempts := 1; ; attempts++ {
@@ -21,7 +23,7 @@ func (se *session) stayLinked() {
 		if se.hasEnded() {
 			return
 		}
-		if !isPassing(err) {
+		if !notes.IsPassing(err) {
 			se.fail(err)
 			return
 		}
@@ -58,11 +60,11 @@ func (se *session) tellLocked(progress wire.JobProgress) {
 	// A worker that does not read must not make the queue grow.
 	if !se.isProgressQueued {
 		se.isProgressQueued = true
-		se.out.push(outgoing{isProgress: true})
+		se.out.Push(outgoing{isProgress: true})
 	}
 }
 
-// followCoordinator serves one link, and returns why that has ended.
+// followCoordinator serves one connection, and returns why that has ended.
 func (se *session) followCoordinator() error {
 	home, err := se.home()
 	if err != nil {
@@ -71,29 +73,29 @@ func (se *session) followCoordinator() error {
 
 	dialing, cancel := context.WithTimeout(se.ctx, memberTimeout)
 	defer cancel()
-	l, err := se.service.dial(dialing, home)
+	conn, err := se.service.dial(dialing, home)
 	if err != nil {
 		return err
 	}
-	defer l.close()
+	defer conn.Close()
 
-	if !se.attach(l) {
+	if !se.attach(conn) {
 		return nil
 	}
-	defer se.detach(l)
+	defer se.detach(conn)
 
 	watching, stopWatching := context.WithCancel(se.ctx)
 	defer stopWatching()
-	se.spawn(func() { se.watchHome(watching, home, l) })
+	se.spawn(func() { se.watchHome(watching, home, conn) })
 
 	for {
-		n, err := l.receive()
+		n, err := conn.Receive()
 		if err != nil {
 			return err
 		}
-		if n.Kind == noteError && n.Error != nil {
-			if isSuperseded(n.Error) {
-				se.abandonResults(n.Error) // before the link closes, for which the coordinator waits
+		if n.Kind == notes.Error && n.Error != nil {
+			if notes.IsSuperseded(n.Error) {
+				se.abandonResults(n.Error) // before the connection closes, for which the coordinator waits
 			}
 			return n.Error
 		}
@@ -116,26 +118,27 @@ func (se *session) home() (*wire.PersistentInstance, error) {
 	return se.service.home(se.Job.Bucket)
 }
 
-// watchHome ends a link when another agent should coordinate the job.
-func (se *session) watchHome(ctx context.Context, home *wire.PersistentInstance, l *link) {
+// watchHome ends a connection when another agent should coordinate the job.
+func (se *session) watchHome(ctx context.Context, home *wire.PersistentInstance, conn *notes.Conn) {
 	for retry.Sleep(ctx, time.Second) {
 		if now, err := se.service.home(se.Job.Bucket); err == nil && now.Status.Owner != home.Status.Owner {
-			l.finish()
+			conn.Finish()
 			return
 		}
 	}
 }
 
 // attach joins the job, with all that the worker holds. It returns false if the session is ending.
-func (se *session) attach(l *link) bool {
+func (se *session) attach(conn *notes.Conn) bool {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 	if se.isEnding {
 		return false
 	}
 
-	join := &joinRequest{
-		Definition: se.definition, Node: se.service.cfg.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
+	definition, _ := json.Marshal(se.definition) // it has nothing that JSON cannot hold
+	join := &notes.JoinRequest{
+		Definition: definition, Node: se.service.cfg.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
 		Resumed: se.isJoined, Proven: se.isProven || se.hello.Proven, Process: se.hello.Process,
 	}
 	var running, answered []schedule.Ref
@@ -151,55 +154,55 @@ func (se *session) attach(l *link) bool {
 		}
 	}
 
-	se.link, se.paused = l, ""
-	l.send(note{Kind: noteJoin, Job: se.Job, Scope: se.Scope, Join: join})
-	l.send(note{Kind: noteStart, Refs: running})
-	l.send(note{Kind: notePace, Ahead: se.pace.ahead})
+	se.coordinator, se.paused = conn, ""
+	conn.Send(notes.Note{Kind: notes.Join, Job: se.Job, Scope: se.Scope, Join: join})
+	conn.Send(notes.Note{Kind: notes.Start, Refs: running})
+	conn.Send(notes.Note{Kind: notes.Pace, Ahead: se.pace.ahead})
 	for _, ref := range answered {
-		l.send(note{Kind: noteAnswer, Ref: ref})
+		conn.Send(notes.Note{Kind: notes.Answer, Ref: ref})
 		if se.byRef[ref].isWaiting {
-			l.send(note{Kind: noteWait, Ref: ref})
+			conn.Send(notes.Note{Kind: notes.Wait, Ref: ref})
 		}
 	}
 	if se.watch.hanging != nil {
-		l.send(note{Kind: noteTimeOut})
+		conn.Send(notes.Note{Kind: notes.TimeOut})
 	}
 	return true
 }
 
-func (se *session) detach(l *link) {
+func (se *session) detach(conn *notes.Conn) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
-	if se.link == l {
-		se.link, se.isAdmitted = nil, false
+	if se.coordinator == conn {
+		se.coordinator, se.isAdmitted = nil, false
 	}
 }
 
 // obey applies a note of the coordinator.
-func (se *session) obey(n note) {
-	if n.Kind == noteEnd {
+func (se *session) obey(n notes.Note) {
+	if n.Kind == notes.End {
 		defer se.end(ending{last: endMessage(n)})
 	}
 
 	se.mu.Lock()
 	defer se.mu.Unlock()
-	se.isJoined, se.isAdmitted = true, se.link != nil
+	se.isJoined, se.isAdmitted = true, se.coordinator != nil
 
 	held := se.byRef[n.Ref]
 	switch {
-	case n.Kind == noteProgress, n.Kind == noteEnd:
+	case n.Kind == notes.Progress, n.Kind == notes.End:
 		se.tellLocked(n.Progress)
-	case n.Kind == noteAssign && !se.isEnding:
+	case n.Kind == notes.Assign && !se.isEnding:
 		se.assignLocked(n.Tasks, n.IsShared)
-	case n.Kind == noteRecall && held != nil:
-		se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
-	case n.Kind == noteRevoke && held != nil:
+	case n.Kind == notes.Recall && held != nil:
+		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
+	case n.Kind == notes.Revoke && held != nil:
 		se.revokeLocked(held)
 	}
 }
 
-func endMessage(n note) *jobwire.Message {
+func endMessage(n notes.Note) *jobwire.Message {
 	end := &jobwire.Message{Op: jobwire.OpEnd, Message: n.Reason}
 	if n.Reason != "" {
 		end.Failures = []wire.JobFailure{{
@@ -211,7 +214,7 @@ func endMessage(n note) *jobwire.Message {
 
 func (se *session) revokeLocked(l *lease) {
 	se.releaseLocked(l)
-	se.out.push(outgoing{message: &jobwire.Message{Op: jobwire.OpRevoke, ID: l.id}})
+	se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpRevoke, ID: l.id}})
 }
 
 func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
@@ -221,10 +224,10 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 		case se.byRef[task.Ref] != nil:
 			continue
 		case se.watch.hanging != nil: // the coordinator had not learned of the timeout yet
-			se.reportLocked(note{Kind: noteReturn, Ref: task.Ref})
+			se.reportLocked(notes.Note{Kind: notes.Return, Ref: task.Ref})
 			continue
 		case !se.Scope.Allows(task.Key) || se.AllowsBucket(task.Bucket) != nil:
-			se.reportLocked(note{Kind: noteFail, Ref: task.Ref, Cause: schedule.Cause{Message: "the worker's token does not allow this object"}})
+			se.reportLocked(notes.Note{Kind: notes.Fail, Ref: task.Ref, Cause: schedule.Cause{Message: "the worker's token does not allow this object"}})
 			continue
 		}
 
@@ -237,12 +240,12 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 		if l.isInline {
 			se.inline += task.Size
 		} else if task.Size > bodies.MaxInline {
-			se.prefetches.push(l)
+			se.prefetches.Push(l)
 		}
 	}
 
 	if len(items) > 0 {
-		se.out.push(outgoing{items: items})
+		se.out.Push(outgoing{items: items})
 	}
 }
 

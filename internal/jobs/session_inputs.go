@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -48,12 +49,12 @@ func (se *session) prefetch() {
 
 	for {
 		select {
-		case <-se.prefetches.ready:
+		case <-se.prefetches.Ready():
 		case <-se.storing.Done():
 			return
 		}
 
-		queued, _ := se.prefetches.take()
+		queued, _ := se.prefetches.Take()
 		for _, l := range queued {
 			fetched = se.awaitTurn(l, fetched)
 			if se.isAhead(l) {
@@ -95,21 +96,21 @@ func (se *session) isAhead(l *lease) bool {
 
 // judgeLinked decides what it means that a worker has no result for a linked file. The function reads
 // the user's own file, so any of its errors may come from a change of that, or from its mount.
-func (se *session) judgeLinked(l *lease, n note) note {
+func (se *session) judgeLinked(l *lease, n notes.Note) notes.Note {
 	t := &l.task
 	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, true)
 
 	switch wire.CodeOf(err) {
 	case wire.CodePrecondition:
-		return note{Kind: noteDrop, HasChanged: true}
+		return notes.Note{Kind: notes.Drop, HasChanged: true}
 	case wire.CodeForbidden:
-		return note{Kind: noteFail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
+		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
 	}
 
 	if err != nil {
-		return note{Kind: noteDrop, Reason: wire.AsError(err).Message}
+		return notes.Note{Kind: notes.Drop, Reason: wire.AsError(err).Message}
 	}
-	n.HasChanged = n.Kind == noteDrop && n.Reason == ""
+	n.HasChanged = n.Kind == notes.Drop && n.Reason == ""
 	return n
 }
 

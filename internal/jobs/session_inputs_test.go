@@ -8,6 +8,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/queue"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -17,13 +19,13 @@ func TestPrefetchIsBoundedInBytes(t *testing.T) {
 		prefetch := func(_ context.Context, _ wire.FrameDBID, key objects.Key, _ objects.Sum) { fetched <- key }
 		se := &session{
 			service: &Service{cfg: Config{Prefetch: prefetch}}, hello: &jobwire.Hello{}, storing: t.Context(),
-			prefetches: newQueue[*lease](), advanced: make(chan struct{}, 1), leases: map[uint64]*lease{},
+			prefetches: queue.New[*lease](), advanced: make(chan struct{}, 1), leases: map[uint64]*lease{},
 		}
 
 		for id, mebibytes := range []int64{300, 128, 128, 1} {
 			l := &lease{id: uint64(id), task: schedule.Task{Size: mebibytes << 20}}
 			se.leases[l.id] = l
-			se.prefetches.push(l)
+			se.prefetches.Push(l)
 		}
 		go se.prefetch()
 
@@ -38,7 +40,7 @@ func TestPrefetchIsBoundedInBytes(t *testing.T) {
 		want(1, "at first")
 		se.start([]uint64{0})
 		want(3, "after the first has started")
-		se.settle(se.leases[1], note{Kind: noteReturn})
+		se.settle(se.leases[1], notes.Note{Kind: notes.Return})
 		want(4, "after the second is returned")
 	})
 }

@@ -6,16 +6,17 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/queue"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
-// The bytes that are kept of a failure's message and traceback.
-const maxMessage, maxTraceback = 2 << 10, 16 << 10
+// maxTraceback is how many bytes of a failure's traceback are kept.
+const maxTraceback = 16 << 10
 
 // read handles the worker's messages until the connection ends.
 func (se *session) read() {
@@ -107,8 +108,8 @@ func (se *session) start(ids []uint64) {
 		}
 	}
 
-	signal(se.advanced)
-	se.reportLocked(note{Kind: noteStart, Refs: refs})
+	queue.Signal(se.advanced)
+	se.reportLocked(notes.Note{Kind: notes.Start, Refs: refs})
 	se.restartWatchLocked()
 	se.reviewPaceLocked()
 }
@@ -130,7 +131,7 @@ func (se *session) reviewPaceLocked() {
 
 	// The first result of a batch has taken the time of all.
 	if !isBusy && se.pace.review() {
-		se.reportLocked(note{Kind: notePace, Ahead: se.pace.ahead})
+		se.reportLocked(notes.Note{Kind: notes.Pace, Ahead: se.pace.ahead})
 	}
 }
 
@@ -138,7 +139,7 @@ func (se *session) reviewPaceLocked() {
 func (se *session) answeredLocked(id uint64) *lease {
 	if slices.Contains(se.watch.hanging, id) {
 		se.watch.hanging = nil
-		se.reportLocked(note{Kind: noteResume})
+		se.reportLocked(notes.Note{Kind: notes.Resume})
 	}
 
 	l := se.leases[id]
@@ -159,31 +160,23 @@ func (se *session) giveUp(m *jobwire.Message) {
 	}
 
 	n := noteOfAnswer(m)
-	if l.task.IsLinked && n.Kind != noteReturn {
+	if l.task.IsLinked && n.Kind != notes.Return {
 		se.unwatched(func() { n = se.judgeLinked(l, n) })
 	}
 
-	if n.Kind == noteFail {
+	if n.Kind == notes.Fail {
 		se.service.metrics.count(se.Job, outcomeFailed)
 	}
 	se.settle(l, n)
 }
 
-func noteOfAnswer(m *jobwire.Message) note {
+func noteOfAnswer(m *jobwire.Message) notes.Note {
 	switch {
 	case m.Op == jobwire.OpFail:
-		message := cmp.Or(clip(m.Message, maxMessage), "the worker has given no reason")
-		return note{Kind: noteFail, Cause: schedule.Cause{Message: message, Traceback: clip(m.Traceback, maxTraceback), IsFinal: m.Final}}
+		message := cmp.Or(notes.Clip(m.Message, notes.MaxMessage), "the worker has given no reason")
+		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: message, Traceback: notes.Clip(m.Traceback, maxTraceback), IsFinal: m.Final}}
 	case m.Changed, m.Message != "":
-		return note{Kind: noteDrop, Reason: clip(m.Message, maxMessage)}
+		return notes.Note{Kind: notes.Drop, Reason: notes.Clip(m.Message, notes.MaxMessage)}
 	}
-	return note{Kind: noteReturn}
-}
-
-// clip shortens a text in its middle, because a traceback may have its cause at either end.
-func clip(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	return strings.ToValidUTF8(text[:limit/2]+" … "+text[len(text)-limit/2:], "")
+	return notes.Note{Kind: notes.Return}
 }

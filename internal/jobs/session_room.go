@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/units"
@@ -47,7 +48,7 @@ func (se *session) storePatiently(l *lease, result *heldResult) error {
 
 	for answered := time.Now(); ; {
 		err := se.store(l, result.contentType, io.NewSectionReader(result.bytes, 0, result.size), result.size)
-		if err == nil || !isPassing(err) || se.storing.Err() != nil {
+		if err == nil || !notes.IsPassing(err) || se.storing.Err() != nil {
 			return err
 		}
 
@@ -103,7 +104,7 @@ func (se *session) waitForRoom(l *lease, result *heldResult) {
 	if isNew {
 		l.isWaiting = true
 		se.waiting++
-		se.reportLocked(note{Kind: noteWait, Ref: l.task.Ref})
+		se.reportLocked(notes.Note{Kind: notes.Wait, Ref: l.task.Ref})
 	}
 	se.mu.Unlock()
 

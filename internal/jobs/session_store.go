@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -81,7 +82,7 @@ func (se *session) noteComplete(l *lease, size int64) {
 
 	se.isProven, l.isComplete = true, true
 	if se.leases[l.id] == l {
-		se.reportLocked(note{Kind: noteAnswer, Ref: l.task.Ref})
+		se.reportLocked(notes.Note{Kind: notes.Answer, Ref: l.task.Ref})
 	}
 
 	se.pace.noteResult(l.task.Size + size)
@@ -215,13 +216,13 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
 		// The worker says why, or the end of the session returns the object.
 	case errors.Is(err, wire.ErrPrecondition):
-		se.settle(l, note{Kind: noteDrop, HasChanged: wire.AsError(err).Field == fieldInput})
+		se.settle(l, notes.Note{Kind: notes.Drop, HasChanged: wire.AsError(err).Field == fieldInput})
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
 		se.service.metrics.count(se.Job, outcomeFailed)
 		cause := schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message, IsFinal: true}
-		se.settle(l, note{Kind: noteFail, Cause: cause})
+		se.settle(l, notes.Note{Kind: notes.Fail, Cause: cause})
 	default:
-		se.settle(l, note{Kind: noteDrop, Reason: pauseReason(l, err)})
+		se.settle(l, notes.Note{Kind: notes.Drop, Reason: pauseReason(l, err)})
 	}
 }
 
@@ -231,7 +232,7 @@ func (se *session) noteStored(l *lease) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 	se.stored++
-	se.settleLocked(l, note{Kind: noteStored})
+	se.settleLocked(l, notes.Note{Kind: notes.Stored})
 	if se.waiting == 0 {
 		se.setPausedLocked("")
 	}
@@ -264,7 +265,7 @@ func (se *session) setPaused(reason string) {
 func (se *session) setPausedLocked(reason string) {
 	if reason != se.paused {
 		se.paused = reason
-		se.reportLocked(note{Kind: notePause, Reason: reason})
+		se.reportLocked(notes.Note{Kind: notes.Pause, Reason: reason})
 	}
 }
 

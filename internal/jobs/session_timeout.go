@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -72,5 +73,5 @@ func (se *session) timeOut(generation int, limit time.Duration) {
 		}
 	}
 	se.service.metrics.count(se.Job, outcomeTimedOut)
-	se.reportLocked(note{Kind: noteTimeOut, Cause: schedule.Cause{Message: fmt.Sprintf("it took longer than the timeout of %v", limit)}})
+	se.reportLocked(notes.Note{Kind: notes.TimeOut, Cause: schedule.Cause{Message: fmt.Sprintf("it took longer than the timeout of %v", limit)}})
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
@@ -25,12 +26,12 @@ func (se *session) write() {
 
 	for {
 		select {
-		case <-se.out.ready:
+		case <-se.out.Ready():
 		case <-se.ctx.Done():
 			return
 		}
 
-		queued, isLast := se.out.take()
+		queued, isLast := se.out.Take()
 		var items []*lease
 		for i, next := range queued {
 			// Items that follow each other share a statement, and reach the worker as one batch.
@@ -50,7 +51,7 @@ func (se *session) write() {
 
 		// w keeps the first error. The reader learns of a broken connection too, and ends the session.
 		if w.Flush() != nil || isLast {
-			se.out.close()
+			se.out.Close()
 			return
 		}
 	}
@@ -106,7 +107,7 @@ func (se *session) dropFinished(items []*lease) []*lease {
 		name, exists := results[schedule.Ref{Bucket: l.task.Bucket, Key: se.resultKey(l)}]
 		isFinished := exists && name != l.task.OldResult
 		if isFinished {
-			se.settle(l, note{Kind: noteDrop})
+			se.settle(l, notes.Note{Kind: notes.Drop})
 		}
 		return isFinished
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 )
 
 // storedJob is a job as its buckets have it.
@@ -128,9 +129,9 @@ func (s *Service) Status(ctx context.Context, id ID, scope Scope) (wire.Job, err
 
 func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope) (wire.Job, error) {
 	// If the coordinator's agent does not answer, no worker is at work either.
-	ask := note{Kind: noteInspect, Job: stored.ID, Scope: scope, Selection: &stored.definition.JobSelection}
+	ask := notes.Note{Kind: notes.Inspect, Job: stored.ID, Scope: scope, Selection: &stored.definition.JobSelection}
 	active, _ := s.askCoordinator(ctx, ask)
-	active = cmp.Or(active, &activity{})
+	active = cmp.Or(active, &notes.JobActivity{})
 
 	d, job := &stored.definition, active.Job
 	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
@@ -196,11 +197,11 @@ func (s *Service) list(ctx context.Context, bucket wire.FrameDBID, scope Scope, 
 
 	all := []wire.Job{}
 	for _, name := range names {
-		if !isWanted(ID{bucket, name}) {
+		if !isWanted(ID{Bucket: bucket, Name: name}) {
 			continue
 		}
 
-		stored, err := s.load(ctx, ID{bucket, name})
+		stored, err := s.load(ctx, ID{Bucket: bucket, Name: name})
 		if isVerdict(err) {
 			continue // it is another program's object, or was just removed
 		} else if err != nil {

@@ -2,23 +2,19 @@ package jobs
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
 )
 
 // fenceTimeout is how long the workers' agents may take to stop storing. By then, one that does not
-// answer has noticed that its link is silent.
-const fenceTimeout = linkSilence + crashGrace
+// answer has noticed that its coordinator is silent.
+const fenceTimeout = notes.Silence + crashGrace
 
-func isSuperseded(err error) bool {
-	return errors.Is(err, wire.ErrConflict) && wire.AsError(err).Field == "version"
-}
-
-// supersede tells the workers that the job has another version. Their agents close the links when they
+// supersede tells the workers that the job has another version. Their agents close the connections when they
 // have stopped storing, and the coordinator ends with the last of them.
 func (c *coordinator) supersede(cause error) {
 	c.mu.Lock()
@@ -29,7 +25,7 @@ func (c *coordinator) supersede(cause error) {
 
 	c.superseded = cause
 	for _, w := range c.workers {
-		w.link.send(note{Kind: noteError, Error: wire.AsError(cause)})
+		w.conn.Send(notes.Note{Kind: notes.Error, Error: wire.AsError(cause)})
 	}
 	c.settleLocked()
 }
@@ -77,7 +73,7 @@ func (s *Service) fence(ctx context.Context, job *storedJob) error {
 
 		isAsked[member.Status.Owner] = true
 		all.Go(func() {
-			ask := note{Kind: noteFence, Job: family, Version: job.definition.Version}
+			ask := notes.Note{Kind: notes.Fence, Job: family, Version: job.definition.Version}
 			if _, err := s.askOwner(waiting, member, ask, fenceTimeout); err != nil {
 				retry.Sleep(waiting, fenceTimeout)
 			}

@@ -59,7 +59,7 @@ func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 	}
 
 	return s.upgrade(c, linkProtocol, func(conn net.Conn, in *bufio.Reader) {
-		s.jobs.ServeLink(bucket, struct {
+		s.jobs.ServeNotes(bucket, struct {
 			io.Reader
 			io.WriteCloser
 		}{in, conn})
