@@ -2,9 +2,6 @@ package jobs
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// The outcomes of an attempt.
-const outcomeDone, outcomeFailed, outcomeTimedOut = "done", "failed", "timed_out"
-
 // metrics is the collector of a Service. A job has gauges only on the agent that coordinates it, and
 // only while it has workers.
 type metrics struct {
@@ -27,8 +24,8 @@ func newMetrics(s *Service) *metrics {
 	}
 }
 
-func (m *metrics) count(job ID, outcome string) {
-	m.attempts.WithLabelValues(string(job.Bucket), string(job.Name), outcome).Inc()
+func (m *metrics) count(job ID, attempt Attempt) {
+	m.attempts.WithLabelValues(string(job.Bucket), string(job.Name), string(attempt)).Inc()
 }
 
 func (m *metrics) forget(job ID) {

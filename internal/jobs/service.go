@@ -104,8 +104,12 @@ func (s *Service) contain(job ID, end func()) {
 		return
 	}
 
-	s.cfg.Logger.Error("a part of a job has crashed", "job", job.String(), "panic", reason, "stack", string(debug.Stack()))
+	s.logCrash(job, reason)
 	end()
+}
+
+func (s *Service) logCrash(job ID, reason any) {
+	s.cfg.Logger.Error("a part of a job has crashed", "job", job.String(), "panic", reason, "stack", string(debug.Stack()))
 }
 
 // ID names a job.

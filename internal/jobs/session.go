@@ -1,17 +1,13 @@
 package jobs
 
 import (
-	"bufio"
 	"context"
-	"io"
-	"net"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/queue"
@@ -21,6 +17,8 @@ import (
 const (
 	// helloTimeout is how long a worker may take for its first message.
 	helloTimeout = 30 * time.Second
+	// dialTimeout is how long the coordinator's agent may take to accept a connection.
+	dialTimeout = 5 * time.Second
 	// crashGrace is how long the results of a dead worker may take to be stored. Its other objects wait
 	// for that. byeGrace is the same for a worker that has said goodbye.
 	crashGrace = 3 * time.Second
@@ -40,26 +38,13 @@ const (
 	maxTimeout = 365 * 24 * time.Hour
 )
 
-// Worker is the connection of a worker, after its upgrade.
-type Worker struct {
-	Job   ID
-	Conn  net.Conn
-	In    *bufio.Reader // reads Conn
-	Scope Scope
-	// AllowsBucket is asked for each bucket of a set, also for those that are added later.
-	AllowsBucket func(wire.FrameDBID) error
-	// Admit gets each result before it is stored, with its size or -1. It returns what is stored in its
-	// place, and a function to call afterwards. For results that share a commit, it gets only their total size.
-	Admit func(ctx context.Context, bucket wire.FrameDBID, result io.Reader, size int64) (io.Reader, func(), error)
-}
-
 // session is a worker as its own agent sees it. It gets the worker's objects from the coordinator,
 // and stores the results itself. See DESIGN.md for its goroutines.
 type session struct {
-	Worker
-	service    *Service
-	hello      *jobwire.Hello
-	definition definition
+	sessionConfig
+	// hello and job are set before the worker gets an item.
+	hello *jobwire.Hello
+	job   Job
 
 	// ctx ends with the session. storing ends earlier, when no more results are stored.
 	ctx, storing        context.Context
@@ -112,6 +97,16 @@ type lease struct {
 	isWaiting              bool // its result waits for room
 }
 
+// tasksOf returns the tasks of the wanted leases.
+func tasksOf(leases []*lease, isWanted func(*lease) bool) (tasks []*schedule.Task) {
+	for _, l := range leases {
+		if isWanted(l) {
+			tasks = append(tasks, &l.task)
+		}
+	}
+	return tasks
+}
+
 // ending says why a session ends.
 type ending struct {
 	// hasCrashed is true if the worker is gone without a word. Otherwise nothing is blamed.
@@ -120,17 +115,11 @@ type ending struct {
 	last *jobwire.Message
 }
 
-// Serve runs a worker until it has finished, has left, or ctx ends. It closes the connection.
-func (s *Service) Serve(ctx context.Context, w Worker) {
-	defer w.Conn.Close()
-	if !s.enter() {
-		return
-	}
-	defer s.work.Done()
-	defer s.contain(w.Job, func() {})
-
+// runSession serves a worker until it has finished, has left, or ctx ends. It closes the connection, and
+// waits for its goroutines.
+func runSession(ctx context.Context, cfg sessionConfig) {
 	se := &session{
-		Worker: w, service: s, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
+		sessionConfig: cfg, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
 		ended: make(chan ending, 1), detached: make(chan struct{}), advanced: make(chan struct{}, 1),
 		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
 	}
@@ -138,8 +127,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	se.storing, se.stopStoring = context.WithCancel(se.ctx)
 	defer se.goroutines.Wait()
 	defer se.cancel()
-	defer context.AfterFunc(s.ctx, se.cancel)()
-	context.AfterFunc(se.ctx, func() { w.Conn.Close() })
+	context.AfterFunc(se.ctx, func() { cfg.Conn.Close() })
 
 	written := make(chan struct{})
 	se.spawn(func() {
@@ -169,7 +157,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 
 	// Closing a connection with unread bytes resets it, and the worker might lose the last message.
 	if reason.last != nil {
-		w.Conn.SetDeadline(time.Now().Add(lingerTimeout))
+		cfg.Conn.SetDeadline(time.Now().Add(lingerTimeout))
 		<-written
 		<-read
 	}
@@ -177,9 +165,17 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 
 func (se *session) spawn(f func()) {
 	se.goroutines.Go(func() {
-		defer se.service.contain(se.Job, se.cancel)
+		defer se.contain()
 		f()
 	})
+}
+
+// contain is deferred by each goroutine, so that a panic ends only this session.
+func (se *session) contain() {
+	if reason := recover(); reason != nil {
+		se.Crashed(reason)
+		se.cancel()
+	}
 }
 
 // greet reads and checks the worker's first message.
@@ -204,13 +200,7 @@ func (se *session) greet() error {
 	se.hello = m.Hello
 	se.hello.Batch = max(se.hello.Batch, 1)
 	se.pace.usual = schedule.UsualAhead(se.hello.Batch)
-	se.definition, err = definitionOf(se.Job.Name, se.hello)
-	if err == nil && len(se.hello.Exclude) > 0 {
-		err = se.service.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
-	}
-	if err == nil && se.hello.Frames != nil {
-		err = se.service.cfg.Features.Require(feature.Links, "fps", "fps")
-	}
+	se.job, err = se.Open(se.hello)
 	return err
 }
 
@@ -303,8 +293,7 @@ func (se *session) completeEnd(end *jobwire.Message, stored int64, progress wire
 	}
 
 	// Without the causes, the count still says that the job has failed.
-	members, _ := se.service.Members(se.Job.Bucket)
-	end.Failures = se.service.firstFailures(se.ctx, members, &se.definition, se.Scope, firstFailures)
+	end.Failures = se.job.FirstFailures(se.ctx, firstFailures)
 }
 
 // reportLocked sends a note to the coordinator. If there is none, the next one learns from the leases.

@@ -2,7 +2,6 @@ package jobs
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -66,14 +65,9 @@ func (se *session) tellLocked(progress wire.JobProgress) {
 
 // followCoordinator serves one connection, and returns why that has ended.
 func (se *session) followCoordinator() error {
-	home, err := se.home()
-	if err != nil {
-		return err
-	}
-
-	dialing, cancel := context.WithTimeout(se.ctx, memberTimeout)
+	dialing, cancel := context.WithTimeout(se.ctx, dialTimeout)
 	defer cancel()
-	conn, err := se.service.dial(dialing, home)
+	conn, hasMoved, err := se.job.Dial(dialing)
 	if err != nil {
 		return err
 	}
@@ -86,7 +80,7 @@ func (se *session) followCoordinator() error {
 
 	watching, stopWatching := context.WithCancel(se.ctx)
 	defer stopWatching()
-	se.spawn(func() { se.watchHome(watching, home, conn) })
+	se.spawn(func() { watchHome(watching, conn, hasMoved) })
 
 	for {
 		n, err := conn.Receive()
@@ -103,25 +97,10 @@ func (se *session) followCoordinator() error {
 	}
 }
 
-// home also checks that the worker may use all buckets of the job.
-func (se *session) home() (*wire.PersistentInstance, error) {
-	members, err := se.service.Members(se.Job.Bucket)
-	if err != nil {
-		return nil, err
-	}
-
-	for _, member := range members {
-		if err := se.AllowsBucket(member.ID); err != nil {
-			return nil, err
-		}
-	}
-	return se.service.home(se.Job.Bucket)
-}
-
 // watchHome ends a connection when another agent should coordinate the job.
-func (se *session) watchHome(ctx context.Context, home *wire.PersistentInstance, conn *notes.Conn) {
+func watchHome(ctx context.Context, conn *notes.Conn, hasMoved func() bool) {
 	for retry.Sleep(ctx, time.Second) {
-		if now, err := se.service.home(se.Job.Bucket); err == nil && now.Status.Owner != home.Status.Owner {
+		if hasMoved() {
 			conn.Finish()
 			return
 		}
@@ -136,9 +115,8 @@ func (se *session) attach(conn *notes.Conn) bool {
 		return false
 	}
 
-	definition, _ := json.Marshal(se.definition) // it has nothing that JSON cannot hold
-	join := &notes.JoinRequest{
-		Definition: definition, Node: se.service.cfg.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
+	join := notes.JoinRequest{
+		Node: se.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
 		Resumed: se.isJoined, Proven: se.isProven || se.hello.Proven, Process: se.hello.Process,
 	}
 	var running, answered []schedule.Ref
@@ -155,7 +133,7 @@ func (se *session) attach(conn *notes.Conn) bool {
 	}
 
 	se.coordinator, se.paused = conn, ""
-	conn.Send(notes.Note{Kind: notes.Join, Job: se.Job, Scope: se.Scope, Join: join})
+	conn.Send(se.job.JoinNote(join))
 	conn.Send(notes.Note{Kind: notes.Start, Refs: running})
 	conn.Send(notes.Note{Kind: notes.Pace, Ahead: se.pace.ahead})
 	for _, ref := range answered {
@@ -226,7 +204,7 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 		case se.watch.hanging != nil: // the coordinator had not learned of the timeout yet
 			se.reportLocked(notes.Note{Kind: notes.Return, Ref: task.Ref})
 			continue
-		case !se.Scope.Allows(task.Key) || se.AllowsBucket(task.Bucket) != nil:
+		case !se.job.Allows(task.Ref):
 			se.reportLocked(notes.Note{Kind: notes.Fail, Ref: task.Ref, Cause: schedule.Cause{Message: "the worker's token does not allow this object"}})
 			continue
 		}
@@ -274,8 +252,8 @@ func (se *session) checkVersion(bucket wire.FrameDBID) error {
 		return nil
 	}
 
-	_, err := se.service.bucket(bucket).confirm(se.storing, se.Job, se.definition)
-	if isVerdict(err) {
+	isSuperseded, err := se.job.IsSuperseded(se.storing, bucket)
+	if isSuperseded {
 		return errLeaseLost
 	}
 	return err

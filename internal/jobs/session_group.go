@@ -1,11 +1,9 @@
 package jobs
 
 import (
-	"bytes"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 const (
@@ -103,36 +101,31 @@ func (se *session) storeGroup(id wire.FrameDBID, results []wholeResult) {
 
 // storeTogether makes the checks of store, and returns the leases whose results are synced.
 func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*lease]bool {
-	silence := time.AfterFunc(answerTimeout, func() { se.suspect(results[0].lease) })
-	defer silence.Stop()
+	defer se.watchSilence(results[0].lease)()
 
 	var size int64
 	for _, r := range results {
 		size += int64(len(r.data))
 	}
-	_, done, err := se.Admit(se.storing, id, bytes.NewReader(nil), size)
-	if err != nil {
-		return nil
-	}
-	defer done()
 
-	confirmed := se.withConfirmedInputs(id, results)
-	if se.checkVersion(id) != nil {
-		return nil
-	}
-
-	var swaps []bodies.SmallSwap
-	leases := make(map[*lease]bool, len(confirmed))
-	for _, r := range confirmed {
-		if se.holds(r.lease) {
-			opts := se.swapOptions(&r.lease.task, r.contentType)
-			swaps = append(swaps, bodies.SmallSwap{Key: se.resultKey(r.lease), Data: r.data, SwapOptions: opts})
-			leases[r.lease] = true
+	isChosen := make(map[*lease]bool, len(results))
+	choose := func() (chosen []SmallResult) {
+		confirmed := se.withConfirmedInputs(id, results)
+		if se.checkVersion(id) != nil {
+			return nil
 		}
+
+		for _, r := range confirmed {
+			if se.holds(r.lease) {
+				chosen = append(chosen, SmallResult{Task: &r.lease.task, ContentType: r.contentType, Data: r.data})
+				isChosen[r.lease] = true
+			}
+		}
+		return chosen
 	}
 
-	if se.service.bucket(id).swapAll(se.storing, swaps) != nil {
+	if se.job.Results.StoreAll(se.storing, id, size, choose) != nil {
 		return nil
 	}
-	return leases
+	return isChosen
 }

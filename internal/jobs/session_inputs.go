@@ -2,10 +2,8 @@ package jobs
 
 import (
 	"errors"
-	"maps"
 	"slices"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
@@ -13,34 +11,8 @@ import (
 
 // readInline reads the small objects. It leaves out those that have changed or cannot be read: the
 // worker asks for them itself, and so learns why.
-func (se *session) readInline(items []*lease) map[wire.FrameDBID]map[objects.Key][]byte {
-	wanted := map[wire.FrameDBID]map[objects.Key]objects.Sum{}
-	linked := map[wire.FrameDBID][]objects.Info{}
-	for _, l := range items {
-		if !l.isInline {
-			continue
-		}
-		if t := &l.task; t.IsLinked {
-			linked[t.Bucket] = append(linked[t.Bucket], objects.Info{Key: t.Key, Size: t.Size, Sum: t.Sum, Linked: true})
-			continue
-		}
-
-		if wanted[l.task.Bucket] == nil {
-			wanted[l.task.Bucket] = map[objects.Key]objects.Sum{}
-		}
-		wanted[l.task.Bucket][l.task.Key] = l.task.Sum
-	}
-
-	data := map[wire.FrameDBID]map[objects.Key][]byte{}
-	for id, sums := range wanted {
-		data[id], _ = se.service.bucket(id).readSmall(se.storing, sums)
-	}
-	for id, files := range linked {
-		stored := data[id]
-		data[id] = se.service.cfg.Links.ReadSmall(se.storing, id, files)
-		maps.Copy(data[id], stored)
-	}
-	return data
+func (se *session) readInline(items []*lease) map[schedule.Ref][]byte {
+	return se.job.Inputs.ReadSmall(se.storing, tasksOf(items, func(l *lease) bool { return l.isInline }))
 }
 
 // prefetch makes the large objects ready as files, in the order of their items.
@@ -59,7 +31,7 @@ func (se *session) prefetch() {
 			fetched = se.awaitTurn(l, fetched)
 			if se.isAhead(l) {
 				fetched = append(fetched, l)
-				se.service.cfg.Prefetch(se.storing, l.task.Bucket, l.task.Key, l.task.Sum)
+				se.job.Inputs.Prefetch(se.storing, &l.task)
 			}
 		}
 	}
@@ -97,8 +69,7 @@ func (se *session) isAhead(l *lease) bool {
 // judgeLinked decides what it means that a worker has no result for a linked file. The function reads
 // the user's own file, so any of its errors may come from a change of that, or from its mount.
 func (se *session) judgeLinked(l *lease, n notes.Note) notes.Note {
-	t := &l.task
-	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, true)
+	err := se.job.Inputs.Confirm(se.storing, &l.task, true)
 
 	switch wire.CodeOf(err) {
 	case wire.CodePrecondition:
@@ -120,7 +91,7 @@ func (se *session) confirmInput(t *schedule.Task) error {
 		return nil
 	}
 
-	err := se.service.cfg.Links.Confirm(se.storing, t.Bucket, t.Key, t.Sum, false)
+	err := se.job.Inputs.Confirm(se.storing, t, false)
 	if known, hasCode := errors.AsType[*wire.Error](err); hasCode {
 		return &wire.Error{Code: known.Code, Message: known.Message, Field: fieldInput}
 	}
@@ -132,17 +103,17 @@ const fieldInput = "input"
 
 // withConfirmedInputs is like confirmInput. It returns the results that have passed.
 func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult) []wholeResult {
-	var files []objects.Info
+	var files []*schedule.Task
 	for _, r := range results {
 		if t := &r.lease.task; t.IsLinked {
-			files = append(files, objects.Info{Key: t.Key, Sum: t.Sum})
+			files = append(files, t)
 		}
 	}
 	if files == nil {
 		return results
 	}
 
-	isConfirmed := se.service.cfg.Links.ConfirmAll(se.storing, id, files)
+	isConfirmed := se.job.Inputs.ConfirmAll(se.storing, id, files)
 	return slices.DeleteFunc(slices.Clone(results), func(r wholeResult) bool {
 		return r.lease.task.IsLinked && !isConfirmed[r.lease.task.Key]
 	})

@@ -5,20 +5,25 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/queue"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
+// fetchedInputs can only prefetch.
+type fetchedInputs struct {
+	Inputs
+	fetched chan<- *schedule.Task
+}
+
+func (f fetchedInputs) Prefetch(_ context.Context, t *schedule.Task) { f.fetched <- t }
+
 func TestPrefetchIsBoundedInBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fetched := make(chan objects.Key, 10)
-		prefetch := func(_ context.Context, _ wire.FrameDBID, key objects.Key, _ objects.Sum) { fetched <- key }
+		fetched := make(chan *schedule.Task, 10)
 		se := &session{
-			service: &Service{cfg: Config{Prefetch: prefetch}}, hello: &jobwire.Hello{}, storing: t.Context(),
+			job: Job{Inputs: fetchedInputs{fetched: fetched}}, hello: &jobwire.Hello{}, storing: t.Context(),
 			prefetches: queue.New[*lease](), advanced: make(chan struct{}, 1), leases: map[uint64]*lease{},
 		}
 

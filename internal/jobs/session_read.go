@@ -165,7 +165,7 @@ func (se *session) giveUp(m *jobwire.Message) {
 	}
 
 	if n.Kind == notes.Fail {
-		se.service.metrics.count(se.Job, outcomeFailed)
+		se.job.Count(AttemptFailed)
 	}
 	se.settle(l, n)
 }

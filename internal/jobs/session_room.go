@@ -11,7 +11,6 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/units"
 )
 
@@ -42,8 +41,7 @@ func (se *session) storePatiently(l *lease, result *heldResult) error {
 
 	// A frozen database gives no error for a long time. A large result takes long anyway.
 	if result.size <= jobwire.MaxData {
-		silence := time.AfterFunc(answerTimeout, func() { se.suspect(l) })
-		defer silence.Stop()
+		defer se.watchSilence(l)()
 	}
 
 	for answered := time.Now(); ; {
@@ -72,27 +70,12 @@ func (se *session) checkWorthWaiting(l *lease, size int64) error {
 	if !se.holds(l) {
 		return errLeaseLost
 	}
-	if err := se.checkFits(l, size); err != nil {
+	if err := se.job.Results.CheckFits(l.task.Bucket, size); err != nil {
 		return err
 	}
 
-	found, err := se.service.bucket(l.task.Bucket).findAll(se.storing, []objects.Key{l.task.Key})
-	if input, exists := found[l.task.Key]; err == nil && (!exists || sumOf(&input) != l.task.Sum) {
+	if se.job.Inputs.HasChanged(se.storing, &l.task) {
 		return errInputChanged
-	}
-	return nil
-}
-
-// checkFits returns an ErrTooLarge for a result that even an empty bucket has no room for.
-func (se *session) checkFits(l *lease, size int64) error {
-	member, found := se.service.cfg.View().Persistent(l.task.Bucket)
-	if !found {
-		return nil
-	}
-
-	if limit := buckets.Limit(member); limit > 0 && size > limit {
-		return wire.Errorf(wire.CodeTooLarge, "it is larger than the %s of bucket %s: return less, or raise that with framedb bucket update %[2]s --size",
-			units.FormatSize(limit), l.task.Bucket)
 	}
 	return nil
 }
@@ -112,7 +95,7 @@ func (se *session) waitForRoom(l *lease, result *heldResult) {
 		return
 	}
 
-	spool, err := se.service.cfg.Spool()
+	spool, err := se.job.Results.Spool()
 	if err != nil {
 		return
 	}
@@ -128,7 +111,7 @@ func (se *session) waitForRoom(l *lease, result *heldResult) {
 // storeStream collects a result that arrives in parts, and then stores it. So no upload is open while a
 // slow program writes, and the result can wait for its bucket.
 func (se *session) storeStream(l *lease, contentType string, parts io.Reader) error {
-	spool, err := se.service.cfg.Spool()
+	spool, err := se.job.Results.Spool()
 	if err != nil {
 		return se.storeUnspooled(l, contentType, parts)
 	}
@@ -138,7 +121,7 @@ func (se *session) storeStream(l *lease, contentType string, parts io.Reader) er
 		if size > objects.MaxSize {
 			return wire.Errorf(wire.CodeTooLarge, "it is larger than the %s that an object may have", units.FormatSize(objects.MaxSize))
 		}
-		return se.checkFits(l, size)
+		return se.job.Results.CheckFits(l.task.Bucket, size)
 	})
 
 	switch {
@@ -169,7 +152,7 @@ func (se *session) storeUnspooled(l *lease, contentType string, parts io.Reader)
 
 // fillSpool copies as much as the spool has room for. rest is nil if that was all. check, if not nil, gets
 // each size that the bytes reach.
-func fillSpool(spool *buckets.Spool, from io.Reader, check func(size int64) error) (size int64, rest io.Reader, err error) {
+func fillSpool(spool Spool, from io.Reader, check func(size int64) error) (size int64, rest io.Reader, err error) {
 	buffer := make([]byte, jobwire.MaxData)
 
 	for {

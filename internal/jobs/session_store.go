@@ -2,20 +2,15 @@ package jobs
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
-	"github.com/framedb/framedb/internal/storage/bodies"
-	"github.com/framedb/framedb/internal/video/recording"
 )
 
 var (
@@ -157,55 +152,18 @@ func (se *session) abandonStream() {
 
 // store stores a result, if the worker still holds the object and the former result is still there.
 func (se *session) store(l *lease, contentType string, result io.Reader, size int64) error {
-	t := &l.task
-	result, done, err := se.Admit(se.storing, t.Bucket, result, size)
-	if err != nil {
-		return err
-	}
-	defer done()
-
-	opts := se.swapOptions(t, contentType)
-	if size >= 0 {
-		opts.Size = &size
-	}
-	opts.ChecksumAtEnd = func() (*objects.Sum, error) {
-		if err := se.confirmInput(t); err != nil {
-			return nil, err
+	return se.job.Results.Store(se.storing, &l.task, contentType, result, size, func() error {
+		if err := se.confirmInput(&l.task); err != nil {
+			return err
 		}
-		if err := se.checkVersion(t.Bucket); err != nil {
-			return nil, err
+		if err := se.checkVersion(l.task.Bucket); err != nil {
+			return err
 		}
 		if !se.holds(l) {
-			return nil, errLeaseLost
+			return errLeaseLost
 		}
-		return nil, nil
-	}
-
-	return se.service.bucket(t.Bucket).swap(se.storing, se.resultKey(l), result, opts)
-}
-
-func (se *session) swapOptions(t *schedule.Task, contentType string) bodies.SwapOptions {
-	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
-	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
-	opts.ContentType = contentType
-	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: se.definition.Version}
-	if t.Node == se.service.cfg.Node {
-		opts.User[metaRead] = readLocally
-	} else if t.Node != "" {
-		opts.User[metaRead] = readRemotely
-	}
-
-	if t.IsLinked {
-		opts.User[metaLinked] = "true"
-	}
-	if se.definition.isOnRecordings() {
-		se.describeForRecording(&opts, t)
-	}
-	return opts
-}
-
-func (se *session) resultKey(l *lease) objects.Key {
-	return objects.Key(jobwire.ResultsFolder(se.Job.Name)) + l.task.Key
+		return nil
+	})
 }
 
 // finishStore reports what has become of a result.
@@ -218,7 +176,7 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, wire.ErrPrecondition):
 		se.settle(l, notes.Note{Kind: notes.Drop, HasChanged: wire.AsError(err).Field == fieldInput})
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
-		se.service.metrics.count(se.Job, outcomeFailed)
+		se.job.Count(AttemptFailed)
 		cause := schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message, IsFinal: true}
 		se.settle(l, notes.Note{Kind: notes.Fail, Cause: cause})
 	default:
@@ -227,7 +185,7 @@ func (se *session) finishStore(l *lease, err error) {
 }
 
 func (se *session) noteStored(l *lease) {
-	se.service.metrics.count(se.Job, outcomeDone)
+	se.job.Count(AttemptDone)
 
 	se.mu.Lock()
 	defer se.mu.Unlock()
@@ -245,14 +203,16 @@ func pauseReason(l *lease, err error) string {
 	return fmt.Sprintf("results cannot be stored in bucket %s: %s", l.task.Bucket, wire.AsError(err).Message)
 }
 
-// suspect pauses the job for a result that is still not stored, unless a better reason is known.
-func (se *session) suspect(l *lease) {
-	se.mu.Lock()
-	defer se.mu.Unlock()
+// watchSilence pauses the job for a result that takes too long to store, unless a better reason is known.
+func (se *session) watchSilence(l *lease) (stop func()) {
+	return se.job.Results.WatchSilence(l.task.Bucket, func(reason string) {
+		se.mu.Lock()
+		defer se.mu.Unlock()
 
-	if se.paused == "" && se.leases[l.id] == l {
-		se.setPausedLocked(wire.AsError(errSilent(l.task.Bucket)).Message)
-	}
+		if se.paused == "" && se.leases[l.id] == l {
+			se.setPausedLocked(reason)
+		}
+	})
 }
 
 func (se *session) setPaused(reason string) {
@@ -266,24 +226,5 @@ func (se *session) setPausedLocked(reason string) {
 	if reason != se.paused {
 		se.paused = reason
 		se.reportLocked(notes.Note{Kind: notes.Pause, Reason: reason})
-	}
-}
-
-// describeForRecording gives a segment's result its period and its own lifetime.
-func (se *session) describeForRecording(opts *bodies.SwapOptions, t *schedule.Task) {
-	recording.DescribeJobResult(opts.User, t.User)
-	if opts.ContentType == recording.ContentSkipped {
-		return
-	}
-
-	keep := se.hello.KeepMS
-	if stage, found := se.service.cfg.View().RecordedStage(wire.GroupName(se.Job.Name)); found {
-		keep = cmp.Or(keep, stage.Keep)
-	}
-
-	// A result that expired before its segment would be computed again and again.
-	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
-	if !t.Expires.IsZero() && expires.After(t.Expires) {
-		opts.Expires = expires
 	}
 }

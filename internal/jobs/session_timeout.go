@@ -72,6 +72,6 @@ func (se *session) timeOut(generation int, limit time.Duration) {
 			se.revokeLocked(l)
 		}
 	}
-	se.service.metrics.count(se.Job, outcomeTimedOut)
+	se.job.Count(AttemptTimedOut)
 	se.reportLocked(notes.Note{Kind: notes.TimeOut, Cause: schedule.Cause{Message: fmt.Sprintf("it took longer than the timeout of %v", limit)}})
 }

@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"slices"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
-	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
 // outgoing is something for the worker. One of its fields is set.
@@ -70,12 +68,16 @@ func (se *session) writeProgress(w *bufio.Writer, told *wire.JobProgress) *wire.
 }
 
 func (se *session) writeItems(w *bufio.Writer, items []*lease) {
+	if len(items) == 0 {
+		return
+	}
+
 	items = se.dropFinished(items)
 	data := se.readInline(items)
 
 	for i, l := range items {
 		t := &l.task
-		bytes, isInline := data[t.Bucket][t.Key]
+		bytes, isInline := data[t.Ref]
 		item := &jobwire.Item{
 			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
 			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone,
@@ -86,29 +88,12 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 
 // dropFinished returns the items for which no other coordinator's worker has stored a result.
 func (se *session) dropFinished(items []*lease) []*lease {
-	keys := map[wire.FrameDBID][]objects.Key{}
-	for _, l := range items {
-		if l.isShared {
-			keys[l.task.Bucket] = append(keys[l.task.Bucket], se.resultKey(l))
-		}
-	}
-
-	results := map[schedule.Ref]string{}
-	for id, all := range keys {
-		for page := range slices.Chunk(all, pageSize) {
-			found, _ := se.service.bucket(id).findAll(se.storing, page) // an error costs a call, but no result
-			for key, result := range found {
-				results[schedule.Ref{Bucket: id, Key: key}] = result.Name.String()
-			}
-		}
-	}
+	isFinished := se.job.Results.FindFinished(se.storing, tasksOf(items, func(l *lease) bool { return l.isShared }))
 
 	return slices.DeleteFunc(items, func(l *lease) bool {
-		name, exists := results[schedule.Ref{Bucket: l.task.Bucket, Key: se.resultKey(l)}]
-		isFinished := exists && name != l.task.OldResult
-		if isFinished {
+		if isFinished[l.task.Ref] {
 			se.settle(l, notes.Note{Kind: notes.Drop})
 		}
-		return isFinished
+		return isFinished[l.task.Ref]
 	})
 }

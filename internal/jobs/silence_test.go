@@ -1,15 +1,19 @@
 package jobs
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -36,20 +40,54 @@ func TestFrozenDatabaseFailsAListing(t *testing.T) {
 
 func TestFrozenDatabasePausesAWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &lease{id: 1, task: schedule.Task{Ref: schedule.Ref{Bucket: "corpus", Key: "a"}}}
-		se := &session{service: newFrozenService(), leases: map[uint64]*lease{1: l}, isAdmitted: true}
-		se.Admit = func(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (io.Reader, func(), error) {
-			return result, func() {}, nil
+		worker, agent := net.Pipe()
+		toSession, toCoordinator := net.Pipe()
+		coordinator := notes.NewConn(toSession)
+		defer coordinator.Close()
+
+		open := func(hello *jobwire.Hello) (Job, error) {
+			job, err := newFrozenService().open(Worker{Job: ID{Bucket: "corpus", Name: "upper"}, Admit: admitAll}, hello)
+			job.Control = pipeControl{Control: job.Control, conn: toCoordinator}
+			return job, err
 		}
+		go runSession(t.Context(), sessionConfig{Conn: agent, In: bufio.NewReader(agent), Open: open})
+		go io.Copy(io.Discard, worker)
 
-		se.storing, se.stopStoring = context.WithTimeout(t.Context(), answerTimeout+time.Second)
-		defer se.stopStoring()
-		se.storePatiently(l, &heldResult{bytes: strings.NewReader("")})
+		send(worker, &jobwire.Message{Op: jobwire.OpHello, Hello: &jobwire.Hello{}})
+		coordinator.Send(notes.Note{Kind: notes.Assign, Tasks: []schedule.Task{{Ref: schedule.Ref{Bucket: "corpus", Key: "a"}}}})
+		synctest.Wait()
+		send(worker, &jobwire.Message{Op: jobwire.OpResult, ID: 1})
 
-		se.mu.Lock()
-		defer se.mu.Unlock()
-		if !strings.Contains(se.paused, "corpus does not answer") {
-			t.Errorf("got the pause %q, want one that names the bucket", se.paused)
+		defer time.AfterFunc(answerTimeout+time.Second, coordinator.Abort).Stop()
+		var n notes.Note
+		var err error
+		for err == nil && n.Kind != notes.Pause {
+			n, err = coordinator.Receive()
+		}
+		if !strings.Contains(n.Reason, "corpus does not answer") {
+			t.Errorf("got the pause %q (%v), want one that names the bucket", n.Reason, err)
 		}
 	})
+}
+
+func send(conn net.Conn, m *jobwire.Message) {
+	w := bufio.NewWriter(conn)
+	jobwire.Write(w, m)
+	w.Flush()
+}
+
+func admitAll(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (io.Reader, func(), error) {
+	return result, func() {}, nil
+}
+
+// pipeControl lets a test be the coordinator.
+type pipeControl struct {
+	Control
+	conn net.Conn
+}
+
+func (pipeControl) Allows(schedule.Ref) bool { return true }
+
+func (p pipeControl) Dial(context.Context) (*notes.Conn, func() bool, error) {
+	return notes.NewConn(p.conn), func() bool { return false }, nil
 }

@@ -1,0 +1,157 @@
+package jobs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/video/recording"
+)
+
+// workerResults gives a worker's results their keys and metadata, and stores them.
+type workerResults struct {
+	Worker
+	service    *Service
+	definition *definition
+	keepMS     int64 // see jobwire.Hello
+}
+
+var _ Results = (*workerResults)(nil)
+
+func (w *workerResults) Store(
+	ctx context.Context, t *schedule.Task, contentType string, result io.Reader, size int64, check func() error,
+) error {
+	result, done, err := w.Admit(ctx, t.Bucket, result, size)
+	if err != nil {
+		return err
+	}
+	defer done()
+
+	opts := w.swapOptions(t, contentType)
+	if size >= 0 {
+		opts.Size = &size
+	}
+	opts.ChecksumAtEnd = func() (*objects.Sum, error) { return nil, check() }
+
+	return w.service.bucket(t.Bucket).swap(ctx, w.keyOf(t), result, opts)
+}
+
+func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, size int64, choose func() []SmallResult) error {
+	_, done, err := w.Admit(ctx, bucket, bytes.NewReader(nil), size)
+	if err != nil {
+		return err
+	}
+	defer done()
+
+	var swaps []bodies.SmallSwap
+	for _, r := range choose() {
+		swaps = append(swaps, bodies.SmallSwap{Key: w.keyOf(r.Task), Data: r.Data, SwapOptions: w.swapOptions(r.Task, r.ContentType)})
+	}
+	if swaps == nil {
+		return nil
+	}
+	return w.service.bucket(bucket).swapAll(ctx, swaps)
+}
+
+func (w *workerResults) keyOf(t *schedule.Task) objects.Key {
+	return objects.Key(jobwire.ResultsFolder(w.Job.Name)) + t.Key
+}
+
+func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies.SwapOptions {
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
+	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
+	opts.ContentType = contentType
+	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: w.definition.Version}
+	if t.Node == w.service.cfg.Node {
+		opts.User[metaRead] = readLocally
+	} else if t.Node != "" {
+		opts.User[metaRead] = readRemotely
+	}
+
+	if t.IsLinked {
+		opts.User[metaLinked] = "true"
+	}
+	if w.definition.isOnRecordings() {
+		w.describeForRecording(&opts, t)
+	}
+	return opts
+}
+
+// describeForRecording gives a segment's result its period and its own lifetime.
+func (w *workerResults) describeForRecording(opts *bodies.SwapOptions, t *schedule.Task) {
+	recording.DescribeJobResult(opts.User, t.User)
+	if opts.ContentType == recording.ContentSkipped {
+		return
+	}
+
+	keep := w.keepMS
+	if stage, found := w.service.cfg.View().RecordedStage(wire.GroupName(w.Job.Name)); found {
+		keep = cmp.Or(keep, stage.Keep)
+	}
+
+	// A result that expired before its segment would be computed again and again.
+	expires := time.Now().Add(time.Duration(cmp.Or(keep, wire.DefaultResultsKeep)) * time.Millisecond)
+	if !t.Expires.IsZero() && expires.After(t.Expires) {
+		opts.Expires = expires
+	}
+}
+
+func (w *workerResults) FindFinished(ctx context.Context, tasks []*schedule.Task) map[schedule.Ref]bool {
+	byBucket := map[wire.FrameDBID][]*schedule.Task{}
+	for _, t := range tasks {
+		byBucket[t.Bucket] = append(byBucket[t.Bucket], t)
+	}
+
+	isFinished := map[schedule.Ref]bool{}
+	for id, all := range byBucket {
+		for page := range slices.Chunk(all, pageSize) {
+			keys := make([]objects.Key, len(page))
+			for i, t := range page {
+				keys[i] = w.keyOf(t)
+			}
+
+			found, _ := w.service.bucket(id).findAll(ctx, keys) // an error costs a call, but no result
+			for i, t := range page {
+				result, exists := found[keys[i]]
+				isFinished[t.Ref] = exists && result.Name.String() != t.OldResult
+			}
+		}
+	}
+	return isFinished
+}
+
+func (w *workerResults) CheckFits(bucket wire.FrameDBID, size int64) error {
+	member, found := w.service.cfg.View().Persistent(bucket)
+	if !found {
+		return nil
+	}
+
+	if limit := buckets.Limit(member); limit > 0 && size > limit {
+		return wire.Errorf(wire.CodeTooLarge, "it is larger than the %s of bucket %s: return less, or raise that with framedb bucket update %[2]s --size",
+			units.FormatSize(limit), bucket)
+	}
+	return nil
+}
+
+func (w *workerResults) WatchSilence(bucket wire.FrameDBID, suspect func(reason string)) (stop func()) {
+	timer := time.AfterFunc(answerTimeout, func() { suspect(wire.AsError(errSilent(bucket)).Message) })
+	return func() { timer.Stop() }
+}
+
+func (w *workerResults) Spool() (Spool, error) {
+	spool, err := w.service.cfg.Spool()
+	if err != nil {
+		return nil, err
+	}
+	return spool, nil
+}
