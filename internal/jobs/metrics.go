@@ -1,6 +1,10 @@
 package jobs
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/framedb/framedb/internal/jobs/session"
+)
 
 // metrics is the collector of a Service. A job has gauges only on the agent that coordinates it, and
 // only while it has workers.
@@ -24,7 +28,7 @@ func newMetrics(s *Service) *metrics {
 	}
 }
 
-func (m *metrics) count(job ID, attempt Attempt) {
+func (m *metrics) count(job ID, attempt session.Attempt) {
 	m.attempts.WithLabelValues(string(job.Bucket), string(job.Name), string(attempt)).Inc()
 }
 

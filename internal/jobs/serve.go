@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobs/session"
 )
 
 // Worker is the connection of a worker, after its upgrade.
@@ -40,15 +41,15 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 
-	runSession(ctx, sessionConfig{
+	session.Run(ctx, session.Config{
 		Conn: w.Conn, In: w.In, Node: s.cfg.Node,
-		Open:    func(hello *jobwire.Hello) (Job, error) { return s.open(w, hello) },
+		Open:    func(hello *jobwire.Hello) (session.Job, error) { return s.open(w, hello) },
 		Crashed: func(reason any) { s.logCrash(w.Job, reason) },
 	})
 }
 
 // open checks what a worker asks for, and returns the parts through which its session uses the job.
-func (s *Service) open(w Worker, hello *jobwire.Hello) (Job, error) {
+func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	d, err := definitionOf(w.Job.Name, hello)
 	if err == nil && len(hello.Exclude) > 0 {
 		err = s.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
@@ -57,10 +58,10 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (Job, error) {
 		err = s.cfg.Features.Require(feature.Links, "fps", "fps")
 	}
 	if err != nil {
-		return Job{}, err
+		return session.Job{}, err
 	}
 
-	return Job{
+	return session.Job{
 		Control: &workerControl{Worker: w, service: s, definition: &d},
 		Inputs:  workerInputs{service: s},
 		Results: &workerResults{Worker: w, service: s, definition: &d, keepMS: hello.KeepMS},
@@ -74,7 +75,7 @@ type workerControl struct {
 	definition *definition
 }
 
-var _ Control = (*workerControl)(nil)
+var _ session.Control = (*workerControl)(nil)
 
 func (w *workerControl) Dial(ctx context.Context) (*notes.Conn, func() bool, error) {
 	home, err := w.home()
@@ -127,4 +128,4 @@ func (w *workerControl) FirstFailures(ctx context.Context, limit int) []wire.Job
 	return w.service.firstFailures(ctx, members, w.definition, w.Scope, limit)
 }
 
-func (w *workerControl) Count(attempt Attempt) { w.service.metrics.count(w.Job, attempt) }
+func (w *workerControl) Count(attempt session.Attempt) { w.service.metrics.count(w.Job, attempt) }

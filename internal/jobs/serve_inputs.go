@@ -6,12 +6,13 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobs/session"
 )
 
 // workerInputs reads stored objects from their buckets, and linked files from their origins.
 type workerInputs struct{ service *Service }
 
-var _ Inputs = workerInputs{}
+var _ session.Inputs = workerInputs{}
 
 func (w workerInputs) ReadSmall(ctx context.Context, tasks []*schedule.Task) map[schedule.Ref][]byte {
 	stored := map[wire.FrameDBID]map[objects.Key]objects.Sum{}

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/units"
@@ -26,7 +27,7 @@ type workerResults struct {
 	keepMS     int64 // see jobwire.Hello
 }
 
-var _ Results = (*workerResults)(nil)
+var _ session.Results = (*workerResults)(nil)
 
 func (w *workerResults) Store(
 	ctx context.Context, t *schedule.Task, contentType string, result io.Reader, size int64, check func() error,
@@ -46,7 +47,7 @@ func (w *workerResults) Store(
 	return w.service.bucket(t.Bucket).swap(ctx, w.keyOf(t), result, opts)
 }
 
-func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, size int64, choose func() []SmallResult) error {
+func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, size int64, choose func() []session.SmallResult) error {
 	_, done, err := w.Admit(ctx, bucket, bytes.NewReader(nil), size)
 	if err != nil {
 		return err
@@ -148,7 +149,7 @@ func (w *workerResults) WatchSilence(bucket wire.FrameDBID, suspect func(reason 
 	return func() { timer.Stop() }
 }
 
-func (w *workerResults) Spool() (Spool, error) {
+func (w *workerResults) Spool() (session.Spool, error) {
 	spool, err := w.service.cfg.Spool()
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -45,12 +46,12 @@ func TestFrozenDatabasePausesAWorker(t *testing.T) {
 		coordinator := notes.NewConn(toSession)
 		defer coordinator.Close()
 
-		open := func(hello *jobwire.Hello) (Job, error) {
+		open := func(hello *jobwire.Hello) (session.Job, error) {
 			job, err := newFrozenService().open(Worker{Job: ID{Bucket: "corpus", Name: "upper"}, Admit: admitAll}, hello)
 			job.Control = pipeControl{Control: job.Control, conn: toCoordinator}
 			return job, err
 		}
-		go runSession(t.Context(), sessionConfig{Conn: agent, In: bufio.NewReader(agent), Open: open})
+		go session.Run(t.Context(), session.Config{Conn: agent, In: bufio.NewReader(agent), Open: open})
 		go io.Copy(io.Discard, worker)
 
 		send(worker, &jobwire.Message{Op: jobwire.OpHello, Hello: &jobwire.Hello{}})
@@ -82,7 +83,7 @@ func admitAll(_ context.Context, _ wire.FrameDBID, result io.Reader, _ int64) (i
 
 // pipeControl lets a test be the coordinator.
 type pipeControl struct {
-	Control
+	session.Control
 	conn net.Conn
 }
 

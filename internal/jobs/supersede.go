@@ -7,12 +7,13 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/retry"
 )
 
 // fenceTimeout is how long the workers' agents may take to stop storing. By then, one that does not
 // answer has noticed that its coordinator is silent.
-const fenceTimeout = notes.Silence + crashGrace
+const fenceTimeout = notes.Silence + session.CrashGrace
 
 // supersede tells the workers that the job has another version. Their agents close the connections when they
 // have stopped storing, and the coordinator ends with the last of them.

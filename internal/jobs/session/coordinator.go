@@ -1,4 +1,4 @@
-package jobs
+package session
 
 import (
 	"context"
@@ -238,7 +238,7 @@ func (se *session) abandonResults(cause error) {
 	se.mu.Unlock()
 
 	// A store that has passed its last check ends by itself. Canceling it would leave its outcome unknown.
-	patience := time.AfterFunc(crashGrace, se.stopStoring)
+	patience := time.AfterFunc(CrashGrace, se.stopStoring)
 	defer patience.Stop()
 	se.stores.Wait()
 }

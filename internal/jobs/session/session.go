@@ -1,4 +1,7 @@
-package jobs
+// Package session serves one worker of a job on the worker's own agent. It speaks the worker's protocol,
+// follows the job's coordinator, and keeps each result until it is stored. It reaches buckets only
+// through a Job. See ../DESIGN.md.
+package session
 
 import (
 	"context"
@@ -19,9 +22,9 @@ const (
 	helloTimeout = 30 * time.Second
 	// dialTimeout is how long the coordinator's agent may take to accept a connection.
 	dialTimeout = 5 * time.Second
-	// crashGrace is how long the results of a dead worker may take to be stored. Its other objects wait
+	// CrashGrace is how long the results of a dead worker may take to be stored. Its other objects wait
 	// for that. byeGrace is the same for a worker that has said goodbye.
-	crashGrace = 3 * time.Second
+	CrashGrace = 3 * time.Second
 	byeGrace   = 30 * time.Second
 	// lingerTimeout is how long a worker has to read the last message.
 	lingerTimeout = 10 * time.Second
@@ -39,9 +42,9 @@ const (
 )
 
 // session is a worker as its own agent sees it. It gets the worker's objects from the coordinator,
-// and stores the results itself. See DESIGN.md for its goroutines.
+// and stores the results itself. See ../DESIGN.md for its goroutines.
 type session struct {
-	sessionConfig
+	Config
 	// hello and job are set before the worker gets an item.
 	hello *jobwire.Hello
 	job   Job
@@ -115,11 +118,11 @@ type ending struct {
 	last *jobwire.Message
 }
 
-// runSession serves a worker until it has finished, has left, or ctx ends. It closes the connection, and
+// Run serves a worker until it has finished, has left, or ctx ends. It closes the connection, and
 // waits for its goroutines.
-func runSession(ctx context.Context, cfg sessionConfig) {
+func Run(ctx context.Context, cfg Config) {
 	se := &session{
-		sessionConfig: cfg, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
+		Config: cfg, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
 		ended: make(chan ending, 1), detached: make(chan struct{}), advanced: make(chan struct{}, 1),
 		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
 	}
@@ -227,7 +230,7 @@ func (se *session) conclude(reason ending) {
 
 	grace := byeGrace
 	if reason.hasCrashed {
-		grace = crashGrace
+		grace = CrashGrace
 	}
 	patience := time.AfterFunc(grace, se.stopStoring)
 	se.stores.Wait()

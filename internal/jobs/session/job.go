@@ -1,4 +1,4 @@
-package jobs
+package session
 
 import (
 	"bufio"
@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
-// sessionConfig is all that a session has of its agent.
-type sessionConfig struct {
+// Config is all that a session has of its agent.
+type Config struct {
 	Conn net.Conn
 	In   *bufio.Reader // reads Conn
 	Node wire.NodeName

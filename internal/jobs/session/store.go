@@ -1,4 +1,4 @@
-package jobs
+package session
 
 import (
 	"bytes"
