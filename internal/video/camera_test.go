@@ -34,7 +34,11 @@ func longPatience() patience {
 
 // watch runs a camera. Its time limits are minutes, unless the test sets them.
 func watch(t *testing.T, url, login string, c Camera) *cameraFixture {
-	c.patience = cmp.Or(c.patience, longPatience())
+	long := longPatience()
+	if c.Options.DirectRead { // ffmpeg waits for each read, so on a busy machine it catches up only by dropping old frames
+		long.oldAfter = defaultPatience().oldAfter
+	}
+	c.patience = cmp.Or(c.patience, long)
 	c.pictureTimeout = cmp.Or(c.pictureTimeout, 10*time.Minute)
 
 	w := &cameraFixture{t: t, events: make(chan any, 1<<14)}

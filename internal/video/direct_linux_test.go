@@ -215,7 +215,7 @@ func wantCameraWay(t *testing.T, program, reason string) {
 	w := watch(t, server.URL(), "", Camera{Options: Options{FFmpeg: program, Pixels: wire.PixelsBGR24, DirectRead: true}})
 
 	f := w.await("")
-	for f.Damaged {
+	for f.Damaged || f.Late {
 		f = w.await("")
 	}
 	w.number(f, 0)
