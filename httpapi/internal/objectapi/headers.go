@@ -229,8 +229,8 @@ func objectHeaders(h http.Header, info *objects.Info) {
 	h.Set(wire.HeaderChecksum, info.Sum.String())
 	h.Set("Accept-Ranges", "bytes")
 	h.Set("Cache-Control", "no-cache") // the object may change at any time; revalidate with the ETag
-	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Content-Security-Policy", "default-src 'none'; sandbox")
+	web.KeepFromOtherOrigins(h, info.ContentType)
 	h["Content-Type"] = nil // disables content sniffing
 	if info.ContentType != "" {
 		h.Set("Content-Type", info.ContentType)

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,6 +114,7 @@ func (c *call) checkConditions(info *objects.Info) (done bool, err error) {
 	notModified, err := checkRead(c.r.Header, "", info)
 	if notModified {
 		setValidators(c.w.Header(), info)
+		web.KeepFromOtherOrigins(c.w.Header(), cmp.Or(c.query.Get("response-content-type"), info.ContentType))
 		c.writeHeader(http.StatusNotModified)
 	}
 	return notModified, err
@@ -127,6 +129,7 @@ func (c *call) beginObject(info *objects.Info, offset, length int64, partial boo
 			h.Set(header, c.query.Get(parameter))
 		}
 	}
+	web.KeepFromOtherOrigins(h, h.Get("Content-Type"))
 	h.Set("Content-Length", strconv.FormatInt(length, 10))
 	if partial || (c.query.Has("partNumber") && length > 0) { // no range is empty
 		h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", offset, offset+length-1, info.Size))

@@ -106,9 +106,7 @@ func Unwrap(w http.ResponseWriter) http.ResponseWriter {
 
 // StartBody sets the content type and the status.
 func StartBody(c *gin.Context, status int, contentType string) {
-	h := c.Writer.Header()
-	h["Content-Type"] = []string{contentType}
-	h["X-Content-Type-Options"] = []string{"nosniff"}
+	c.Writer.Header()["Content-Type"] = []string{contentType}
 	if status != 0 {
 		c.Writer.WriteHeader(status)
 	}

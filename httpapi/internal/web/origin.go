@@ -19,10 +19,55 @@ func (s *Server) checkBrowser(r *http.Request) error {
 	if s.origin.Check(r) != nil {
 		return wire.Errorf(wire.CodeForbidden, "a web page of another origin may not change anything here")
 	}
-	if r.Header["Origin"] == nil && r.Header["Sec-Fetch-Site"] == nil || s.isOwnHost(r.Host) {
+
+	// Over plain HTTP, a page that reads from its own origin sends neither of these headers.
+	isFromPage := r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil
+	mustKnowHost := isFromPage || (looksLikeBrowser(r) && s.trustsMachine(r))
+	if !mustKnowHost || s.isOwnHost(r.Host) {
 		return nil
 	}
 	return wire.Errorf(wire.CodeForbidden, "browsers may not use the host name %q: add it to page_host in the agent's configuration, or open the agent by its IP address, as localhost or as %q", Clip(Hostname(r.Host)), s.cfg.Node)
+}
+
+// trustsMachine reports whether r needs no token, and has come through loopback or the unix socket. Being on
+// this machine is then all that a caller proves, and any page in a browser there proves it too.
+func (s *Server) trustsMachine(r *http.Request) bool {
+	if s.cfg.Tokens != nil {
+		return Trusted(r)
+	}
+
+	local, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	return OnSocket(r) || (isTCP && local.IP.IsLoopback())
+}
+
+// looksLikeBrowser recognizes a browser that sends no Sec-Fetch-Site. Some let a script choose the User-Agent,
+// but a script can neither remove Accept-Language, nor set Accept-Encoding or Sec-Fetch-Mode. Node.js sends
+// all three.
+func looksLikeBrowser(r *http.Request) bool {
+	if hasBrowserAgent(r) {
+		return true
+	}
+	if r.Header["Accept-Language"] == nil || r.Header["Sec-Fetch-Mode"] != nil {
+		return false
+	}
+
+	encodings := r.Header.Get("Accept-Encoding")
+	return strings.Contains(encodings, "deflate") || strings.Contains(encodings, "identity") // the latter with Range
+}
+
+func hasBrowserAgent(r *http.Request) bool {
+	agent := r.UserAgent()
+	return strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/")
+}
+
+// KeepFromOtherOrigins stops pages of other origins from using a response of this type as a script or a style,
+// which would show them its content. With nosniff, browsers run no other type. Pictures stay free to embed.
+func KeepFromOtherOrigins(h http.Header, contentType string) {
+	// Each of JavaScript's many types has this word, and browsers take any type of a list.
+	contentType = strings.ToLower(contentType)
+	if strings.Contains(contentType, "script") || strings.Contains(contentType, "text/css") {
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	}
 }
 
 // FromOtherSite reports whether a page of another origin may have sent r. checkBrowser lets
@@ -35,8 +80,7 @@ func (s *Server) FromOtherSite(r *http.Request) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {
 		return site != "same-origin" && site != "none"
 	}
-	agent := r.UserAgent()
-	if browser := strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/"); !browser && r.Header["Origin"] == nil {
+	if !hasBrowserAgent(r) && r.Header["Origin"] == nil {
 		return false
 	}
 	page, err := url.Parse(cmp.Or(r.Header.Get("Origin"), r.Referer()))

@@ -39,6 +39,7 @@ func (s *Server) Serve(r Route) gin.HandlerFunc {
 // run calls the handler after checking origin, deployment and role. It also requires that
 // the agent has been ready once, because a partly replayed log shows outdated rows.
 func (s *Server) run(c *gin.Context, r Route) (Reply, error) {
+	c.Writer.Header()["X-Content-Type-Options"] = []string{"nosniff"} // or a script tag could run any response
 	if c.Request.ContentLength != 0 {
 		limitBody(c, bodyTimeout)
 	}
