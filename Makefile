@@ -120,6 +120,8 @@ test-tools: setup
 	@deploy/dev/require.sh chromium chromium
 	@deploy/dev/require.sh ip iproute2
 	@deploy/dev/require.sh mkfs.ext4 e2fsprogs
+	@deploy/dev/require.sh mkfs.exfat exfatprogs
+	@deploy/dev/require.sh mount.exfat-fuse exfat-fuse
 	@deploy/dev/require.sh rsync rsync
 	@deploy/dev/require.sh rclone rclone
 

@@ -1,6 +1,7 @@
 package objectapi
 
 import (
+	"net/http"
 	"time"
 
 	"github.com/gin-gonic/gin"
@@ -33,6 +34,15 @@ func (s *Service) find(c *gin.Context, at objectRef, req *getRequest) (buckets.L
 
 	return s.cfg.Buckets.Local(c.Request.Context(), buckets.LocalRequest{
 		ID: wire.FrameDBID(c.Param("framedb_id")), Store: at.store, Key: at.key, IfMatch: req.IfMatch,
-		Fetch: wish == localfile.Fetch, Patience: descriptorPatience,
+		Fetch: wish == localfile.Fetch, Patience: descriptorPatience, Recipient: recipientOf(c.Request),
 	})
+}
+
+func recipientOf(r *http.Request) *buckets.Recipient {
+	if web.Trusted(r) {
+		return nil
+	}
+
+	user, groups := web.PeerOf(r)
+	return &buckets.Recipient{User: user, Groups: groups}
 }

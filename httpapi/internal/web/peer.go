@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"net/netip"
 	"os"
@@ -21,6 +22,15 @@ func WithUID(ctx context.Context, uid uint32) context.Context {
 func OnSocket(r *http.Request) bool {
 	_, local := r.Context().Value(peerKey{}).(peer)
 	return local
+}
+
+// PeerOf returns the user and all groups of a caller on the unix socket. groups is nil if the system does not tell them.
+func PeerOf(r *http.Request) (user uint32, groups []uint32) {
+	p, _ := r.Context().Value(peerKey{}).(peer)
+	if socket, isUnix := r.Context().Value(socketKey{}).(*net.UnixConn); isUnix {
+		groups = peerGroups(socket)
+	}
+	return p.uid, groups
 }
 
 // Trusted reports whether the caller is root or the agent's own user, on the

@@ -16,3 +16,5 @@ func setUserTimeout(*net.TCPConn, time.Duration) {}
 
 // isSilent is unsupported on this platform.
 func isSilent(*net.TCPConn, time.Duration) bool { return false }
+
+func peerGroups(*net.UnixConn) []uint32 { return nil }

@@ -106,9 +106,9 @@ func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info obje
 	return file
 }
 
-// openLinked returns the original if this node has it, and otherwise a copy.
+// openLinked returns the original if this node has it and the recipient may have it, and otherwise a copy.
 func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
-	if original := c.links.Original(ctx, c.ID, c.info); original != nil {
+	if original := c.links.Original(ctx, c.ID, c.info, c.Recipient.mayHave); original != nil {
 		c.isOriginal = true
 		return original, nil
 	}

@@ -30,6 +30,8 @@ type LocalRequest struct {
 	Fetch bool
 	// Patience limits the wait for a verification or a fetch. 0 means no limit.
 	Patience time.Duration
+	// Recipient gets no file through which it could gain the right to write.
+	Recipient *Recipient
 }
 
 // LocalObject is the answer to a LocalRequest.
@@ -66,6 +68,10 @@ func (s *Service) Local(ctx context.Context, req LocalRequest) (LocalObject, err
 		}
 
 		file, err := call.open(ctx)
+		if file != nil && !call.mayPass(file) {
+			file.Close()
+			file = nil
+		}
 		if err == nil || err == errPending {
 			return LocalObject{Info: call.info, File: file, IsOriginal: call.isOriginal, Pending: err == errPending}, nil
 		}
@@ -156,6 +162,12 @@ func (c *localCall) open(ctx context.Context) (*os.File, error) {
 		return nil, err
 	}
 	return c.openCached(ctx)
+}
+
+// mayPass reports whether the recipient may have the result of open. The agent's own files are read-only,
+// unless their disk or a copy has lost the modes. An original has been checked, and a small object is sealed.
+func (c *localCall) mayPass(file *os.File) bool {
+	return c.isOriginal || c.info.Size <= bodies.MaxInline || c.Recipient.mayHave(file)
 }
 
 // copyTo reads the version that was found, as any get does.

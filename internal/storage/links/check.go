@@ -20,17 +20,23 @@ func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool)
 		l.GrantedBy = s.cfg.Node
 	}
 
-	_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+	seen, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, _ *watch) (*grant, error) {
 		if bucket, isS3 := t.(*s3Tree); isS3 {
-			return struct{}{}, checkPrefix(ctx, bucket)
+			return nil, checkPrefix(ctx, bucket)
 		}
 
 		d := t.(*directory)
 		if err := s.cfg.Origins.checkMovedSecrets(d); err != nil {
-			return struct{}{}, err
+			return nil, err
 		}
-		return struct{}{}, s.checkNotWatched(d)
+		if err := s.checkNotWatched(d); err != nil {
+			return nil, err
+		}
+		return d.describe()
 	})
+	if seen != nil {
+		s.admissions.noteChecked(spec.Origin, seen)
+	}
 
 	if errors.Is(err, wire.ErrUnavailable) {
 		return wire.InField("origin", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
@@ -51,7 +57,7 @@ func checkPrefix(ctx context.Context, t *s3Tree) error {
 func (s *Service) checkNotWatched(d *directory) error {
 	for _, in := range s.cfg.View().Ingestions() {
 		if watched := in.Directory; watched != nil && watched.Node == s.cfg.Node {
-			if real := realPath(watched.Path); contains(real, d.real) || contains(d.real, real) {
+			if d.overlaps(watched.Path) {
 				return unavailable("source %s watches %q, and moves or deletes its files: give another directory, or first delete that ingestion",
 					in.Source, watched.Path)
 			}
@@ -68,8 +74,8 @@ func (s *Service) Shows(ctx context.Context, dir string) bool {
 				continue
 			}
 
-			root, err := enter(ctx, l, func(_ context.Context, t tree, _ *watch) (string, error) { return t.(*directory).real, nil })
-			if real := realPath(dir); err == nil && (contains(root, real) || contains(real, root)) {
+			overlaps, _ := enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *watch) (bool, error) { return t.(*directory).overlaps(dir), nil })
+			if overlaps {
 				return true
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,6 +21,9 @@ import (
 // maxSymlinks bounds a chain of symbolic links.
 const maxSymlinks = 8
 
+// errExchanged says nothing about the files of a directory, so a scan keeps their rows.
+var errExchanged = errors.New("a directory was replaced while it was opened")
+
 // directory is an origin in the file system. All access goes through os.Root, so no symbolic link leads out.
 type directory struct {
 	selection
@@ -29,10 +33,14 @@ type directory struct {
 	info fs.FileInfo
 	// path is the origin as the link names it, and real has no symbolic links.
 	path, real string
+	described  *grant // see describe
 
 	node     wire.NodeName
 	reserved []fs.FileInfo
 	watch    *watch
+	listings *listings
+	// heedsCase is the latest directory that was found to tell upper from lower case.
+	heedsCase *os.Root
 
 	// last is the directory that the latest lookup has opened, because neighbors are read together.
 	last     *os.Root
@@ -85,6 +93,33 @@ func (d *directory) identity() string {
 	return fmt.Sprint(stat.Dev, stat.Ino, mount.Fsid.Val)
 }
 
+// overlaps reports whether a path is the root, contains it, or lies in it. It compares the directories
+// themselves too, because a second mount or another spelling gives them other names.
+func (d *directory) overlaps(path string) bool {
+	real := realPath(path)
+	if contains(real, d.real) || contains(d.real, real) || isAtOrAbove(d.real, d.info, real) {
+		return true
+	}
+
+	info, err := os.Stat(real)
+	return err == nil && isAtOrAbove(real, info, d.real)
+}
+
+func isAtOrAbove(dir string, dirInfo fs.FileInfo, path string) bool {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		info, err := os.Stat(path)
+		if err != nil {
+			continue
+		}
+
+		// With FUSE, each spelling of a directory may have an inode of its own.
+		if os.SameFile(dirInfo, info) || (differOnlyInSpelling(dir, path) && dirInfo.ModTime().Equal(info.ModTime())) {
+			return true
+		}
+	}
+	return false
+}
+
 func (d *directory) isReserved(info fs.FileInfo) bool {
 	return slices.ContainsFunc(d.reserved, func(own fs.FileInfo) bool { return os.SameFile(own, info) })
 }
@@ -102,7 +137,7 @@ func (d *directory) enter(name string) (*os.Root, error) {
 	d.closeLast()
 	parent := d.root
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {
-		child, err := d.openChild(parent, part)
+		child, err := d.openSpelled(parent, part)
 		if parent != d.root {
 			parent.Close()
 		}
@@ -114,6 +149,22 @@ func (d *directory) enter(name string) (*os.Root, error) {
 
 	d.last, d.lastName = parent, name
 	return parent, nil
+}
+
+// openSpelled is like openChild, for a name that does not come from the parent's listing.
+func (d *directory) openSpelled(parent *os.Root, name string) (*os.Root, error) {
+	child, err := d.openChild(parent, name)
+	if isMissing(err) {
+		return nil, err
+	}
+
+	if wrong := d.checkSpelling(parent, name); wrong != nil {
+		if child != nil {
+			child.Close()
+		}
+		return nil, wrong
+	}
+	return child, err
 }
 
 func (d *directory) openChild(parent *os.Root, name string) (*os.Root, error) {
@@ -128,7 +179,22 @@ func (d *directory) openChild(parent *os.Root, name string) (*os.Root, error) {
 	if !info.IsDir() || d.isReserved(info) {
 		return nil, errMissing
 	}
-	return parent.OpenRoot(name)
+
+	child, err := parent.OpenRoot(name)
+	if err != nil {
+		return nil, err
+	}
+
+	// The name may just have become a symbolic link to a directory that the link leaves out.
+	opened, err := child.Stat(".")
+	if err == nil && !os.SameFile(info, opened) {
+		err = errExchanged
+	}
+	if err != nil {
+		child.Close()
+		return nil, err
+	}
+	return child, nil
 }
 
 // found is a regular file in a directory that enter has returned.
@@ -151,6 +217,9 @@ func (d *directory) find(name string) (found, error) {
 			return found{}, err
 		}
 		info, err := dir.Lstat(base)
+		if err == nil {
+			err = d.checkSpelling(dir, base)
+		}
 		if err != nil || info.Mode().IsRegular() {
 			return found{dir, base, info}, err
 		}
@@ -229,22 +298,27 @@ func (d *directory) openFile(want file) (*os.File, error) {
 		return nil, d.explain(want.name, err)
 	}
 
-	if err := d.checkUnchanged(opened, want); err != nil {
+	// The name may just have become a symbolic link to a file that the link leaves out.
+	info, err := d.checkUnchanged(opened, want)
+	if err == nil && !os.SameFile(f.info, info) {
+		err = errChanged
+	}
+	if err != nil {
 		opened.Close()
 		return nil, err
 	}
 	return opened, nil
 }
 
-func (d *directory) checkUnchanged(opened *os.File, want file) error {
+func (d *directory) checkUnchanged(opened *os.File, want file) (fs.FileInfo, error) {
 	info, err := opened.Stat()
 	if err != nil {
-		return d.explainRead(want.name, err)
+		return nil, d.explainRead(want.name, err)
 	}
 	if !info.Mode().IsRegular() || fileOf(want.name, info) != want {
-		return errChanged
+		return nil, errChanged
 	}
-	return nil
+	return info, nil
 }
 
 func (d *directory) explainRead(name string, err error) error {
@@ -284,7 +358,7 @@ func (s *fileSection) Read(p []byte) (int, error) {
 	}
 
 	// Each piece is checked, so that a reader which stops early has no bytes of two versions either.
-	if err := s.origin.checkUnchanged(s.opened, s.want); err != nil {
+	if _, err := s.origin.checkUnchanged(s.opened, s.want); err != nil {
 		return 0, err
 	}
 	s.off += int64(len(p))

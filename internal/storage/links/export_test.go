@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -25,4 +26,9 @@ func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, f
 
 	result, err := l.scanTree(ctx, t, w, "", m, progress)
 	return result.report, err
+}
+
+// ReadMounted reads files of the bucket's first link from this node's own mount, and asks no other node.
+func (s *Service) ReadMounted(ctx context.Context, bucket wire.FrameDBID, files []objects.Info) map[objects.Key][]byte {
+	return s.linksOf(bucket, "")[0].readMounted(ctx, files)
 }

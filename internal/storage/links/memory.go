@@ -18,6 +18,8 @@ type memory struct {
 	Origin    string   `json:"origin"`
 	Root      string   `json:"root,omitempty"`
 	Witnesses []string `json:"witnesses,omitempty"`
+	// Grant is nil for S3, and until a link of an older version gets its first look.
+	Grant *grant `json:"grant,omitempty"`
 
 	// Scanned is the link's modify index at its last whole scan, and Last is that scan.
 	Scanned uint64         `json:"scanned,omitempty"`
@@ -54,9 +56,17 @@ func (l *link) remember(ctx context.Context, m memory) error {
 	return l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error { return tables.SaveState(ctx, l.id(), text) })
 }
 
-// checkRoot fails if the origin looks like a missing mount: it is not the one that was scanned, and has
-// none of the remembered files. FrameDB cannot put a marker there.
+// checkRoot fails if the origin is not what was linked, or looks like a missing mount.
 func (l *link) checkRoot(ctx context.Context, t tree, m memory) error {
+	if _, err := l.checkGrant(t, m); err != nil {
+		return err
+	}
+	return l.checkWitnesses(ctx, t, m)
+}
+
+// checkWitnesses fails if the origin looks like a missing mount: it is not the one that was scanned, and has
+// none of the remembered files. FrameDB cannot put a marker there.
+func (l *link) checkWitnesses(ctx context.Context, t tree, m memory) error {
 	if len(m.Witnesses) == 0 || t.identity() == m.Root {
 		return nil
 	}

@@ -38,10 +38,21 @@ var (
 	errChanged = errors.New("the file has changed")
 )
 
-// enter calls f with the link's origin as this node sees it, under the origin's guard.
+// enter calls f with the link's origin as this node sees it, under the origin's guard. It refuses a root
+// that is not what was linked.
 //
 // Errors: ErrUnavailable, ctx's, and f's.
 func enter[T any](ctx context.Context, l *link, f func(context.Context, tree, *watch) (T, error)) (T, error) {
+	return enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *watch) (none T, err error) {
+		if err := l.admit(ctx, t, w); err != nil {
+			return none, err
+		}
+		return f(ctx, t, w)
+	})
+}
+
+// enterUnchecked is like enter, for a caller that shows no file, or calls checkRoot itself.
+func enterUnchecked[T any](ctx context.Context, l *link, f func(context.Context, tree, *watch) (T, error)) (T, error) {
 	return guarded(ctx, l.guard(), func(ctx context.Context, w *watch) (result T, err error) {
 		t, err := l.openTree(w)
 		if err != nil {
@@ -72,7 +83,7 @@ func (l *link) openTree(w *watch) (tree, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.selection, t.watch = l.selection(), w
+	t.selection, t.watch, t.listings = l.selection(), w, l.service.listings
 	return t, nil
 }
 

@@ -166,8 +166,8 @@ func (o *Origins) reservedAround(d *directory) string {
 // of a secret into a new directory.
 func (o *Origins) checkMovedSecrets(d *directory) error {
 	for _, path := range o.reserved {
-		if real := realPath(path); contains(real, d.real) || contains(d.real, real) {
-			return errReserved(d, real)
+		if d.overlaps(path) {
+			return errReserved(d, realPath(path))
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/framedb/framedb/client/objects"
@@ -125,8 +126,9 @@ func (l *link) openHere(ctx context.Context, s section) (io.ReadCloser, error) {
 // isMounted reports whether this node may have the link's directory.
 func (l *link) isMounted() bool { return !l.isS3() && (l.isHere() || l.Shared) }
 
-// Original opens the very file that a link shows, read-only. It returns nil if that version is not on this node.
-func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info objects.Info) *os.File {
+// Original opens the very file that a link shows, read-only. It returns nil if that version is not on this node, or
+// if accept refuses the file. accept may block, and may still run after the call has returned.
+func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info objects.Info, accept func(*os.File) bool) *os.File {
 	l := s.linkOf(bucket, info.Key)
 	if l == nil || !l.isMounted() {
 		return nil
@@ -137,7 +139,13 @@ func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info obje
 		if err != nil {
 			return nil, err
 		}
-		return t.(*directory).openFile(f)
+
+		opened, err := t.(*directory).openFile(f)
+		if err == nil && !accept(opened) {
+			opened.Close()
+			return nil, fs.ErrPermission
+		}
+		return opened, err
 	})
 	return opened
 }

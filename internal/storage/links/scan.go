@@ -136,7 +136,8 @@ func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, p
 		return l.status(before), nil
 	}
 	if req.Force {
-		before.Witnesses, dir = nil, ""
+		before.Witnesses, before.Grant, dir = nil, nil, ""
+		l.service.admissions.noteChecked(l.Origin, nil)
 	}
 
 	// A part of a new link is scanned after the whole, so that its report is about that part.
@@ -149,7 +150,7 @@ func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, p
 		}
 	}
 
-	result, err := enter(ctx, l, func(ctx context.Context, t tree, w *watch) (scanResult, error) {
+	result, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *watch) (scanResult, error) {
 		return l.scanTree(ctx, t, w, dir, before, progress)
 	})
 	if err != nil {
@@ -170,6 +171,9 @@ type scanResult struct {
 
 func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m memory, progress Progress) (result scanResult, err error) {
 	if err := l.checkRoot(ctx, t, m); err != nil {
+		return result, err
+	}
+	if m.Grant, err = grantOf(t); err != nil {
 		return result, err
 	}
 	m.Root, m.Problem, m.IsScanning = t.identity(), "", true

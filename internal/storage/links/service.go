@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -45,6 +46,9 @@ type Service struct {
 	turns  turns
 	wake   chan struct{} // see Nudge
 
+	admissions admissions
+	listings   *listings
+
 	mu       sync.Mutex
 	problems map[linkKey]string // why the links that this node scans are unavailable; guarded by mu
 }
@@ -58,6 +62,7 @@ func New(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, guards: guards{limit: cfg.StallLimit}, peers: guards{limit: cfg.StallLimit + cfg.StallLimit/3},
 		wake: make(chan struct{}, 1), problems: map[linkKey]string{},
+		admissions: admissions{admitted: map[linkKey]rootState{}, checked: map[string]*grant{}}, listings: newListings(),
 	}
 }
 
@@ -137,6 +142,10 @@ func (s *Service) linkOf(bucket wire.FrameDBID, key objects.Key) *link {
 // Has reports whether a key with this prefix can be a linked file. It does no I/O.
 func (s *Service) Has(bucket wire.FrameDBID, prefix string) bool {
 	return len(s.linksOf(bucket, prefix)) > 0
+}
+
+func (s *Service) exists(key linkKey) bool {
+	return slices.ContainsFunc(s.linksOf(key.bucket, ""), func(l *link) bool { return l.key() == key })
 }
 
 // isCurrent reports whether the link has been neither changed nor removed.

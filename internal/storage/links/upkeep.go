@@ -60,6 +60,8 @@ func (s *Service) Nudge() {
 func (u *upkeep) look(ctx context.Context) {
 	u.guards.forgetIdle()
 	u.peers.forgetIdle()
+	u.listings.forgetOld()
+	u.admissions.forgetUnless(u.exists)
 
 	for _, p := range u.cfg.View().PersistentInstances() {
 		if p.Bodies == nil || !findings.Answers(p) {
@@ -114,10 +116,7 @@ func (l *link) lookAfter(ctx context.Context) {
 			l.service.cfg.Logger.Info("scanned a link", "link", l.String(), "origin", l.Origin)
 		}
 	case !l.isS3(): // whose requests may cost money
-		_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
-			return struct{}{}, l.checkRoot(ctx, t, m)
-		})
-		if err != nil && ctx.Err() == nil {
+		if err := l.renewGrant(ctx, m); err != nil && ctx.Err() == nil {
 			l.noteProblem(ctx, wire.AsError(err).Message)
 		}
 	}
