@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
@@ -35,6 +36,7 @@ func (a *agent) openBuckets(context.Context) error {
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: config.StorageMinFreeOn(&a.cfg, a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
 		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At,
+		Deployment: a.store.Deployment, ReceiptsDir: a.dir.Join(datadir.ReceiptsDir),
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
 		},
@@ -44,6 +46,15 @@ func (a *agent) openBuckets(context.Context) error {
 		a.buckets.Close()
 		return nil
 	})
+	return nil
+}
+
+// releaseFolders is the stop of a part that starts before the driver. So no other agent can adopt a folder
+// while its database is still ending.
+func (a *agent) releaseFolders(context.Context) error {
+	if a.buckets != nil {
+		a.buckets.ReleaseFolders()
+	}
 	return nil
 }
 

@@ -10,6 +10,8 @@ import (
 )
 
 func (a *agent) openDriver(ctx context.Context) error {
+	a.lifecycle.started("locks of folders", a.releaseFolders)
+
 	open := a.openProcesses
 	if a.cfg.Driver == config.KubernetesDriver {
 		open = a.openKubernetes

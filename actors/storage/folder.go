@@ -25,6 +25,8 @@ type Folder struct {
 	Missing string
 	// IfLost and Rebuild are the remedies for a database that is missing, and for one that is damaged.
 	IfLost, Rebuild string
+	// taken says why the folder is another agent's, with the remedy. The other fields are then zero.
+	taken string
 }
 
 // dirOf returns nil unless the row is a bucket on this node, with a database of FrameDB's own.
@@ -38,6 +40,10 @@ func (w *worker) dirOf(row *wire.PersistentInstance) *buckets.Dir {
 // locate chooses the driver of this round.
 func (w *worker) locate(ctx context.Context, row *wire.PersistentInstance) (folder Folder, err error) {
 	w.driver = w.cfg.Driver
+	if taken := w.holdFolder(row); taken != nil {
+		return Folder{taken: wire.AsError(taken).Message}, w.abandon(ctx, row)
+	}
+
 	folders, keepsFolders := w.cfg.Driver.(deploy.FolderDriver)
 	dir := w.dirOf(row)
 	if !keepsFolders || dir == nil {
@@ -88,6 +94,11 @@ func (p *planner) lostStatus() wire.StorageStatus {
 		reason = p.whyFolderIsMissing()
 	}
 
+	return p.serverlessStatus(reason)
+}
+
+// serverlessStatus is like unobservedStatus, but names no server.
+func (p *planner) serverlessStatus(reason string) wire.StorageStatus {
 	s := p.unobservedStatus(reason)
 	s.URL, s.Socket, s.Ready = "", "", wire.StorageReplicas{}
 	return s
@@ -129,9 +140,18 @@ func keepsFolder(row *wire.PersistentInstance) bool {
 func (w *worker) dispose(ctx context.Context, in *Input, secret state.Secret) error {
 	row := &in.Row
 	switch {
+	case in.Folder.taken != "":
+		w.cfg.Logger.Warn("the removal leaves a folder that is another agent's", "framedb_id", w.cfg.ID)
+		return w.keepFolder(ctx, row) // the driver is that of the data directory
 	case w.isBucket(row) && keepsFolder(row):
 		return w.keepFolder(ctx, row)
-	case !in.Folder.HasDatabase:
+	case w.isBucket(row):
+		if err := w.cfg.Buckets.CheckRemoval(row); err != nil {
+			return err
+		}
+	}
+
+	if !in.Folder.HasDatabase {
 		if err := w.removeBucket(ctx, in, secret); err != nil {
 			return err
 		}

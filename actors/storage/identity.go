@@ -29,9 +29,7 @@ func isForeign(row *wire.PersistentInstance, data deploy.StorageData) bool {
 
 // foreignStatus names no server, so that callers get the reason and do not reach the other database.
 func (p *planner) foreignStatus() wire.StorageStatus {
-	s := p.unobservedStatus(whyForeign(&p.Row, p.Seen.Data))
-	s.URL, s.Socket, s.Ready = "", "", wire.StorageReplicas{}
-	return s
+	return p.serverlessStatus(whyForeign(&p.Row, p.Seen.Data))
 }
 
 // whyForeign returns the reason with its remedy.

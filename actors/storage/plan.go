@@ -134,6 +134,8 @@ func MakePlan(in Input) Plan {
 	case in.Row.Status.Phase == wire.PhaseRemoving:
 		p.do(Purge{})
 		return Plan{p.actions, in.Row.Status}
+	case in.Folder.taken != "":
+		return Plan{nil, p.serverlessStatus(in.Folder.taken)}
 	case p.wantsSetAside():
 		p.do(SetAside{})
 		return Plan{p.actions, p.unobservedStatus("its database is being rebuilt")}

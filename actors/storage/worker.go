@@ -51,7 +51,7 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	if in.Folder, err = w.locate(limited, row); err != nil {
 		return round.Outcome{Err: err, Untold: err}
 	}
-	if row.Status.Phase != wire.PhaseRemoving {
+	if row.Status.Phase != wire.PhaseRemoving && in.Folder.taken == "" {
 		in.Seen = w.observe(limited, row, secret)
 	}
 	in.Now = w.now()
@@ -160,7 +160,7 @@ func (w *worker) login(row *wire.PersistentInstance, secret state.Secret, seen *
 // act runs the plan's steps in order while this node may act.
 func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *Plan) (purged bool) {
 	for _, a := range plan.Actions {
-		if err := w.mayAct(ctx); err != nil {
+		if err := w.mayStep(ctx, in); err != nil {
 			w.cfg.Logger.Warn("aborting a reconciliation round", "framedb_id", w.cfg.ID, "before", a.String(), "err", err)
 			return false
 		}

@@ -204,7 +204,7 @@ func (d *Driver) fork(s server) (identity, error) {
 	}
 	attr := &os.ProcAttr{
 		Dir:   s.dir,
-		Env:   []string{}, // ours may hold secrets, and Redis needs none
+		Env:   d.environOf(s),
 		Files: []*os.File{null, logFile, logFile},
 		Sys:   processAttr(d.cfg.DieWithParent),
 	}

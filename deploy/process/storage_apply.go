@@ -195,6 +195,9 @@ func (a *storageApply) prepare(ctx context.Context) error {
 		if err := a.endDisplaced(ctx); err != nil {
 			return err
 		}
+		if err := a.endInherited(ctx); err != nil {
+			return err
+		}
 		if err := a.ensureFolderPort(ctx, &file.Port); err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func (d *Driver) StopFolders(ctx context.Context, id wire.FrameDBID) error {
 	var failed error
 	for _, at := range d.runningFolders() {
 		if at.id == id {
-			failed = errors.Join(failed, d.stopStorage(ctx, at))
+			failed = errors.Join(failed, d.stopOwn(ctx, at))
 		}
 	}
 	return failed
@@ -109,18 +109,17 @@ func (d *Driver) closeFolders(ctx context.Context) error {
 		defer d.release(t)
 
 		s, err := d.loadObservedStorage(at)
-		if err != nil || !s.exists() {
+		if err != nil {
 			return err
 		}
-		return d.end(ctx, s.server(), closeGrace)
+		return d.endOwn(ctx, s, closeGrace)
 	})...)
 }
 
-// rememberRunningFolders finds the databases that a killed agent has left running. Those with another
-// address belong to another agent on this machine.
+// rememberRunningFolders finds the databases that a killed agent has left running.
 func (d *Driver) rememberRunningFolders(procs table) {
 	for conf, found := range procs {
-		if at, ok := placeInFolder(filepath.Dir(conf)); ok && found[0].Host == d.cfg.Host {
+		if at, ok := placeInFolder(filepath.Dir(conf)); ok && d.hasStarted(found[0].PID, found[0].Host) {
 			d.ports.own(found[0].Port)
 			d.rememberFolder(at, found[0].Port)
 		}

@@ -81,7 +81,11 @@ runs the command on each node, and the component "delete-buckets" adds that flag
 		RunE: func(cmd *cobra.Command, args []string) error {
 			kept, err := datadir.Clean(args, deleteBuckets)
 			for _, path := range kept {
-				fmt.Fprintf(cmd.OutOrStdout(), "kept the buckets and databases in %s; --delete-buckets deletes them\n", path)
+				if deleteBuckets {
+					fmt.Fprintf(cmd.OutOrStdout(), "kept %s, which is another agent's bucket\n", path)
+				} else {
+					fmt.Fprintf(cmd.OutOrStdout(), "kept the buckets and databases in %s; --delete-buckets deletes them\n", path)
+				}
 			}
 			if err != nil {
 				return err

@@ -7,12 +7,15 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // Clean deletes data directories. If any of them is refused, it deletes none. Unless deleteBuckets is
-// set, the buckets in them stay, and kept names the directories that have some.
+// set, the buckets in them stay, and kept names the directories that have some. With deleteBuckets, kept
+// names the folders of buckets that stay because they are another agent's.
 //
 // Errors: ErrConflict (an agent runs there), ErrInvalidArgument (not a data directory, or
 // deletion failed).
@@ -34,45 +37,42 @@ func Clean(paths []string, deleteBuckets bool) (kept []string, err error) {
 	}
 	for _, d := range held {
 		var spared []string
-		if !deleteBuckets {
-			if spared, err = partsWithBuckets(d.path); err != nil {
-				return kept, dirError(d.path, err)
-			}
+		if deleteBuckets {
+			spared = d.foldersOfOthers()
+			kept = append(kept, spared...)
+		} else if spared, err = partsWithBuckets(d.path); err != nil {
+			return kept, dirError(d.path, err)
+		} else if len(spared) > 0 {
+			kept = append(kept, d.path)
 		}
 
-		if len(spared) == 0 {
-			err = os.RemoveAll(d.path)
-		} else {
-			kept = append(kept, d.path)
-			err = removeAllBut(d.path, append(spared, LockFile)) // by that file, a later Clean knows the directory
-		}
-		if err != nil {
+		if err := d.removeAllBut(spared); err != nil {
 			return kept, dirError(d.path, err)
 		}
 	}
 	return kept, nil
 }
 
-// partsWithBuckets returns the entries of a data directory that have bodies or databases, or cannot be
+// partsWithBuckets returns the paths in a data directory that have bodies or databases, or cannot be
 // examined. The database of a bucket may lie in StorageDir while its bodies are elsewhere.
-func partsWithBuckets(path string) (names []string, err error) {
+func partsWithBuckets(path string) (parts []string, err error) {
 	entries, err := os.ReadDir(path)
 	for _, e := range entries {
 		part := filepath.Join(path, e.Name())
 
 		switch e.Name() {
-		case RaftDir, ProcessDir, CacheDir, SpoolDir, RecordingDir, SocketsDir:
+		case RaftDir, ProcessDir, ReceiptsDir, CacheDir, SpoolDir, RecordingDir, SocketsDir:
 		case BodiesDir, StorageDir:
 			if inside, err := os.ReadDir(part); len(inside) > 0 || err != nil {
-				names = append(names, e.Name())
+				parts = append(parts, part)
 			}
 		default: // bodies_dir may name any other part
 			if mayHaveBucketFolder(part) {
-				names = append(names, e.Name())
+				parts = append(parts, part)
 			}
 		}
 	}
-	return names, err
+	return parts, err
 }
 
 // bucketFolder matches the name of a bucket's folder, which is ID.IDENTITY.
@@ -90,17 +90,51 @@ func mayHaveBucketFolder(root string) (found bool) {
 	return found
 }
 
-func removeAllBut(path string, spared []string) error {
-	entries, err := os.ReadDir(path)
+// foldersOfOthers returns the folders of buckets below the directory that another agent has adopted or created.
+func (d *Dir) foldersOfOthers() (folders []string) {
+	// The separator makes the walk follow a directory that is a symbolic link.
+	filepath.WalkDir(d.path+string(filepath.Separator), func(path string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() || !bucketFolder.MatchString(e.Name()) {
+			return nil // what cannot be listed cannot be deleted either
+		}
+
+		if buckets.IsAnothers(path, d.Join(ReceiptsDir)) {
+			folders = append(folders, filepath.Clean(path))
+		}
+		return fs.SkipDir
+	})
+	return folders
+}
+
+// removeAllBut deletes the directory, or all in it but the spared paths.
+func (d *Dir) removeAllBut(spared []string) error {
+	if len(spared) == 0 {
+		return os.RemoveAll(d.path)
+	}
+
+	// By these, a later Clean knows the directory and its own folders.
+	return removeAround(d.path, append(slices.Clone(spared), d.Join(LockFile), d.Join(ReceiptsDir)))
+}
+
+func removeAround(dir string, spared []string) error {
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 
 	for _, e := range entries {
-		if !slices.Contains(spared, e.Name()) {
-			if err := os.RemoveAll(filepath.Join(path, e.Name())); err != nil {
-				return err
-			}
+		path := filepath.Join(dir, e.Name())
+		isBelow := func(kept string) bool { return strings.HasPrefix(kept, path+string(filepath.Separator)) }
+
+		switch {
+		case slices.Contains(spared, path):
+		case slices.ContainsFunc(spared, isBelow):
+			err = removeAround(path, spared)
+		default:
+			err = os.RemoveAll(path)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

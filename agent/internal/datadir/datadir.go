@@ -35,6 +35,7 @@ import (
 //	recorder/    segments waiting for their persistent instance
 //	storage/     the data and other files of persistent instances
 //	bodies/      the files of buckets, unless bodies_dir says otherwise
+//	receipts/    which folders of buckets the agent has claimed
 //	cache/       copies of objects, which may be deleted at any time
 type Dir struct {
 	path string
@@ -52,6 +53,7 @@ const (
 	ProcessDir   = "process"
 	StorageDir   = "storage"
 	BodiesDir    = "bodies"
+	ReceiptsDir  = "receipts"
 	CacheDir     = "cache"
 	SpoolDir     = "spool"
 	RecordingDir = "recorder"
@@ -102,12 +104,12 @@ func (d *Dir) Probe() {
 	}
 }
 
-// Close unlocks the directory and optionally removes it.
+// Close unlocks the directory and optionally removes it, except for the folders of buckets that are another agent's.
 func (d *Dir) Close(remove bool) error {
 	// Closing is not enough: a child process shares the lock between its fork and exec.
 	err := errors.Join(unix.Flock(int(d.lock.Fd()), unix.LOCK_UN), d.lock.Close())
 	if remove {
-		err = errors.Join(err, os.RemoveAll(d.path))
+		err = errors.Join(err, d.removeAllBut(d.foldersOfOthers()))
 	}
 	return err
 }
@@ -120,7 +122,7 @@ func (d *Dir) Join(name string) string { return filepath.Join(d.path, name) }
 func (d *Dir) IsAgentDir(dir string) bool {
 	relative, err := filepath.Rel(realPath(d.path), realPath(dir))
 	part, _, _ := strings.Cut(relative, string(filepath.Separator))
-	return err == nil && slices.Contains([]string{".", RaftDir, ProcessDir, StorageDir, SpoolDir, RecordingDir, SocketsDir}, part)
+	return err == nil && slices.Contains([]string{".", RaftDir, ProcessDir, StorageDir, ReceiptsDir, SpoolDir, RecordingDir, SocketsDir}, part)
 }
 
 // realPath makes path absolute and, if it exists, resolves symbolic links.

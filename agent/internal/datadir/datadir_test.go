@@ -127,3 +127,25 @@ func TestCleanKeepsBucketsInAnyPart(t *testing.T) {
 		}
 	}
 }
+
+// A dev agent removes its temporary directory when it stops.
+func TestCloseKeepsTheFolderOfAnotherAgent(t *testing.T) {
+	const adopted, own = "bodies/corpus.0123456789abcdef", "bodies/own.0123456789abcdef"
+	d, err := Open(filepath.Join(t.TempDir(), "framedb"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	description := `{"claim": {"turn": 2, "deployment": "second", "node": "n1"}}`
+	err = errors.Join(os.MkdirAll(d.Join(adopted), 0o700), os.MkdirAll(d.Join(own), 0o700), os.Mkdir(d.Join(RaftDir), 0o700),
+		os.WriteFile(d.Join(adopted+"/bucket.json"), []byte(description), 0o600), d.Close(true))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, want := range map[string]bool{adopted + "/bucket.json": true, own: false, RaftDir: false} {
+		if _, err := os.Stat(d.Join(name)); (err == nil) != want {
+			t.Errorf("%s: got %v, want it to exist: %v", name, err, want)
+		}
+	}
+}

@@ -79,6 +79,9 @@ func (s *Service) admit(c *gin.Context) (request, error) {
 	if dir == nil || query.Get("identity") != bucket.Bodies.Identity || bucket.Status.Phase == wire.PhaseRemoving {
 		return request{}, wire.Errorf(wire.CodeConflict, "this node does not keep the files of bucket %s", bucket.ID)
 	}
+	if err := s.cfg.Buckets.CheckOwner(bucket); err != nil {
+		return request{}, diskError(err)
+	}
 	return request{dir: dir, name: name, query: query}, nil
 }
 

@@ -95,7 +95,7 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 		result.LastRebuild = folder.LastRebuild()
 	}
 
-	if isAdoptedAlready(former, in) {
+	if isAdoptedAlready(former, in) && !s.cfg.Buckets.HasLost(former) {
 		result.Bucket = BucketOf(former)
 		return result, nil
 	}
@@ -104,7 +104,14 @@ func (s *Service) adoptHere(c *gin.Context, name wire.FrameDBID, in wire.AdoptBu
 	if err != nil {
 		return result, err
 	}
+	if err := s.cfg.Buckets.BeginAdoption(folder, former); err != nil {
+		return result, err
+	}
+
 	row, err := s.proposeStorage(c, state.AdoptBucket{ID: name, Adoption: cmd.Adoption}, cmd)
+	if err == nil {
+		s.cfg.Buckets.ClaimFolder(&row)
+	}
 	result.Bucket = BucketOf(&row)
 	return result, err
 }
@@ -154,7 +161,7 @@ func isAdoptedAlready(former *wire.PersistentInstance, in wire.AdoptBucket) bool
 
 func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (cmd state.AdoptBucket, err error) {
 	v := s.cfg.Store.View()
-	described, err := describeAdopted(name, former, folder, in)
+	described, err := s.describeAdopted(name, former, folder, in)
 	if err != nil {
 		return cmd, err
 	}
@@ -218,9 +225,10 @@ func refuseHalfRebuilt(former *wire.PersistentInstance, in wire.AdoptBucket) err
 		"run framedb bucket remove %[1]s --keep-data, put the former database back, and adopt the bucket then", former.ID)
 }
 
-// describeAdopted returns the settings that a bucket has had. Raft's are newer than a copied folder's.
-func describeAdopted(name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (*buckets.Description, error) {
-	if former != nil {
+// describeAdopted returns the settings that a bucket has had. Raft's are newer than a copied folder's,
+// but older than those of a later adopter, whose recordings a former size would trim.
+func (s *Service) describeAdopted(name wire.FrameDBID, former *wire.PersistentInstance, folder buckets.Folder, in wire.AdoptBucket) (*buckets.Description, error) {
+	if former != nil && !s.cfg.Buckets.HasLost(former) {
 		return buckets.DescriptionOf(former), nil
 	}
 

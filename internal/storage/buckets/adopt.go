@@ -90,7 +90,10 @@ func (s *Service) noFolder(id wire.FrameDBID, identity string) error {
 func (s *Service) folderOf(id wire.FrameDBID, identity string) Folder {
 	p := &wire.PersistentInstance{ID: id}
 	p.Bodies = &wire.Bodies{Node: s.cfg.Node, Identity: identity}
-	return Folder{Dir: s.Dir(p), Identity: identity}
+
+	dir := s.Dir(p)
+	dir.guard = nil // an adoption examines a folder whoever has claimed it
+	return Folder{Dir: dir, Identity: identity}
 }
 
 // Description returns nil for a folder that only data format 6 has written.

@@ -25,6 +25,8 @@ type Description struct {
 	Name   wire.FrameDBID   `json:"name"`
 	Spec   wire.StorageSpec `json:"spec"`
 	Links  []wire.Link      `json:"links,omitempty"`
+	// Claim names the agent that has written the description. An agent of data format 7 leaves it out.
+	Claim claim `json:"claim,omitzero"`
 }
 
 // DescriptionOf describes a bucket.
@@ -33,8 +35,11 @@ func DescriptionOf(p *wire.PersistentInstance) *Description {
 }
 
 // describe writes the description of a bucket, unless the folder has it already.
-func (d *Dir) describe(p *wire.PersistentInstance) error {
-	text, err := json.MarshalIndent(DescriptionOf(p), "", "  ")
+func (d *Dir) describe(p *wire.PersistentInstance, by claim) error {
+	description := DescriptionOf(p)
+	description.Claim = by
+
+	text, err := json.MarshalIndent(description, "", "  ")
 	if err != nil {
 		return err
 	}

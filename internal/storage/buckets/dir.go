@@ -24,7 +24,7 @@ const markerFile = "bucket"
 //
 //	ID.IDENTITY/        mode 0700 or 0711, like its subfolders, so that only the agent can list names
 //	  bucket            the marker: "ID IDENTITY\n"
-//	  bucket.json       its Description
+//	  bucket.json       its Description, with the claim of the agent that has served it last
 //	  lock              locked by the agent that serves it
 //	  database/         mode 0700; the driver's files, unless those are in the data directory or external
 //	  00/ to ff/        the first two digits of a name
@@ -40,6 +40,8 @@ type Dir struct {
 	cache   *objectcache.Cache // gives way if it is on the same disk
 
 	unrecorded *unrecorded
+	// guard returns an error if the folder is another agent's. It may be nil.
+	guard func() error
 }
 
 var _ bodies.Store = (*Dir)(nil)
@@ -67,13 +69,23 @@ func (d *Dir) Create() error {
 	return d.explain(atomicfile.Write(filepath.Join(d.path, markerFile), []byte(d.marker), 0o600))
 }
 
-// Probe returns an ErrUnavailable unless the folder has the bucket's marker.
+// Probe returns an ErrUnavailable unless the folder has the bucket's marker, and is not another agent's.
 func (d *Dir) Probe() error {
 	isMarked, err := d.hasMarker()
-	if err != nil || isMarked {
+	switch {
+	case err != nil:
 		return err
+	case isMarked:
+		return d.checkOwner()
 	}
 	return wire.Errorf(wire.CodeUnavailable, "the files of bucket %s are not in %s on node %s: mount their disk, or correct the setting bodies_dir", d.id, d.path, d.node)
+}
+
+func (d *Dir) checkOwner() error {
+	if d.guard == nil {
+		return nil
+	}
+	return d.guard()
 }
 
 func (d *Dir) hasMarker() (bool, error) {
@@ -96,8 +108,16 @@ func (d *Dir) hasBodies() bool {
 }
 
 // Destroy deletes the folder with all bodies. The marker goes first, so that nobody adopts the rest.
-func (d *Dir) Destroy() error {
+func (d *Dir) Destroy() error { return d.destroy(func() {}) }
+
+// destroy calls unmarked after the marker is gone, and before it deletes the rest.
+func (d *Dir) destroy(unmarked func()) error {
+	if err := d.checkOwner(); err != nil {
+		return err
+	}
+
 	os.Remove(filepath.Join(d.path, markerFile)) // RemoveAll meets the same error
+	unmarked()
 	return d.explain(os.RemoveAll(d.path))
 }
 

@@ -47,6 +47,10 @@ func (d *Dir) WriteRecord(_ context.Context, name bodies.Name, record []byte) er
 }
 
 func (d *Dir) writeRecord(name bodies.Name, record []byte, syncs bool) error {
+	if err := d.checkOwner(); err != nil {
+		return err
+	}
+
 	path := d.RecordPath(name)
 	file, err := d.openRecord(path)
 	if err != nil {

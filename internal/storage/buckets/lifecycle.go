@@ -46,13 +46,14 @@ func (s *Service) homeOf(p *wire.PersistentInstance) (home, error) {
 // PrepareBucket creates the tables and then the marker of a new bucket. For any other, it checks
 // that the database is the bucket's own.
 func (s *Service) PrepareBucket(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server) error {
+	if err := s.HoldFolder(p); err != nil {
+		return err
+	}
 	if err := s.prepare(ctx, p, at); err != nil {
 		return err
 	}
 
-	if dir := s.Dir(p); dir != nil && dir.Probe() == nil {
-		s.keepUp(p)
-	}
+	s.ClaimFolder(p)
 	return nil
 }
 
@@ -152,7 +153,7 @@ func (s *Service) ProbeBucket(ctx context.Context, p *wire.PersistentInstance) e
 		return err
 	}
 
-	s.keepUp(p)
+	s.ClaimFolder(p)
 	return nil
 }
 

@@ -26,6 +26,8 @@ type orphan struct {
 	isMarked bool
 	// markerErr says why the marker cannot be read.
 	markerErr error
+	// isTaken says that another agent has locked the folder, or has adopted it after this one.
+	isTaken bool
 	// namesake is the instance that has the folder's name in Raft, or nil.
 	namesake *wire.PersistentInstance
 	bytes    int64
@@ -51,6 +53,7 @@ func (s *Service) findOrphans(ctx context.Context, before []orphan) (orphans []o
 			continue
 		}
 		o.isMarked, o.markerErr = o.hasMarker()
+		o.isTaken = s.isTaken(o.path)
 
 		i := slices.IndexFunc(before, func(b orphan) bool { return b.path == o.path && time.Now().Before(b.freshUntil) })
 		if i >= 0 {
@@ -65,6 +68,13 @@ func (s *Service) findOrphans(ctx context.Context, before []orphan) (orphans []o
 		orphans = append(orphans, o)
 	}
 	return orphans
+}
+
+// isTaken is false for a claim that this agent has no receipt against. That may be its own, from a lost data directory.
+func (s *Service) isTaken(folder string) bool {
+	found, _ := readClaim(folder)
+	own := s.receipts.read(folder).claim
+	return s.locks.isTaken(folder) || (own.Turn > 0 && found.displaces(s.self(), own))
 }
 
 // serves reports whether a folder is that of a bucket on this node.
@@ -107,6 +117,9 @@ func (o orphan) finding(node wire.NodeName) wire.Finding {
 	case !o.isMarked:
 		f.Remedy = "It lacks a bucket's marker, as after an interrupted copy or removal. Keep it unless you are sure that nobody needs its files."
 		f.Command = "framedb bucket list"
+	case o.isTaken:
+		f.What = fmt.Sprintf("the folder %s on node %s has %.1f MiB, and belongs to another agent", o.path, node, float64(o.bytes)/(1<<20))
+		f.Remedy = "Keep it, because it is that agent's bucket. Adopt it only after that agent has stopped for good."
 	case other == nil:
 		f.Remedy = "It can be adopted, with its objects. Keep it unless you are sure that nobody needs them."
 	case other.Bodies == nil || other.Bodies.Identity != o.Identity:

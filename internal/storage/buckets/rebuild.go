@@ -170,6 +170,10 @@ func (r *rebuild) flush(ctx context.Context) error {
 
 // keepStrays counts the bodies that no object has, and names those that lack a usable record.
 func (r *rebuild) keepStrays(ctx context.Context, names []bodies.Name) error {
+	if err := r.dir.checkOwner(); err != nil {
+		return err
+	}
+
 	unknown, err := r.database.Unknown(ctx, names)
 
 	for _, name := range unknown {

@@ -38,6 +38,10 @@ func (d *Dir) readRebuild() (state rebuildState) {
 }
 
 func (d *Dir) writeRebuild(state rebuildState) error {
+	if err := d.checkOwner(); err != nil {
+		return err
+	}
+
 	text, err := json.MarshalIndent(state, "", "  ")
 	if err != nil {
 		return err

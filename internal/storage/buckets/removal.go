@@ -48,7 +48,10 @@ func (s *Service) remove(ctx context.Context, p *wire.PersistentInstance, databa
 	case isNew(p) && !r.hasBegun && ctx.Err() == nil:
 		return nil // it has no data of its own, and a wrong address must not keep it for ever
 	}
+	return stuckRemoval(p, err)
+}
 
+func stuckRemoval(p *wire.PersistentInstance, err error) error {
 	return wire.Errorf(wire.CodeUnavailable, "its data cannot be deleted: %s. The removal goes on when that is fixed. "+
 		"To leave the data where it is, run framedb bucket remove %s --keep-data", wire.AsError(err).Message, p.ID)
 }
@@ -134,8 +137,13 @@ func (r *removal) removeFiles() error {
 		return nil
 	}
 
-	r.service.locks.release(dir.path)
-	return dir.Destroy()
+	// The lock keeps an adopter away until the marker is gone. NFS could not delete the folder of an open file.
+	if err := dir.destroy(func() { r.service.letGo(dir.path) }); err != nil {
+		return err
+	}
+
+	r.service.receipts.remove(dir.path)
+	return nil
 }
 
 func (r *removal) emptyStore(ctx context.Context, tables bodies.Tables, found bodies.Contents) error {

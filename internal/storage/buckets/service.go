@@ -34,6 +34,10 @@ type Config struct {
 	// MinFree is the disk space in bytes that bodies leave free.
 	MinFree int64
 	View    func() *state.View
+	// Deployment returns the ID of this agent's deployment. ReceiptsDir, in its data directory, remembers
+	// which folders it has claimed. Only an agent needs them.
+	Deployment  func() string
+	ReceiptsDir string
 	// Stores may be nil.
 	Stores *Stores
 	// Password is the deployment's password, the default of an external database.
@@ -65,7 +69,7 @@ type Service struct {
 	links    *links.Service
 
 	unrecorded unrecorded
-	locks      folderLocks
+	ownership
 	// refused has the IDs of the buckets whose stores have failed to take a body.
 	refused sync.Map
 }
@@ -91,6 +95,7 @@ func New(cfg Config) *Service {
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
 	}}
 	s.links = s.newLinks()
+	s.receipts = receipts(cfg.ReceiptsDir)
 	return s
 }
 
@@ -100,7 +105,6 @@ func (s *Service) Close() {
 	s.peers.CloseIdleConnections()
 	s.cfg.Stores.close()
 	s.links.Close()
-	s.locks.releaseIf(func(string) bool { return true })
 }
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open
@@ -135,6 +139,9 @@ func (s *Service) BucketOf(id wire.FrameDBID) (*bodies.Bucket, error) {
 	}
 	if IsBeingRebuilt(p) { // connections that are open already would not look at the stamp again
 		return nil, wire.Errorf(wire.CodeUnavailable, "bucket %s is being rebuilt: framedb bucket list shows the progress", id)
+	}
+	if err := s.CheckOwner(p); err != nil {
+		return nil, err
 	}
 	return s.Bucket(p)
 }
@@ -181,11 +188,12 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		return nil
 	}
 
+	path := filepath.Join(s.cfg.Dir, folderName(p))
 	return &Dir{
-		path:   filepath.Join(s.cfg.Dir, folderName(p)),
+		path:   path,
 		marker: markerOf(p),
 		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
-		unrecorded: &s.unrecorded,
+		unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
 	}
 }
 
