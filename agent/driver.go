@@ -2,10 +2,12 @@ package agent
 
 import (
 	"context"
+	"slices"
 
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/sentinel"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 )
 
@@ -35,7 +37,12 @@ func (a *agent) processConfig() process.Config {
 }
 
 func (a *agent) openProcesses(context.Context) error {
-	driver, err := process.New(a.processConfig())
+	cfg := a.processConfig()
+	if config.ExtraOf(&a.cfg).LocalOnly {
+		cfg.LoopbackBuckets = a.isOnlyNode
+	}
+
+	driver, err := process.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -45,4 +52,9 @@ func (a *agent) openProcesses(context.Context) error {
 	a.driver, a.storage = driver, a.sqlite
 	a.lifecycle.started("process driver", a.sqlite.Close)
 	return nil
+}
+
+// isOnlyNode reports whether no other node has registered, so that no other machine needs a bucket's database.
+func (a *agent) isOnlyNode() bool {
+	return !slices.ContainsFunc(a.store.View().Nodes(), func(n *wire.Node) bool { return n.Name != a.node })
 }

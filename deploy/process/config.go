@@ -60,6 +60,9 @@ type Config struct {
 	// Host is the IP address that the processes listen on and announce. An existing cluster
 	// keeps its address until all its servers have stopped. Default 127.0.0.1.
 	Host string
+	// LoopbackBuckets reports whether the databases of buckets listen on 127.0.0.1 instead of Host. Its
+	// result may change, and New does not call it. Nil means never.
+	LoopbackBuckets func() bool
 	// Node is the node that members are reported to be on.
 	Node wire.NodeName
 	// RedisServer is the executable for Redis. Default: redis-server in PATH.

@@ -113,7 +113,7 @@ func (d *Driver) startForwarder(ctx context.Context, c *cluster, host string) (e
 	}
 	fresh := s.Port == 0
 	if fresh {
-		if s.Port, err = d.takePort(ctx, d.cfg.BasePort); err != nil {
+		if s.Port, err = d.takePort(ctx, d.cfg.Host, d.cfg.BasePort); err != nil {
 			return err
 		}
 	}

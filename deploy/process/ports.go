@@ -109,12 +109,12 @@ func (p *ports) take(ctx context.Context, host string, first, last int) (int, er
 }
 
 // takePort reserves the first free port from base on, or a random port if AnyPort is set.
-func (d *Driver) takePort(ctx context.Context, base int) (int, error) {
+func (d *Driver) takePort(ctx context.Context, host string, base int) (int, error) {
 	last := maxPort
 	if d.cfg.AnyPort {
 		base, last = anyPortFirst+rand.IntN((anyPortLast-anyPortFirst)/2), anyPortLast
 	}
-	return d.ports.take(ctx, d.cfg.Host, base, last)
+	return d.ports.take(ctx, host, base, last)
 }
 
 // portIsFree tries to listen, as Redis will.

@@ -100,10 +100,10 @@ func (a *clusterApply) prepareMember(ctx context.Context, ordinal int) error {
 	if m.reconstructed && m.file.RedisPort == 0 && len(a.c.members) == 1 {
 		m.file.RedisPort = a.claimedPort(ctx, m)
 	}
-	if err := a.ensurePort(ctx, m.redis(a.Driver), &m.file.RedisPort, a.cfg.BasePort); err != nil {
+	if err := a.ensurePort(ctx, a.cfg.Host, m.redis(a.Driver), &m.file.RedisPort, a.cfg.BasePort); err != nil {
 		return err
 	}
-	if err := a.ensurePort(ctx, m.sentinel(), &m.file.SentinelPort, a.cfg.BaseSentinelPort); err != nil {
+	if err := a.ensurePort(ctx, a.cfg.Host, m.sentinel(), &m.file.SentinelPort, a.cfg.BaseSentinelPort); err != nil {
 		return err
 	}
 	if m.file == before {
@@ -126,9 +126,9 @@ func (a *clusterApply) claimedPort(ctx context.Context, m *member) int {
 
 // ensurePort keeps *port if it is free or held by the server itself, and otherwise assigns
 // another.
-func (d *Driver) ensurePort(ctx context.Context, s server, port *int, base int) error {
+func (d *Driver) ensurePort(ctx context.Context, host string, s server, port *int, base int) error {
 	if *port != 0 {
-		free, err := portIsFree(ctx, wire.Endpoint{Host: d.cfg.Host, Port: *port})
+		free, err := portIsFree(ctx, wire.Endpoint{Host: host, Port: *port})
 		if err != nil || free {
 			return err
 		}
@@ -137,7 +137,7 @@ func (d *Driver) ensurePort(ctx context.Context, s server, port *int, base int) 
 		}
 		d.ports.release(*port)
 	}
-	taken, err := d.takePort(ctx, base)
+	taken, err := d.takePort(ctx, host, base)
 	*port = taken
 	return err
 }

@@ -47,6 +47,7 @@ func (d *Driver) observeStorage(ctx context.Context, at place) (deploy.Storage, 
 		Wanted: wire.StorageReplicas{TiDB: 1}, NeedsApply: !running || !s.filesComplete() || !stamped(s.dir, d.accepted()),
 		Reason: t.reasons[srv.conf()],
 	}
+	seen.NeedsApply = seen.NeedsApply || d.mustOpenUp(s)
 	if seen.Data, err = s.observeData(); err != nil {
 		return deploy.Storage{}, err
 	}

@@ -174,8 +174,8 @@ func (a *storageApply) login(password string) sqlstore.Server {
 }
 
 // prepare assigns a directory and a port. The port is permanent once the server has run;
-// until then it is replaced if another program takes it. The host follows the machine's
-// address.
+// until then it is replaced if another program takes it. So is that of a bucket which
+// moves to another host, because agents look it up.
 func (a *storageApply) prepare(ctx context.Context) error {
 	if _, err := os.Stat(a.s.data()); err == nil {
 		a.s.file.Born = true
@@ -184,13 +184,11 @@ func (a *storageApply) prepare(ctx context.Context) error {
 	}
 	file := a.s.file
 	file.Kind = a.db.kind()
-	if file.Host != "" && file.Host != a.cfg.Host {
-		a.log.Info("moving a database to the node's new address", "framedb_id", a.s.id, "former", file.Host, "host", a.cfg.Host)
-		if err := a.end(ctx, a.s.server(), restartGrace); err != nil {
-			return err
-		}
+	file.Host = a.hostOf(&a.spec)
+	isMoved, err := a.moveTo(ctx, file.Host)
+	if err != nil {
+		return err
 	}
-	file.Host = a.cfg.Host
 	if a.s.inFolder() {
 		if err := a.endDisplaced(ctx); err != nil {
 			return err
@@ -198,11 +196,11 @@ func (a *storageApply) prepare(ctx context.Context) error {
 		if err := a.endInherited(ctx); err != nil {
 			return err
 		}
-		if err := a.ensureFolderPort(ctx, &file.Port); err != nil {
+		if err := a.ensureFolderPort(ctx, file.Host, &file.Port); err != nil {
 			return err
 		}
-	} else if !file.Born || file.Port == 0 {
-		if err := a.ensurePort(ctx, a.s.server(), &file.Port, a.cfg.BaseStoragePort); err != nil {
+	} else if !file.Born || file.Port == 0 || (isMoved && a.spec.Bodies != nil) {
+		if err := a.ensurePort(ctx, file.Host, a.s.server(), &file.Port, a.cfg.BaseStoragePort); err != nil {
 			return err
 		}
 	}

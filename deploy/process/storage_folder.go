@@ -139,7 +139,7 @@ func (a *storageApply) endDisplaced(ctx context.Context) error {
 
 // ensureFolderPort is like ensurePort. A folder may come from another machine, or from before the
 // agent's start, so another server may have reserved its former port.
-func (a *storageApply) ensureFolderPort(ctx context.Context, port *int) error {
+func (a *storageApply) ensureFolderPort(ctx context.Context, host string, port *int) error {
 	_, running, _, err := a.find(a.s.server())
 	if err != nil {
 		return err
@@ -150,10 +150,10 @@ func (a *storageApply) ensureFolderPort(ctx context.Context, port *int) error {
 	} else {
 		a.forgetFolder(a.s.place)
 		if *port != 0 {
-			*port, _ = a.ports.take(ctx, a.cfg.Host, *port, *port) // 0 if it is taken
+			*port, _ = a.ports.take(ctx, host, *port, *port) // 0 if it is taken
 		}
 		if *port == 0 {
-			*port, err = a.takePort(ctx, a.cfg.BaseStoragePort)
+			*port, err = a.takePort(ctx, host, a.cfg.BaseStoragePort)
 		}
 	}
 

@@ -40,7 +40,7 @@ func (d *Driver) hasStarted(pid int, host string) bool {
 	if starter := starterOf(pid); starter != "" {
 		return starter == d.cfg.Dir
 	}
-	return host == d.cfg.Host
+	return host == d.cfg.Host || (host == loopback && d.cfg.LoopbackBuckets != nil)
 }
 
 // endOwn is like end, but leaves the server and the pid file of a folder that another agent has adopted.

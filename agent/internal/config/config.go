@@ -236,6 +236,8 @@ type Config struct {
 type Extra struct {
 	// Temporary is true if this process creates DataDir and removes it on exit.
 	Temporary bool
+	// LocalOnly is true if Listen is on loopback and Advertise was not given, so nobody has asked for other machines.
+	LocalOnly bool
 	// Forwarder is the program for process.Config.Forwarder.
 	Forwarder string
 	// NotifySocket is where systemd waits for the agent's start, or "" if it does not.

@@ -209,3 +209,19 @@ func TestTokensFileMayBeAFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestLocalOnlyNeedsLoopbackAndNoAdvertise(t *testing.T) {
+	for file, want := range map[string]bool{
+		"listen: 127.0.0.1:5000":                       true,
+		"listen: localhost:5000":                       true,
+		"listen: '[::1]:5000'":                         true,
+		"listen: 127.0.0.1:5000\nadvertise: 192.0.2.1": false,
+		"listen: 192.0.2.1:5000":                       false,
+		"listen: ':5000'":                              false,
+		"":                                             false,
+	} {
+		if c, err := load(t, nil, nil, file); err != nil || c.extra.LocalOnly != want {
+			t.Errorf("%q: got %v and %v, want %v", file, c.extra.LocalOnly, err, want)
+		}
+	}
+}

@@ -36,6 +36,7 @@ func (c *Config) applyDefaults(stopGiven bool) {
 		}
 	} else {
 		fill(&c.DataDir, defaultDataDir)
+		c.extra.LocalOnly = c.Advertise == "" && isOnLoopback(c.Listen)
 		fill(&c.Advertise, ownAddress())
 		fill(&c.Listen, ":5000")
 	}
@@ -124,6 +125,12 @@ func MakeTemporary(c *Config) error {
 	c.DataDir = dir
 	c.fillPaths()
 	return c.Validate()
+}
+
+// isOnLoopback reports whether only this machine can reach a host:port.
+func isOnLoopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // Validate names a bad address
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // ownAddress returns this machine's first global unicast IPv4 address, or loopback if

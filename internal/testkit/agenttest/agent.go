@@ -44,6 +44,8 @@ type Agent struct {
 	Env    []string // FRAMEDB_ variables, which override those of its deployment
 	Prefix []string // a command that runs the agent without forking, such as "ip netns exec x"
 	Attr   syscall.SysProcAttr
+	// AsPackaged starts it with the package's addresses, and not as a dev agent. It needs a server of a [Lab].
+	AsPackaged bool
 
 	deployment *Deployment
 	cmd        *exec.Cmd   // nil while it does not run
@@ -127,6 +129,9 @@ func (a *Agent) Running() bool { return a.cmd != nil }
 // to become ready.
 func (a *Agent) Start(flags ...string) error {
 	command := []string{a.Binary, "agent", "--dev", "--data-dir", a.Dir, "--listen", a.Addr(), "--advertise", a.Host}
+	if a.AsPackaged {
+		command = []string{a.Binary, "agent", "--data-dir", a.Dir, "--listen", "127.0.0.1:5000"}
+	}
 	line := slices.Concat(a.Prefix, command, flags)
 	cmd := exec.Command(line[0], line[1:]...)
 
