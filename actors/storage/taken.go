@@ -5,16 +5,11 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // The folder of a bucket may be another agent's although Raft gives the bucket to this node. A round then
 // neither observes nor changes anything in it, and a removal only forgets the row.
-
-// abandoner is the driver of a database in a folder.
-type abandoner interface {
-	// AbandonStorage ends the server that this agent has started there, and changes no file.
-	AbandonStorage(ctx context.Context, id wire.FrameDBID) error
-}
 
 // holdFolder returns why the folder of a bucket is another agent's, or nil.
 func (w *worker) holdFolder(row *wire.PersistentInstance) error {
@@ -32,7 +27,7 @@ func (w *worker) abandon(ctx context.Context, row *wire.PersistentInstance) erro
 	if !keepsFolders {
 		return nil
 	}
-	if driver, canAbandon := folders.InFolder(row.Bodies.Identity).(abandoner); canAbandon {
+	if driver, canAbandon := folders.InFolder(row.Bodies.Identity).(buckets.Abandoner); canAbandon {
 		return driver.AbandonStorage(ctx, row.ID)
 	}
 	return nil

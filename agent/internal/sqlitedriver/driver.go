@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlitedb"
 )
 
@@ -129,6 +130,13 @@ func (s folderStorage) StopStorage(ctx context.Context, id wire.FrameDBID) error
 	f := s.lock(id)
 	defer f.mu.Unlock()
 	return errors.Join(f.stopLocked(), f.server.StopStorage(ctx, id))
+}
+
+// AbandonStorage implements buckets.Abandoner.
+func (s folderStorage) AbandonStorage(ctx context.Context, id wire.FrameDBID) error {
+	f := s.lock(id)
+	defer f.mu.Unlock()
+	return errors.Join(f.stopLocked(), f.server.(buckets.Abandoner).AbandonStorage(ctx, id))
 }
 
 func (s folderStorage) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {

@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -11,6 +12,12 @@ import (
 
 // Raft says which node of a deployment has a bucket, but another deployment may have adopted its folder.
 // So the folder decides, by its lock and its claim.
+
+// Abandoner is the driver of a database in a folder.
+type Abandoner interface {
+	// AbandonStorage ends what this agent has started in a folder that is another agent's now. It may be repeated.
+	AbandonStorage(ctx context.Context, id wire.FrameDBID) error
+}
 
 // verdictAge is how long calls rely on one look at a folder.
 const verdictAge = time.Second

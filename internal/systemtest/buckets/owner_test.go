@@ -169,7 +169,16 @@ func TestFormerAgentThatWasFrozenGivesTheFolderUp(t *testing.T) {
 // A copy has been adopted and changed elsewhere, and replaces the original while that is served.
 func TestAgentEndsItsDatabaseWhenAnAdoptedCopyReplacesItsFolder(t *testing.T) {
 	t.Parallel()
-	former, heir := agenttest.NewDeployment(t, 1).Agents[0], agenttest.NewDeployment(t, 1).Agents[0]
+	for engine, env := range map[string][]string{"mariadb": nil, "sqlite": {agenttest.WithoutMariaDB}} {
+		t.Run(engine, func(t *testing.T) {
+			t.Parallel()
+			testAdoptedCopyReplacesAFolder(t, env)
+		})
+	}
+}
+
+func testAdoptedCopyReplacesAFolder(t *testing.T, env []string) {
+	former, heir := agenttest.NewDeployment(t, 1, env...).Agents[0], agenttest.NewDeployment(t, 1, env...).Agents[0]
 	former.StartReady()
 	fillCorpus(former)
 	former.MustStop()
