@@ -6,15 +6,21 @@ import itertools
 import os
 import signal
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
+import time_limits
 from agents import ROOT, Agent
 from jobs import BUCKET, Folder, new_folder
 
 import framedb
 
-os.environ["PYTHONPATH"] = str(ROOT / "client" / "python" / "src")  # for the programs that tests start
+_SOURCE = str(ROOT / "client" / "python" / "src")
+_REAL_LIMITS = time_limits.extend()
+
+# For the programs that tests start. The second directory extends their time limits.
+os.environ["PYTHONPATH"] = os.pathsep.join([_SOURCE, str(Path(time_limits.__file__).parent)])
 os.environ["OPENBLAS_NUM_THREADS"] = os.environ["OPENCV_FOR_THREADS_NUM"] = "1"  # idle threads of these pools spin
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell ignores it for jobs in the background
 _numbers = itertools.count(1)
@@ -74,6 +80,14 @@ def garbage() -> Iterator[None]:
     gc.disable()
     yield
     gc.collect()
+
+
+@pytest.fixture
+def real_limits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Give a test that waits for a time limit those that users have."""
+    monkeypatch.setenv("PYTHONPATH", _SOURCE)
+    for namespace, name, value in _REAL_LIMITS:
+        monkeypatch.setitem(namespace, name, value)
 
 
 @pytest.fixture

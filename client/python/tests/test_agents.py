@@ -51,13 +51,6 @@ def secured_agent(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Ag
         agent.remove()
 
 
-@pytest.fixture
-def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a stall from failing a call that is not retried."""
-    monkeypatch.setattr("framedb._transport.client._PROBE_TIMEOUT", 60.0)
-    monkeypatch.setattr("framedb._transport.http._CONNECT_TIMEOUT", 60.0)
-
-
 def test_client_connects_with_tls_and_tokens(
     secured_agent: tuple[Agent, Path], monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -89,7 +82,6 @@ def test_client_connects_with_tls_and_tokens(
         framedb.connect()
 
 
-@pytest.mark.usefixtures("long_timeouts")
 def test_client_without_token_waits_for_its_own_agent(secured_agent: tuple[Agent, Path]) -> None:
     other, files = secured_agent
     own = Agent().start()
@@ -106,7 +98,6 @@ def test_client_without_token_waits_for_its_own_agent(secured_agent: tuple[Agent
         own.remove()
 
 
-@pytest.mark.usefixtures("long_timeouts")
 def test_client_waits_beside_addresses_that_refuse_it(secured_agent: tuple[Agent, Path]) -> None:
     status = json.dumps({"node": "own"}).encode()
     with serving({}) as stranger:
@@ -123,6 +114,7 @@ def test_client_waits_beside_addresses_that_refuse_it(secured_agent: tuple[Agent
             pickle.loads(pickle.dumps(db.objects("alpha"))).get("key")  # as a worker process does for each task
 
 
+@pytest.mark.usefixtures("real_limits")
 def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, Path]) -> None:
     with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as starting:
         starting.bind(f"{folder}/s")
@@ -132,7 +124,6 @@ def test_client_waits_for_socket_of_starting_agent(secured_agent: tuple[Agent, P
             db.clusters()
 
 
-@pytest.mark.usefixtures("long_timeouts")
 def test_port_with_tls_is_reported_if_no_agent_was_found(secured_agent: tuple[Agent, Path]) -> None:
     with framedb.connect(["unix:///nowhere/agent.sock", secured_agent[0].tcp]) as db:
         with pytest.raises(framedb.InvalidArgumentError, match="FRAMEDB_CACERT"):
@@ -141,7 +132,6 @@ def test_port_with_tls_is_reported_if_no_agent_was_found(secured_agent: tuple[Ag
             db.consume("camera")
 
 
-@pytest.mark.usefixtures("long_timeouts")
 def test_agent_with_untrusted_certificate_is_refused(secured_agent: tuple[Agent, Path], tmp_path: Path) -> None:
     agent, _ = secured_agent
     trustme.CA().cert_pem.write_to_path(str(tmp_path / "ca"))
@@ -151,6 +141,7 @@ def test_agent_with_untrusted_certificate_is_refused(secured_agent: tuple[Agent,
     assert "certificate" in str(e.value)
 
 
+@pytest.mark.usefixtures("real_limits")
 def test_client_fails_over_to_next_agent(agent: Agent) -> None:
     with socket.socket() as silent:
         silent.bind(("127.0.0.1", 0))
@@ -187,7 +178,6 @@ def serving(responses: dict[str, bytes]) -> Iterator[str]:
             thread.join()
 
 
-@pytest.mark.usefixtures("long_timeouts")
 def test_client_uses_advertised_agents(agent: Agent) -> None:
     """A fake first agent advertises the real one and then disappears."""
     with framedb.connect(agent.addr) as db:
@@ -238,6 +228,7 @@ def test_package_imports_quickly() -> None:
 
 
 @pytest.mark.parametrize("sig", [signal.SIGSTOP, signal.SIGKILL])
+@pytest.mark.usefixtures("real_limits")
 def test_frames_flow_without_an_agent(sig: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("framedb._frames.data._ROUTE_TTL", 0.0)  # each call finds its routes out of date
     agent = Agent()

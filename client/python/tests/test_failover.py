@@ -55,9 +55,7 @@ def test_consumer_returns_to_local_agent(
     pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     local, remote = pair
-    monkeypatch.setattr(
-        "framedb._transport.client._REFRESH_INTERVAL", 600.0
-    )  # the consumer must not wait for a refresh
+    monkeypatch.setattr("framedb._transport.client._REFRESH_INTERVAL", 600.0)  # the consumer must not wait for it
 
     async def main() -> None:
         async with join(local.addr, remote, source, group, auto_ack=False) as frames:
@@ -82,6 +80,7 @@ def test_consumer_returns_to_local_agent(
     asyncio.run(main())
 
 
+@pytest.mark.usefixtures("real_limits")
 def test_consumer_leaves_silent_agent(
     pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, group: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -106,10 +105,7 @@ def test_consumer_leaves_silent_agent(
         assert nodes(db, group) == ["remote"]
 
 
-def test_consumer_skips_agent_without_groups(
-    pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("framedb._transport.client._PROBE_TIMEOUT", 60.0)
+def test_consumer_skips_agent_without_groups(pair: tuple[Agent, Agent], db: framedb.FrameDB, source: str) -> None:
     with serving({"/readyz": b"{}"}) as older, framedb.connect([older, pair[1].tcp]).consume(source) as frames:
         key = db.put(source, {"1x1": b"x"})
         assert [f.key for f in frames.take(timeout=60)] == [key]

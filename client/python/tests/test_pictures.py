@@ -162,8 +162,6 @@ def test_unknown_format_is_not_read_as_bgr24(db: framedb.FrameDB, source: str) -
 
 
 def test_bgr24_get_skips_redis(db: framedb.FrameDB, source: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("framedb._frames.share._TIMEOUT", 60.0)  # both sides turn to Redis when the agent is slow
-    monkeypatch.setattr("framedb._frames.memory.Memory.__init__.__defaults__", (60.0,))
     cluster = db._data.route(source).cluster
     monkeypatch.setattr(cluster, "run", run := Mock(wraps=cluster.run))
 

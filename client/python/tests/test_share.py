@@ -25,12 +25,6 @@ def counter(agent: Agent, name: str) -> float:
         return float(re.findall(rf"^framedb_shared_memory_{name}_total (\S+)", answer.read().decode(), re.M)[0])
 
 
-@pytest.fixture(autouse=True)
-def patient_writer(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a writer from giving up on shared memory when the agent has to wait for a processor."""
-    monkeypatch.setattr("framedb._frames.share._TIMEOUT", 60.0)
-
-
 def test_shared_frames_are_not_read_from_redis(agent: Agent, db: framedb.FrameDB, source: str) -> None:
     numbers = itertools.count()
 

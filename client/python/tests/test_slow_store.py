@@ -48,13 +48,6 @@ def upload(agent: Agent) -> int:
     return agent.request("PUT", "/object", iter([b"x"]), {"Content-Length": "1"}, timeout=0.05, once=True).status
 
 
-@pytest.fixture(autouse=True)
-def long_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a stall from failing a probe."""
-    monkeypatch.setattr("framedb._transport.http._ALIVE_TIMEOUT", 60.0, raising=False)
-    monkeypatch.setattr("framedb._transport.http._CONNECT_TIMEOUT", 60.0)
-
-
 def test_upload_waits_for_an_agent_that_is_alive() -> None:
     with slow_agent(is_alive=True) as agent:
         assert upload(agent) == 201

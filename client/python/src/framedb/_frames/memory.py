@@ -85,8 +85,9 @@ def dial(agent_socket: str, token: str, number: int, timeout: float) -> tuple[so
 class Memory:
     """A connection for shared memory. It stays open while any of its views exists."""
 
-    def __init__(self, agent_socket: str, token: str, timeout: float = _TIMEOUT) -> None:
+    def __init__(self, agent_socket: str, token: str, timeout: float = 0.0) -> None:
         """Connect. Raises OSError when shared memory is unavailable."""
+        timeout = timeout or _TIMEOUT
         self.number = random.SystemRandom().getrandbits(63) + 1
         self._lock = threading.Lock()
         self._segments: dict[int, mmap.mmap] = {}

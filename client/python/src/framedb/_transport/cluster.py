@@ -21,6 +21,7 @@ T = TypeVar("T")
 _TRANSIENT = ("READONLY", "LOADING", "MASTERDOWN", "UNBLOCKED", "NOREPLICAS", "MISCONF")  # transient refusals
 _FORBIDDEN = ("WRONGPASS", "NOAUTH", "NOPERM")
 _MAX_IDLE = 8
+_SENTINEL_TIMEOUT = 1.0  # seconds for an answer, before the next one is asked
 _SOCKET_RETRY = 60.0  # seconds until a socket that timed out is tried again, which may block a call
 _ROUTE_RETRY = 60.0  # seconds until a cluster that only the agent reaches is tried again
 
@@ -210,7 +211,9 @@ class Cluster:
         error: Exception = ConnectionError("it has no members")
         for member in self.members:
             try:
-                sentinel = Connection((member["host"], member["sentinel_port"]), self._password, 1.0, self.dialer)
+                sentinel = Connection(
+                    (member["host"], member["sentinel_port"]), self._password, _SENTINEL_TIMEOUT, self.dialer
+                )
                 try:
                     reply = sentinel.execute("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
                 finally:

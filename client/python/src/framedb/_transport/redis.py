@@ -15,6 +15,7 @@ from .tls import Dialer
 
 Argument: TypeAlias = "str | int | bytes | bytearray | memoryview | FileCopy"
 
+_TIMEOUT = 5.0  # seconds for an answer
 _LARGE_VALUE = 16 << 10  # values of this size or more are sent and received without a copy
 _MAX_VALUE_BYTES = 512 << 20
 _BYTES = (bytes, bytearray, memoryview)
@@ -43,8 +44,9 @@ class Connection:
     """One connection to a Redis server. It is for one thread at a time."""
 
     def __init__(
-        self, address: str | tuple[str, int], password: str = "", timeout: float = 5.0, dialer: Dialer | None = None
+        self, address: str | tuple[str, int], password: str = "", timeout: float = 0.0, dialer: Dialer | None = None
     ) -> None:
+        timeout = timeout or _TIMEOUT
         self.address = address
         if isinstance(address, str):
             self._socket = dial_unix(address, timeout)

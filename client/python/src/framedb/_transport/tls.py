@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 HAS_TLS = {"X-Framedb-Redis-Tls": "true"}  # without this header, agents refuse routes that need TLS
 _SERVER_NAME = "framedb-redis"  # in the certificate of every server; addresses are not checked, because they change
+_CONNECT_TIMEOUT = 1.0  # seconds
 _CA_TTL = 60.0  # seconds for which the agent's CA certificates are trusted before it is asked again
 
 
@@ -50,7 +51,7 @@ class Dialer:
 
 
 def _connect(address: tuple[str, int]) -> socket.socket:
-    plain = socket.create_connection(address, 1.0)
+    plain = socket.create_connection(address, _CONNECT_TIMEOUT)
     plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return plain
 
