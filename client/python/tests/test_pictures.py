@@ -23,6 +23,8 @@ from samples import BGR, BGRA, DEEP, FILES, GRAY, SAMPLES, Sample, exif, saved, 
 import framedb
 
 LIBRARIES = {"opencv": "PIL.Image", "pillow": "cv2"}  # and the module that is not installed then
+# The samples that OpenCV cannot read in the oldest version that the package allows.
+NEED_PILLOW = ("gif", "animated webp") if tuple(map(int, cv2.__version__.split(".")[:2])) < (4, 11) else ()
 
 
 @contextlib.contextmanager
@@ -59,11 +61,16 @@ def check(frame: framedb.FrameData, name: str, sample: Sample) -> None:
         results = []
         for library in LIBRARIES:
             with only_library(library):
+                if library == "opencv" and name in NEED_PILLOW:
+                    with pytest.raises(framedb.InvalidArgumentError, match="pip install pillow"):
+                        frame.numpy(native=native)
+                    continue
                 got = frame.numpy(native=True) if native else frame.numpy()
             assert (got.flags.writeable, got.flags.c_contiguous) == (True, True), (library, native)
             assert difference(got, want) <= sample.error, (library, native)
             results.append(got)
-        assert difference(*results) <= 2 * (name == "cmyk jpeg"), native  # the libraries round its colors differently
+        # The libraries round the colors of CMYK differently.
+        assert difference(results[0], results[-1]) <= 2 * (name == "cmyk jpeg"), native
 
 
 @pytest.mark.parametrize("writer", ["put", "shared put", "put through the agent", "frame put", "ingest"])
