@@ -229,6 +229,7 @@ def test_package_imports_quickly() -> None:
 
 @pytest.mark.parametrize("sig", [signal.SIGSTOP, signal.SIGKILL])
 @pytest.mark.usefixtures("real_limits")
+@pytest.mark.slow
 def test_frames_flow_without_an_agent(sig: signal.Signals, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("framedb._frames.data._ROUTE_TTL", 0.0)  # each call finds its routes out of date
     agent = Agent()

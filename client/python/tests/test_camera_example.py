@@ -11,6 +11,8 @@ import pytest
 from agents import Agent
 from camera_example import check_one_person, run_stages
 
+pytestmark = pytest.mark.slow
+
 
 def test_camera_example_embeds_what_it_has_detected(
     agent: Agent, source: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -44,6 +44,7 @@ def test_source_writes_to_each_node_tag(db: framedb.FrameDB, source: str, beta: 
     assert [m.node_tag for m in db.sources(source) if m.source == source] == ["node-1"]
 
 
+@pytest.mark.slow
 def test_writers_and_consumers_follow_a_failover(
     agent: Agent, db: framedb.FrameDB, beta: framedb.Cluster, group: str
 ) -> None:

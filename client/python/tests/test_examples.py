@@ -11,6 +11,7 @@ from pathlib import Path
 
 import cv2
 import numpy as np
+import pytest
 from agents import ROOT, Agent, eventually, program
 
 import framedb
@@ -48,6 +49,7 @@ def scene(person_at: int | None) -> np.ndarray:
     return cv2.GaussianBlur(picture, (5, 5), 0)
 
 
+@pytest.mark.slow
 def test_motion_example_stores_its_result(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     camera, motion = sources(2)
     with running("find_motion.py", camera, motion), framedb.consume(motion, keep_last=10) as found:
@@ -73,6 +75,7 @@ def remove_groups(agent: Agent, *names: str) -> None:
         eventually(lambda c=command: subprocess.run(c, capture_output=True).returncode == 0, f"{name} stays")
 
 
+@pytest.mark.slow
 def test_video_is_annotated(agent: Agent, sources: Callable[[int], list[str]], group: str, tmp_path: Path) -> None:
     clip, boxes = sources(2)
     for n in range(80):

@@ -14,6 +14,8 @@ from test_agents import serving
 import framedb
 from framedb._transport.client import Client
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def pair() -> Iterator[tuple[Agent, Agent]]:

@@ -9,6 +9,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import numpy as np
+import pytest
 from agents import eventually
 
 import framedb
@@ -27,6 +28,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 def test_forked_child_reads_correct_frame_bytes(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     program, pipe = [sys.executable, "-W", "ignore", str(Path(__file__).with_name("forks.py"))], subprocess.PIPE
     *cameras, other = sources(len(CASES) + 1)

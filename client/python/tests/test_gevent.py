@@ -19,6 +19,8 @@ import gevent.monkey
 gevent.monkey.patch_all()
 import framedb
 
+pytestmark = pytest.mark.slow
+
 db = framedb.connect()
 def descriptors():
     with db.consume(source, last=1) as frames:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import functools
 import graphlib
 import importlib.util
 import subprocess
@@ -25,6 +26,7 @@ MAY_IMPORT = {
 }
 
 
+@functools.cache
 def import_graph() -> dict[str, set[str]]:
     """Return the modules that each one imports. Imports in functions and for type checkers count, too."""
     paths = {".".join(path.relative_to(PACKAGE).with_suffix("").parts): path for path in PACKAGE.rglob("*.py")}

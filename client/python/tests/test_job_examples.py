@@ -19,10 +19,12 @@ def test_job_examples_have_at_most_20_lines() -> None:
     assert [len(path.read_text().splitlines()) <= 20 for path in EXAMPLES.glob("*.py")] == [True] * 3
 
 
+@pytest.mark.slow
 def test_embed_example_finds_similar_texts(folder: Folder) -> None:
     check_embed(folder)
 
 
+@pytest.mark.slow
 def test_tiles_example_describes_each_tile(folder: Folder) -> None:
     check_tiles(folder)
 

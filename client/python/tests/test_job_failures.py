@@ -205,6 +205,7 @@ def test_damaged_item_fails(folder: Folder) -> None:
 
 
 @pytest.mark.parametrize("hang", ["while True: pass", "time.sleep(1000)"])
+@pytest.mark.slow
 def test_timeout_gets_a_sole_worker_out_of_its_function(folder: Folder, hang: str) -> None:
     folder.put({"hangs": b""})
     worker = folder.start(f"""
@@ -286,6 +287,7 @@ def test_lost_connection_is_opened_again(folder: Folder, monkeypatch: pytest.Mon
     assert (folder.results(), len(sockets)) == (texts, 2)
 
 
+@pytest.mark.slow
 def test_job_over_tls_goes_on_after_its_agent_restarts(tmp_path: Path) -> None:
     subprocess.run([program(), "certs", "127.0.0.1", "--dir", str(tmp_path)], check=True, capture_output=True)
     agent = Agent(
@@ -361,6 +363,7 @@ def test_worker_returns_to_its_own_socket(remote: framedb.FrameDB, db: framedb.F
     assert (families, len(folder.results())) == ([socket.AF_INET, socket.AF_UNIX], 1)
 
 
+@pytest.mark.slow
 def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, folder: Folder) -> None:
     """A call that holds the interpreter's lock lets the window close. The agent's limit for a dead peer is 7 s."""
     folder.put({f"{i:02}": LARGE[:120_000] for i in range(97)})

@@ -50,6 +50,7 @@ def test_killed_worker_is_replaced_and_only_its_item_is_blamed(folder: Folder) -
     assert folder.results() == texts
 
 
+@pytest.mark.slow
 def test_object_that_kills_its_batches_is_found_and_waits_for_a_retry(folder: Folder) -> None:
     folder.fill(4)
     code = 'job.run(lambda items: [item.text() != "001" or os.kill(os.getpid(), 9) for item in items], batch=4)'
@@ -61,6 +62,7 @@ def test_object_that_kills_its_batches_is_found_and_waits_for_a_retry(folder: Fo
     assert (folder.job.retry(), folder.job.run(lambda item: True).done) == (1, 4)
 
 
+@pytest.mark.slow
 def test_job_finishes_with_programs_that_live_for_40_objects(folder: Folder) -> None:
     texts = folder.fill(100)
     code = "lives = iter(range(40))\njob.run(lambda item: item.text() if next(lives, -1) >= 0 else os._exit(3))"
@@ -70,6 +72,7 @@ def test_job_finishes_with_programs_that_live_for_40_objects(folder: Folder) -> 
 
 @pytest.mark.parametrize("catches", ["()", "BaseException"])
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+@pytest.mark.slow
 def test_signal_keeps_results_and_blames_nothing(folder: Folder, number: int, catches: str) -> None:
     folder.fill(4)
     worker = folder.start(WAITS_AT_THE_THIRD.format(catches=catches))

@@ -79,6 +79,7 @@ def test_table_takes_only_the_given_columns() -> None:
         table_of(values, ["c"])
 
 
+@pytest.mark.slow
 def test_table_of_masks_needs_little_more_memory_than_they() -> None:
     mask, count = np.ones((64, 64, 4), np.uint8), 600
     table_of([{"mask": mask}])  # for the imports

@@ -136,6 +136,7 @@ def test_signal_lets_threads_finish_and_blames_nothing(folder: Folder, number: i
     assert (worker.wait(120), failures(folder)) == (-number, [])
 
 
+@pytest.mark.slow
 def test_suspects_of_a_crash_run_alone(folder: Folder) -> None:
     """The others would be in work at each death."""
     folder.fill(4)

@@ -18,6 +18,7 @@ def run_workers(*command: str | Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run([program(), "job", "workers", *command], capture_output=True, text=True, timeout=240)
 
 
+@pytest.mark.slow
 def test_workers_start_a_killed_copy_again(folder: Folder, tmp_path: Path) -> None:
     folder.fill(4)
     code = f"""if True:
@@ -37,6 +38,7 @@ def test_workers_start_a_killed_copy_again(folder: Folder, tmp_path: Path) -> No
 
 @pytest.mark.parametrize("language", ["python", "command"])
 @pytest.mark.parametrize("works", [True, False])
+@pytest.mark.slow
 def test_worker_reports_to_its_starter(folder: Folder, language: str, works: bool) -> None:
     folder.fill(2 if works else 25)
     code = f"import framedb; framedb.job({folder.path!r}, {folder.name!r}).run(lambda item: 1 / {works})"

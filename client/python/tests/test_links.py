@@ -177,6 +177,7 @@ def test_ingest_reads_a_linked_folder(linked: Linked, s3_agent: Agent) -> None:
         assert received == FILES["small.txt"]
 
 
+@pytest.mark.slow
 def test_boto3_downloads_and_copies_a_linked_folder(linked: Linked, s3: Any, tmp_path: Path) -> None:
     prefix, copy = f"{linked.name}/", tmp_path / "copy"
     listed = s3.list_objects_v2(Bucket="corpus", Prefix=prefix)["Contents"]
@@ -202,6 +203,7 @@ def test_boto3_downloads_and_copies_a_linked_folder(linked: Linked, s3: Any, tmp
         s3.copy_object(CopySource="corpus/copy", **source)
 
 
+@pytest.mark.slow
 def test_rclone_finds_no_mismatch_in_a_linked_folder(linked: Linked, tmp_path: Path) -> None:
     endpoint = linked.objects.storage_options()["endpoint_url"]
     remote = {

@@ -173,6 +173,7 @@ read("local/shared")
 
 @pytest.mark.parametrize(("instance", "dumpable"), [("files", 1), ("alpha", 1), ("files", 0)])
 @pytest.mark.usefixtures("bucket")
+@pytest.mark.slow
 def test_local_unguarded_serves_another_user(db: framedb.FrameDB, agent: Agent, instance: str, dumpable: int) -> None:
     """As in a container, the program can reach nothing of the agent but its socket. Only root can change the user."""
     db.objects(instance).put("local/empty", b"")

@@ -59,6 +59,7 @@ def test_large_frames_are_not_copied(db: framedb.FrameDB, frames: framedb.Consum
     assert (frame.key, bytes(frame.data)) == (small, b"small")
 
 
+@pytest.mark.slow
 def test_slices_of_view_stay_valid(db: framedb.FrameDB, frames: framedb.Consumer, source: str) -> None:
     """Slices refer to the underlying buffer, so they can outlive the view."""
     kept = []

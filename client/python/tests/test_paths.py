@@ -93,6 +93,7 @@ def with_mounts(script: str, *command: str) -> list[str]:
         pytest.param(0, 0, "mount --bind -o ro $d $d", "", id="root with read-only mounts"),
     ],
 )
+@pytest.mark.slow
 def test_path_serves_libraries_and_changes_nothing(
     db: framedb.FrameDB,
     folder: Folder,

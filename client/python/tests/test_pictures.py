@@ -74,6 +74,7 @@ def check(frame: framedb.FrameData, name: str, sample: Sample) -> None:
 
 
 @pytest.mark.parametrize("writer", ["put", "shared put", "put through the agent", "frame put", "ingest"])
+@pytest.mark.slow
 def test_samples_decode_on_every_path_with_every_library(
     agent: Agent,
     db: framedb.FrameDB,

@@ -72,6 +72,7 @@ assert not use({arguments})
         agent.dir.chmod(0o700)
 
 
+@pytest.mark.slow
 def test_closed_clients_leave_no_descriptors_under_gevent(agent: Agent, source: str) -> None:
     checks = """
 def descriptors():

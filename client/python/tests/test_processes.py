@@ -47,6 +47,7 @@ def test_consumer_keeps_frames_after_agent_kill(private_agent: Agent) -> None:
         assert [f.deliveries for f in got] == [1, 1, 1, 1]
 
 
+@pytest.mark.slow
 def test_client_recovers_after_redis_restarts_empty(private_agent: Agent) -> None:
     with framedb.connect(private_agent.addr, retry_for=60) as db, db.consume("camera", group="g") as frames:
         db.put("camera", {"1x1": b"x"})
@@ -63,6 +64,7 @@ def test_client_recovers_after_redis_restarts_empty(private_agent: Agent) -> Non
         eventually(lambda: [f for f in put_and_take() if f.meta == "again"], "the writer does not announce its frames")
 
 
+@pytest.mark.slow
 def test_calls_wait_for_an_agent_that_restarts(private_agent: Agent) -> None:
     with framedb.connect(private_agent.addr, retry_for=120) as db:
         db.clusters()

@@ -39,6 +39,7 @@ def recorded(recorder: Agent) -> Iterator[framedb.FrameDB]:
         yield db
 
 
+@pytest.mark.slow
 def test_example_keeps_one_picture_and_clip_of_a_visit(
     recorder: Agent, recorded: framedb.FrameDB, monkeypatch: pytest.MonkeyPatch
 ) -> None:

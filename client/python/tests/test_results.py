@@ -16,6 +16,8 @@ from agents import Agent, eventually
 
 import framedb
 
+pytestmark = pytest.mark.slow
+
 MANUAL = Path(__file__).parents[3] / "docs" / "recording.md"
 START = 1798192800  # 2026-12-25T10:00:00Z
 SECONDS = [*range(60), *range(120, 130)]  # in between, the detector was down

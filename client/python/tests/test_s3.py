@@ -89,6 +89,7 @@ def s3(s3_agent: Agent, files: Path, no_aws_settings: None) -> Iterator[Any]:
 
 @pytest.mark.parametrize("bucket", ["archive", "hot"])
 @pytest.mark.parametrize("size", [0, 1000, 6 << 20])
+@pytest.mark.slow
 def test_s3_and_command_line_share_objects(s3: Any, s3_agent: Agent, tmp_path: Path, bucket: str, size: int) -> None:
     data, file, copy = random.randbytes(size), tmp_path / "file", tmp_path / "copy"
     file.write_bytes(data)

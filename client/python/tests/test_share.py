@@ -25,6 +25,7 @@ def counter(agent: Agent, name: str) -> float:
         return float(re.findall(rf"^framedb_shared_memory_{name}_total (\S+)", answer.read().decode(), re.M)[0])
 
 
+@pytest.mark.slow
 def test_shared_frames_are_not_read_from_redis(agent: Agent, db: framedb.FrameDB, source: str) -> None:
     numbers = itertools.count()
 

@@ -15,6 +15,8 @@ from agents import Agent, counts, eventually
 import framedb
 from framedb._frames.share import _Outbox
 
+pytestmark = pytest.mark.slow
+
 _numbers = itertools.count()
 
 

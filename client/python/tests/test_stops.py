@@ -144,6 +144,7 @@ ENDS = {
 }
 
 
+@pytest.mark.slow
 def test_program_exit_counts_delivery_only_after_error(
     db: framedb.FrameDB, sources: Callable[[int], list[str]]
 ) -> None:
@@ -229,6 +230,7 @@ def test_release_does_not_count_as_delivery(db: framedb.FrameDB, source: str, gr
             frame.release()
 
 
+@pytest.mark.slow
 def test_nack_outlasts_short_outage(db: framedb.FrameDB, source: str, group: str) -> None:
     with db.consume(source, group=group, keep_last=1000, auto_ack=False) as frames:
         written, done = [db.put(source, {"1x1": b"x"}) for _ in range(100)], []

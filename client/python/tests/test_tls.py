@@ -10,6 +10,8 @@ from agents import Agent, program
 
 import framedb
 
+pytestmark = pytest.mark.slow
+
 
 def test_tls_switch_keeps_frames(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     subprocess.run([program(), "certs", "127.0.0.1", "--dir", str(tmp_path)], check=True, capture_output=True)

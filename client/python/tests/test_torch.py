@@ -37,6 +37,7 @@ def remaining_frames(db: framedb.FrameDB, sources: list[str], group: str) -> lis
     return frames
 
 
+@pytest.mark.slow
 def test_four_workers_share_the_frames(db: framedb.FrameDB, sources: Callable[[int], list[str]]) -> None:
     cameras = sources(4)
 
@@ -67,6 +68,7 @@ LOADERS = {
 
 
 @pytest.mark.parametrize("loader", LOADERS)
+@pytest.mark.slow
 def test_data_loader_loses_no_frame_between_epochs(
     db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, loader: str
 ) -> None:
@@ -83,6 +85,7 @@ def test_data_loader_loses_no_frame_between_epochs(
 
 
 @pytest.mark.parametrize("kind", ["wrapped", "late", "old"])
+@pytest.mark.slow
 def test_loader_that_may_lose_frames_warns(
     db: framedb.FrameDB, sources: Callable[[int], list[str]], group: str, kind: str
 ) -> None:
@@ -97,6 +100,7 @@ def test_loader_that_may_lose_frames_warns(
     assert done.stderr.count("an epoch that ends early can lose frames") == 1
 
 
+@pytest.mark.slow
 def test_unreadable_picture_fails_alone(db: framedb.FrameDB, source: str, group: str) -> None:
     db.consume(source, group=group, keep_last=1000).close()
     put(db, [source], 1)
@@ -128,6 +132,7 @@ UNTIL_END = {
 
 
 @pytest.mark.parametrize("loader", UNTIL_END)
+@pytest.mark.slow
 def test_data_loader_ends_with_the_run(db: framedb.FrameDB, source: str, group: str, loader: str) -> None:
     n = UNTIL_END[loader]["batch_size"] + 12
     line = command([source], group, batches=1000, consume={"until_end": True}, **UNTIL_END[loader])

@@ -65,6 +65,7 @@ def frames_of(path: Path, fps: float = 0, size: str = "") -> list[JobFrame]:
     return list(read_frames(framedb.JobItem(None, fields, data), fps, size))  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 def test_video_gives_the_frames_of_ingest(agent: Agent, db: framedb.FrameDB, source: str, odd: Path) -> None:
     ingested: dict[str, list[Any]] = defaultdict(list)
     with db.consume(source, group="same", until_end=True) as consumer:
@@ -83,6 +84,7 @@ def test_video_gives_the_frames_of_ingest(agent: Agent, db: framedb.FrameDB, sou
 
 
 @pytest.mark.parametrize("fps", [0.4, 1, 7])
+@pytest.mark.slow
 def test_video_gives_the_first_frame_of_each_interval(odd: Path, fps: float) -> None:
     for path in odd.iterdir():
         first: dict[int, Any] = {}
@@ -94,6 +96,7 @@ def test_video_gives_the_first_frame_of_each_interval(odd: Path, fps: float) -> 
         assert [frame.data for frame in got] == [frame.data for frame in first.values()], path.name
 
 
+@pytest.mark.slow
 def test_video_is_decoded_only_as_far_as_needed(odd: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     fed, feed = [], decoder._Decoder._feed
     monkeypatch.setattr(decoder._Decoder, "_feed", lambda self, packet: fed.append(packet) or feed(self, packet))
@@ -101,6 +104,7 @@ def test_video_is_decoded_only_as_far_as_needed(odd: Path, monkeypatch: pytest.M
     assert sum(packet is not None for packet in fed) == 2
 
 
+@pytest.mark.slow
 def test_video_frame_is_scaled_upright_and_can_be_pickled(odd: Path) -> None:
     frame = frames_of(odd / "turned.mp4", 1, "64x32")[1]
     frame.numpy()[:] = 0
@@ -133,6 +137,7 @@ def test_video_that_is_damaged_or_cut_off_fails(tmp_path: Path, name: str) -> No
                 frames_of(path, fps)
 
 
+@pytest.mark.slow
 def test_video_that_is_none_fails(odd: Path, tmp_path: Path) -> None:
     ffmpeg("-f", "lavfi", "-i", "sine=d=1:r=8000", tmp_path / "sound.mp4")
     gif = (odd / "animation.gif").read_bytes()

@@ -159,6 +159,7 @@ def test_recording_job_gives_each_frame_once_and_upright(db: framedb.FrameDB, fo
     assert (table["restarted"], set(table["origin"])) == ([True] + [False] * 119, {camera})
 
 
+@pytest.mark.slow
 def test_recording_job_turns_an_older_segment_by_the_present_setting(
     db: framedb.FrameDB, folder: Folder, tmp_path: Path
 ) -> None:
@@ -177,6 +178,7 @@ def test_recording_job_turns_an_older_segment_by_the_present_setting(
         assert {frame.size for frame in frames} == {"128x72"}
 
 
+@pytest.mark.slow
 def test_recording_job_goes_through_each_bucket(
     agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path
 ) -> None:
@@ -199,6 +201,7 @@ def test_recording_job_goes_through_each_bucket(
     agent.run("bucket", "remove", name, "--yes")
 
 
+@pytest.mark.slow
 def test_recording_job_is_found_by_time_and_outlives_its_video(
     agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path
 ) -> None:
@@ -237,6 +240,7 @@ def test_recording_job_is_found_by_time_and_outlives_its_video(
         db.recording("nowhere").job(name, fps=1).run(people)
 
 
+@pytest.mark.slow
 def test_recording_job_fills_what_a_killed_stage_has_missed(
     agent: Agent, db: framedb.FrameDB, folder: Folder, source: str, tmp_path: Path
 ) -> None:
@@ -347,6 +351,7 @@ def camera_url(tmp_path: Path) -> Iterator[str]:
         serving.join()
 
 
+@pytest.mark.slow
 def test_recording_job_gives_a_picture_its_live_time(db: framedb.FrameDB, folder: Folder, camera_url: str) -> None:
     """The agent corrects its times while it meets quicker frames. The camera's lag ends that after 20 frames."""
     camera, live = f"{folder.name}-live", []
@@ -398,6 +403,7 @@ def test_reordered_frames_keep_their_own_results(db: framedb.FrameDB, folder: Fo
     assert [row["meta"]["seen"] for row in folder.results()["a.mp4"]] == [0, 0.52, 1, 1.52]
 
 
+@pytest.mark.slow
 def test_recording_job_follows_with_an_async_function(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
     start, video = int(time.time()) - 600, make(tmp_path / "v.mp4")
     record(folder, folder.name, video, start)
