@@ -77,6 +77,8 @@ type receipt struct {
 	// After is set while an adoption is being proposed. The claim then counts only for a bucket with a
 	// higher create index, so that a failed request gives nothing to the bucket that it was to replace.
 	After uint64 `json:"after,omitempty"`
+	// HasYielded takes the place of a claim after an agent of data format 7 was seen to have the folder.
+	HasYielded bool `json:"has_yielded,omitempty"`
 }
 
 // claimFor returns the claim that counts for a bucket with this create index.
@@ -138,7 +140,7 @@ func IsAnothers(folder, receiptsDir string) bool {
 
 	last := receipts(receiptsDir).read(folder)
 	if last.Turn == 0 {
-		return found.Deployment != "" // an agent of data format 7 has kept no receipts
+		return found.Deployment != "" || last.HasYielded // an agent of data format 7 has kept no receipts
 	}
 	return found.displaces(last.claim, last.claimFor(0))
 }

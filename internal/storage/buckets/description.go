@@ -17,6 +17,8 @@ const (
 	descriptionFile = "bucket.json"
 	// descriptionFormat changes only if an older agent must not adopt the folder.
 	descriptionFormat = 1
+	// sqliteFormat is that of a folder in SQLite, in which an agent of data format 7 would find no database.
+	sqliteFormat = 2
 )
 
 // Description is the content of a folder's descriptionFile. It has no password.
@@ -38,6 +40,9 @@ func DescriptionOf(p *wire.PersistentInstance) *Description {
 func (d *Dir) describe(p *wire.PersistentInstance, by claim) error {
 	description := DescriptionOf(p)
 	description.Claim = by
+	if _, err := os.Stat(filepath.Join(d.path, SQLiteFolder)); err == nil {
+		description.Format = sqliteFormat
+	}
 
 	text, err := json.MarshalIndent(description, "", "  ")
 	if err != nil {
@@ -66,7 +71,7 @@ func (d *Dir) readDescription(identity string) (*Description, error) {
 
 	var found Description
 	err = json.Unmarshal(text, &found)
-	if found.Format > descriptionFormat {
+	if found.Format > sqliteFormat {
 		return nil, wire.Errorf(wire.CodeConflict, "%s is from a later version of FrameDB: upgrade the agent on node %s", path, d.node)
 	}
 

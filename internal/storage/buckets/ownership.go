@@ -26,6 +26,8 @@ const verdictAge = time.Second
 type verdict struct {
 	err error
 	at  time.Time
+	// isLooking says that the next look has begun.
+	isLooking bool
 }
 
 // ownership is what a Service knows of the owners of its folders.
@@ -59,10 +61,25 @@ func (s *Service) HoldFolder(p *wire.PersistentInstance) error {
 			s.locks.take(dir.path)
 		}
 		err = s.checkLock(p, dir.path)
+		if err != nil {
+			s.yield(dir.path)
+		}
 	}
 
-	s.verdicts.Store(dir.path, verdict{err, time.Now()})
+	s.verdicts.Store(dir.path, verdict{err: err, at: time.Now()})
 	return err
+}
+
+// yield remembers that an agent of data format 7 has the folder. It writes no claim, so only its lock
+// shows it, and that is gone while it restarts for its upgrade.
+func (s *Service) yield(folder string) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+
+	found, err := readClaim(folder)
+	if err == nil && found.Deployment == "" && s.receipts.read(folder).Turn == 0 {
+		_ = s.receipts.write(folder, receipt{HasYielded: true}) // the next round tries again
+	}
 }
 
 // hold gives up the lock of a folder that names a later adopter, who needs it.
@@ -97,15 +114,16 @@ func (s *Service) CheckOwner(p *wire.PersistentInstance) error {
 	}
 
 	if stored, found := s.verdicts.Load(dir.path); found {
-		// One caller looks again, so a disk that hangs does not stop all who need only the database.
+		// One caller at a time looks again, so a disk that hangs does not stop all who need only the database.
 		last := stored.(verdict)
-		if time.Since(last.at) < verdictAge || !s.verdicts.CompareAndSwap(dir.path, last, verdict{last.err, time.Now()}) {
+		isFresh := last.isLooking || time.Since(last.at) < verdictAge
+		if isFresh || !s.verdicts.CompareAndSwap(dir.path, last, verdict{err: last.err, isLooking: true}) {
 			return last.err
 		}
 	}
 
 	err := dir.checkOwner()
-	s.verdicts.Store(dir.path, verdict{err, time.Now()})
+	s.verdicts.Store(dir.path, verdict{err: err, at: time.Now()})
 	return err
 }
 
@@ -136,6 +154,9 @@ func (s *Service) CheckRemoval(p *wire.PersistentInstance) error {
 func (s *Service) laterClaim(p *wire.PersistentInstance, folder string) (found claim, isLater bool) {
 	found, _ = readClaim(folder)
 	self := s.self()
+	if found.Deployment == "" && s.receipts.read(folder).HasYielded {
+		return found, true
+	}
 	if !found.namesOther(self) || s.isOutdated(found, folder) {
 		return found, false
 	}

@@ -1,15 +1,23 @@
 package buckets_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -251,6 +259,78 @@ func TestFolderOfAnAdopterOfFormat7IsLeftAlone(t *testing.T) {
 	former.start()
 	former.wantLeavesAlone(`node "n2" of another deployment has adopted`)
 	newClaimant(t, former.disk, "second", "n2").wantServes()
+}
+
+func TestFolderStaysWithAnAdopterOfFormat7ThatRestartsForItsUpgrade(t *testing.T) {
+	t.Parallel()
+	former := newCreator(t)
+	former.setDescription(releasedDescription("n1"))
+	noError(t, os.RemoveAll(former.receipts))
+
+	heir := newClaimant(t, former.disk, "second", "n1")
+	noError(t, heir.HoldFolder(heir.row)) // it locks, and writes no claim
+	former.start()
+	wantWords(t, former.HoldFolder(former.row), wire.CodeUnavailable, "has locked")
+
+	heir.stop()
+	former.restart()
+	former.wantLeavesAlone("has adopted")
+	if !buckets.IsAnothers(former.pathOf(""), former.receipts) {
+		t.Error("the former agent's data directory would be deleted with the folder")
+	}
+
+	heir.start()
+	heir.wantServes()
+}
+
+func TestFolderInSQLiteHasADescriptionThatFormat7Refuses(t *testing.T) {
+	t.Parallel()
+	c := newCreator(t)
+	noError(t, os.Mkdir(c.pathOf(buckets.SQLiteFolder), 0o700))
+
+	c.start()
+	c.wantServes()
+	if got := c.description(); !strings.Contains(got, `"format": 2`) {
+		t.Errorf("got the description %s, want the format 2", got)
+	}
+}
+
+// A pipe stands for a disk that hangs.
+func TestFolderThatHangsHoldsUpOneCaller(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	c := newCreator(t)
+	c.start()
+	c.wantServes()
+
+	pipe := c.pathOf("bucket.json")
+	noError(t, errors.Join(os.Remove(pipe), syscall.Mkfifo(pipe, 0o600)))
+	var looking sync.WaitGroup
+	var isOpen atomic.Bool
+	looking.Go(func() {
+		polltest.Try(polltest.Timeout, polltest.Holds(func() bool { return c.CheckOwner(c.row) != nil || isOpen.Load() }))
+	})
+
+	writer, err := os.OpenFile(pipe, os.O_WRONLY, 0) // it returns when that caller reads
+	noError(t, err)
+	isOpen.Store(true)
+	defer looking.Wait()
+	defer writer.Close()
+	defer os.Remove(pipe)
+
+	answered := make(chan struct{})
+	go func() {
+		defer close(answered)
+		start := time.Now()
+		polltest.Try(polltest.Timeout, polltest.Holds(func() bool {
+			return c.CheckOwner(c.row) == nil && time.Since(start) > 2*time.Second // beyond the age of a verdict
+		}))
+	}()
+	select {
+	case <-answered:
+	case <-time.After(polltest.Timeout):
+		t.Error("a second caller waits for the disk")
+	}
 }
 
 func TestFolderIsTakenOverByABucketThatIsCreatedAgain(t *testing.T) {
