@@ -9,6 +9,7 @@ import (
 const goodBatches = 20
 
 // batchSize is how many items the function of a run gets at once. It is safe for concurrent use.
+// Python's worker follows the same rules. testdata/batches.json has their cases.
 type batchSize struct {
 	warn func(string)
 

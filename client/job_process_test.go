@@ -3,7 +3,6 @@ package client
 import (
 	"bufio"
 	"context"
-	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -61,22 +60,4 @@ func TestJobSuspectRunsAlone(t *testing.T) {
 			synctest.Wait()
 		}
 	})
-}
-
-func TestJobBatchGrowsAgain(t *testing.T) {
-	b := &batchSize{size: 4, limit: 4, warn: func(string) {}}
-	items := []*JobItem{{id: 1}, {id: 2}, {id: 3}, {id: 4}}
-	failed := newFailedBatch(items, errors.New("out of memory"))
-	for item := range slices.Chunk(items, 1) {
-		b.noteSuccess(item, failed)
-	}
-
-	for _, step := range []struct{ batches, items, want int }{{40, 1, 2}, {19, 2, 2}, {1, 2, 4}, {40, 4, 4}} {
-		for range step.batches {
-			b.noteSuccess(items[:step.items], failed)
-		}
-		if b.get() != step.want {
-			t.Errorf("got the size %d after %+v", b.get(), step)
-		}
-	}
 }

@@ -25,7 +25,6 @@ from test_local import flip_bit
 import framedb
 from framedb import JobCounts, JobItem
 from framedb._jobs import results as job_results
-from framedb._jobs import run as job_run
 from framedb._jobs import worker as job_worker
 from framedb._transport import http, settings
 
@@ -107,16 +106,6 @@ def test_batch_that_is_too_large_is_halved(folder: Folder, caplog: Any) -> None:
     assert sizes[:6] == [4, 1, 1, 1, 1, 2]
     assert sum(size > 2 for size in sizes) <= 2  # how many batches are full depends on the bucket's speed
     assert (caplog.text.count("batches are halved"), "MemoryError: CUDA" in caplog.text) == (1, True)
-
-
-def test_batch_grows_again_after_twenty_full_ones() -> None:
-    batch = job_run.BatchSize("job", 4)
-    batch.halve(4, "CUDA")
-
-    for batches, items, size in (40, 1, 2), (19, 2, 2), (1, 2, 4), (40, 4, 4):
-        for _ in range(batches):
-            batch.note_success(items)
-        assert batch.size == size
 
 
 def test_reordered_batch_stores_nothing_under_a_wrong_key(folder: Folder, caplog: Any) -> None:

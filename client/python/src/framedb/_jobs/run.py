@@ -65,7 +65,7 @@ class Run:
 
 
 class BatchSize:
-    """How many items the function gets at once."""
+    """How many items the function gets at once. Go follows the same cases, in client/testdata/batches.json."""
 
     def __init__(self, name: str, limit: int) -> None:
         self._name, self._limit, self.size = name, limit, limit

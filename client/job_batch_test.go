@@ -1,0 +1,147 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+)
+
+// batchCase is an entry of testdata/batches.json, which Python's worker follows too.
+type batchCase struct {
+	Name  string
+	Batch int
+	// Arrivals has how many items come together, each time after all earlier ones are answered. Their IDs count from 1.
+	Arrivals []int
+	// Alone has the suspects of a crash.
+	Alone []uint64
+	Calls []batchCall
+	// Failed has the items that get no result, and Warnings some words of each warning about batches.
+	Failed   []uint64
+	Warnings []string
+}
+
+// batchCall says what a call gets, by Items or by Size, and what the function then does.
+type batchCall struct {
+	Items []uint64
+	Size  int
+	Times int // once if it is 0
+	Does  string
+}
+
+// run answers each item with its ID.
+func (c batchCall) run(t *testing.T, items []*JobItem) (results []JobResult, err error) {
+	var ids []uint64
+	for _, item := range items {
+		ids = append(ids, item.id)
+		results = append(results, JobResult{Data: fmt.Append(nil, item.id)})
+	}
+	if !slices.Equal(ids, c.Items) && len(ids) != c.Size {
+		t.Errorf("got a call with %v, want %+v", ids, c)
+	}
+
+	switch c.Does {
+	case "":
+	case "fail":
+		err = errors.New("out of memory")
+	case "omit":
+		results = results[:len(results)-1]
+	case "clear":
+		clear(items)
+	case "reverse":
+		slices.Reverse(items)
+		slices.Reverse(results)
+	case "reverse and fail":
+		slices.Reverse(items)
+		err = errors.New("out of memory")
+	default:
+		t.Errorf("got the unknown action %q", c.Does)
+	}
+	return results, err
+}
+
+func TestJobBatchesFollowTheSharedCases(t *testing.T) {
+	text, err := os.ReadFile("testdata/batches.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	var cases []batchCase
+	if err := json.Unmarshal(text, &cases); err != nil || len(cases) == 0 {
+		t.Fatalf("got %d cases and %v", len(cases), err)
+	}
+	for _, c := range cases {
+		t.Run(c.Name, c.run)
+	}
+}
+
+func (c batchCase) run(t *testing.T) {
+	var calls []batchCall
+	for _, call := range c.Calls {
+		calls = append(calls, slices.Repeat([]batchCall{call}, max(call.Times, 1))...)
+	}
+
+	var warnings []string
+	run := &jobRun{job: &Job{client: &Client{log: slog.New(slog.DiscardHandler)}}, turns: semaphore.NewWeighted(maxJobWorkers)}
+	run.size = &batchSize{size: c.Batch, limit: c.Batch, warn: func(text string) { warnings = append(warnings, text) }}
+	run.f = func(_ context.Context, items []*JobItem) ([]JobResult, error) {
+		if len(calls) == 0 {
+			t.Fatal("got a further call, want none")
+		}
+
+		call := calls[0]
+		calls = calls[1:]
+		return call.run(t, items)
+	}
+
+	var sent bytes.Buffer
+	jc := &jobConn{run: run, items: newJobQueue(), out: bufio.NewWriter(&sent)}
+	want := map[uint64]string{}
+	for _, count := range c.Arrivals {
+		for range count {
+			id := uint64(len(want) + 1)
+			want[id] = fmt.Sprint("result", id)
+			jc.items.add(&JobItem{id: id}, slices.Contains(c.Alone, id), false)
+		}
+
+		for call := jc.items.take(t.Context(), run.size.get()); call != nil; call = jc.items.take(t.Context(), run.size.get()) {
+			jc.process(call)
+		}
+	}
+
+	for _, id := range c.Failed {
+		want[id] = "fail"
+	}
+	if got := answersIn(&sent); !maps.Equal(got, want) || len(calls) > 0 {
+		t.Errorf("got the answers %v with %d calls missing, want %v", got, len(calls), want)
+	}
+	if !slices.EqualFunc(warnings, c.Warnings, strings.Contains) {
+		t.Errorf("got the warnings %q, want %q", warnings, c.Warnings)
+	}
+}
+
+// answersIn returns the op and the data of all answers for each item.
+func answersIn(sent *bytes.Buffer) map[uint64]string {
+	answers := map[uint64]string{}
+	for in := bufio.NewReader(sent); ; {
+		m, err := jobwire.Read(in)
+		if err != nil {
+			return answers
+		}
+		if m.Op != jobwire.OpStart {
+			answers[m.ID] += string(m.Op) + string(m.Data)
+		}
+	}
+}
