@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"sync"
@@ -16,7 +17,8 @@ import (
 
 // JobItem is an object that a job's function processes, or a result that is read. Its methods give
 // exactly the content that was listed. If that has changed or cannot be reached, they return an error.
-// The job then takes the object back without blame, whatever the function returns.
+// The job then takes the object back without blame, whatever the function returns. An object that is
+// damaged, or alone cannot be read, fails.
 //
 // What Open and Local return stays open until the item's result has been sent, and need not be closed.
 type JobItem struct {
@@ -99,10 +101,15 @@ func (it *JobItem) open(ctx context.Context) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	if received.File != nil {
-		return received.File, nil
+
+	store := it.client.storeThroughAgent(it.Bucket)
+	if received.File == nil {
+		return store.Get(ctx, it.stored, objects.GetOptions{IfMatch: sums})
 	}
-	return it.client.storeThroughAgent(it.Bucket).Get(ctx, it.stored, objects.GetOptions{IfMatch: sums})
+
+	return &fileReader{from: received.File, getRest: func(off int64) (io.ReadCloser, error) {
+		return store.Get(ctx, it.stored, objects.GetOptions{IfMatch: sums, Range: &objects.Range{Offset: off, Length: -1}})
+	}}, nil
 }
 
 // Local returns the object as a file with a path; see [Client.LocalObject].
@@ -197,15 +204,17 @@ func (it *JobItem) noteRead(ctx context.Context, err error) {
 	it.readErr = err
 }
 
-// excuse returns the message that gives the item back, if it could not be read for no fault of its own.
-// Otherwise it returns nil.
+// excuse returns the answer for an item that could not be read, whatever the function has made of that.
+// It gives the item back, unless the fault is that object's own. It returns nil if all reads have succeeded.
 func (it *JobItem) excuse() *jobwire.Message {
 	it.mu.Lock()
 	defer it.mu.Unlock()
 
 	switch wire.CodeOf(it.readErr) {
-	case "", wire.CodeCorrupt, wire.CodeForbidden:
+	case "":
 		return nil
+	case wire.CodeCorrupt, wire.CodeForbidden:
+		return &jobwire.Message{Op: jobwire.OpFail, ID: it.id, Message: clipFailure(it.readErr.Error())}
 	case wire.CodePrecondition, wire.CodeNotFound:
 		return &jobwire.Message{Op: jobwire.OpReturn, ID: it.id, Changed: true}
 	}
@@ -236,5 +245,48 @@ func (r *itemReader) Close() error {
 	if r.isClosed.Swap(true) {
 		return nil
 	}
+	return r.from.Close()
+}
+
+// fileReader reads an item's file. If that fails, it goes on through the agent, whose error says whether
+// the object or its disk is at fault. Close may be called during a read.
+type fileReader struct {
+	off     int64
+	getRest func(off int64) (io.ReadCloser, error) // nil once it has succeeded
+
+	mu       sync.Mutex
+	from     io.ReadCloser // only Read changes it, under mu
+	isClosed bool          // guarded by mu
+}
+
+func (r *fileReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.off += int64(n)
+	if err == nil || err == io.EOF || r.getRest == nil || errors.Is(err, os.ErrClosed) {
+		return n, err
+	}
+
+	rest, err := r.getRest(r.off)
+	if err != nil {
+		return n, err
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.isClosed {
+		rest.Close()
+		return n, os.ErrClosed
+	}
+
+	r.from.Close()
+	r.from, r.getRest = rest, nil
+	return n, nil
+}
+
+func (r *fileReader) Close() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+
+	r.isClosed = true
 	return r.from.Close()
 }

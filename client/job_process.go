@@ -136,6 +136,9 @@ func closeResult(closer io.Closer) (err error) {
 func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 	if excuse := item.excuse(); excuse != nil {
 		jc.send(excuse)
+		if excuse.Op == jobwire.OpFail {
+			jc.run.logFailure(item, excuse)
+		}
 		return
 	}
 

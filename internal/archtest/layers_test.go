@@ -33,7 +33,7 @@ var anywhere = []string{"internal/retry", "internal/units"}
 var carried = []string{
 	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
-	"internal/storage/lag", "internal/storage/objectstream", "internal/storage/tikv",
+	"internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire",

@@ -76,6 +76,8 @@ func (se *session) judgeLinked(l *lease, n notes.Note) notes.Note {
 		return notes.Note{Kind: notes.Drop, HasChanged: true}
 	case wire.CodeForbidden:
 		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
+	case wire.CodeCorrupt: // its origin may recover, so it gets its further attempts
+		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: notes.Clip(wire.AsError(err).Message, notes.MaxMessage)}}
 	}
 
 	if err != nil {
@@ -100,6 +102,11 @@ func (se *session) confirmInput(t *schedule.Task) error {
 
 // fieldInput marks an error that concerns the linked file of a result, and not its bucket.
 const fieldInput = "input"
+
+// isFaultOfInput reports whether confirmInput has failed for that file alone.
+func isFaultOfInput(err error) bool {
+	return (errors.Is(err, wire.ErrCorrupt) || errors.Is(err, wire.ErrForbidden)) && wire.AsError(err).Field == fieldInput
+}
 
 // withConfirmedInputs is like confirmInput. It returns the results that have passed.
 func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult) []wholeResult {

@@ -176,12 +176,18 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, wire.ErrPrecondition):
 		se.settle(l, notes.Note{Kind: notes.Drop, HasChanged: wire.AsError(err).Field == fieldInput})
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
-		se.job.Count(AttemptFailed)
-		cause := schedule.Cause{Message: "its result cannot be stored: " + wire.AsError(err).Message, IsFinal: true}
-		se.settle(l, notes.Note{Kind: notes.Fail, Cause: cause})
+		se.failResult(l, "its result cannot be stored: "+wire.AsError(err).Message)
+	case isFaultOfInput(err):
+		se.failResult(l, "its file cannot be examined after the call: "+wire.AsError(err).Message)
 	default:
 		se.settle(l, notes.Note{Kind: notes.Drop, Reason: pauseReason(l, err)})
 	}
+}
+
+// failResult fails an object whose call has succeeded, so that another would be wasted.
+func (se *session) failResult(l *lease, message string) {
+	se.job.Count(AttemptFailed)
+	se.settle(l, notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: message, IsFinal: true}})
 }
 
 func (se *session) noteStored(l *lease) {

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/lag"
+	"github.com/framedb/framedb/internal/storage/unreadable"
 )
 
 // MaxInline is the size of the largest object that stays in the database.
@@ -92,6 +93,8 @@ type Bucket struct {
 	Keep time.Duration
 	// Lag decides when a MissingError is damage. If it is nil, that is so at once.
 	Lag *lag.Waiter
+	// Judge tells a body that cannot be read from an outage of the Store. It may be nil.
+	Judge *unreadable.Judge
 	// Overlay may be nil.
 	Overlay Overlay
 }

@@ -79,6 +79,12 @@ func (m *Monitor) Run(ctx context.Context) {
 		}
 	})
 
+	slow.Go(func() {
+		for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
+			m.service.recheckReads(ctx)
+		}
+	})
+
 	// After a lost Raft log, the first status should name the folders already.
 	m.Look(ctx)
 	for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
@@ -190,6 +196,8 @@ func (m *Monitor) Findings() (list []wire.Finding) {
 			list = append(list, recordsFinding(p.ID, failure))
 		}
 	}
+
+	list = append(list, m.service.readFindings()...)
 
 	// A folder may have been adopted since, and nobody must take a live one for unused.
 	view := m.service.cfg.View()

@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/storage/unreadable"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -67,6 +68,7 @@ type Service struct {
 	flights  *flights
 	verified verified
 	links    *links.Service
+	judge    unreadable.Judge // of bodies, by their bucket's identity
 
 	unrecorded unrecorded
 	ownership
@@ -156,6 +158,8 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	}
 
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
+	bucket.Judge = &s.judge
+
 	switch node := p.Bodies.Node; node {
 	case "":
 		folder, err := s.storeFolder(p)

@@ -280,7 +280,7 @@ func (d *directory) explain(name string, err error) error {
 		return wire.Errorf(wire.CodeForbidden, "the agent of node %s runs as the user %s, who cannot read %q: "+
 			"let that user read it, or link its folder again with --exclude", d.node, agentUser(), d.path+"/"+name)
 	}
-	return unavailable("node %s cannot read %q: %v. Check its mount", d.node, d.path+"/"+name, causeOf(err))
+	return unavailable("node %s cannot read %q: %v. Check its disk or its mount", d.node, d.path+"/"+name, causeOf(err))
 }
 
 // openFile opens exactly the version that stat has returned.
@@ -322,11 +322,8 @@ func (d *directory) checkUnchanged(opened *os.File, want file) (fs.FileInfo, err
 }
 
 func (d *directory) explainRead(name string, err error) error {
-	switch {
-	case err == io.EOF, errors.Is(err, syscall.ESTALE), isMissing(err):
+	if err == io.EOF || errors.Is(err, syscall.ESTALE) || isMissing(err) {
 		return errChanged
-	case errors.Is(err, syscall.EIO):
-		return wire.Errorf(wire.CodeCorrupt, "node %s cannot read %q: %v. Check its disk or its server", d.node, d.path+"/"+name, causeOf(err))
 	}
 	return d.explain(name, err)
 }

@@ -21,11 +21,14 @@ type guard struct {
 	slots chan struct{}
 	// stuck counts the calls that have exceeded the limit, and have not returned. New calls then fail at once.
 	stuck atomic.Int32
+	// canInterrupt is true if a call ends with its context. None is then stuck, and fails no other.
+	canInterrupt bool
 }
 
 // guards has a guard for each origin that is in use.
 type guards struct {
-	limit time.Duration
+	limit        time.Duration
+	canInterrupt bool
 
 	mu     sync.Mutex
 	byName map[string]*guard // guarded by mu
@@ -39,7 +42,7 @@ func (g *guards) of(what string) *guard {
 		g.byName = map[string]*guard{}
 	}
 	if g.byName[what] == nil {
-		g.byName[what] = &guard{what: what, limit: g.limit, slots: make(chan struct{}, maxCalls)}
+		g.byName[what] = &guard{what: what, limit: g.limit, canInterrupt: g.canInterrupt, slots: make(chan struct{}, maxCalls)}
 	}
 	return g.byName[what]
 }
@@ -151,8 +154,10 @@ func (g *guard) run(cancel context.CancelCauseFunc, f func(*watch)) {
 	w := &watch{limit: g.limit}
 	w.timer = time.AfterFunc(g.limit, func() {
 		verdict.Do(func() {
-			isStuck = true
-			g.stuck.Add(1)
+			isStuck = !g.canInterrupt
+			if isStuck {
+				g.stuck.Add(1)
+			}
 			cancel(errStalled)
 		})
 	})

@@ -27,6 +27,8 @@ type object struct {
 	body  io.ReadCloser
 	guard *guard
 	piece []byte
+	// isMountBad is that of the next section.
+	isMountBad bool
 }
 
 var _ objects.Object = (*object)(nil)
@@ -46,7 +48,14 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 	if o.off == o.end {
 		return nil, io.EOF
 	}
+	return o.nextJudged(ctx)
+}
 
+func (o *object) nextJudged(ctx context.Context) ([]byte, error) {
+	return judged(ctx, o.link, o.info.Key, o.off, o.next)
+}
+
+func (o *object) next(ctx context.Context) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
 		piece, err := o.read(ctx)
 		if err == nil {
@@ -54,23 +63,37 @@ func (o *object) Next(ctx context.Context) ([]byte, error) {
 			return piece, nil
 		}
 
+		// The link's node tells whether the file or the mount is at fault.
+		hasMountFailed := o.body != nil && !o.link.isHere() && o.guard == o.link.guard()
 		o.Close()
+
 		_, hasCode := errors.AsType[*wire.Error](err)
 		switch {
 		case err == errChanged:
 			return nil, o.explainChange(ctx)
+		case hasMountFailed && ctx.Err() == nil:
+			o.isMountBad = true
 		case hasCode || ctx.Err() != nil:
 			return nil, err
-		case attempt == maxAttempts:
+		case attempt >= maxAttempts:
 			return nil, unavailable("the connection for %q to %s breaks: %v", o.info.Key, o.link.Origin, err)
 		}
 	}
 }
 
-// explainChange does not take a missing mount for a changed file.
+// explainChange takes neither a missing mount nor lost bytes for a changed file.
 func (o *object) explainChange(ctx context.Context) error {
-	if _, err := o.link.stat(ctx, o.info.Key); errors.Is(err, wire.ErrUnavailable) {
+	stat := o.link.stat
+	if o.link.isHere() {
+		stat = o.link.statOrigin // the caller judges
+	}
+
+	now, err := stat(ctx, o.info.Key)
+	switch {
+	case errors.Is(err, wire.ErrUnavailable), errors.Is(err, wire.ErrCorrupt):
 		return err
+	case err == nil && now.Sum == o.info.Sum && o.link.isHere():
+		return unavailable("%s shows %q, but does not have its bytes", o.link.Origin, o.link.nameOf(o.info.Key))
 	}
 	return errReplaced(o.info.Key)
 }
@@ -85,7 +108,7 @@ func (o *object) read(ctx context.Context) ([]byte, error) {
 
 	body, piece := o.body, o.piece[:min(pieceSize, o.end-o.off)]
 	return guarded(ctx, o.guard, func(context.Context, *watch) ([]byte, error) {
-		n, err := io.ReadAtLeast(body, piece, 1)
+		n, err := io.ReadAtLeast(body, piece, min(len(piece), 1))
 		return piece[:n], err
 	})
 }
@@ -103,7 +126,7 @@ func (o *object) open(ctx context.Context) (err error) {
 		}
 	}
 
-	o.body, o.guard, err = l.open(ctx, section{key: o.info.Key, stamp: o.info.Sum, off: o.off, n: o.end - o.off})
+	o.body, o.guard, err = l.open(ctx, section{key: o.info.Key, stamp: o.info.Sum, off: o.off, n: o.end - o.off, isMountBad: o.isMountBad})
 	return err
 }
 

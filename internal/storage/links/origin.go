@@ -9,7 +9,7 @@ import (
 )
 
 // tree is an origin that has been opened for one guarded call. It has no method that changes anything.
-// Its methods may block, and return ErrUnavailable if the origin fails.
+// Its methods may block, and return ErrUnavailable if the origin or one file fails; see judged.
 type tree interface {
 	// identity changes when something else takes the origin's place, as after an unmount.
 	identity() string
@@ -18,7 +18,7 @@ type tree interface {
 	// open returns n bytes from off of a file that stat has returned. The reader outlives ctx and the
 	// tree. It never returns the last bytes of a file that has changed.
 	//
-	// Errors, also of the reader: errChanged, ErrForbidden.
+	// Errors, also of the reader: errChanged, ErrForbidden, ErrUnavailable.
 	open(ctx context.Context, f file, off, n int64) (io.ReadCloser, error)
 	// walk visits the names below a directory in the byte order of their keys. dir is empty, or ends with a slash.
 	walk(ctx context.Context, dir string, v visitor) error
@@ -65,7 +65,11 @@ func enterUnchecked[T any](ctx context.Context, l *link, f func(context.Context,
 }
 
 func (l *link) guard() *guard {
-	return l.service.guards.of(l.Origin + " on node " + string(l.service.cfg.Node))
+	all := &l.service.guards
+	if l.isS3() {
+		all = &l.service.servers
+	}
+	return all.of(l.Origin + " on node " + string(l.service.cfg.Node))
 }
 
 func (l *link) openTree(w *watch) (tree, error) {

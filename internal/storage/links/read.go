@@ -22,7 +22,7 @@ func errReplaced(key objects.Key) error {
 
 // stat returns a file as it is now.
 //
-// Errors: ErrNotFound, ErrForbidden, ErrUnavailable.
+// Errors: ErrNotFound, ErrForbidden, ErrCorrupt, ErrUnavailable.
 func (l *link) stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if l.isHere() {
 		return l.statHere(ctx, key)
@@ -36,8 +36,12 @@ func (l *link) stat(ctx context.Context, key objects.Key) (objects.Info, error) 
 	return l.statThere(ctx, key)
 }
 
-// statHere calls a file missing only if its origin is there.
 func (l *link) statHere(ctx context.Context, key objects.Key) (objects.Info, error) {
+	return judged(ctx, l, key, 0, func(ctx context.Context) (objects.Info, error) { return l.statOrigin(ctx, key) })
+}
+
+// statOrigin calls a file missing only if its origin is there.
+func (l *link) statOrigin(ctx context.Context, key objects.Key) (objects.Info, error) {
 	return enter(ctx, l, func(ctx context.Context, t tree, w *watch) (objects.Info, error) {
 		f, err := t.stat(ctx, l.nameOf(key))
 		if err == nil {
@@ -92,6 +96,8 @@ type section struct {
 	key    objects.Key
 	stamp  objects.Sum
 	off, n int64
+	// isMountBad is true if this node's own mount of a shared link has failed for the file.
+	isMountBad bool
 }
 
 // open returns a reader that may block, and the guard under which to read it.
@@ -99,7 +105,7 @@ type section struct {
 // Errors, also of the reader: errChanged, ErrForbidden, ErrUnavailable. Any other of the reader means
 // a broken connection.
 func (l *link) open(ctx context.Context, s section) (io.ReadCloser, *guard, error) {
-	if l.isHere() || l.Shared {
+	if l.isHere() || (l.Shared && !s.isMountBad) {
 		r, err := l.openHere(ctx, s)
 		if err == nil || l.isHere() {
 			return r, l.guard(), err
@@ -152,7 +158,7 @@ func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info obje
 
 // Confirm returns nil if a linked file has this stamp. With mustOpen, the agent must also be able to read it.
 //
-// Errors: ErrPrecondition (the file has changed or is gone), ErrForbidden, ErrUnavailable.
+// Errors: ErrPrecondition (the file has changed or is gone), ErrForbidden, ErrCorrupt (it fails alone), ErrUnavailable.
 func (s *Service) Confirm(ctx context.Context, bucket wire.FrameDBID, key objects.Key, stamp objects.Sum, mustOpen bool) error {
 	errOther := wire.Errorf(wire.CodePrecondition, "the file of %q has changed or vanished", key)
 	l := s.linkOf(bucket, key)
@@ -167,11 +173,14 @@ func (s *Service) Confirm(ctx context.Context, bucket wire.FrameDBID, key object
 		return err
 	}
 
-	r, g, err := l.open(ctx, section{key: key, stamp: stamp, n: min(info.Size, 1)})
-	if err == errChanged {
+	o := l.newObject(info)
+	defer o.Close()
+	o.Section(0, min(info.Size, 1))
+
+	// An empty file has no byte to read, but may still refuse to open.
+	_, err = o.nextJudged(ctx)
+	if errors.Is(err, wire.ErrConflict) {
 		return errOther
-	} else if err == nil {
-		g.close(r)
 	}
 	return err
 }

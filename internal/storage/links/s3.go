@@ -79,8 +79,10 @@ func (t *s3Tree) explainObject(ctx context.Context, name string, err error) erro
 	case errors.Is(err, wire.ErrForbidden):
 		return wire.Errorf(wire.CodeForbidden, "S3 does not let the agent read %q: let its key get the object, restore that from "+
 			"an archive, or link its folder again with --exclude", t.origin+name)
+	case ctx.Err() != nil:
+		return err
 	}
-	return t.explain(ctx, err)
+	return unavailable("S3 fails for %q: %s", t.origin+name, wire.AsError(err).Message)
 }
 
 func (t *s3Tree) open(ctx context.Context, f file, off, n int64) (io.ReadCloser, error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/unreadable"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -40,11 +41,13 @@ const defaultStallLimit = 15 * time.Second
 
 // Service is safe for concurrent use. A nil Service has no links.
 type Service struct {
-	cfg    Config
-	guards guards // of origins
-	peers  guards // of other nodes
-	turns  turns
-	wake   chan struct{} // see Nudge
+	cfg     Config
+	guards  guards // of directories
+	servers guards // of origins in S3
+	peers   guards // of other nodes
+	judge   unreadable.Judge
+	turns   turns
+	wake    chan struct{} // see Nudge
 
 	admissions admissions
 	listings   *listings
@@ -61,7 +64,8 @@ func New(cfg Config) *Service {
 
 	return &Service{
 		cfg: cfg, guards: guards{limit: cfg.StallLimit}, peers: guards{limit: cfg.StallLimit + cfg.StallLimit/3},
-		wake: make(chan struct{}, 1), problems: map[linkKey]string{},
+		servers: guards{limit: cfg.StallLimit, canInterrupt: true},
+		wake:    make(chan struct{}, 1), problems: map[linkKey]string{},
 		admissions: admissions{admitted: map[linkKey]rootState{}, checked: map[string]*grant{}}, listings: newListings(),
 	}
 }

@@ -59,9 +59,11 @@ func (s *Service) Nudge() {
 
 func (u *upkeep) look(ctx context.Context) {
 	u.guards.forgetIdle()
+	u.servers.forgetIdle()
 	u.peers.forgetIdle()
 	u.listings.forgetOld()
 	u.admissions.forgetUnless(u.exists)
+	u.start(linkKey{}, func() { u.recheckReads(ctx) })
 
 	for _, p := range u.cfg.View().PersistentInstances() {
 		if p.Bodies == nil || !findings.Answers(p) {
@@ -166,7 +168,7 @@ func (s *Service) setProblem(l *link, problem string) {
 	}
 }
 
-// Findings returns the links that this node scans, and has found unavailable.
+// Findings returns the links that this node scans, and has found unavailable, and what its reads have met.
 func (s *Service) Findings() (list []wire.Finding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -181,6 +183,8 @@ func (s *Service) Findings() (list []wire.Finding) {
 						fmt.Sprintf("If the files have moved, give their new place: framedb bucket link %s ORIGIN", l),
 					Command: "framedb bucket list",
 				})
+			} else {
+				list = append(list, l.readFindings()...)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/unreadable"
 )
 
 // bodyPiece is the size of one read. It fits the processor's cache, so that the bytes are fetched
@@ -117,7 +118,7 @@ func (o *bodyObject) Next(ctx context.Context) ([]byte, error) {
 // may not show yet.
 func (o *bodyObject) try(ctx context.Context, f func() error) error {
 	attempt := func(doubt bool) error {
-		return o.b.awaitStore(ctx, func() error {
+		read := func() error {
 			err := o.open(ctx, doubt)
 			if err == nil {
 				err = f()
@@ -126,14 +127,15 @@ func (o *bodyObject) try(ctx context.Context, f func() error) error {
 				o.closeBody()
 			}
 			return err
-		})
+		}
+		return o.b.awaitStore(ctx, func() error { return o.judged(ctx, read) })
 	}
 
 	err := attempt(false)
-	if errors.Is(err, wire.ErrCorrupt) {
+	if isDamage(err) {
 		err = attempt(true)
 	}
-	if !errors.Is(err, wire.ErrCorrupt) {
+	if !isDamage(err) {
 		return err
 	}
 
@@ -149,11 +151,17 @@ func (o *bodyObject) try(ctx context.Context, f func() error) error {
 		if interrupted != nil {
 			return contextError(ctx, nil)
 		}
-		if !errors.Is(err, wire.ErrCorrupt) {
+		if !isDamage(err) {
 			return err
 		}
 	}
 	return o.explainDamage(ctx, err)
+}
+
+// isDamage reports whether a body's bytes are wrong or gone.
+func isDamage(err error) bool {
+	_, failsAlone := errors.AsType[unreadable.Error](err)
+	return errors.Is(err, wire.ErrCorrupt) && !failsAlone
 }
 
 func isMissing(err error) bool {
