@@ -178,6 +178,22 @@ def test_unreachable_item_pauses_the_job_and_says_so_once(db: framedb.FrameDB, f
     assert "\x1b" not in caplog.text
 
 
+@pytest.mark.slow
+def test_item_that_alone_does_not_open_fails_by_name(folder: Folder) -> None:
+    folder.put({"bad": LARGE, "good": LARGE})
+    with folder.objects.local(f"{folder.name}/bad", unguarded=True) as path:
+        body = Path(path).resolve()
+    aside = body.rename(body.with_suffix(".aside"))
+    body.symlink_to(body)  # not even root can open that
+
+    try:
+        with pytest.raises(framedb.JobFailedError, match=r"1 of 2 objects failed:\s+\w+/bad: .*cannot be read"):
+            folder.job.run(lambda item: len(item.read()))
+    finally:
+        aside.replace(body)
+    assert folder.job.run(lambda item: len(item.read())) == JobCounts(done=2, stored=1)
+
+
 def test_damaged_item_fails(folder: Folder) -> None:
     folder.put({"a": LARGE})
     with folder.objects.local(f"{folder.name}/a", unguarded=True) as path:
