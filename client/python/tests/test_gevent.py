@@ -19,8 +19,6 @@ import gevent.monkey
 gevent.monkey.patch_all()
 import framedb
 
-pytestmark = pytest.mark.slow
-
 db = framedb.connect()
 def descriptors():
     with db.consume(source, last=1) as frames:
@@ -49,6 +47,7 @@ for frame in db.consume(source, group=group, last=1):
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["patch first", "import first"])
 def test_consumers_work_under_gevent(db: framedb.FrameDB, source: str, group: str, order: str) -> None:
     command = [sys.executable, "-W", "ignore", "-c", PROGRAM, source, group, order]
