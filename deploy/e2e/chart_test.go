@@ -103,6 +103,25 @@ func sortByName(value any) {
 	}
 }
 
+func TestChartTakesSizesWithAndWithoutUnits(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"goMemoryLimit: 1GiB":       "GOMEMLIMIT value:1GiB",
+		"goMemoryLimit: 1.5Gi":      "GOMEMLIMIT value:1610612736",
+		"goMemoryLimit: 2 GB":       "GOMEMLIMIT value:2000000000",
+		"goMemoryLimit: 2000000000": "GOMEMLIMIT value:2000000000",
+		"goMemoryLimit: 'off'":      "GOMEMLIMIT value:off",
+		"minFree: 10GiB":            "FRAMEDB_STORAGE_MIN_FREE value:10GiB",
+		"minFree: 5000000000":       "FRAMEDB_STORAGE_MIN_FREE value:5000000000",
+		"minFree: 0":                "FRAMEDB_STORAGE_MIN_FREE value:0",
+	} {
+		objects := objectsOf(t, output(t, "helm", "template", "framedb", chart, "--namespace", namespace, "--values", file(t, values)))
+		if pod := fmt.Sprint(objects["DaemonSet framedb/framedb-agent"]); !strings.Contains(pod, "name:"+want+"]") {
+			t.Errorf("%s: got %s, want it to have %s", values, pod, want)
+		}
+	}
+}
+
 // The chart makes the ConfigMap that the component expects from its user.
 func TestChartWritesTheConfiguration(t *testing.T) {
 	t.Parallel()

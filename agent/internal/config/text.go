@@ -96,7 +96,7 @@ func wholeNumber(f field, typed string) (string, error) {
 		}
 		return typed, nil
 	}
-	if (t.Kind() != reflect.Int && t.Kind() != reflect.Int64) || isSizeWithUnit(f.key, typed) || isMinFreePercent(f.key, typed) {
+	if (t.Kind() != reflect.Int && t.Kind() != reflect.Int64) || isSizeWithUnit(f, typed) || isMinFreePercent(f.key, typed) {
 		return typed, nil
 	}
 	if n, err := strconv.ParseFloat(typed, 64); err == nil && strings.ContainsAny(typed, ".eE") && n == float64(int64(n)) && !strings.HasPrefix(typed, "0x") {

@@ -13,9 +13,10 @@ import (
 	"github.com/framedb/framedb/internal/units"
 )
 
-// isSizeWithUnit reports whether a key counts bytes, and its text ends like 1GiB.
-func isSizeWithUnit(key, text string) bool {
-	countsBytes := strings.HasSuffix(key, "_bytes") || strings.HasSuffix(key, "_min_free")
+// isSizeWithUnit reports whether a key counts bytes, and its text ends like 1GiB. Each key of the
+// type int64 counts bytes; other numbers have the type int.
+func isSizeWithUnit(f field, text string) bool {
+	countsBytes := reflect.TypeFor[Config]().Field(f.index).Type == reflect.TypeFor[int64]()
 	_, err := strconv.ParseInt(text, 0, 64) // 0xff ends in a letter too
 	return countsBytes && err != nil && strings.TrimRightFunc(text, unicode.IsLetter) != text
 }
@@ -35,7 +36,7 @@ func resolveUnits(k *koanf.Koanf) error {
 		switch {
 		case reflect.TypeFor[Config]().Field(f.index).Type == reflect.TypeFor[time.Duration]():
 			value, err = units.ParseDuration(text)
-		case isSizeWithUnit(f.key, text):
+		case isSizeWithUnit(f, text):
 			value, err = units.ParseSize(text)
 		case strings.HasSuffix(f.key, "storage_size"):
 			value = units.Quantity(text)

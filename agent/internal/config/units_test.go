@@ -3,6 +3,8 @@ package config
 import (
 	"os"
 	"path/filepath"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,6 +21,36 @@ func TestUnitsWorkInTheFileAndTheEnvironment(t *testing.T) {
 		c, err := Load(pflag.NewFlagSet("", pflag.ContinueOnError), append(environ, "FRAMEDB_DEV=true"))
 		if err != nil || c.IngestSpoolBytes != 100e9 || c.IngestSpoolAge != 7*24*time.Hour {
 			t.Errorf("%s: got %d, %v, %v, want 100 GB and 7 days", environ, c.IngestSpoolBytes, c.IngestSpoolAge, err)
+		}
+	}
+}
+
+func TestEachSizeTakesUnits(t *testing.T) {
+	sizes := []string{"object_cache", "storage_min_free", "ingest_memory_bytes", "ingest_spool_bytes", "ingest_spool_min_free", "shared_memory_bytes"}
+	for _, key := range sizes {
+		f, _ := findField(key)
+		for text, want := range map[string]int64{"10GiB": 10 << 30, "1.5 GB": 1.5e9, "2Gi": 2 << 30, "1000000000": 1e9} {
+			inFile, fileErr := load(t, []string{"--dev"}, nil, key+": "+text)
+			inEnv, envErr := load(t, []string{"--dev"}, []string{envPrefix + strings.ToUpper(key) + "=" + text}, "")
+
+			for _, c := range []Config{inFile, inEnv} {
+				if got := reflect.ValueOf(c).Field(f.index).Int(); got != want || fileErr != nil || envErr != nil {
+					t.Errorf("%s: %s: got %d, %v and %v, want %d", key, text, got, fileErr, envErr, want)
+				}
+			}
+		}
+
+		_, err := load(t, []string{"--dev"}, nil, key+": 10gigs")
+		if err == nil || !strings.Contains(err.Error(), key) || !strings.Contains(err.Error(), "GiB") {
+			t.Errorf("%s: got %v, want an error with the key and the units", key, err)
+		}
+	}
+}
+
+func TestObjectCacheKeepsItsSpecialValues(t *testing.T) {
+	for text, want := range map[string]int64{"-1": -1, "0": 0, "0GiB": 0, "5e10": 5e10} {
+		if c, err := load(t, []string{"--dev"}, nil, "object_cache: "+text); err != nil || c.ObjectCache != want {
+			t.Errorf("%s: got %d and %v, want %d", text, c.ObjectCache, err, want)
 		}
 	}
 }

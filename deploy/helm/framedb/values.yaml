@@ -21,6 +21,7 @@ listenOnNodeAddress: false
 podMonitor: false
 
 minReadySeconds: 5
+# The GOMEMLIMIT of an agent: bytes, or a size such as 640MiB, 1.5Gi or 2GB.
 goMemoryLimit: 640MiB
 # The limit also covers the database of each bucket on the node, at 256 MiB. This one leaves room for two.
 resources:

@@ -1,6 +1,6 @@
 {{/* The agents' variables that depend on the values. Those of .Values.env win. */}}
 {{- define "framedb.env" }}
-{{- $env := dict "GOMEMLIMIT" .Values.goMemoryLimit "FRAMEDB_S3_LISTEN" ":5003" }}
+{{- $env := dict "GOMEMLIMIT" (include "framedb.goSize" .Values.goMemoryLimit) "FRAMEDB_S3_LISTEN" ":5003" }}
 {{- if ne .Values.storageNamespace "framedb-storage" }}
 {{- $_ := set $env "FRAMEDB_STORAGE_NAMESPACE" .Values.storageNamespace }}
 {{- end }}
@@ -24,9 +24,10 @@
 {{- if .Values.tokensSecret }}
 {{- $_ := set $env "FRAMEDB_API_TOKENS_FILE" "/etc/framedb/tokens/tokens" }}
 {{- end }}
-{{- if ne (.Values.minFree | default "20%") "20%" }}
-{{- $_ := set $env "FRAMEDB_STORAGE_MIN_FREE" .Values.minFree }}
-{{- $_ := set $env "FRAMEDB_INGEST_SPOOL_MIN_FREE" .Values.minFree }}
+{{- $minFree := include "framedb.size" .Values.minFree | default "20%" }}
+{{- if ne $minFree "20%" }}
+{{- $_ := set $env "FRAMEDB_STORAGE_MIN_FREE" $minFree }}
+{{- $_ := set $env "FRAMEDB_INGEST_SPOOL_MIN_FREE" $minFree }}
 {{- end }}
 {{- if .Values.config }}
 {{- $_ := set $env "FRAMEDB_CONFIG" "/etc/framedb/config/agent.yaml" }}
@@ -34,6 +35,23 @@
 {{- $_ := set $env "FRAMEDB_ORIGINS" (include "framedb.origins" . | fromJsonArray | join ",") }}
 {{- end }}
 {{- toYaml (mergeOverwrite $env .Values.env) }}
+{{- end }}
+
+{{/* A size as text. Helm would write a large number with an exponent. */}}
+{{- define "framedb.size" }}
+{{- if kindIs "string" . }}{{ . }}{{ else if not (kindIs "invalid" .) }}{{ int64 . }}{{ end }}
+{{- end }}
+
+{{/* A size for Go's runtime, which takes only whole numbers and units such as MiB, and else ends the agent. */}}
+{{- define "framedb.goSize" }}
+{{- $size := include "framedb.size" . }}
+{{- $number := regexFind "^[0-9.]+" $size }}
+{{- if or (not $number) (regexMatch "^[0-9]+(B|[KMGT]iB)?$" $size) }}
+{{- $size }}
+{{- else }}
+{{- $units := dict "" 1 "k" 1e3 "K" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $size | trimPrefix $number | trimSuffix "B" | trim | get $units | mulf $number | int64 }}
+{{- end }}
 {{- end }}
 
 {{/* The directories at which .Values.origins are mounted, as a JSON array. */}}
