@@ -87,6 +87,11 @@ func scriptTexts(path string) (texts []string, err error) {
 	return texts, err
 }
 
+// isOfExistingLink reports whether the arguments of bucket link are more than an example for a new link.
+func isOfExistingLink(args []string) bool {
+	return len(args) > 0 && (strings.HasPrefix(args[0], computed) || strings.HasPrefix(args[0], "--"))
+}
+
 // checkAdvice checks the words after "framedb". Unless they are a whole text, a sentence may go on after the command.
 func checkAdvice(root *cobra.Command, words []string, whole bool) error {
 	cmd, rest, _ := root.Find(words) // it fails only for the root
@@ -100,6 +105,8 @@ func checkAdvice(root *cobra.Command, words []string, whole bool) error {
 		return errors.New("there is no such command")
 	case path == "framedb ingestion set", path == "framedb ingestion delete", slices.Contains(rest, "--metadata"):
 		return errors.New("it replaces settings that it does not name")
+	case slices.Contains(rest, "--external"), slices.Contains(rest, "--each-node"), path == "framedb bucket link" && isOfExistingLink(rest):
+		return errors.New("it drops settings that it does not name: use a command of package findings")
 	}
 
 	var args []string
@@ -178,7 +185,10 @@ func TestAdviceParsesAndReplacesNoSettings(t *testing.T) {
 		t.Errorf("got %d commands, want at least 200", found)
 	}
 
-	for _, wrong := range []string{"camera change gate", "cam update --fps 5", "camera update gate --rate 5", "camera update gate --fps x", "camera add gate", "ingestion set gate"} {
+	for _, wrong := range []string{
+		"camera change gate", "cam update --fps 5", "camera update gate --rate 5", "camera update gate --fps x", "camera add gate",
+		"ingestion set gate", "bucket link VALUE ORIGIN", "storage update VALUE --external ADDRESS", "cluster create VALUE --each-node",
+	} {
 		if checkAdvice(root, strings.Fields(wrong), true) == nil {
 			t.Errorf("%q passes, want an error", wrong)
 		}

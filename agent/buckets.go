@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/links"
@@ -82,7 +83,7 @@ func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInst
 		if room, err := dir.Room(); err == nil && room < minRoom {
 			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 				What:   fmt.Sprintf("bucket %s refuses large objects: its disk on node %s is full, apart from storage_min_free", p.ID, s.node),
-				Remedy: fullDiskRemedy(p), Command: "df -h " + dir.Path()})
+				Remedy: fullDiskRemedy(p), Command: shell.Join("df", "-h", dir.Path())})
 		}
 	}
 
@@ -109,5 +110,5 @@ func (s *spaceMonitor) unwritable(p *wire.PersistentInstance, folder string) []w
 
 	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 		What:   fmt.Sprintf("%s cannot make new files, so puts fail: %s on node %s %s", findings.NameOf(p), folder, s.node, why),
-		Remedy: remedy, Command: "df -i " + folder}}
+		Remedy: remedy, Command: shell.Join("df", "-i", folder)}}
 }

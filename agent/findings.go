@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 const (
@@ -74,7 +75,7 @@ func (a *agent) diskFull() bool {
 }
 
 func (a *agent) diskFindings() []wire.Finding {
-	f := wire.Finding{Check: findings.Disk, Node: a.node, Remedy: "Free some space on that file system, or raise the quota.", Command: "df -h " + a.cfg.DataDir}
+	f := wire.Finding{Check: findings.Disk, Node: a.node, Remedy: "Free some space on that file system, or raise the quota.", Command: shell.Join("df", "-h", a.cfg.DataDir)}
 	switch free, size, known := a.diskSpace(); {
 	case a.diskFull():
 		f.Grade, f.What = wire.GradeWrong, fmt.Sprintf("the disk of node %s is full: no space is left in %s", a.node, a.cfg.DataDir)

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // securityFindings reports unsafe settings. They are notices, because a deployment on
@@ -33,7 +34,7 @@ func (a *agent) securityFindings() (list []wire.Finding) {
 	for _, file := range config.SecretFiles(&a.cfg) {
 		if info, err := os.Stat(file); err == nil && info.Mode().Perm()&0o006 != 0 {
 			notice(fmt.Sprintf("the secret file %s is open to all users of node %s (mode %04o)", file, a.node, info.Mode().Perm()),
-				"Restrict it to the agent's user and group.", "chmod o-rw "+file)
+				"Restrict it to the agent's user and group.", shell.Join("chmod", "o-rw", file))
 		}
 	}
 	return slices.Concat(list, a.replacedTokensFindings(), a.passwordFindings())

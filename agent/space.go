@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
@@ -150,7 +151,7 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
-			Remedy: fullDiskRemedy(p), Command: "df -h " + s.dirOf(p)})
+			Remedy: fullDiskRemedy(p), Command: shell.Join("df", "-h", s.dirOf(p))})
 	}
 	if p.Bodies != nil {
 		return found, nil // its size is not that of its database
@@ -190,7 +191,7 @@ func (s *spaceMonitor) sizeAboveDisk(p *wire.PersistentInstance) []wire.Finding 
 			return []wire.Finding{{Grade: wire.GradeWarning, Notice: true, Check: findings.Disk, Node: s.node, Storage: p.ID,
 				What: fmt.Sprintf("persistent instance %s has a --size of %s, but the disk of node %s has only %.1f GiB: recordings may fill it",
 					p.ID, p.StorageSize, s.node, disk/(1<<30)),
-				Remedy: "Enlarge the disk, or lower --record-keep.", Command: "df -h " + s.dir}}
+				Remedy: "Enlarge the disk, or lower --record-keep.", Command: shell.Join("df", "-h", s.dir)}}
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // isDiskFull reports whether err stems from a full disk, a quota or a file size limit.
@@ -24,7 +25,7 @@ func explainWriteError(dir string, err error) error {
 		return err
 	}
 	if errors.Is(err, fs.ErrPermission) {
-		return fmt.Errorf("%w: the agent's user must own all files in %s; run chown -R %d %[2]s", err, dir, os.Geteuid())
+		return fmt.Errorf("%w: the agent's user must own all files in %s; run chown -R %d %s", err, dir, os.Geteuid(), shell.Quote(dir))
 	}
 	if !isDiskFull(err) && !isDiskFull(probe(dir)) {
 		return err

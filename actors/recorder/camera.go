@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
 )
@@ -24,7 +25,7 @@ func (r *Recorder) Begin(source wire.SourceID, to wire.IngestRecord) (video.Reco
 		r.recordRefusal(source)
 		r.report(key, lossReportTTL, wire.Finding{Grade: wire.GradeWrong, Source: source,
 			What:   fmt.Sprintf("camera %s is not recorded on node %s: %v", source, r.cfg.Node, err),
-			Remedy: "Free some space in the data directory.", Command: "df -h " + filepath.Dir(r.cfg.Dir)})
+			Remedy: "Free some space in the data directory.", Command: shell.Join("df", "-h", filepath.Dir(r.cfg.Dir))})
 		return nil, err
 	}
 	if r.withdraw(key); r.endRefusal(source) {

@@ -85,15 +85,13 @@ func (r *Recorder) noteDetour(to destination) {
 	}
 
 	remedy := "Give it one, so that its recordings do not depend on another node."
-	command := fmt.Sprintf("framedb bucket create %s --each-node", to.Instance)
 	if p.NodeTag != "" {
 		remedy += fmt.Sprintf(" It needs the tag %s.", p.NodeTag)
-		command = fmt.Sprintf("framedb bucket create %s --node-tag %s --each-node", to.Instance, p.NodeTag)
 	}
 
 	r.report(key, detourKept, wire.Finding{Grade: wire.GradeWarning, Notice: true, Storage: p.ID,
 		What:   fmt.Sprintf("node %s has no bucket of the set %s, and records into %s on node %s", r.cfg.Node, to.Instance, p.ID, p.Bodies.Node),
-		Remedy: remedy, Command: command})
+		Remedy: remedy, Command: findings.GrowSetCommand(p)})
 }
 
 // waitingFinding explains why the segments for a destination are not stored.

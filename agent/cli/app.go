@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // app holds the global flags, which all commands share.
@@ -111,15 +112,15 @@ func (a *app) withUnreachableRemedy(ctx context.Context, err error) error {
 	if errors.Is(err, os.ErrPermission) {
 		return fmt.Errorf("%w\nRun as the agent's user, put its socket in a directory that you may enter, or give its host:port with --addr or %s", err, client.EnvAddr)
 	}
-	return fmt.Errorf("%w\nStart an agent (%s agent --dev starts one for development), or give its address with --addr or %s", err, a.program, client.EnvAddr)
+	return fmt.Errorf("%w\nStart an agent (%s agent --dev --data-dir DIRECTORY starts one for development), or give its address with --addr or %s", err, shell.Quote(a.program), client.EnvAddr)
 }
 
 // commandLine returns the program and its --addr, as the start of a suggested command.
 func (a *app) commandLine() string {
 	if a.addr == "" {
-		return a.program
+		return shell.Quote(a.program)
 	}
-	return a.program + " --addr " + a.addr
+	return shell.Join(a.program, "--addr", a.addr)
 }
 
 func (a *app) json() bool { return a.output == formatJSON }

@@ -7,12 +7,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // newBucketWait is how long bucket link waits for a bucket that it has created.
@@ -32,7 +35,8 @@ The command creates the bucket if there is none, and waits for the first scan.
 ORIGIN is a directory below an entry of the agent's setting origins, or NAME:PREFIX
 for an S3 entry. An agent with --dev takes any directory from its own user.
 With the name of a set, each member links that path on its own node.
-Link the same folder again to change its origin or its patterns.`,
+Link the same folder again to change it. That replaces all its settings, so repeat
+the flags that should stay; framedb bucket list shows them.`,
 		Example: "  framedb bucket link corpus/photos/ photos\n  framedb bucket link corpus/talks/ /mnt/nas/talks --shared --exclude '*.tmp'\n" +
 			"  framedb bucket link corpus/raw/ lake:2026/raw/",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) (err error) {
@@ -79,10 +83,12 @@ func originOf(arg string) (string, error) {
 }
 
 func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.LinkSpec, noWait bool) error {
+	before, _ := s.client.PersistentInstances(ctx) // only for a warning
 	created, err := s.client.CreateLink(ctx, bucket, spec, 0)
 	if err != nil {
 		return err
 	}
+	s.warnOfDroppedPatterns(bucket, before, created.Links)
 
 	for _, link := range created.Links {
 		row, err := s.client.PersistentInstance(ctx, link.Bucket)
@@ -111,6 +117,34 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 		return fmt.Sprintf("%s shows %s of %s. FrameDB only reads %s, and does not back %[4]s up",
 			nameOfLink(link), countOf(link.Scan.Files, "file"), cmp.Or(string(link.Node), link.Origin), pronoun)
 	})
+}
+
+// warnOfDroppedPatterns says so if new links show files that those in their place have excluded.
+func (s *session) warnOfDroppedPatterns(name wire.FrameDBID, before []wire.PersistentInstance, links []wire.LinkStatus) {
+	spec := links[0].LinkSpec
+	if links[0].OfSet {
+		spec.Node = ""
+	}
+
+	var former []string
+	for _, p := range before {
+		isLinked := slices.ContainsFunc(links, func(link wire.LinkStatus) bool { return link.Bucket == p.ID })
+		for _, link := range p.Links {
+			if isLinked && link.Folder == spec.Folder {
+				former = append(former, link.Exclude...)
+			}
+		}
+	}
+
+	slices.Sort(former)
+	dropped := slices.DeleteFunc(slices.Compact(former), func(pattern string) bool { return slices.Contains(spec.Exclude, pattern) })
+	if len(dropped) == 0 {
+		return
+	}
+
+	spec.Exclude = slices.Concat(spec.Exclude, dropped)
+	s.note("warning: the link no longer excludes %s. To exclude that again, run %s",
+		printable(shell.Join(dropped...)), printable(findings.LinkCommand(name, spec)))
 }
 
 func (a *app) bucketScan() *cobra.Command {
@@ -159,13 +193,13 @@ func (s *session) scanLinks(ctx context.Context, bucket wire.FrameDBID, scan wir
 
 			fmt.Fprintln(s.out, printable(summary(link)))
 			for _, left := range link.Scan.LeftOut {
-				fmt.Fprintln(s.out, printable(describeLeftOut(left)))
+				fmt.Fprintln(s.out, printable(describeLeftOut(&link, left)))
 			}
 		}
 	}))
 }
 
-func describeLeftOut(left wire.LeftOut) string {
+func describeLeftOut(link *wire.LinkStatus, left wire.LeftOut) string {
 	const shown = 3
 
 	examples := strings.Join(left.Examples[:min(len(left.Examples), shown)], ", ")
@@ -175,7 +209,7 @@ func describeLeftOut(left wire.LeftOut) string {
 
 	text := fmt.Sprintf("  left out %s (%s): %s", grouped(left.Count), left.Reason.Describe(), examples)
 	if left.Reason.IsFault() {
-		text += ". A job on this folder fails for that: fix it, or link the folder again with --exclude"
+		text += ". A job on this folder fails for that: fix it, or leave it out with " + findings.ExcludeCommand(link)
 	}
 	return text
 }
@@ -227,6 +261,12 @@ func (s *session) linkTable(buckets []wire.Bucket) {
 		t.row(nameOfLink(link), link.Origin, node, files, bytes, ended, joinSet(": ", string(link.State), link.Reason))
 	}
 	t.flush()
+
+	for _, link := range all {
+		if len(link.Exclude) > 0 {
+			fmt.Fprintln(s.out, printable(nameOfLink(link)+" excludes "+shell.Join(link.Exclude...)))
+		}
+	}
 }
 
 // grouped writes a number with commas between the thousands.

@@ -53,14 +53,17 @@ func (fx jobFixture) put(name, text string) {
 // execute takes all that follows " -- sh -c " as one argument.
 func (fx jobFixture) execute(ctx context.Context, line string) (string, int) {
 	words, script, hasScript := strings.Cut(line, " -- sh -c ")
-	args := strings.Fields("--addr " + fx.addr + " " + words)
+	args := strings.Fields(words)
 	if hasScript {
 		args = append(args, "--", "sh", "-c", script)
 	}
+	return fx.executeArgs(ctx, args)
+}
 
+func (fx jobFixture) executeArgs(ctx context.Context, args []string) (string, int) {
 	var out bytes.Buffer
 	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return fx.answers != "" }}, "v1")
-	root.SetArgs(args)
+	root.SetArgs(append([]string{"--addr", fx.addr}, args...))
 	root.SetIn(strings.NewReader(fx.answers))
 	root.SetOut(&out)
 	root.SetErr(&out)

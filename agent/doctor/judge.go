@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -227,7 +228,7 @@ func (r *report) sockets(f *facts) {
 		r.problem(CheckSockets, "create it, or set socket_dir", "the socket directory cannot be read: %s", d.err)
 		return
 	case f.kube != nil && d.mode&(os.ModePerm|os.ModeSticky) != os.ModePerm|os.ModeSticky:
-		r.problem(CheckSockets, "chmod 1777 "+d.path, "Redis cannot create its sockets in %s: its mode is %s", d.path, d.mode)
+		r.problem(CheckSockets, shell.Join("chmod", "1777", d.path), "Redis cannot create its sockets in %s: its mode is %s", d.path, d.mode)
 	}
 	for _, tag := range slices.Sorted(maps.Keys(d.dead)) {
 		r.problem(CheckSockets, "wait for the failover; then see the framedbs check", "%s/%s.sock has no listener: %s", d.path, tag, d.dead[tag])

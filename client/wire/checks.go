@@ -72,7 +72,8 @@ func (s *ClusterSpec) CheckNode(members []Member) error {
 	case i < 0 || !members[i].Alive:
 		return InField("node", Errorf(CodeNoLiveNode, "no agent runs on %q: start it, or choose a live node of framedb node list", s.Node))
 	case !slices.Contains(members[i].Tags, s.NodeTag):
-		return InField("node", Errorf(CodeNoLiveNode, "%s does not carry %q: run framedb node label %[1]s %[2]s, or choose another node", s.Node, s.NodeTag))
+		return InField("node", Errorf(CodeNoLiveNode,
+			"%s does not carry %q: choose another node, or replace its label with framedb node label %[1]s %[2]s", s.Node, s.NodeTag))
 	case members[i].Draining:
 		return InField("node", Errorf(CodeNoLiveNode, "%s is draining: run framedb node drain %[1]s --undo, or choose another node", s.Node))
 	}

@@ -114,7 +114,7 @@ function remedyButton(f) {
 	if (f.source_id) return h('a.button', { href: sourceAddress(f.source_id) }, f.group ? 'See the group' : 'Last frames');
 	if (f.sources) return h('a.button', { href: '#/sources' }, 'See the sources');
 	if (f.cluster) return h('a.button', { href: '#/clusters' }, 'See the cluster');
-	return f.node && f.command?.includes('remove') ? button('Remove the node', () => removeNode(f.node), { needs: 'admin' }) : h('span');
+	return f.node && f.command?.startsWith('framedb node remove ') ? button('Remove the node', () => removeNode(f.node), { needs: 'admin' }) : h('span');
 }
 
 // proof is a picture or a figure beside a finding.

@@ -18,7 +18,7 @@ var (
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
-		"internal/retry", "internal/textfile", "internal/units", "internal/yamlfile",
+		"internal/retry", "internal/shell", "internal/textfile", "internal/units", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -26,7 +26,7 @@ var (
 const agentParts = "internal/agentparts"
 
 // anywhere lists what every package may import, because it imports none of ours.
-var anywhere = []string{"internal/retry", "internal/units"}
+var anywhere = []string{"internal/retry", "internal/shell", "internal/units"}
 
 // carried lists the internal packages that are compiled into users' programs, where their older
 // versions stay in use.

@@ -95,13 +95,13 @@ func backups(s *wire.Status) (list []wire.Finding) {
 // serves. If none serves, the instance is degraded, which is another finding.
 func downAddresses(s *wire.Status) (list []wire.Finding) {
 	for _, p := range s.Storage {
-		if p.Status.AddressReason == "" || p.Status.Phase != wire.PhaseReady {
+		if p.External == nil || p.Status.AddressReason == "" || p.Status.Phase != wire.PhaseReady {
 			continue
 		}
 
-		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: "framedb storage info " + string(p.ID),
+		list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Storage: p.ID, Command: addressesCommand(p.ID, *p.External),
 			What:   fmt.Sprintf("persistent instance %s uses %s, and cannot fall back on %s", p.ID, strings.TrimPrefix(p.Status.URL, "mysql://"), p.Status.AddressReason),
-			Remedy: "Repair that database node. If it is gone for good, give the other addresses to framedb storage update --external."})
+			Remedy: "Repair that database node. If it is gone for good, give the other addresses, with commas between them."})
 	}
 	return list
 }
@@ -157,7 +157,7 @@ func missingTags(s *wire.Status) (list []wire.Finding) {
 	for _, tag := range slices.Sorted(maps.Keys(needed)) {
 		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: Labels, Command: command + string(tag),
 			What:   fmt.Sprintf("no live node carries the tag %s, which %s needs", tag, needed[tag]),
-			Remedy: "Start the agent that has this tag, or give the tag to another node."})
+			Remedy: "Start the agent that has this tag, or give the tag to another node, in place of any label that it has."})
 	}
 	return list
 }
@@ -197,7 +197,7 @@ func sharedServers(s *wire.Status) (list []wire.Finding) {
 			list = append(list, wire.Finding{Grade: wire.GradeWarning, Check: FrameDBs, Notice: true, Cluster: c.Name,
 				What:    fmt.Sprintf("all %d members of cluster %s share the server %s and do not survive its loss, although %d servers carry %s", c.Replicas, c.Name, c.Status.Owner, n, c.NodeTag),
 				Remedy:  "Create a cluster across nodes, and reassign the sources to it.",
-				Command: fmt.Sprintf("framedb cluster create NAME --node-tag %s --across-nodes", c.NodeTag)})
+				Command: acrossNodesCommand(c.ClusterSpec)})
 		}
 	}
 	return list

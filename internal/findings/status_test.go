@@ -23,6 +23,7 @@ func TestStatusAdvisesToStartADeadOwner(t *testing.T) {
 
 func TestStatusNamesAnAddressThatIsDown(t *testing.T) {
 	p := wire.PersistentInstance{ID: "corpus"}
+	p.External = &wire.ExternalStorage{Address: "a:4000", Fallbacks: "b:4000"}
 	p.Status = wire.StorageStatus{Phase: wire.PhaseReady, URL: "mysql://b:4000", AddressReason: "a:4000: it does not answer"}
 	s := wire.Status{Leader: "n1", Storage: []wire.PersistentInstance{p}}
 

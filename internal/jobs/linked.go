@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
 )
@@ -37,6 +38,8 @@ type linkedFiles struct {
 	isKnown bool
 	// faults names what the latest scan could not show.
 	faults []string
+	// excludeCommand adds a pattern to the last link with faults.
+	excludeCommand string
 	// changes counts the calls in a row during which a file has changed, within one run.
 	changes map[objects.Key]int
 	run     string
@@ -130,7 +133,9 @@ func (p *pass) useScan(scan *linkScan) error {
 			linked.isStale = true
 			return wire.Errorf(wire.CodeUnavailable, "the link %q is unavailable: %s", link.Folder, link.Reason)
 		}
-		linked.faults = append(linked.faults, faultsOf(link)...)
+		if faults := faultsOf(link); faults != nil {
+			linked.faults, linked.excludeCommand = append(linked.faults, faults...), findings.ExcludeCommand(&link)
+		}
 	}
 
 	linked.isKnown = true
@@ -155,8 +160,11 @@ func faultsOf(link wire.LinkStatus) (faults []string) {
 // errLeftOutLocked returns why a run that has processed all it could see is no success, or nil.
 func (c *coordinator) errLeftOutLocked() *wire.Error {
 	var faults []string
+	var command string
 	for _, sc := range c.scanners {
-		faults = append(faults, sc.linked.faults...)
+		if sc.linked.faults != nil {
+			faults, command = append(faults, sc.linked.faults...), sc.linked.excludeCommand
+		}
 	}
 	if faults == nil {
 		return nil
@@ -164,8 +172,9 @@ func (c *coordinator) errLeftOutLocked() *wire.Error {
 
 	progress := c.summaryLocked().JobProgress
 	return wire.InField("folder", wire.Errorf(wire.CodeConflict,
-		"the job may have missed files: %s. Fix that, or link the folder again with --exclude, and run the job again. "+
-			"Of the other files, %d are done and %d have failed", notes.Clip(strings.Join(faults, "; "), notes.MaxMessage), progress.Done, progress.Failed))
+		"the job may have missed files: %s. Fix that, or leave them out with %s, and run the job again. "+
+			"Of the other files, %d are done and %d have failed",
+		notes.Clip(strings.Join(faults, "; "), notes.MaxMessage), command, progress.Done, progress.Failed))
 }
 
 // noteChange counts a call during which a linked file has changed.

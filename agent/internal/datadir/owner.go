@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // serviceUser is the account that the package creates for the agent.
@@ -26,7 +27,8 @@ func CheckOwner(dir string, uid int) error {
 	for _, part := range []string{LockFile, RaftDir, ProcessDir, SpoolDir} {
 		if path := findRootFile(filepath.Join(dir, part)); path != "" {
 			return wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
-				"%s belongs to root, probably from a start as root: stop any Redis that root started there, then run chown -R %s %s", path, userName(uid), dir))
+				"%s belongs to root, probably from a start as root: stop any Redis that root started there, then run %s",
+				path, shell.Join("chown", "-R", userName(uid), dir)))
 		}
 	}
 	return nil
@@ -38,8 +40,8 @@ func checkRoot(dir string, container bool) error {
 		return nil
 	}
 	return wire.InField("data_dir", wire.Errorf(wire.CodeConflict,
-		"%[1]s belongs to user %[2]s, who could not use files that root creates: run this command with sudo -u %[2]s, or hand the directory over with chown -R root %[1]s",
-		dir, userName(owner)))
+		"%[1]s belongs to user %[2]s, who could not use files that root creates: run this command with %[3]s, or hand the directory over with %[4]s",
+		dir, userName(owner), shell.Join("sudo", "-u", userName(owner)), shell.Join("chown", "-R", "root", dir)))
 }
 
 // agentUser returns the ID of the user that should run the agent in dir, or 0. That is the

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/sqlitedb"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/units"
@@ -79,7 +80,7 @@ func (f *folder) obstacleLocked() *obstacle {
 	}
 	if room, err := f.d.cfg.Room(); err == nil && room < needed {
 		reason := fmt.Sprintf("a copy in MariaDB needs %s beyond storage_min_free", units.FormatSize((needed>>20+1)<<20))
-		return &obstacle{reason, "Free some space on the disk of bodies_dir. The bucket then converts itself.", "df -h " + f.d.cfg.Dir}
+		return &obstacle{reason, "Free some space on the disk of bodies_dir. The bucket then converts itself.", shell.Join("df", "-h", f.d.cfg.Dir)}
 	}
 
 	if last := f.conversion; last != nil && last.err != nil && time.Since(last.ended) < retryPause {

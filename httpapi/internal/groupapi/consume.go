@@ -47,7 +47,7 @@ func (s *Service) Consume(c *gin.Context) (web.Reply, error) {
 	defer context.AfterFunc(web.Revoked(c), func() { conn.Close() })()
 	in := rw.Reader
 	if scope := web.ScopeOf(c); scope != nil {
-		if in = s.narrowHello(conn, in, scope, web.RoleOf(c) >= web.Writer); in == nil {
+		if in = s.narrowHello(conn, in, scope, s.cfg.Web.RoleOf(c) >= web.Writer); in == nil {
 			conn.Close()
 			return web.Reply{Written: true}, nil
 		}

@@ -59,7 +59,7 @@ func (r *cameraChange) checkMapped(m *wire.Mapping, in *wire.AddCamera) error {
 	case in.Cluster != "" && in.Cluster != m.Cluster:
 		return wire.InField("cluster", elsewhere)
 	case !wire.HasGroups(m.Metadata):
-		r.note("warning: consumers get no frames of %s until its mapping has groups: framedb source metadata %[1]s --groups", m.Source)
+		r.note("warning: consumers get no frames of %s until its mapping has groups: framedb source metadata %[1]s --node-tag %s --groups", m.Source, m.NodeTag)
 	}
 	return nil
 }

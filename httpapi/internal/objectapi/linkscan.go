@@ -33,7 +33,7 @@ func (s *Service) ScanLinks(c *gin.Context, in *wire.ScanLinks) (web.Reply, erro
 
 	hasLinks := func(p *wire.PersistentInstance) bool { return s.cfg.Buckets.Links().Has(p.ID, in.Folder) }
 	switch {
-	case in.Force && web.RoleOf(c) < web.Admin:
+	case in.Force && s.cfg.Web.RoleOf(c) < web.Admin:
 		return web.Reply{}, wire.InField("force", wire.Errorf(wire.CodeForbidden, "it needs a token with the role admin"))
 	case s.cfg.Buckets == nil || !slices.ContainsFunc(members, hasLinks):
 		return web.Reply{}, wire.InField("folder", wire.Errorf(wire.CodeNotFound,

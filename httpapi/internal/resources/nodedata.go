@@ -7,6 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -62,9 +63,10 @@ func checkHasNoLink(v *state.View, name wire.NodeName) error {
 		return nil
 	}
 
+	folder := string(links[0].Bucket) + "/" + links[0].Folder
 	return wire.Errorf(wire.CodeConflict, "node %q has the directory of the link %q: start the node again, "+
-		"link the folder on another node with framedb bucket link --node, or remove the link with framedb bucket unlink",
-		name, string(links[0].Bucket)+"/"+links[0].Folder)
+		"link the folder on another node with %s, or remove the link with framedb bucket unlink %s",
+		name, folder, findings.MoveLinkCommand(&links[0]), shell.Quote(folder))
 }
 
 // recordingOnlyInto returns a recording that has no other place than p.

@@ -59,8 +59,13 @@ func grantOf(c *gin.Context) *grant {
 // ScopeOf returns the patterns of the request's token, or nil if it is not narrow.
 func ScopeOf(c *gin.Context) *Scope { return grantOf(c).Scope }
 
-// RoleOf returns the role of the request's token. It is meaningful only if there are tokens.
-func RoleOf(c *gin.Context) Role { return grantOf(c).Role }
+// RoleOf returns the role of the request's token. Without tokens, each caller is an admin.
+func (s *Server) RoleOf(c *gin.Context) Role {
+	if s.cfg.Tokens == nil {
+		return Admin
+	}
+	return grantOf(c).Role
+}
 
 // Revoked returns a context that ends when the request's token is removed, loses its role or
 // gets other patterns. Its cause is the error for the client. A handler whose request has no

@@ -53,7 +53,7 @@ func (r *drainReport) addLinks(links []wire.LinkStatus) {
 		r.Staying = append(r.Staying, wire.DrainItem{
 			Instance: link.Bucket,
 			Reason:   fmt.Sprintf("its link %q shows the node's directory %q", link.Folder, link.Origin),
-			Command:  "framedb bucket link " + string(link.Bucket) + "/FOLDER/ DIRECTORY --node NEW",
+			Command:  findings.MoveLinkCommand(&link),
 		})
 	}
 }

@@ -39,10 +39,11 @@ func (m *Mover) Findings() (list []wire.Finding) {
 func (f *fleet) unusedNodeFindings(tag wire.NodeTag) (list []wire.Finding) {
 	hasCluster := map[wire.NodeName]bool{}
 	prefix := ""
+	var sibling wire.ClusterSpec
 	for _, c := range f.view.ClustersOnTag(tag) {
 		hasCluster[nodeOf(c)] = true
 		if name, found := strings.CutSuffix(string(c.Name), "-"+string(c.Node)); found && c.Node != "" {
-			prefix = name
+			prefix, sibling = name, c.ClusterSpec
 		}
 	}
 	if prefix == "" {
@@ -61,7 +62,7 @@ func (f *fleet) unusedNodeFindings(tag wire.NodeTag) (list []wire.Finding) {
 		case !hasCluster[n.Name]:
 			notice.What = fmt.Sprintf("node %s gets no sources of %s, because it has no cluster", n.Name, tag)
 			notice.Remedy = "Create one, with the settings of the other nodes' clusters."
-			notice.Command = fmt.Sprintf("framedb cluster create %s --node-tag %s --each-node", prefix, tag)
+			notice.Command = findings.EachNodeCommand(prefix, sibling)
 		default:
 			continue
 		}

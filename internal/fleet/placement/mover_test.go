@@ -140,7 +140,7 @@ func TestFindingsNameTheNodesThatGetNoSources(t *testing.T) {
 		t.Errorf("got %+v, want nothing while no cluster belongs to a node", got)
 	}
 
-	s.addCluster("cameras-n4", "n4", wire.ClusterSpec{Replicas: 1, Quorum: 1, Node: "n4"})
+	s.addCluster("cameras-n4", "n4", wire.ClusterSpec{Replicas: 1, Quorum: 1, Node: "n4", TLS: true})
 	s.do(state.DrainNode{Name: "n4", Draining: true})
 	s.dead["n6"] = true
 
@@ -148,7 +148,7 @@ func TestFindingsNameTheNodesThatGetNoSources(t *testing.T) {
 	for _, f := range s.mover.Findings() {
 		got = append(got, string(f.Node)+": "+f.Command)
 	}
-	want := []string{"n4: framedb node drain n4 --undo", "n5: framedb cluster create cameras --node-tag site --each-node"}
+	want := []string{"n4: framedb node drain n4 --undo", "n5: framedb cluster create cameras --node-tag site --each-node --tls"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

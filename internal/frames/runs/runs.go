@@ -80,7 +80,8 @@ func checkRun(v *state.View, source wire.SourceID) error {
 		return wire.InField("source", wire.Errorf(wire.CodeNotFound, "source %q has no mapping: check the name with framedb source list, or run framedb source map %s --groups", source, source))
 	}
 	if len(v.GroupedMappings(source)) == 0 {
-		return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups, which a run needs: framedb source metadata %s --groups", source, source)
+		return wire.Errorf(wire.CodeConflict, "source %q has no consumer groups, which a run needs: framedb source metadata %[1]s --node-tag %s --groups",
+			source, v.MappingsOf(source)[0].NodeTag)
 	}
 	if stage := v.GroupedMappings(source)[0].Stage; stage != nil {
 		return wire.Errorf(wire.CodeConflict, "source %q belongs to the stage %s: write the run to %s, which covers the stages behind it", source, stage.Group, stage.Origin)

@@ -278,7 +278,7 @@ func (d *directory) explain(name string, err error) error {
 		return errMissing
 	case errors.Is(err, fs.ErrPermission):
 		return wire.Errorf(wire.CodeForbidden, "the agent of node %s runs as the user %s, who cannot read %q: "+
-			"let that user read it, or link its folder again with --exclude", d.node, agentUser(), d.path+"/"+name)
+			"let that user read it, or "+excludeRemedy, d.node, agentUser(), d.path+"/"+name)
 	}
 	return unavailable("node %s cannot read %q: %v. Check its disk or its mount", d.node, d.path+"/"+name, causeOf(err))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -78,7 +79,8 @@ func (l *link) checkWitnesses(ctx context.Context, t tree, m memory) error {
 	}
 
 	return unavailable("%s is not what node %s has scanned, and has none of its files, such as %q: its mount may be missing. "+
-		"Mount it again, or accept that the files are gone with framedb bucket scan %s --force", l.Origin, l.scanner, m.Witnesses[0], l)
+		"Mount it again, or accept that the files are gone with framedb bucket scan %s --force",
+		l.Origin, l.scanner, m.Witnesses[0], shell.Quote(l.String()))
 }
 
 // isScanned reports whether the listing shows a whole scan of the link as it is now.

@@ -78,7 +78,7 @@ func (t *s3Tree) explainObject(ctx context.Context, name string, err error) erro
 		return errChanged
 	case errors.Is(err, wire.ErrForbidden):
 		return wire.Errorf(wire.CodeForbidden, "S3 does not let the agent read %q: let its key get the object, restore that from "+
-			"an archive, or link its folder again with --exclude", t.origin+name)
+			"an archive, or "+excludeRemedy, t.origin+name)
 	case ctx.Err() != nil:
 		return err
 	}

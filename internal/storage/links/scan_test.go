@@ -199,8 +199,8 @@ func scanSeesMissingMount(fx *fixture) {
 	fx.wantReadError("unknown", wire.ErrUnavailable)
 	if findings := fx.Buckets.Links().Findings(); len(findings) != 1 || fx.status().State != wire.LinkUnavailable {
 		fx.t.Errorf("got %+v and the findings %+v, want an unavailable link", fx.status(), findings)
-	} else if want := "framedb bucket link corpus/photos/ ORIGIN"; !strings.Contains(findings[0].Remedy, want) {
-		fx.t.Errorf("got the remedy %q, want %q in it", findings[0].Remedy, want)
+	} else if want := "framedb bucket link corpus/photos/ ORIGIN"; !strings.Contains(findings[0].Command, want) {
+		fx.t.Errorf("got the command %q, want %q in it", findings[0].Command, want)
 	}
 
 	fx.origin.Remove("stray")

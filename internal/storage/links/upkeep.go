@@ -176,17 +176,35 @@ func (s *Service) Findings() (list []wire.Finding) {
 	for _, p := range s.cfg.View().PersistentInstances() {
 		for _, l := range s.linksIn(p, "") {
 			if problem := s.problems[l.key()]; problem != "" && l.scanner == s.cfg.Node {
-				list = append(list, wire.Finding{
-					Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: s.cfg.Node, Storage: p.ID,
-					What: fmt.Sprintf("the link %q is unavailable: %s", l, problem),
-					Remedy: "Its listing and its results stay, and its jobs wait. They go on when the origin is back. " +
-						fmt.Sprintf("If the files have moved, give their new place: framedb bucket link %s ORIGIN", l),
-					Command: "framedb bucket list",
-				})
+				list = append(list, l.unavailableFinding(problem, p.Bodies.Set))
 			} else {
 				list = append(list, l.readFindings()...)
 			}
 		}
 	}
 	return list
+}
+
+// excludeRemedy is for errors that are stored and may be cut short, where a command could lose its last patterns.
+const excludeRemedy = "link its folder again with a further --exclude, and with all settings that framedb bucket list shows"
+
+// unavailableFinding gets the name of the bucket's set, if it has one.
+func (l *link) unavailableFinding(problem string, set wire.FrameDBID) wire.Finding {
+	moved := l.LinkSpec
+	moved.Origin = "ORIGIN"
+
+	f := wire.Finding{
+		Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: l.scanner, Storage: l.bucket,
+		What:    fmt.Sprintf("the link %q is unavailable: %s", l, problem),
+		Remedy:  "Its listing and its results stay, and its jobs wait. They go on when the origin is back. ",
+		Command: findings.LinkCommand(l.bucket, moved),
+	}
+	if !l.OfSet {
+		f.Remedy += "If the files have moved, link their new place."
+		return f
+	}
+
+	moved.Node = ""
+	f.Remedy += fmt.Sprintf("If the files have moved on all nodes, run %s. If only here, link their new place in this member.", findings.LinkCommand(set, moved))
+	return f
 }

@@ -96,6 +96,9 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 		"fixed its mapping is not placed framedb source reassign fixed c-n1 --node-tag site")
 	p.Framedb("source list", 0, "c-n1 (placed)", "c-n3 (placed)", "fixed site c-n2")
 
+	p.FollowOutput("node drain n2", 0, "framedb source reassign")
+	p.Framedb("source list", 0, "fixed site c-n1")
+
 	p.Framedb("source unmap fixed", 0)
 	p.Framedb("group remove absent --yes", 0)
 	p.Framedb("node drain n2", 0, "n2 is drained")
@@ -120,10 +123,11 @@ func TestDrainMovesPlacedSourcesAndNamesWhatStays(t *testing.T) {
 		t.Fatalf("got %v, want a refusal of the drained node", err)
 	}
 
-	p.Framedb("node drain n2 --undo", 0)
+	p.Follow(err.Error(), "framedb node drain")
 	p.AwaitOutput("status", 0, "site is uneven", "framedb source balance --node-tag site")
 	p.Framedb("source balance --dry-run", 0, "cam-3 site c-n1 c-n2", "1 source would move")
-	p.Framedb("source balance --node-tag site", 0, "cam-3 site c-n1 c-n2", "1 source moved")
+	moved := p.FollowOutput("status", 0, "framedb source balance")
+	agenttest.Must(t, agenttest.ContainsAll(strings.Join(strings.Fields(moved), " "), "cam-3 site c-n1 c-n2", "1 source moved"))
 	p.Framedb("source balance", 0, "no placed source needs to move")
 
 	placed := agenttest.File(t, "mappings: [{source_id: cam-3, node_tag: site}]")

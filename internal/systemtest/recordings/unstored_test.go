@@ -35,7 +35,7 @@ func TestUnstoredVideoOutlastsItsInstance(t *testing.T) {
 	fx.expectOutput(0, "recording stop gate", "keeps that on its disk")
 	fx.expectOutput(0, "recording stop again --discard-unstored", "discarded ")
 
-	fx.must("recording start gate --to archive")
+	fx.agent.FollowOutput("recording stop gate", 0, "framedb recording start", "NEW", "archive")
 	fx.agent.AwaitOutput("recording list gate", 0, "frames archive")
 	polltest.Eventually(t, func() error {
 		if got, err := fx.client.Unstored(t.Context()); err != nil || len(got.Waiting) > 0 {

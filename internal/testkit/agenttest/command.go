@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/agent/cli"
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/remedytest"
 )
 
 // Execute runs a framedb command with the agent's socket, and returns its output and its exit code.
@@ -90,4 +91,31 @@ func Output(cmd *exec.Cmd) ([]byte, error) {
 		err = fmt.Errorf("%w: %s", err, &stderr)
 	}
 	return out, err
+}
+
+// Follow runs the remedy that a text prints, which must succeed. It returns its output.
+// start and fill are those of [remedytest.Args].
+func (a *Agent) Follow(text, start string, fill ...string) string {
+	a.T.Helper()
+	args := remedytest.Args(a.T, text, start, fill...)
+
+	out, code := a.Execute(a.T.Context(), args...)
+	if code != 0 {
+		a.T.Fatalf("the remedy %q: got exit code %d, want 0:\n%s", args, code, out)
+	}
+	return out
+}
+
+// FollowOutput waits until a command line has the exit code and prints a remedy, and then runs that.
+func (a *Agent) FollowOutput(line string, code int, start string, fill ...string) string {
+	a.T.Helper()
+	var out string
+	polltest.Eventually(a.T, func() error {
+		var got int
+		if out, got = a.Execute(a.T.Context(), strings.Fields(line)...); got != code {
+			return fmt.Errorf("framedb %s: exit code %d, want %d\n%s", line, got, code, out)
+		}
+		return ContainsAll(out, start)
+	})
+	return a.Follow(out, start, fill...)
 }
