@@ -129,6 +129,9 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 		err = a.start(ctx)
 	}
 	if err == nil {
+		if warning := config.TemporaryWarning(&a.cfg); warning != "" {
+			log.Warn(warning, "data_dir", a.cfg.DataDir)
+		}
 		log.Info("ready", "node", a.node, "version", version, "listen", a.cfg.Listen, "socket", a.cfg.Socket, "took", time.Since(a.started).Round(time.Millisecond))
 		if onReady != nil {
 			onReady(a.cfg)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"
@@ -21,7 +22,7 @@ func (a *agent) serve(context.Context) error {
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
-		Agent: agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()},
+		Agent: agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker(), JobWarning: config.TemporaryWarning(&a.cfg)},
 	})
 	if err != nil {
 		return err

@@ -78,6 +78,9 @@ func dialJob(ctx context.Context, r *jobRun, a *agent) (*jobConn, error) {
 			conn.Close()
 			return nil, err
 		}
+		if warning := res.Header.Get(jobwire.HeaderWarning); warning != "" {
+			r.agentWarning.Do(func() { r.warnOfAgent(warning) })
+		}
 		return &jobConn{run: r, agent: a, conn: conn, items: newJobQueue(), moving: make(chan struct{}), out: bufio.NewWriterSize(conn, 64<<10)}, nil
 	}
 

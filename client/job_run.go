@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -42,8 +43,9 @@ type JobOptions struct {
 	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
 	Progress func(wire.JobProgress)
 	// Warn, if not nil, gets what a person should know at once: the first failure with its stack, with Follow
-	// also each further one, and a change of the batches' size. The client's Logger gets the same. Its calls
-	// do not overlap with each other or those of Progress, and must not block.
+	// also each further one, a change of the batches' size, and that the agent deletes its data when it stops.
+	// The client's Logger gets the same. Without either, slog's default logger gets the agent's warning. The calls
+	// of Warn do not overlap with each other or those of Progress, and must not block.
 	Warn func(text string)
 }
 
@@ -157,6 +159,7 @@ type jobRun struct {
 	firstAgent atomic.Pointer[agent]
 	// isProven is true once f has succeeded, and hasFailed once it has not.
 	isProven, hasFailed atomic.Bool
+	agentWarning        sync.Once
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
@@ -317,7 +320,22 @@ func (r *jobRun) logFailure(item *JobItem, failure *jobwire.Message) {
 
 func (r *jobRun) warn(text string) {
 	r.job.client.log.Warn("a job's function has a problem", "job", r.job.name, "what", text)
+	r.callWarn(text)
+}
 
+// warnOfAgent passes on an agent's warning. That may be about the loss of all results, so a program
+// that has neither Warn nor a Logger gets it in the default log.
+func (r *jobRun) warnOfAgent(text string) {
+	log := r.job.client.log
+	if r.opts.Warn == nil && log.Handler() == slog.DiscardHandler {
+		log = slog.Default()
+	}
+
+	log.Warn("a job's agent warns", "job", r.job.name, "what", text)
+	r.callWarn(text)
+}
+
+func (r *jobRun) callWarn(text string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.opts.Warn != nil {

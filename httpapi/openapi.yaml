@@ -2282,7 +2282,7 @@ paths:
       summary: Connect a worker, which creates the job if it is new
       description: 'It needs the header `Upgrade: framedb-job`. docs/job-protocol.md describes the messages.'
       responses:
-        '101': {description: the connection is upgraded}
+        '101': {description: 'the connection is upgraded; the header `Framedb-Job-Warning` may have a sentence for the user'}
         default: *failure
   /v1/jobs/{bucket}/{name}/retry:
     parameters: *job

@@ -13,9 +13,10 @@ import (
 )
 
 const rootHelp = `FrameDB runs your model on the files of a folder, on videos, and on live cameras and
-their past. First start its server, the agent:
+their past. First start its server, the agent. Without --data-dir, it deletes all
+results when it stops:
 
-  framedb agent --dev
+  framedb agent --dev --data-dir ~/framedb
 
 Link a folder into a bucket, without a copy. A job runs your program on each file, and
 stores the results in that bucket:

@@ -21,6 +21,8 @@ type API struct {
 	CheckPodDatabase func(node wire.NodeName, existing int) error
 	// ActivityTimeout limits the query for the activity of a cluster. 0 means the default. Tests set it.
 	ActivityTimeout time.Duration
+	// JobWarning, if not empty, is one line that each run of a job shows to its user.
+	JobWarning string
 }
 
 // Actors is the field Agent of actors.Config.

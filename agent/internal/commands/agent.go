@@ -25,7 +25,8 @@ func Agent(run func(context.Context, config.Config, *slog.Logger, func(config.Co
 Settings come from the configuration file (YAML), the environment (FRAMEDB_ and
 the key in upper case) and the flags below. Flags override the environment,
 which overrides the file. SIGHUP is ignored: restart the agent to apply changes.`,
-		Example: `  framedb agent --dev                        # one node for trying things out
+		Example: `  framedb agent --dev --data-dir ~/framedb   # one node for trying things out
+  framedb agent --dev                        # the same, but it deletes all results when it stops
   framedb agent --config /etc/framedb.yaml --check`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -133,6 +133,14 @@ func isOnLoopback(address string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
+// TemporaryWarning returns what to tell the user of an agent that deletes its data, and "" for any other.
+func TemporaryWarning(c *Config) string {
+	if !c.extra.Temporary {
+		return ""
+	}
+	return "this agent deletes all its data and results when it stops: to keep them, start it with --data-dir DIRECTORY"
+}
+
 // ownAddress returns this machine's first global unicast IPv4 address, or loopback if
 // there is none.
 func ownAddress() string {

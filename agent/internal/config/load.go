@@ -33,7 +33,7 @@ var foreignEnv = regexp.MustCompile(`^FRAMEDB_(ADDR|CACERT|TOKEN_FILE|CONFIG|(TE
 // FRAMEDB_DATA_DIR and so on.
 func Flags(f *pflag.FlagSet) {
 	f.String("config", "", "configuration file, YAML (FRAMEDB_CONFIG)")
-	f.Bool("dev", false, "run a single development node, on loopback unless --listen or --advertise is set (FRAMEDB_DEV)")
+	f.Bool("dev", false, "run a single development node, on loopback unless --listen or --advertise is set; without --data-dir, it deletes all data when it stops (FRAMEDB_DEV)")
 	f.String("data-dir", "", "directory for the agent's persistent state (FRAMEDB_DATA_DIR)")
 	f.String("listen", "", "host:port of the REST API (FRAMEDB_LISTEN)")
 	f.String("s3-listen", "", "host:port of the S3 endpoint; default: none (FRAMEDB_S3_LISTEN)")

@@ -30,6 +30,7 @@ type Config struct {
 	Buckets  *buckets.Service // nil where there are no buckets
 	Features feature.Gate
 	Logger   *slog.Logger
+	Warning  string // agentparts.API.JobWarning
 
 	Web      *web.Server
 	Guard    *objectguard.Guard

@@ -86,6 +86,9 @@ func (s *Service) upgrade(c *gin.Context, protocol string, serve func(net.Conn, 
 
 	conn.SetDeadline(time.Time{})
 	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n"
+	if s.cfg.Warning != "" {
+		head += jobwire.HeaderWarning + ": " + s.cfg.Warning + "\r\n"
+	}
 	if _, err := io.WriteString(conn, head+jobwire.HeaderFeatures+": "+jobwire.Features+"\r\n\r\n"); err != nil {
 		conn.Close()
 		return web.Reply{Written: true}, nil

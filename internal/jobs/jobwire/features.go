@@ -13,6 +13,9 @@ import (
 // before its hello, which may change the job.
 const HeaderFeatures = "Framedb-Job-Features"
 
+// HeaderWarning, in the response to an upgrade, has a sentence that a worker shows to its user once for each run.
+const HeaderWarning = "Framedb-Job-Warning"
+
 // FeatureSelection means that the agent knows exclude, and applies a reader's own selection.
 const FeatureSelection = "selection"
 

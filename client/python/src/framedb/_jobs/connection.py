@@ -62,8 +62,11 @@ class Bell:
         self.writer.close()
 
 
-def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket.socket:
-    """Return a new connection for a worker. Raises NoResponseError, and Error for a refusal."""
+def upgrade(agent: Agent, target: str, hello: Message, timeout: float, warn: Callable[[str], None]) -> socket.socket:
+    """Return a new connection for a worker, and pass the agent's warning to `warn`.
+
+    Raises NoResponseError, and Error for a refusal.
+    """
     headers = {"Connection": "Upgrade", "Upgrade": PROTOCOL}
     connection, response = agent.open("GET", target, None, headers, timeout, once=True)
     response.close()
@@ -75,6 +78,9 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float) -> socket
     except Error:
         connection.close()
         raise
+
+    if warning := response.headers.get("Framedb-Job-Warning"):
+        warn(warning)
 
     s: socket.socket = connection.sock
     if not agent.address.socket:  # an idle worker would never notice that its agent's machine has died

@@ -36,6 +36,7 @@ class Run:
         self.has_succeeded = False
         self.stopping = threading.Event()  # no further call begins
         self._first_failure = threading.Lock()  # is taken once
+        self._agent_warning = threading.Lock()  # is taken once
 
     def hello(self) -> Message:
         """Return the first message for a connection."""
@@ -54,6 +55,11 @@ class Run:
             return self.is_at_home(self.client.recheck_preferred())
         except Error:
             return False
+
+    def log_agent_warning(self, text: str) -> None:
+        """Log the first warning of an agent, such as that it deletes the results when it stops."""
+        if self._agent_warning.acquire(blocking=False):
+            _log.warning("job %s: %s", self.name, printable(text))
 
     def log_failure(self, key: str, cause: Message) -> None:
         """Log the first failure with its traceback. A run that follows has no end to tell of the others."""

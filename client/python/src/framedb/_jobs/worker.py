@@ -95,7 +95,8 @@ class Runner:
                 self.connection.close()
 
     def _upgrade(self, agent: Agent) -> tuple[Agent, socket.socket]:
-        return agent, upgrade(agent, self._run.target, self._run.hello(), self._run.client.settings.timeout)
+        run = self._run
+        return agent, upgrade(agent, run.target, run.hello(), run.client.settings.timeout, run.log_agent_warning)
 
     def _is_patient(self) -> bool:
         return self._run.first_agent is not None and self._run.client.settings.has_default_retry_for()
