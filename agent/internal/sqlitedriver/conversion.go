@@ -69,6 +69,10 @@ func (f *folder) obstacleLocked() *obstacle {
 	if f.conversion.isRunning() {
 		return nil
 	}
+	if f.d.cfg.PrefersTiDB {
+		remedy := "Remove that setting, and restart the agent. Existing instances keep TiDB if tidb-server is in PATH."
+		return &obstacle{"its setting tidb_server would give the bucket TiDB instead of MariaDB", remedy, ""}
+	}
 	if !f.d.HasMariaDB() {
 		return &obstacle{"it has no MariaDB", "Install MariaDB there. The bucket then converts itself.", "apt-get install mariadb-server-core"}
 	}
@@ -126,7 +130,7 @@ func (f *folder) convert(ctx context.Context, spec wire.StorageSpec, password de
 		{"close SQLite", func() error { return f.d.cfg.Files.Close(f.file()) }},
 		{"copy the rows", func() error { return f.copyRows(ctx, password, progress) }},
 		{"switch to MariaDB", f.removeMarker},
-		{"set SQLite aside", func() error { _, err := f.moveAside(); return err }},
+		{"set SQLite aside", f.retire},
 	} {
 		f.d.beforeStep(step.name)
 		if err := ctx.Err(); err != nil {
@@ -137,6 +141,12 @@ func (f *folder) convert(ctx context.Context, spec wire.StorageSpec, password de
 		}
 	}
 	return nil
+}
+
+func (f *folder) retire() error {
+	f.d.cfg.Files.Retire(f.file())
+	_, err := f.moveAside()
+	return err
 }
 
 // copyRows opens the file for itself, so that no call of a program reaches it.

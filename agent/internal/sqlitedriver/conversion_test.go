@@ -240,8 +240,12 @@ func TestConversionKeepsLinksAndHiddenObjects(t *testing.T) {
 		must(t, err)
 	})
 
+	former := n.driver.cfg.Files.At(n.folder().file()).Server()
 	n.isShared.Store(true)
 	n.wantAll(false)
+	if _, err := former.Ask(ctx); !errors.Is(err, wire.ErrUnavailable) || errors.Is(err, sqlstore.ErrNotApplied) {
+		t.Errorf("got %v from the former database, want an ErrUnavailable that sqlstore does not repeat", err)
+	}
 
 	n.withBackend(func(b *sqlstore.Backend) {
 		links := sqlstore.CatalogOf(b).Links()
@@ -261,7 +265,7 @@ func TestConversionKeepsLinksAndHiddenObjects(t *testing.T) {
 	})
 }
 
-func TestConversionWaitsForRoom(t *testing.T) {
+func TestConversionWaitsForRoomAndForMariaDB(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 
@@ -269,6 +273,26 @@ func TestConversionWaitsForRoom(t *testing.T) {
 	n.isShared.Store(true)
 	n.wantAll(true)
 	n.wantFinding("a copy in MariaDB needs 193")
+
+	n.room.Store(math.MaxInt64)
+	n.driver.cfg.PrefersTiDB = true
+	n.wantAll(true)
+	n.wantFinding("tidb_server")
+}
+
+func TestConversionThatCannotStartMariaDBLeavesNothing(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	n := newNode(t)
+
+	n.row.Parameters.TiDB = []byte(`{"no_such_variable": 1}`)
+	n.isShared.Store(true)
+	n.wantAll(true)
+	n.wantFinding("start MariaDB")
+
+	if found, err := n.folder().readLayout(); err != nil || found.isConverting || found.hasServer {
+		t.Errorf("got %+v and %v, want only the file", found, err)
+	}
 }
 
 func TestConversionThatChangesAValueIsDiscarded(t *testing.T) {

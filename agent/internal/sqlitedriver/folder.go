@@ -102,7 +102,7 @@ func (f *folder) observeLocked(ctx context.Context) (deploy.Storage, error) {
 
 	seen.Data.Bucket, seen.File = found.label, f.file()
 	seen.Running = f.d.cfg.Files.IsOpen(f.file())
-	seen.NeedsApply = !seen.Running || f.isConversionDueLocked()
+	seen.NeedsApply = !seen.Running || found.isConverting || f.isConversionDueLocked()
 	switch {
 	case seen.Running:
 		seen.Ready.TiDB = 1
@@ -127,7 +127,7 @@ func (f *folder) observeServer(ctx context.Context, found layout) (deploy.Storag
 
 func (f *folder) applyLocked(ctx context.Context, spec wire.StorageSpec, password deploy.StoragePassword) error {
 	if f.conversion.isRunning() {
-		return nil
+		return wire.Errorf(wire.CodeUnavailable, "its database is being converted to MariaDB, and takes the change afterwards")
 	}
 
 	found, err := f.readLayout()

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
@@ -28,7 +29,7 @@ type slot struct {
 
 	changing sync.Mutex // held while the file is opened or closed
 	open     atomic.Pointer[file]
-	failure  atomic.Pointer[error] // why the latest Open has failed
+	failure  atomic.Pointer[error] // why the latest Open has failed, or what Retire has set
 }
 
 var _ sqlstore.File = (*slot)(nil)
@@ -74,6 +75,7 @@ func (fs *Files) Open(path string) error {
 		return err
 	}
 	s.open.Store(f)
+	s.failure.Store(nil)
 	return nil
 }
 
@@ -95,6 +97,12 @@ func (fs *Files) Close(path string) error {
 	defer s.changing.Unlock()
 
 	return s.closeLocked()
+}
+
+// Retire says that a closed file will not be opened again, so that its callers stop waiting for that.
+func (fs *Files) Retire(path string) {
+	var err error = wire.Errorf(wire.CodeUnavailable, "the bucket has moved to another database; repeat the call")
+	fs.slotOf(path).failure.Store(&err)
 }
 
 // Paths returns those of the open files.
@@ -120,7 +128,6 @@ func (s *slot) isOpen() bool {
 }
 
 func (s *slot) closeLocked() error {
-	s.failure.Store(nil)
 	if f := s.open.Swap(nil); f != nil {
 		return f.close()
 	}
