@@ -131,7 +131,7 @@ func (p *neighborProbe) try(name string) error {
 	if errors.Is(err, wire.ErrUnavailable) {
 		p.failures, p.failure = p.failures+1, err
 	}
-	if p.failures == unreadable.MaxNeighbors {
+	if p.failures >= unreadable.MaxNeighbors {
 		return p.failure
 	}
 	return p.ctx.Err()
