@@ -3,6 +3,7 @@ package buckets_test
 import (
 	"bytes"
 	"context"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/lag"
+	"github.com/framedb/framedb/internal/testkit/buckettest"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
@@ -49,6 +51,23 @@ func TestStoreThatLagsDamagesNothing(t *testing.T) {
 	if marks := b.count("SELECT COUNT(*) FROM framedb_damage"); marks != 1 {
 		t.Errorf("got %d marks after a lasting absence, want one", marks)
 	}
+}
+
+func TestStoreThatOutlastsADeadlineGivesATimeout(t *testing.T) {
+	t.Parallel()
+	hooks := &hookedStore{}
+	b := buckettest.New(t, startDatabase(t), hooks.install)
+	noError(t, putNoise(t.Context(), b.Store, "a", bodySize))
+
+	brief, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	hooks.open = func(bodies.Section, func() (io.ReadCloser, error)) (io.ReadCloser, error) {
+		<-brief.Done()
+		return nil, brief.Err()
+	}
+
+	_, _, err := b.ReadAll(brief, "a", bodySize)
+	wantErrorCode(t, "a read past its deadline", err, wire.CodeTimeout)
 }
 
 func TestStoreIsRefusedIfItHidesThatAKeyIsMissing(t *testing.T) {

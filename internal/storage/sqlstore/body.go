@@ -44,6 +44,9 @@ func (b *Backend) awaitStore(ctx context.Context, f func() error) error {
 
 	for {
 		err := f()
+		if err != nil && err == ctx.Err() { // a store gives that no code
+			return contextError(ctx, nil)
+		}
 		if !isTransient(err) || !waits() {
 			return err
 		}
