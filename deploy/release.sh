@@ -29,7 +29,11 @@ images manifest push --quiet --all index "oci-archive:$files/framedb_${version#v
 git archive HEAD:client/python --prefix python/ | tar -x -C "$work"
 sed -i "s/^version = .*/version = \"${version#v}\"/" "$work/python/pyproject.toml"
 python3 -m venv "$work/venv"
-"$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$files" "$work/python"
+wheel=("$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$files" "$work/python")
+FRAMEDB_CLIENT_ONLY=1 "${wheel[@]}"
+for arch in amd64 arm64; do
+  FRAMEDB_CLIENT_ONLY=0 FRAMEDB_WHEEL_BINARY=$work/$arch/framedb "${wheel[@]}"
+done
 git archive HEAD:client/python/examples --prefix examples/ --output "$files/framedb_${version#v}_examples.tar.gz"
 
 (cd "$files" && sha256sum -- * >"$work/SHA256SUMS")

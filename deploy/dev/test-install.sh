@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the last commit in the two ways that need no checkout, and runs the main job with each:
+# Installs the last commit in the three ways that need no checkout, and runs the main job with each:
 # the README's jobs on linked folders, and the tutorial with its camera.
 # It unpacks the .deb into a temporary directory, so it needs no root and starts no service.
 set -euo pipefail
@@ -21,11 +21,17 @@ main_job() {
   done
 }
 
-echo "go install, and pip from a git URL:"
-GOBIN=$work/go go install ./agent/cmd/framedb
-main_job "$work/go/framedb" "framedb[images,video] @ git+file://localhost$work/clone#subdirectory=client/python"
+url="git+file://localhost$work/clone#subdirectory=client/python"
 
-echo "The .deb and the wheel:"
+echo "pip from a git URL, which builds the command:"
+main_job "$work/venv/bin/framedb" "framedb[images,video] @ $url"
+
+export FRAMEDB_CLIENT_ONLY=1
+echo "go install, and the client alone from a git URL:"
+GOBIN=$work/go go install ./agent/cmd/framedb
+main_job "$work/go/framedb" "framedb[images,video] @ $url"
+
+echo "The .deb and the pure wheel:"
 deploy/build.sh "$version" "$work/framedb"
 deploy/package/deb.sh "$version" "$(go env GOARCH)" "$work/framedb" "$work"
 dpkg-deb --extract "$work"/framedb_*.deb "$work/deb"

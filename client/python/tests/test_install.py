@@ -18,7 +18,8 @@ PIP = [sys.executable, "-m", "pip", "--disable-pip-version-check", "-q"]
 
 
 @pytest.mark.slow
-def test_package_installs_by_each_method(tmp_path: Path) -> None:
+def test_package_installs_by_each_method(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FRAMEDB_CLIENT_ONLY", "1")  # test_wheels.py has the binary
     wheels = tmp_path / "wheels"
     subprocess.run([*PIP, "wheel", "--no-deps", "--no-build-isolation", str(PACKAGE), "-w", str(wheels)], check=True)
     (wheel,) = wheels.iterdir()
