@@ -191,15 +191,20 @@ func (s *session) scanLinks(ctx context.Context, bucket wire.FrameDBID, scan wir
 				continue
 			}
 
+			var set wire.FrameDBID
+			if link.Bucket != bucket {
+				set = bucket
+			}
+
 			fmt.Fprintln(s.out, printable(summary(link)))
 			for _, left := range link.Scan.LeftOut {
-				fmt.Fprintln(s.out, printable(describeLeftOut(&link, left)))
+				fmt.Fprintln(s.out, printable(describeLeftOut(&link, set, left)))
 			}
 		}
 	}))
 }
 
-func describeLeftOut(link *wire.LinkStatus, left wire.LeftOut) string {
+func describeLeftOut(link *wire.LinkStatus, set wire.FrameDBID, left wire.LeftOut) string {
 	const shown = 3
 
 	examples := strings.Join(left.Examples[:min(len(left.Examples), shown)], ", ")
@@ -209,7 +214,7 @@ func describeLeftOut(link *wire.LinkStatus, left wire.LeftOut) string {
 
 	text := fmt.Sprintf("  left out %s (%s): %s", grouped(left.Count), left.Reason.Describe(), examples)
 	if left.Reason.IsFault() {
-		text += ". A job on this folder fails for that: fix it, or leave it out with " + findings.ExcludeCommand(link)
+		text += ". A job on this folder fails for that: fix it, or leave it out with " + findings.ExcludeCommand(link, set)
 	}
 	return text
 }

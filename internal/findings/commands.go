@@ -31,9 +31,14 @@ func LinkCommand(bucket wire.FrameDBID, spec wire.LinkSpec) string {
 	return shell.Join(words...)
 }
 
-// ExcludeCommand returns the command that adds a pattern to a link.
-func ExcludeCommand(link *wire.LinkStatus) string {
-	return LinkCommand(link.Bucket, link.LinkSpec) + " --exclude PATTERN"
+// ExcludeCommand returns the command that adds a pattern to a link. set is that of its bucket, or empty.
+// The link of a whole set stays one, so that later members get the pattern too.
+func ExcludeCommand(link *wire.LinkStatus, set wire.FrameDBID) string {
+	bucket, spec := link.Bucket, link.LinkSpec
+	if link.OfSet && set != "" {
+		bucket, spec.Node = set, ""
+	}
+	return LinkCommand(bucket, spec) + " --exclude PATTERN"
 }
 
 // MoveLinkCommand returns the command that moves a link to another node.

@@ -134,7 +134,8 @@ func (p *pass) useScan(scan *linkScan) error {
 			return wire.Errorf(wire.CodeUnavailable, "the link %q is unavailable: %s", link.Folder, link.Reason)
 		}
 		if faults := faultsOf(link); faults != nil {
-			linked.faults, linked.excludeCommand = append(linked.faults, faults...), findings.ExcludeCommand(&link)
+			linked.faults = append(linked.faults, faults...)
+			linked.excludeCommand = findings.ExcludeCommand(&link, p.member.Bodies.Set)
 		}
 	}
 
