@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/redisdial"
@@ -53,7 +54,9 @@ type agent struct {
 	clocks    *clocks.Watch
 	started   time.Time
 	lifecycle lifecycle
-	demand    demand.Consumers // tells cameras what the consumers are doing
+	demand    demand.Consumers   // tells cameras what the consumers are doing
+	idleness  *launcher.Idleness // nil unless the agent is personal
+	exit      context.CancelFunc // ends Run without an error
 
 	dir       *datadir.Dir
 	node      wire.NodeName
@@ -113,13 +116,18 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, onReady func(Config)
 	if err := config.MakeTemporary(&cfg); err != nil {
 		return err
 	}
+
+	ctx, exit := context.WithCancel(ctx)
+	defer exit()
+
 	a := &agent{
-		cfg: cfg, log: log, started: time.Now(),
+		cfg: cfg, log: log, started: time.Now(), exit: exit,
 		metrics:   prometheus.NewRegistry(),
 		peers:     newPeers(),
 		lifecycle: lifecycle{log: log},
 		failed:    make(chan error, 8),
 	}
+	a.idleness = a.newIdleness()
 	a.metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	var err error
 	if a.counters, err = refcount.NewCounters(a.metrics); err == nil {
@@ -182,6 +190,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.register,
 		a.registerMaxCameras,
 		a.followLabel,
+		a.exitWhenIdle,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {

@@ -12,6 +12,12 @@ import (
 
 func (a *agent) serve(context.Context) error {
 	network := a.network()
+	parts := agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()}
+	parts.JobWarning = config.TemporaryWarning(&a.cfg)
+	if a.cfg.Personal {
+		parts.IsPersonal, parts.Connected = true, a.idleness.Connected
+	}
+
 	server, err := httpapi.New(httpapi.Config{
 		Node: a.node, Version: version, Driver: a.driver.Name(), Namespace: a.cfg.Namespace,
 		Socket: a.cfg.Socket, SocketDir: a.cfg.SocketDir, StartedAt: a.started,
@@ -22,7 +28,7 @@ func (a *agent) serve(context.Context) error {
 		OtherPasswords: func() []string { return a.acceptedPasswords().Admin },
 		Logger:         a.log, Gatherer: a.metrics, Registerer: a.metrics, Specs: specs{a}, CheckStorage: specs{a}.checkStorage,
 		Features: a.features(), ReadLocal: a.local.read, Offer: a.offerFrame,
-		Agent: agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker(), JobWarning: config.TemporaryWarning(&a.cfg)},
+		Agent: parts,
 	})
 	if err != nil {
 		return err

@@ -5,18 +5,25 @@ import (
 	"errors"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore"
+	"github.com/framedb/framedb/raftstore/peer"
 )
 
 func (a *agent) openStore(context.Context) error {
-	network := a.network()
-	network.OnlyAgents = true
+	tcp := a.network()
+	tcp.OnlyAgents = true
+	var network peer.Network = &tcp
+	if a.cfg.Personal {
+		network = launcher.ClosedNetwork{}
+	}
+
 	store, err := raftstore.Open(raftstore.Config{
 		Node: a.node, Dir: a.dir.Join(datadir.RaftDir), Bind: a.cfg.RaftBind, Label: a.cfg.GossipLabel,
-		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: &network,
+		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: network,
 		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {
@@ -30,7 +37,7 @@ func (a *agent) openStore(context.Context) error {
 func (a *agent) openGossip(context.Context) error {
 	gossip, err := cluster.Open(cluster.Config{
 		Node: a.node, Label: a.cfg.GossipLabel, KeyFile: a.cfg.GossipKeyFile, Encryption: cluster.Encryption(a.cfg.GossipEncryption), Join: a.cfg.Join,
-		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind),
+		Bind: a.cfg.GossipBind, Advertise: announced(&a.cfg, a.cfg.GossipBind), Alone: a.cfg.Personal,
 		Meta:   cluster.Meta{API: a.reachable(a.cfg.Listen), Raft: a.store.Addr(), Version: version, Fields: int(feature.Latest), Spec: wire.SpecVersion},
 		Logger: a.log, Registerer: a.metrics,
 	})

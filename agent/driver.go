@@ -30,7 +30,8 @@ func (a *agent) processConfig() process.Config {
 	return process.Config{
 		Dir: a.dir.Join(datadir.ProcessDir), SocketDir: a.cfg.SocketDir, Password: a.password, Node: a.node, Host: a.cfg.Advertise,
 		RedisServer: a.cfg.RedisServer, RedisSentinel: a.cfg.RedisSentinel, Forwarder: config.ExtraOf(&a.cfg).Forwarder,
-		BasePort: a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
+		LazyRedis: a.cfg.RedisServer == "" && a.cfg.RedisSentinel == "", // a wrong setting still fails the start
+		BasePort:  a.cfg.RedisPort, BaseSentinelPort: a.cfg.SentinelPort, AnyPort: a.cfg.RedisPort == 0,
 		StorageDir: a.dir.Join(datadir.StorageDir), TiDBServer: a.cfg.TiDBServer, MariaDB: a.cfg.MariaDB, BaseStoragePort: a.cfg.StoragePort,
 		FoldersDir: a.cfg.BodiesDir, Passwords: a.acceptedPasswords, TLS: a.redisTLS, StopOnClose: a.cfg.StopProcessesOnExit, Logger: a.log,
 	}

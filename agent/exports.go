@@ -29,7 +29,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) { return confi
 func NewLogger(c Config, w *os.File) *slog.Logger { return config.NewLogger(c, w) }
 
 // Command is `framedb agent`.
-func Command() *cobra.Command { return commands.Agent(Run) }
+func Command() *cobra.Command { return commands.Agent(Run, version) }
 
 // CertsCommand is `framedb certs`.
 func CertsCommand() *cobra.Command { return commands.Certs() }

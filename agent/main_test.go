@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 		if os.Getenv(panicEnv) == "" {
 			AddCommands(root)
 		} else {
-			root.AddCommand(commands.Agent(runWithPanics))
+			root.AddCommand(commands.Agent(runWithPanics, Version()))
 		}
 	})
 	os.Exit(m.Run())

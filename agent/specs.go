@@ -4,6 +4,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/deploy/process"
 )
 
 // fleetSpecVersion is the wire.SpecVersion of data format 5.
@@ -38,7 +39,22 @@ func (s specs) Check(spec *wire.ClusterSpec) error {
 	if _, err := s.agent.redisTLS.Bundle(); spec.TLS && err != nil {
 		return err
 	}
+	if err := s.checkRedis(); err != nil {
+		return err
+	}
 	return kubernetes.CheckSpec(spec)
+}
+
+// checkRedis refuses the first cluster of a single agent that has no Redis. Among several agents, another
+// may run it, and the cluster's status names what its node lacks.
+func (s specs) checkRedis() error {
+	cfg, view := &s.agent.cfg, s.agent.store.View()
+	if cfg.Driver != config.ProcessDriver || len(view.Nodes()) > 1 || len(view.Clusters()) > 0 {
+		return nil
+	}
+
+	_, _, err := process.Programs(cfg.RedisServer, cfg.RedisSentinel)
+	return err
 }
 
 func (s specs) checkStorage(old, spec *wire.StorageSpec) error {

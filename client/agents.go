@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/token"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 const (
@@ -40,6 +41,7 @@ type agents struct {
 	timeout    time.Duration
 	discover   bool
 	configured []*agent
+	home       personal.Home // empty unless the client uses the personal agent
 	// needsNoToken is set once a unix socket has served the client without a token. Other
 	// addresses may still require one.
 	needsNoToken atomic.Bool
@@ -59,6 +61,9 @@ type agents struct {
 
 func newAgents(cfg Config) (a *agents, err error) {
 	a = &agents{http: cfg.HTTPClient, scheme: "http", timeout: cfg.Timeout, discover: !cfg.AddrsOnly, mu: make(chan struct{}, 1)}
+	if cfg.isPersonal() {
+		return a, a.usePersonal(cfg)
+	}
 	if a.http == nil {
 		transport := newTransport(dial)
 		if ca := cmp.Or(cfg.CAFile, os.Getenv(EnvCACert)); ca != "" {
@@ -115,6 +120,9 @@ func (a *agents) current(ctx context.Context) (*agent, error) {
 	defer a.unlock()
 	if a.active != nil && time.Now().Before(a.refreshAt) {
 		return a.active, nil
+	}
+	if err := a.startPersonalLocked(ctx); err != nil {
+		return nil, err
 	}
 	for range 2 { // the member list may reveal a better agent
 		found, err := a.probeLocked(ctx, a.rankedLocked())

@@ -35,7 +35,7 @@ const (
 type Config struct {
 	// Addrs lists agents as http://host:port or unix:///path. One reachable agent is enough:
 	// the client discovers the others and fails over to them, using TLS if the first one did.
-	// It prefers a local agent and its unix socket.
+	// It prefers a local agent and its unix socket. [PersonalAddr] names the user's own agent.
 	//
 	// The default is $FRAMEDB_ADDR. Without that, the client tries $FRAMEDB_SOCKET,
 	// /run/framedb/agent.sock, /var/lib/framedb/agent.sock and http://127.0.0.1:5000.

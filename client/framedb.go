@@ -131,7 +131,7 @@ func findPassword(ctx context.Context, c *Client, cfg Config) (string, error) {
 		return cfg.Password, nil
 	}
 	path := os.Getenv(EnvPasswordFile)
-	if path == "" {
+	if path == "" || c.cfg.isPersonal() {
 		return c.Credentials(ctx)
 	}
 	b, err := textfile.Read(path)

@@ -31,6 +31,8 @@ type Job struct {
 	client *Client
 	bucket wire.FrameDBID
 	name   wire.JobName
+	// directory is the folder of a job on a directory, and otherwise empty.
+	directory string
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
@@ -60,7 +62,13 @@ func (j *Job) request(method string) request {
 // Status returns the counts, the objects in work and the first failures. Unless the job is running, that
 // costs a listing of its inputs and results.
 func (j *Job) Status(ctx context.Context) (wire.Job, error) {
-	return doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet))
+	status, err := doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet))
+
+	j.makeRelative(status.Failures)
+	for i := range status.InWork {
+		status.InWork[i].Key = j.relative(status.InWork[i].Key)
+	}
+	return status, err
 }
 
 // Retry lets all failed objects be tried again, also those that have killed their workers. A version that
@@ -154,7 +162,7 @@ func (j *Job) readResults(ctx context.Context, selection wire.JobSelection, afte
 		if err != nil {
 			return err
 		}
-		item.Key = objects.Key(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name)))
+		item.Key = objects.Key(j.relative(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name))))
 		if !f(item) {
 			return nil
 		}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/retry"
@@ -211,6 +212,7 @@ func (jc *jobConn) read() (*jobwire.Message, error) {
 			if err != nil {
 				return nil, err
 			}
+			item.Key = objects.Key(jc.run.job.relative(m.Item.Key))
 			jc.items.add(item, m.Item.Alone, m.More)
 		}
 

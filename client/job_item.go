@@ -31,7 +31,7 @@ type JobItem struct {
 
 	client   *Client
 	id       uint64
-	stored   objects.Key // differs from Key for a result
+	stored   objects.Key // differs from Key for a result, and in a job on a directory
 	sum      objects.Sum
 	isInline bool
 	isLinked bool

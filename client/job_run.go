@@ -175,6 +175,8 @@ func (r *jobRun) check() error {
 		return wire.InField("size", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", r.batch, jobwire.MaxBatch))
 	case r.opts.Workers < 0 || r.opts.Workers > maxJobWorkers:
 		return wire.InField("workers", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", r.opts.Workers, maxJobWorkers))
+	case r.job.directory != "" && r.opts.Folder != "":
+		return wire.InField("folder", wire.Errorf(wire.CodeInvalidArgument, "a job on a directory takes all of it: leave it empty, or give Include"))
 	case r.opts.Timeout < 0:
 		return wire.InField("timeout", wire.Errorf(wire.CodeInvalidArgument, "%v is negative: give 0 for no limit", r.opts.Timeout))
 	}
@@ -183,7 +185,7 @@ func (r *jobRun) check() error {
 
 func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
-	hello := &jobwire.Hello{Folder: o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
+	hello := &jobwire.Hello{Folder: r.job.directory + o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
 	hello.JobSelection = wire.JobSelection{Include: o.Include, Exclude: o.Exclude}
 	hello.Process, hello.Proven = r.process, r.isProven.Load()
 	if o.Timeout > 0 {
@@ -267,6 +269,7 @@ func (r *jobRun) workAt(ctx context.Context, a *agent) error {
 }
 
 func (r *jobRun) failureOf(end *jobwire.Message) error {
+	r.job.makeRelative(end.Failures)
 	e := &JobFailedError{Name: r.job.name, Failures: end.Failures, Stopped: end.Message}
 	if end.Progress != nil {
 		e.Failed = end.Progress.Failed

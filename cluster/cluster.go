@@ -62,6 +62,8 @@ type Config struct {
 	// Names are resolved and files are read on every attempt.
 	Join []string
 	Meta Meta
+	// Alone opens no port, so no other agent can join. It replaces Bind, Advertise and Transport.
+	Alone bool
 
 	Resolver  Resolver             // resolves the names in Join; nil means net.DefaultResolver
 	Transport memberlist.Transport // replaces Bind and Advertise in tests; Close shuts it down
@@ -166,6 +168,9 @@ func (c *Cluster) create(cfg Config, ring *memberlist.Keyring) error {
 	conf.TCPTimeout = tcpTimeout
 	conf.Logger = lineLogger(c.log)
 	conf.Transport = cfg.Transport
+	if cfg.Alone {
+		conf.Transport = closedTransport{}
+	}
 	if conf.Transport == nil {
 		network, err := listen(cfg, conf)
 		if err != nil {

@@ -196,7 +196,9 @@ func (s *Server) Handler() http.Handler { return s.http.Handler }
 
 // Serve serves requests on l. It returns nil after Shutdown.
 func (s *Server) Serve(l net.Listener) error {
-	return serve(s.http, limitConnections(l, s.cfg.connections()))
+	limited := limitConnections(l, s.cfg.connections())
+	limited.connected = s.cfg.Agent.Connected
+	return serve(s.http, limited)
 }
 
 // ServeS3 serves the S3 API on l, with half the connections of another listener. It returns

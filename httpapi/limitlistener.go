@@ -32,6 +32,8 @@ type limitListener struct {
 	slots  chan struct{} // one element for each open connection
 	closed chan struct{}
 	once   sync.Once
+	// connected is agentparts.API.Connected, and may be nil.
+	connected func() (closed func())
 }
 
 func limitConnections(l net.Listener, limit int) *limitListener {
@@ -49,7 +51,17 @@ func (l *limitListener) Accept() (net.Conn, error) {
 		<-l.slots
 		return nil, err
 	}
-	return &limitedConn{Conn: c, free: sync.OnceFunc(func() { <-l.slots })}, nil
+
+	closed := func() {}
+	if l.connected != nil {
+		closed = l.connected()
+	}
+
+	free := sync.OnceFunc(func() {
+		closed()
+		<-l.slots
+	})
+	return &limitedConn{Conn: c, free: free}, nil
 }
 
 func (l *limitListener) Close() error {

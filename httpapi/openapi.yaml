@@ -1132,6 +1132,48 @@ paths:
       responses:
         '200': {description: it can, content: {application/json: {schema: {type: object}}}}
         default: *failure
+  /v1/directories:
+    get:
+      operationId: findDirectory
+      tags: [storage]
+      summary: Find the bucket of a directory of this agent's node
+      parameters:
+      - {name: path, in: query, required: true, description: absolute and without symbolic links, schema: {type: string}}
+      - {name: file_id, in: query, description: 'DEVICE:INODE of the directory; fail unless the agent sees the same', schema: {type: string}}
+      responses:
+        '200': &oneDirectory
+          description: the directory's bucket
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [path, bucket, folder]
+                properties:
+                  path: {type: string}
+                  bucket: {$ref: '#/components/schemas/FrameDBID'}
+                  folder: {type: string, description: "the link that shows the directory's files", examples: [d/]}
+        default: *failure
+    post:
+      operationId: linkDirectory
+      tags: [storage]
+      summary: Give a directory of this agent's node a bucket and a link, unless it has them
+      description: The agent must be allowed to link the directory. It waits for a new bucket as a request for a link does.
+      parameters:
+      - {$ref: '#/components/parameters/key'}
+      - {$ref: '#/components/parameters/wait'}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [path, file_id]
+              additionalProperties: false
+              properties:
+                path: {type: string, description: absolute and without symbolic links}
+                file_id: {type: string, description: 'DEVICE:INODE of the directory, in decimal; fail unless the agent sees the same'}
+                moved_from: {type: string, description: 'the former path, whose bucket the directory keeps'}
+      responses: {'200': *oneDirectory, default: *failure}
   /v1/ingestions:
     get:
       operationId: listIngestions
@@ -3745,6 +3787,7 @@ components:
         bucket: {$ref: '#/components/schemas/FrameDBID'}
         name: {type: string}
         folder: {type: string, description: the prefix of the inputs' keys}
+        directory: {type: string, description: 'the path that the folder shows, for a job on a directory'}
         include: {type: array, description: of the last run; the counts cover what it and exclude select, items: {type: string}}
         exclude: {type: array, items: {type: string}}
         version: {type: string}

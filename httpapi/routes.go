@@ -117,6 +117,8 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
 		web.Admin.Post(control.CheckOriginPath, web.Strict(s.resources.CheckOrigin, "folder", "origin")),
+		web.Reader.Get("/v1/directories", s.resources.FindDirectory),
+		web.Admin.Post("/v1/directories", web.Strict(s.resources.LinkDirectory, "path", "file_id")),
 
 		web.Reader.Get("/v1/ingestions", s.control.Reads(s.ingest.ListIngestions, wire.TableIngestions)),
 		web.Reader.Get("/v1/ingestions/:source", s.control.Reads(s.ingest.GetIngestion, wire.TableIngestions)),
@@ -216,6 +218,11 @@ func (s *Server) v1Routes() []web.Route {
 }
 
 func (s *Server) agentRoutes() []web.Route {
+	metrics := web.Early("/metrics", s.status.MetricsPage())
+	if s.cfg.Agent.IsPersonal {
+		metrics.Role = web.Reader // they have the names of the user's directories and cameras
+	}
+
 	return []web.Route{
 		web.Reader.Get("/v1/status", s.status.Status).Narrow(web.BriefOnly).ForConsumers(),
 		web.Reader.Get("/v1/findings", s.status.Findings),
@@ -237,7 +244,7 @@ func (s *Server) agentRoutes() []web.Route {
 		web.Anyone.Post("/v1/framedbs/:framedb_id/link-scan", s.bodies.ScanLink),
 		web.Early("/healthz", s.status.Health),
 		web.Early("/readyz", s.status.Ready),
-		web.Early("/metrics", s.status.MetricsPage()),
+		metrics,
 		web.Early("/openapi.json", openapiPage()),
 	}
 }

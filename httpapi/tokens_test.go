@@ -176,6 +176,7 @@ func TestRoutesOfReaderRoleAreReadOnly(t *testing.T) {
 			r := a.do(e.method, real.Replace(e.path), real.Replace(e.body))
 			searched := strings.Contains(r.body, "no recording of cam was found")                                // disk-1 has no database
 			needsBucket := strings.HasPrefix(e.route, "/v1/jobs/") || strings.HasPrefix(e.route, "/v1/buckets/") // there is no bucket here
+			needsBucket = needsBucket || e.route == "/v1/directories"
 			if r.status != 200 && !searched && (!needsBucket || r.status != http.StatusNotFound) && !slices.Contains(withOwnGuard, e.String()) && !strings.HasSuffix(e.route, "/backups") {
 				t.Errorf("it did not come to its end: %d %s", r.status, r.body)
 			}

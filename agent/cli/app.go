@@ -23,8 +23,10 @@ type app struct {
 	// program is the name that this binary was called by, so that hints can be run as printed.
 	program string
 	addr    string
-	output  format
-	timeout time.Duration
+	// chosenAddr, if not empty, replaces addr. The command has chosen it, so hints leave it out.
+	chosenAddr string
+	output     format
+	timeout    time.Duration
 	// terminal reports whether a reader or writer is a terminal.
 	terminal func(stream any) bool
 }
@@ -55,8 +57,8 @@ func isTerminal(stream any) bool {
 
 func (a *app) config() client.Config {
 	cfg := client.Config{AwaitApplied: true} // the next command must see what this one has changed
-	if a.addr != "" {
-		cfg.Addrs = strings.Split(a.addr, ",")
+	if addr := cmp.Or(a.chosenAddr, a.addr); addr != "" {
+		cfg.Addrs = strings.Split(addr, ",")
 	}
 	return cfg
 }
@@ -83,6 +85,9 @@ func (a *app) run(f action) func(*cobra.Command, []string) error {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, a.timeout)
 			defer cancel()
+		}
+		if err := a.startPersonal(ctx); err != nil {
+			return err
 		}
 		c, err := client.New(a.config())
 		if err != nil {
@@ -112,6 +117,7 @@ func (a *app) withUnreachableRemedy(ctx context.Context, err error) error {
 	if errors.Is(err, os.ErrPermission) {
 		return fmt.Errorf("%w\nRun as the agent's user, put its socket in a directory that you may enter, or give its host:port with --addr or %s", err, client.EnvAddr)
 	}
+	err = fmt.Errorf("%w\nYour personal agent, which runs the jobs on directories, is at --addr %s", err, client.PersonalAddr)
 	return fmt.Errorf("%w\nStart an agent (%s agent --dev --data-dir DIRECTORY starts one for development), or give its address with --addr or %s", err, shell.Quote(a.program), client.EnvAddr)
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -12,13 +13,8 @@ import (
 )
 
 func (a *app) jobCommand() *cobra.Command {
-	return group("job", "Process the objects of a bucket's folder, and keep a result for each",
-		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRemove())
-}
-
-// job returns the job of the arguments BUCKET NAME.
-func (s *session) job(args []string) *client.Job {
-	return s.client.Job(wire.FrameDBID(args[0]), wire.JobName(args[1]))
+	return group("job", "Process the files of a directory or a bucket's folder, and keep a result for each",
+		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRemove(), a.jobMove())
 }
 
 // completeJob completes the arguments BUCKET NAME.
@@ -28,15 +24,24 @@ func (a *app) completeJob(_ *cobra.Command, args []string, prefix string) ([]cob
 		return namesOf(all.Jobs, func(j wire.Job) wire.JobName { return j.Name }), err
 	}
 
+	if len(args) == 0 && namesDirectory(prefix) {
+		return nil, cobra.ShellCompDirectiveFilterDirs
+	}
+
 	lists := []nameLister{bucketNames, jobNames}
-	if len(args) >= len(lists) {
+	if len(args) >= len(lists) || namesDirectory(argument(args, 0, "")) {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	return a.candidates(lists[len(args)], prefix), cobra.ShellCompDirectiveNoFileComp
 }
 
 func listJobs(ctx context.Context, s *session, args []string) error {
-	all, err := s.client.Jobs(ctx, wire.FrameDBID(argument(args, 0, "")))
+	target, err := s.target(ctx, argument(args, 0, ""))
+	if err != nil {
+		return err
+	}
+
+	all, err := s.client.Jobs(ctx, target.Bucket)
 	if err := s.result(notNil(all.Jobs), err, func() { s.jobTable(all.Jobs...) }); err != nil {
 		return err
 	}
@@ -51,7 +56,7 @@ func (s *session) jobTable(all ...wire.Job) {
 	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
-		t.row(j.Bucket, j.Name, joinSet(" ", j.Folder, join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude))), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
+		t.row(j.Bucket, j.Name, joinSet(" ", cmp.Or(j.Directory, j.Folder), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude))), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
 	}
 	t.flush()
 }
@@ -75,7 +80,12 @@ func jobState(j *wire.Job) string {
 }
 
 func showJob(ctx context.Context, s *session, args []string) error {
-	j, err := s.job(args).Status(ctx)
+	job, _, err := s.job(ctx, args)
+	if err != nil {
+		return err
+	}
+
+	j, err := job.Status(ctx)
 	return s.result(j, err, func() {
 		s.jobTable(j)
 		if read := j.ReadLocally + j.ReadRemotely; read > 0 {
@@ -132,13 +142,18 @@ func (s *session) printJobFailures(j *wire.Job) {
 func (a *app) jobRetry() *cobra.Command {
 	var version string
 	cmd := &cobra.Command{
-		Use:   "retry BUCKET NAME",
+		Use:   "retry BUCKET|DIRECTORY NAME",
 		Short: "Let a job try its failed objects again",
 		Long: "Let a job try its failed objects again, also those that have killed their workers.\n\n" +
 			"Running workers try them now, and otherwise the next run does.",
 		ValidArgsFunction: a.completeJob,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			changed, err := s.job(args).Retry(ctx, version)
+		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
+			job, _, err := s.job(ctx, args)
+			if err != nil {
+				return err
+			}
+
+			changed, err := job.Retry(ctx, version)
 			return s.result(changed, err, func() {
 				if version != "" {
 					fmt.Fprintf(s.out, "job %s has the version %s\n", args[1], version)
@@ -152,9 +167,14 @@ func (a *app) jobRetry() *cobra.Command {
 }
 
 func pruneJob(ctx context.Context, s *session, args []string) error {
-	prune := s.job(args).Prune
+	job, _, err := s.job(ctx, args)
+	if err != nil {
+		return err
+	}
+
+	prune := job.Prune
 	if force, _ := s.cmd.Flags().GetBool("force"); force {
-		prune = s.job(args).ForcePrune
+		prune = job.ForcePrune
 	}
 
 	changed, err := prune(ctx)
@@ -169,19 +189,24 @@ func pruneJob(ctx context.Context, s *session, args []string) error {
 func (a *app) jobRemove() *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:               "remove BUCKET NAME",
+		Use:               "remove BUCKET|DIRECTORY NAME",
 		Aliases:           []string{"rm", "delete"},
 		Short:             "Remove a job with its results and failures",
 		Long:              "Remove a job with its results and failures.\n\nThe inputs stay. Stop its workers first." + confirmHelp,
 		ValidArgsFunction: a.completeJob,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
+			job, _, err := s.job(ctx, args)
+			if err != nil {
+				return err
+			}
+
 			if !yes {
 				if err := s.confirm(ctx, printable(fmt.Sprintf("Remove job %s of %s with all its results?", args[1], args[0]))); err != nil {
 					return err
 				}
 			}
 
-			changed, err := s.job(args).Remove(ctx)
+			changed, err := job.Remove(ctx)
 			return s.result(changed, err, func() { fmt.Fprintf(s.out, "job %s is removed, with %s\n", args[1], resultsAndFailures(changed)) })
 		}),
 	}

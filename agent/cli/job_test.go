@@ -194,7 +194,8 @@ func testJobRefusals(fx jobFixture) {
 		fx.run("job run corpus/refused/ refused "+args, 2, want)
 	}
 
-	fx.run("job run ./docs refused -- cat", 2, "framedb object put")
+	fx.run("job run ./docs refused -- cat", 3, "does not exist")
+	fx.run("job run Docs refused -- cat", 2, "does not begin with a bucket")
 	fx.run("job run corpus/refused/a refused -- cat", 3, "is an object")
 	fx.run("job status corpus/refused/ refused", 2, "give only its bucket, corpus")
 	fx.run("job run nowhere/refused/ refused -- cat", 3, "bucket list")

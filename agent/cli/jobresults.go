@@ -44,11 +44,11 @@ type jobResultLine struct {
 func (a *app) jobResults() *cobra.Command {
 	var selection wire.JobSelection
 	cmd := &cobra.Command{
-		Use:               "results BUCKET NAME",
+		Use:               "results BUCKET|DIRECTORY NAME",
 		Short:             "Print a job's results as JSON lines",
 		Long:              "Print a job's results as JSON lines.\n\n" + jobResultsHelp,
 		ValidArgsFunction: a.completeJob,
-		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
+		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
 			return printJobResults(ctx, s, args, selection)
 		}),
 	}
@@ -60,20 +60,25 @@ func (a *app) jobResults() *cobra.Command {
 }
 
 func printJobResults(ctx context.Context, s *session, args []string, selection wire.JobSelection) error {
-	for result, err := range s.job(args).SelectedResults(ctx, selection) {
+	job, target, err := s.job(ctx, args)
+	if err != nil {
+		return err
+	}
+
+	for result, err := range job.SelectedResults(ctx, selection) {
 		if err != nil {
 			return err
 		}
 
 		line := jobResultLine{Key: result.Key}
-		if result.Bucket != wire.FrameDBID(args[0]) {
+		if result.Bucket != target.Bucket {
 			line.Bucket = result.Bucket
 		}
 		if line.Value, err = valueOfResult(ctx, result); err != nil {
 			return fmt.Errorf("the result for %q: %w", result.Key, err)
 		}
 		if line.Value == nil || isJSONLines(result.ContentType) {
-			line.Object = fmt.Sprintf("%s/%s%s", result.Bucket, jobwire.ResultsFolder(wire.JobName(args[1])), result.Key)
+			line.Object = fmt.Sprintf("%s/%s%s%s", result.Bucket, jobwire.ResultsFolder(wire.JobName(args[1])), target.Folder, result.Key)
 			line.Size, line.ContentType = &result.Size, result.ContentType
 		}
 

@@ -16,10 +16,14 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobexec"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
 const jobRunHelp = `Run a command for each object of a folder that has no result yet.
+
+A DIRECTORY begins with /, ./, ../ or ~, or is . or ..; its keys are relative to it. Your
+personal agent keeps its results, unless --addr, FRAMEDB_ADDR or FRAMEDB_SOCKET names another.
 
 The command's stdout is stored as results/NAME/KEY if it exits with 0. Otherwise the
 object is tried three times, and the end of stderr is kept as the cause. No shell is
@@ -44,10 +48,11 @@ type jobRunFlags struct {
 func (a *app) jobRun() *cobra.Command {
 	var fl jobRunFlags
 	cmd := &cobra.Command{
-		Use:   "run BUCKET/FOLDER NAME -- COMMAND...",
+		Use:   "run DIRECTORY|BUCKET/FOLDER NAME -- COMMAND...",
 		Short: "Run a command for each object of a folder that has no result yet",
 		Long:  jobRunHelp,
-		Example: "  framedb job run corpus/talks/ sound -j 4 -- ffmpeg -v error -i {} -vn -f ogg -\n" +
+		Example: "  framedb job run ./docs words -- wc -w\n" +
+			"  framedb job run corpus/talks/ sound -j 4 -- ffmpeg -v error -i {} -vn -f ogg -\n" +
 			"  framedb job run corpus/docs/ words --include '*.txt' --content-type application/json -- wc -w",
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
@@ -57,8 +62,14 @@ func (a *app) jobRun() *cobra.Command {
 				return usage(cmd, err)
 			}
 
-			return a.run(func(ctx context.Context, s *session, _ []string) error {
-				return s.runJob(ctx, bucket, wire.JobName(args[1]), fl.JobOptions, command)
+			return a.runOnTarget(func(ctx context.Context, s *session, _ []string) (err error) {
+				target := jobTarget{Bucket: bucket}
+				if namesDirectory(args[0]) {
+					if target, err = s.linkedTarget(ctx, args[0]); err != nil {
+						return err
+					}
+				}
+				return s.runJob(ctx, target, wire.JobName(args[1]), fl.JobOptions, command)
 			})(cmd, args)
 		},
 	}
@@ -83,11 +94,11 @@ func (a *app) jobRun() *cobra.Command {
 	return cmd
 }
 
-// parse checks all that needs no agent, and sets the folder.
+// parse checks all that needs no agent, and sets the folder. A directory has no bucket yet.
 func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID, *jobexec.Command, error) {
 	switch {
 	case cmd.ArgsLenAtDash() != 2 || len(args) < 3:
-		return "", nil, errors.New("give BUCKET/FOLDER NAME, then --, and then the command")
+		return "", nil, errors.New("give DIRECTORY or BUCKET/FOLDER, then NAME, then --, and then the command")
 	case fl.Workers < 1:
 		return "", nil, fmt.Errorf("--workers %d: give 1 or more", fl.Workers)
 	case fl.Timeout < 0:
@@ -96,12 +107,17 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 		return "", nil, fmt.Errorf("--content-type %.100q: give a type such as text/plain", fl.contentType)
 	}
 
-	folder, err := objectdir.Parse(args[0])
-	if err != nil {
-		return "", nil, fmt.Errorf("%.200q does not begin with a bucket: give BUCKET/FOLDER. "+
-			"A job reads stored objects; framedb object put stores a folder of files", args[0])
+	var bucket wire.FrameDBID
+	if !namesDirectory(args[0]) {
+		folder, err := objectdir.Parse(args[0])
+		if err != nil {
+			err = fmt.Errorf("%.200q does not begin with a bucket: give BUCKET/FOLDER, or a directory such as ./photos", args[0])
+			return "", nil, withDirectoryHint(err, args[0])
+		}
+		bucket, fl.Folder = folder.ID, folder.AsPrefix()
+	} else if err := wire.JobName(args[1]).Validate(); err != nil { // before the directory gets a bucket
+		return "", nil, err
 	}
-	fl.Folder = folder.AsPrefix()
 
 	command, err := jobexec.New(args[2:], fl.contentType)
 	if err != nil {
@@ -109,7 +125,7 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 	}
 
 	command.Unguarded = fl.unguarded
-	return folder.ID, command, nil
+	return bucket, command, nil
 }
 
 func isContentType(text string) bool {
@@ -118,7 +134,7 @@ func isContentType(text string) bool {
 	return err == nil && strings.Contains(media, "/") && len(text) <= longest && printable(text) == text
 }
 
-func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.JobName, opts client.JobOptions, command *jobexec.Command) error {
+func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobName, opts client.JobOptions, command *jobexec.Command) error {
 	// A closed terminal would otherwise kill this process, which would blame the objects in work.
 	if !signal.Ignored(syscall.SIGHUP) {
 		var stop context.CancelFunc
@@ -132,7 +148,7 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}
 	opts.Progress, opts.Warn = display.show, display.warn
-	sum, err := s.client.Job(bucket, name).Run(ctx, opts, command.Start)
+	sum, err := s.client.JobOn(wire.Directory(target), name).Run(ctx, opts, command.Start)
 	display.bar.finish()
 
 	failed, hasFailed := errors.AsType[*client.JobFailedError](err)
@@ -155,7 +171,7 @@ func (s *session) runJob(ctx context.Context, bucket wire.FrameDBID, name wire.J
 		s.note("nothing was left to do; if you have changed the command, give a new --version")
 	}
 	if hasFailed {
-		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), bucket, name)
+		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), printable(shell.Quote(cmp.Or(target.Path, string(target.Bucket)))), name)
 	}
 	return cmp.Or(err, printed)
 }

@@ -13,8 +13,15 @@ import (
 )
 
 const rootHelp = `FrameDB runs your model on the files of a folder, on videos, and on live cameras and
-their past. First start its server, the agent. Without --data-dir, it deletes all
-results when it stops:
+their past. A job on a directory needs no setup. Your personal agent starts by itself,
+and keeps the results:
+
+  framedb job run ./texts words --content-type application/json -- wc -w
+  framedb job results ./texts words
+  framedb open
+
+Everything else needs an agent: give --addr personal, or start one. Without --data-dir,
+that deletes all results when it stops:
 
   framedb agent --dev --data-dir ~/framedb
 
@@ -65,13 +72,13 @@ func newRoot(a *app, version string) *cobra.Command {
 		RunE:          showHelp,
 	}
 	flags := root.PersistentFlags()
-	flags.StringVar(&a.addr, "addr", "", "the agent: http://host:port or unix:///path, several separated by commas")
+	flags.StringVar(&a.addr, "addr", "", "the agent: http://host:port or unix:///path, several separated by commas; or personal")
 	flags.VarP(&a.output, "output", "o", "output format: table or json")
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
 	root.AddCommand(a.statusCommand(), a.cameraCommand(), a.clusterCommand(), a.bucketCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.jobCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
-		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand(), versionCommand())
+		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand(), a.openCommand(), versionCommand())
 	for _, e := range a.simpleCommands() {
 		a.addSimpleCommand(root, e)
 	}

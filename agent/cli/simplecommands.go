@@ -66,10 +66,10 @@ func (a *app) simpleCommands() []simpleCommand {
 		{group: "ingestion", use: "delete SOURCE", aliases: "rm remove", short: "Reset the ingestion settings of a source to the defaults",
 			complete: a.completeFrom(1, ingestionNames, nil), run: withUnstoredOfSource(byName(api.DeleteIngestion, (*session).printReset))},
 
-		{group: "job", use: "list [BUCKET]", aliases: "ls", short: "List the jobs with their counts",
+		{group: "job", use: "list [BUCKET|DIRECTORY]", aliases: "ls", short: "List the jobs with their counts",
 			long: "A job that is not running costs a listing of its inputs and results.", complete: a.completeFrom(1, bucketNames, nil), run: listJobs},
-		{group: "job", use: "status BUCKET NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
-		{group: "job", use: "prune BUCKET NAME", short: "Delete the results and failures of inputs that are gone",
+		{group: "job", use: "status BUCKET|DIRECTORY NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
+		{group: "job", use: "prune BUCKET|DIRECTORY NAME", short: "Delete the results and failures of inputs that are gone",
 			long: "It also deletes what an older version or content has left for an input that fails now.\n" +
 				"A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?",
 			force: "also delete the results of linked files that are gone, which a missing mount can cause too", run: pruneJob},
@@ -118,7 +118,11 @@ func (a *app) addSimpleCommand(root *cobra.Command, e simpleCommand) {
 		cmd.Long += confirmHelp
 		cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	}
-	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
+	run := a.run
+	if e.group == "job" {
+		run = a.runOnTarget
+	}
+	cmd.RunE = run(func(ctx context.Context, s *session, args []string) error {
 		if e.question != "" && !yes {
 			question := e.question
 			if keepsData(cmd) {

@@ -15,7 +15,7 @@ func groupByTask(root *cobra.Command) {
 	for _, task := range []struct{ title, commands string }{
 		{"Process and store files:", "bucket object job"},
 		{"Process and record cameras:", "camera consume group recording ingest"},
-		{"See what happens:", "status doctor events demo"},
+		{"See what happens:", "open status doctor events demo"},
 		{"Run a deployment:", "agent backup cluster node raft export apply certs deploy"},
 		{"About this program:", "help completion version"},
 		{"Lower-level commands:", "source storage frame lease ingestion resolve"},

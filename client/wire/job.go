@@ -26,8 +26,10 @@ type Job struct {
 	Bucket FrameDBID `json:"bucket"`
 	Name   JobName   `json:"name"`
 	// Folder is the prefix of the inputs' keys. It is empty or ends with a slash.
-	Folder  string `json:"folder"`
-	Version string `json:"version"`
+	Folder string `json:"folder"`
+	// Directory is the path that Folder shows, for a job on a [Directory].
+	Directory string `json:"directory,omitempty"`
+	Version   string `json:"version"`
 	// Include and Exclude are those of the last run. The counts cover the objects that they select.
 	Include []string `json:"include,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`

@@ -102,6 +102,8 @@ type Config struct {
 	// StorageOnly makes a driver that needs no Redis. Only its methods for persistent instances and
 	// Close may be called.
 	StorageOnly bool
+	// LazyRedis looks for Redis only when a server must start, so New succeeds without it.
+	LazyRedis bool
 	// StopOnClose makes Close stop all processes. Otherwise they keep running, and the next
 	// driver that uses Dir adopts them.
 	StopOnClose bool
@@ -220,7 +222,7 @@ func orDefault[T int | int64](field *T, value T) {
 }
 
 func (c *Config) completePrograms() error {
-	if c.StorageOnly {
+	if c.StorageOnly || c.LazyRedis {
 		return nil
 	}
 

@@ -28,6 +28,12 @@ type Driver struct {
 	sentinels *sentinel.Client
 	ports     ports
 
+	// redis has the programs that a driver with LazyRedis has found.
+	redis struct {
+		sync.Mutex
+		server, sentinel string
+	}
+
 	tags   sync.Mutex // held while a tag's link changes
 	bundle sync.Mutex // held while tlsDir changes
 

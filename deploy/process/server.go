@@ -192,15 +192,12 @@ func (d *Driver) fork(s server) (identity, error) {
 		return identity{}, err
 	}
 	defer null.Close()
-	if err := writeJSON(s.pidFile(), identity{}); err != nil {
+	program, err := d.programOf(s)
+	if err != nil {
 		return identity{}, err
 	}
-	program := s.program
-	switch s.kind {
-	case redisServer:
-		program = d.cfg.RedisServer
-	case sentinelServer:
-		program = d.sentinelProgram()
+	if err := writeJSON(s.pidFile(), identity{}); err != nil {
+		return identity{}, err
 	}
 	attr := &os.ProcAttr{
 		Dir:   s.dir,
@@ -222,13 +219,38 @@ func (d *Driver) fork(s server) (identity, error) {
 	return id, writeJSON(s.pidFile(), id)
 }
 
-// sentinelProgram falls back to redis-server, which is the same program. An upgrade of the package may
-// remove redis-sentinel while the agent runs.
-func (d *Driver) sentinelProgram() string {
-	if _, err := os.Stat(d.cfg.RedisSentinel); errors.Is(err, fs.ErrNotExist) {
-		return d.cfg.RedisServer
+// programOf returns the executable of a server. A Sentinel falls back to redis-server, which is the same
+// program. An upgrade of the package may remove redis-sentinel while the agent runs.
+func (d *Driver) programOf(s server) (string, error) {
+	if s.kind != redisServer && s.kind != sentinelServer {
+		return s.program, nil
 	}
-	return d.cfg.RedisSentinel
+
+	redis, sentinel, err := d.redisPrograms()
+	if err != nil || s.kind == redisServer {
+		return redis, err
+	}
+	if _, err := os.Stat(sentinel); errors.Is(err, fs.ErrNotExist) {
+		return redis, nil
+	}
+	return sentinel, nil
+}
+
+// redisPrograms remembers only a success, so Redis can be installed while the driver runs.
+func (d *Driver) redisPrograms() (redis, sentinel string, err error) {
+	if !d.cfg.LazyRedis {
+		return d.cfg.RedisServer, d.cfg.RedisSentinel, nil
+	}
+
+	d.redis.Lock()
+	defer d.redis.Unlock()
+	if d.redis.server == "" {
+		if redis, sentinel, err = Programs(d.cfg.RedisServer, d.cfg.RedisSentinel); err != nil {
+			return "", "", err
+		}
+		d.redis.server, d.redis.sentinel = redis, sentinel
+	}
+	return d.redis.server, d.redis.sentinel, nil
 }
 
 func openLog(path string) (*os.File, error) {

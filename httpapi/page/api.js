@@ -2,6 +2,17 @@
 import { sentence } from './format.js';
 
 const tokenKey = 'framedb-token';
+
+// The address that `framedb open` prints has the token. It leaves the address bar and the history at once.
+export function takeTokenFromAddress() {
+	const [, given] = /^#token=([!-~]+)$/.exec(location.hash) ?? [];
+	if (!given) return false;
+
+	setToken(given);
+	history.replaceState(null, '', '#/');
+	return true;
+}
+
 export const session = { token: sessionStorage.getItem(tokenKey), role: null, name: '', tokens: false, node: '' };
 const roles = ['reader', 'writer', 'admin'];
 export const hasRole = (needed) => roles.indexOf(session.role) >= roles.indexOf(needed);

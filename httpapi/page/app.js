@@ -1,6 +1,6 @@
 // The page shell: the open view, the session and the connection state.
 import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
-import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken } from './api.js';
+import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
 import { button } from './dialog.js';
 import { clusters } from './clusters.js';
 import { groups } from './groups.js';
@@ -118,7 +118,7 @@ addEventListener('unhandledrejection', (e) => {
 });
 // A file that is dropped beside the drop area must not replace the page.
 for (const name of ['dragover', 'drop']) addEventListener(name, (e) => { if (e.dataTransfer.types.includes('Files')) e.preventDefault(); });
-addEventListener('hashchange', show);
+addEventListener('hashchange', () => (takeTokenFromAddress() ? start(true) : show()));
 document.querySelector('.skip').onclick = (e) => { e.preventDefault(); $('main').focus(); };
 addEventListener('keydown', (e) => {
 	if (e.altKey || e.ctrlKey || e.metaKey || e.target.closest('input, select, textarea, dialog')) return;
@@ -126,4 +126,5 @@ addEventListener('keydown', (e) => {
 	if (act) { e.preventDefault(); act(); }
 });
 $('main').replaceChildren(h('p.none', 'Connecting …'));
+takeTokenFromAddress();
 start(true);

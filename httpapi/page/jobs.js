@@ -51,8 +51,10 @@ function list(bucket) {
 	return [head(bucket ? `Jobs of ${bucket}` : 'Jobs', refresh), body];
 }
 
+const folderOf = (j) => j.directory ?? `${j.bucket}/${j.folder}`;
+
 export const jobTable = (all) => h('div.panel', table('Jobs', [['Job'], ['Folder'], ['Progress', 'wide'], ['Done', 'n'], ['Left', 'n'], ['Failed', 'n'], ['State', 'wide']],
-	all.map((j) => [h('a', { href: link(j.bucket, j.name) }, j.name), `${j.bucket}/${j.folder}`, bar(j), number(j.done), number(j.left), number(j.failed), stateOf(j)])));
+	all.map((j) => [h('a', { href: link(j.bucket, j.name) }, j.name), folderOf(j), bar(j), number(j.done), number(j.left), number(j.failed), stateOf(j)])));
 
 function job(bucket, name) {
 	// The failures are drawn apart from the counts, so that a traceback stays open and selected.
@@ -61,7 +63,7 @@ function job(bucket, name) {
 	const refresh = watch(`v1/jobs/${path(bucket, name)}`, (answer) => {
 		const j = answer instanceof Failure ? {} : answer;
 		const linkTo = (o) => h('button', { type: 'button', class: 'link', onclick: () => openObject(o, name, results.restart) },
-			o.bucket === bucket ? o.key : `${o.bucket}/${o.key}`);
+			o.bucket === bucket ? o.key.slice(j.directory ? j.folder.length : 0) : `${o.bucket}/${o.key}`);
 
 		replaceIfChanged(summary, answer.message ?? JSON.stringify({ ...j, in_work: null }), () => (j.name ? summaryOf(j) : empty('The job cannot be read', answer.message)));
 		replaceIfChanged(work, JSON.stringify(j.in_work ?? []), () => j.in_work && h('div.panel.part',
@@ -85,7 +87,7 @@ function summaryOf(j) {
 	return h('div.panel.job', bar(j), facts([
 		['State', stateOf(j)],
 		['Objects', `${number(j.done)} done, ${number(j.left)} left, ${number(j.failed)} failed`],
-		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, `${j.bucket}/${j.folder}`)],
+		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, folderOf(j))],
 		j.include && ['Only', j.include.join(', ')],
 		j.exclude && ['Without', j.exclude.join(', ')],
 		['Version', j.version],

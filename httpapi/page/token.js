@@ -16,7 +16,7 @@ export function token(start) {
 		setToken(text);
 		await start();
 	} },
-	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file.'),
+	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file. For your personal agent, run framedb open.'),
 	h('label.field', h('span', 'Token'), input), errorText, h('button.button.main', 'Continue'),
 	facts([['reader', 'views everything'], ['writer', 'also uploads and deletes objects'], ['admin', 'also changes clusters, sources and nodes']]));
 }

@@ -14,6 +14,24 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
+// `framedb open` prints such an address.
+func TestPageTakesTokenFromAddress(t *testing.T) {
+	t.Parallel()
+	const token = "a-token-that-may-do-all"
+	file := filepath.Join(proctest.TempDir(t), "tokens")
+	if err := os.WriteFile(file, []byte("page admin "+token+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	n := start(t, "FRAMEDB_API_TOKENS_FILE="+file)
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#token=" + token)
+	b.waitUntil("the page has signed in", "document.querySelector('#who').textContent.includes('page, admin')")
+	if at := b.eval("location.href").(string); strings.Contains(at, token) {
+		t.Errorf("the token stays in %s", at)
+	}
+}
+
 // The page prompts for an API token if one is required. Actions that the token's role
 // forbids cannot be clicked.
 func TestPagePromptsForTokenAndHonorsRole(t *testing.T) {

@@ -23,6 +23,10 @@ type API struct {
 	ActivityTimeout time.Duration
 	// JobWarning, if not empty, is one line that each run of a job shows to its user.
 	JobWarning string
+	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
+	IsPersonal bool
+	// Connected is called for each new connection to the API, and its result when that is closed.
+	Connected func() (closed func())
 }
 
 // Actors is the field Agent of actors.Config.

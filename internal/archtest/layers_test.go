@@ -18,7 +18,7 @@ var (
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
-		"internal/retry", "internal/shell", "internal/textfile", "internal/units", "internal/yamlfile",
+		"internal/personal", "internal/retry", "internal/shell", "internal/textfile", "internal/units", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -37,7 +37,7 @@ var carried = []string{
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire",
-	"internal/buffers", "internal/clocks", "internal/reach", "internal/retry", "internal/textfile", "internal/units",
+	"internal/buffers", "internal/clocks", "internal/personal", "internal/reach", "internal/retry", "internal/textfile", "internal/units",
 }
 
 // layer lists the FrameDB packages that a directory tree may import, besides itself.

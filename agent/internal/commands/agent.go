@@ -14,8 +14,11 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 )
 
-// Agent is `framedb agent`, which calls run with the loaded configuration.
-func Agent(run func(context.Context, config.Config, *slog.Logger, func(config.Config)) error) *cobra.Command {
+// RunAgent is agent.Run.
+type RunAgent func(context.Context, config.Config, *slog.Logger, func(config.Config)) error
+
+// Agent is `framedb agent`, which calls run with the loaded configuration. version is that of this program.
+func Agent(run RunAgent, version string) *cobra.Command {
 	var checkOnly bool
 	cmd := &cobra.Command{
 		Use:   "agent",
@@ -45,6 +48,7 @@ which overrides the file. SIGHUP is ignored: restart the agent to apply changes.
 			return run(cmd.Context(), cfg, config.NewLogger(cfg, os.Stderr), nil)
 		},
 	}
+	cmd.AddCommand(startPersonal(version), stopPersonal(), servePersonal(run))
 	config.Flags(cmd.Flags())
 	cmd.Flags().BoolVar(&checkOnly, "check", false, "validate and print the effective configuration, then exit")
 	return cmd

@@ -18,7 +18,7 @@ func TestCheckPrintsEffectiveConfig(t *testing.T) {
 		}
 	}
 	t.Setenv("PATH", dir)
-	c, err := config.Load(Agent(nil).Flags(), []string{"FRAMEDB_DATA_DIR=" + dir + "/data"})
+	c, err := config.Load(Agent(nil, "").Flags(), []string{"FRAMEDB_DATA_DIR=" + dir + "/data"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestCheckPrintsEffectiveConfig(t *testing.T) {
 	if err := os.WriteFile(dir+"/agent.yaml", []byte(out.String()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if again, err := config.Load(Agent(nil).Flags(), []string{"FRAMEDB_CONFIG=" + dir + "/agent.yaml"}); err != nil || again.Socket != c.Socket {
+	if again, err := config.Load(Agent(nil, "").Flags(), []string{"FRAMEDB_CONFIG=" + dir + "/agent.yaml"}); err != nil || again.Socket != c.Socket {
 		t.Errorf("what was printed does not load: %v", err)
 	}
 

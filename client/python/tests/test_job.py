@@ -146,8 +146,8 @@ def test_item_that_is_a_video_names_fps(folder: Folder) -> None:
 @pytest.mark.parametrize(
     ("field", "arguments", "options"),
     [
-        ("folder", {"folder": "/home/docs"}, {}),
-        ("folder", {"folder": Path("docs")}, {}),
+        ("folder", {"folder": ""}, {}),
+        ("folder", {"folder": Path(__file__)}, {}),
         ("name", {"name": "a/b"}, {}),
         ("name", {"name": "a b"}, {}),
         ("version", {"version": None}, {}),

@@ -17,6 +17,7 @@ LATER_PAGES = [
     "docs/ingestion.md",
     "docs/instances.md",
     "docs/jobs.md",
+    "docs/personal.md",
     "docs/python.md",
     "docs/recording.md",
     "docs/runs.md",

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
@@ -58,6 +60,7 @@ type Config struct {
 	Consumers    Mover
 	Groups       Subscriber
 	Tokens       *web.Tokens
+	IsPersonal   bool
 	Members      func() []wire.Member
 	Features     feature.Gate
 
@@ -90,9 +93,14 @@ type Subscriber interface {
 type Service struct {
 	cfg    Config
 	leader *catchup.Limiter
+	// linking is held while a directory gets its bucket.
+	linking *semaphore.Weighted
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	return &Service{cfg: cfg, leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) })}
+	return &Service{
+		cfg: cfg, linking: semaphore.NewWeighted(1),
+		leader: catchup.New(func(ctx context.Context) error { return cfg.Store.CatchUp(ctx) }),
+	}
 }

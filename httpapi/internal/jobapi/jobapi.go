@@ -19,6 +19,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/dirbucket"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
@@ -116,9 +117,9 @@ func (s *Service) ListJobs(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	jobsOf := s.jobs.List
+	jobsOf := s.withDirectories(s.jobs.List)
 	if onlyRunning {
-		jobsOf = s.jobs.Running
+		jobsOf = s.withDirectories(s.jobs.Running)
 	}
 
 	if !query.Has("bucket") {
@@ -137,6 +138,16 @@ func (s *Service) ListJobs(c *gin.Context) (web.Reply, error) {
 
 // lister returns jobs of a bucket or a set.
 type lister func(context.Context, wire.FrameDBID, jobs.Scope) ([]wire.Job, error)
+
+func (s *Service) withDirectories(jobsOf lister) lister {
+	return func(ctx context.Context, bucket wire.FrameDBID, scope jobs.Scope) ([]wire.Job, error) {
+		all, err := jobsOf(ctx, bucket, scope)
+		for i := range all {
+			s.addDirectory(&all[i], scope)
+		}
+		return all, err
+	}
+}
 
 func (s *Service) listAll(ctx context.Context, c *gin.Context, jobsOf lister) wire.Jobs {
 	isReady := map[wire.FrameDBID]bool{}
@@ -166,7 +177,25 @@ func (s *Service) listAll(ctx context.Context, c *gin.Context, jobsOf lister) wi
 }
 
 // GetJob returns the state of a job.
-func (s *Service) GetJob(c *gin.Context) (web.Reply, error) { return scanJob(s, c, s.jobs.Status) }
+func (s *Service) GetJob(c *gin.Context) (web.Reply, error) {
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.Job, error) {
+		job, err := s.jobs.Status(ctx, id, scope)
+		s.addDirectory(&job, scope)
+		return job, err
+	})
+}
+
+// addDirectory gives a job on a directory its path. A narrow token sees no origins.
+func (s *Service) addDirectory(job *wire.Job, scope jobs.Scope) {
+	bucket, found := s.cfg.View().Persistent(job.Bucket)
+	if !found || scope.Narrow {
+		return
+	}
+
+	if link := dirbucket.LinkOf(bucket); link != nil && link.Folder == job.Folder {
+		job.Directory = link.Origin
+	}
+}
 
 // PruneJob deletes the results of deleted inputs.
 func (s *Service) PruneJob(c *gin.Context) (web.Reply, error) {

@@ -29,6 +29,9 @@ type OriginsConfig struct {
 	Dev bool
 	// Reserved has the agent's own directories and secrets. No origin may contain one, or lie in one.
 	Reserved []string
+	// LeavesOutReserved allows an origin that contains reserved directories, and does not show those.
+	// All secrets must lie in them.
+	LeavesOutReserved bool
 }
 
 // Origins says what an agent may read. Without tokens the API is open, so this alone keeps a link from
@@ -57,7 +60,9 @@ func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 		}
 
 		path, _ = filepath.Abs(path)
-		o.reserved = append(o.reserved, path, realPath(path))
+		if !cfg.LeavesOutReserved {
+			o.reserved = append(o.reserved, path, realPath(path))
+		}
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			o.reservedDirs = append(o.reservedDirs, info)
 		}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -14,6 +15,7 @@ from ._frames.consumer import Consumer
 from ._frames.data import Data
 from ._frames.frame import FrameData, count_key, split_key
 from ._frames.run import Run
+from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
 from ._jobs.job import Job
 from ._recording import Recording
@@ -74,6 +76,8 @@ class Group:
 
 class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     """A thread-safe client of a deployment, returned by `framedb.connect`."""
+
+    _directory_client: Client | None = None  # for jobs on directories, if those use other addresses
 
     def __init__(self, settings: Settings) -> None:
         self._client = Client(settings)
@@ -232,7 +236,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     @overload
     def job(
         self,
-        folder: str,
+        folder: str | os.PathLike[str],
         name: str,
         *,
         version: str | int = ...,
@@ -244,7 +248,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     @overload
     def job(
         self,
-        folder: str,
+        folder: str | os.PathLike[str],
         name: str,
         *,
         version: str | int = ...,
@@ -256,7 +260,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
     def job(
         self,
-        folder: str,
+        folder: str | os.PathLike[str],
         name: str,
         *,
         version: str | int = "1",
@@ -275,14 +279,27 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         patterns, such as "*.txt", and `exclude` leaves some out. Both apply to what this handle processes and reads.
         Nothing is stored before `Job.run`.
 
+        A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
+        a bucket of its own at once, and its keys are relative to it. Your personal agent keeps its results, unless
+        `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
+
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
         for 0. `size`, such as "640x360", scales them. Both belong to the version.
         """
-        if fps is not None:
-            return FrameJob(self._client, folder, name, version, include, exclude, fps=fps, size=size)
-        if size is not None:
+        if fps is None and size is not None:
             raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
-        return Job(self._client, folder, name, version, include, exclude)
+
+        client = self._client_for_directories() if names_directory(folder) else self._client
+        if fps is not None:
+            return FrameJob(client, folder, name, version, include, exclude, fps=fps, size=size)
+        return Job(client, folder, name, version, include, exclude)
+
+    def _client_for_directories(self) -> Client:
+        if not self._client.settings.defaults:
+            return self._client
+
+        self._directory_client = self._directory_client or Client(self._client.settings.for_directories())
+        return self._directory_client
 
     def recording(self, source: str) -> Recording:
         """Return the recording of a source: its ranges, an MP4 or the frames of a period."""
@@ -443,6 +460,8 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         """Close all connections. Consumers stay as they are."""
         self._data.close()
         self._client.close()
+        if self._directory_client:
+            self._directory_client.close()
 
     def __enter__(self) -> FrameDB:
         return self
@@ -501,7 +520,7 @@ def connect(
 
     `addr` is one or more addresses, http://host:port or unix:///path. Any agent serves the whole deployment. The
     default is FRAMEDB_ADDR, or else the first that answers of FRAMEDB_SOCKET, /run/framedb/agent.sock,
-    /var/lib/framedb/agent.sock and http://127.0.0.1:5000.
+    /var/lib/framedb/agent.sock and http://127.0.0.1:5000. "personal" is your own agent, which is started for you.
 
     `ca_file` (FRAMEDB_CACERT) holds the agents' CA, and `token_file` (FRAMEDB_TOKEN_FILE) an API token.
     `password` is the Redis password; by default it comes from FRAMEDB_PASSWORD_FILE or from the agent.
@@ -556,7 +575,7 @@ def consume(
 
 @overload
 def job(
-    folder: str,
+    folder: str | os.PathLike[str],
     name: str,
     *,
     version: str | int = ...,
@@ -568,7 +587,7 @@ def job(
 
 @overload
 def job(
-    folder: str,
+    folder: str | os.PathLike[str],
     name: str,
     *,
     version: str | int = ...,
@@ -580,7 +599,7 @@ def job(
 
 
 def job(
-    folder: str,
+    folder: str | os.PathLike[str],
     name: str,
     *,
     version: str | int = "1",
@@ -589,7 +608,7 @@ def job(
     fps: float | None = None,
     size: str | None = None,
 ) -> Job:
-    """Connect to the agent of this machine and return a job; see `FrameDB.job`."""
+    """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
     found: Job = connect().job(folder, name, **options)
     return found

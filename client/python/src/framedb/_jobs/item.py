@@ -57,6 +57,7 @@ class JobItem:
     """
 
     key: str
+    """In a job on a directory, the file's path below it."""
     size: int
     """In bytes."""
     bucket: str
@@ -65,8 +66,10 @@ class JobItem:
     content_type: str
     meta: Mapping[str, str]
 
-    def __init__(self, client: Client, fields: Mapping[str, Any], data: bytes) -> None:
-        self.key, self.size = fields["key"], fields["size"]
+    _prefix = ""  # what a job on a directory takes from the keys
+
+    def __init__(self, client: Client, fields: Mapping[str, Any], data: bytes, prefix: str = "") -> None:
+        self.key, self.size, self._prefix = fields["key"].removeprefix(prefix), fields["size"], prefix
         self.bucket, self.checksum = fields["bucket"], fields["checksum"]
         self.content_type, self.meta = fields.get("content_type", ""), fields.get("user") or {}
 
@@ -78,11 +81,20 @@ class JobItem:
         self._paths: dict[bool, str] = {}  # by whether the path is unguarded
         self._is_released = False
 
+    @property
+    def name(self) -> str:
+        """The last part of the key, such as "cat.jpg"."""
+        return self.key.rpartition("/")[2]
+
+    @property
+    def _stored_key(self) -> str:
+        return self._prefix + self.key
+
     def read(self) -> bytes:
         """Return all bytes. For a large object, `open` and `path` need less memory."""
         if self._data is not None:
             return self._data
-        with self._bucket().open(self.key, checksum=self.checksum) as file:
+        with self._bucket().open(self._stored_key, checksum=self.checksum) as file:
             return file.read()
 
     def text(self, encoding: str | None = None, errors: str = "strict") -> str:
@@ -126,7 +138,7 @@ class JobItem:
         """Return the object as a seekable binary file. Only what is read is transferred."""
         if self._data is not None:
             return io.BytesIO(self._data)
-        return self._stack().enter_context(self._bucket().open(self.key, checksum=self.checksum))
+        return self._stack().enter_context(self._bucket().open(self._stored_key, checksum=self.checksum))
 
     @property
     def path(self) -> str:
@@ -171,9 +183,10 @@ class JobItem:
         from .._storage.local import temporary_path, write
 
         if self._data is None:
-            return stack.enter_context(self._bucket().local(self.key, checksum=self.checksum, unguarded=unguarded))
+            local = self._bucket().local(self._stored_key, checksum=self.checksum, unguarded=unguarded)
+            return stack.enter_context(local)
 
-        if self._is_linked and (original := self._bucket()._original(self.key, self.checksum, stack)):
+        if self._is_linked and (original := self._bucket()._original(self._stored_key, self.checksum, stack)):
             return original
 
         path = stack.enter_context(temporary_path(self.key))
@@ -194,7 +207,7 @@ class JobItem:
         """Return why a read has failed. `verify` asks the agent too, because a child process may have read."""
         if verify and self._data is None and self._bucket().error is None:
             with contextlib.suppress(Error):
-                self._bucket().open(self.key, checksum=self.checksum).close()
+                self._bucket().open(self._stored_key, checksum=self.checksum).close()
         return self._objects.error if self._objects else None
 
     def _release(self) -> None:

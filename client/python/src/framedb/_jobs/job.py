@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import logging
+import os
+import shlex
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar, overload
@@ -12,6 +15,7 @@ from .._errors import Error, invalid
 from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
+from .directory import Directory, check_exists, names_directory, suggesting_directory
 from .item import JobItem
 from .results import SCAN_WAIT, read_results, read_sample
 from .starter import BROKEN, tell_starter
@@ -114,25 +118,34 @@ class WorkerBroken(JobFailedError):  # noqa: N818
 class Job:
     """The processing of a folder, returned by `framedb.job`. It can be pickled."""
 
+    directory = ""
+    """The real path, for a job on a directory."""
+
     def __init__(
         self,
         client: Client,
-        folder: str,
+        folder: str | os.PathLike[str],
         name: str,
         version: str | int,
         include: str | Sequence[str],
         exclude: str | Sequence[str] = (),
     ) -> None:
-        if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
-            raise invalid("folder", f'{folder!r:.100} names no bucket: give BUCKET/FOLDER/, such as "corpus/docs/"')
+        is_directory = names_directory(folder)
+        if not is_directory and (not isinstance(folder, str) or not folder.partition("/")[0].strip(".")):
+            remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
+            raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
         if not isinstance(name, str) or not name or "." in name or "/" in name:
             raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
         if not isinstance(version, (str, int)) or version == "":
             raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
 
-        self.bucket, _, self.folder = folder.partition("/")
         self.name, self.version = name, str(version)
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
+
+        if is_directory:
+            self.directory, self.bucket, self.folder = dataclasses.astuple(Directory.link(client, folder))
+        else:
+            self.bucket, _, self.folder = str(folder).partition("/")
         self._client, self._path = client, path("jobs", self.bucket, name)
 
     @overload
@@ -199,7 +212,8 @@ class Job:
             hello["timeout_ms"] = _milliseconds(timeout)
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
-        end = work(Run(self._client, f"{self._path}/work", self.name, hello, function), workers)
+        with self._explaining(reads_inputs=True):
+            end = work(Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix), workers)
         counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
@@ -214,10 +228,28 @@ class Job:
 
     def _sample(self, n: int, fields: Message) -> list[JobItem]:
         query = {"n": whole_number("n", n, 1, _MAX_SAMPLE), "folder": self.folder, **self._selection(), **fields}
-        return read_sample(self._client, f"{self._path}/sample", query)
+        with self._explaining(reads_inputs=True):
+            return read_sample(self._client, f"{self._path}/sample", query, self._prefix)
+
+    @property
+    def _prefix(self) -> str:
+        """The beginning of the stored keys that programs do not see."""
+        return self.folder if self.directory else ""
+
+    def _status_command(self) -> str:
+        return f"framedb job status {printable(shlex.quote(self.directory or self.bucket))} {self.name}"
+
+    def _explaining(self, reads_inputs: bool = False) -> contextlib.AbstractContextManager[None]:
+        """Return the context of a request, which explains a directory that is gone or was taken for a bucket."""
+        if not self.directory:
+            return suggesting_directory(f"{self.bucket}/{self.folder}".removesuffix("/"))
+
+        if reads_inputs:
+            check_exists(self.directory)
+        return contextlib.nullcontext()
 
     def _failed(self, counts: JobCounts, end: Message) -> JobFailedError:
-        failures = _failures(end)
+        failures = _failures(end, self._prefix)
         causes = [f"  {printable(failure.key)}: {printable(failure.message)}" for failure in failures]
         trace = failures[0].traceback if failures else ""
 
@@ -229,7 +261,7 @@ class Job:
             lines = [f"job {self.name}: {counts.failed} of {total} objects failed:", *causes]
             if counts.failed > len(failures):
                 lines.append(f"  and {counts.failed - len(failures)} more")
-            lines.append(f"The next run tries them again. For the causes: framedb job status {self.bucket} {self.name}")
+            lines.append(f"The next run tries them again. For the causes: {self._status_command()}")
             trace = ""
 
         kind = WorkerBroken if reason else JobFailedError
@@ -273,18 +305,18 @@ class Job:
         """
         from .table import join
 
-        return join(self._read_results(warn=True), self.bucket, columns)
+        return join(self._read_results(warn=True), self.bucket, columns, files=bool(self.directory))
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
         fields = self._request("GET", "")
         in_work = [
-            JobWork(work["key"], work["bucket"], work["node"], work["running_ms"] / 1000)
+            JobWork(work["key"].removeprefix(self._prefix), work["bucket"], work["node"], work["running_ms"] / 1000)
             for work in fields.get("in_work") or ()
         ]
         unreachable = tuple(fields.get("unreachable") or ())
         return _from_json(
-            JobStatus, fields, in_work=tuple(in_work), failures=_failures(fields), unreachable=unreachable
+            JobStatus, fields, in_work=tuple(in_work), failures=_failures(fields, self._prefix), unreachable=unreachable
         )
 
     def retry(self, *, version: str | int | None = None) -> int:
@@ -312,14 +344,16 @@ class Job:
 
     def _read_results(self, warn: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
         query = {"folder": self.folder, **self._selection()}
-        missing = yield from read_results(self._client, f"{self._path}/results", query, self._check_older_agent)
+        with self._explaining():
+            target = f"{self._path}/results"
+            missing = yield from read_results(self._client, target, query, self._check_older_agent, self._prefix)
 
         if warn and missing is None:
             status = self.status()
             missing = status.left + status.failed
         if warn and missing:
-            note = "the table of job %s lacks objects that are left or have failed (%d): see framedb job status %s %s"
-            _log.warning(note, self.name, missing, self.bucket, self.name)
+            note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
+            _log.warning(note, self.name, missing, self._status_command())
 
     def _hello(self) -> Message:
         return {"folder": self.folder, "version": self.version, **self._selection()}
@@ -337,10 +371,11 @@ class Job:
 
     def _request(self, method: str, route: str, body: Any = None, force: bool = False) -> Any:
         query = {"folder": self.folder, "force": "true"} if force else {"folder": self.folder}
-        return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
+        with self._explaining():
+            return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
 
     def __repr__(self) -> str:
-        return f"<Job {self.name} on {self.bucket + '/' + self.folder!r}, version {self.version}>"
+        return f"<Job {self.name} on {self.directory or self.bucket + '/' + self.folder!r}, version {self.version}>"
 
 
 def _patterns(field: str, given: Any) -> tuple[str, ...]:
@@ -362,5 +397,6 @@ def _from_json(kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:
     return kind(**{name: fields[name] for name in names if name in fields} | converted)
 
 
-def _failures(fields: Mapping[str, Any]) -> tuple[JobFailure, ...]:
-    return tuple(_from_json(JobFailure, failure) for failure in fields.get("failures") or ())
+def _failures(fields: Mapping[str, Any], prefix: str) -> tuple[JobFailure, ...]:
+    failures = (_from_json(JobFailure, failure) for failure in fields.get("failures") or ())
+    return tuple(dataclasses.replace(failure, key=failure.key.removeprefix(prefix)) for failure in failures)

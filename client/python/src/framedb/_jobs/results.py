@@ -19,12 +19,12 @@ _PIECE = 256 << 10
 
 
 def read_results(
-    client: Client, target: str, fields: Message, if_older: Callable[[], None]
+    client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str
 ) -> Generator[tuple[str, str, str, bytes], None, int | None]:
     """Yield the bucket, the input's key, the content type and the bytes of each result.
 
     `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
-    Return how many inputs have no result, or None if the agent has not counted all.
+    The keys lack `prefix`. Return how many inputs have no result, or None if the agent has not counted all.
     """
     after, backoff = "", Backoff(client.settings.retry_for)
 
@@ -34,7 +34,8 @@ def read_results(
         with contextlib.closing(_items(client, f"{target}?{query}", if_older, progress)) as items:
             try:
                 for item in items:
-                    yield item.bucket, item.key.split("/", 2)[2], item.content_type, _read(item)
+                    key = item.key.split("/", 2)[2].removeprefix(prefix)
+                    yield item.bucket, key, item.content_type, _read(item)
                     after = f"{item.bucket}/{item.key}"
                 return None if began else progress.get("left")
             except _InterruptedError as e:
@@ -46,10 +47,10 @@ def read_results(
             raise final_error(error, uncertain=False)
 
 
-def read_sample(client: Client, target: str, fields: Message) -> list[JobItem]:
+def read_sample(client: Client, target: str, fields: Message, prefix: str) -> list[JobItem]:
     """Return the items of a sample. Their files stay until they are collected."""
     try:
-        items = list(_items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {}))
+        items = list(_items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {}, prefix))
     except _InterruptedError as e:
         raise final_error(e.error, uncertain=False) from None
     except NotFoundError as e:
@@ -80,7 +81,7 @@ def _read(item: JobItem) -> bytes:
 
 
 def _items(
-    client: Client, target: str, if_older: Callable[[], None], progress: Message
+    client: Client, target: str, if_older: Callable[[], None], progress: Message, prefix: str = ""
 ) -> Generator[JobItem, None, None]:
     timeout = client.settings.timeout + SCAN_WAIT
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
@@ -91,7 +92,7 @@ def _items(
 
         for message, data in _messages(response):
             if message["op"] == "item":
-                yield JobItem(client, message["item"], data)
+                yield JobItem(client, message["item"], data, prefix)
             elif message["op"] == "end":
                 progress.update(message.get("progress", {}))
                 return

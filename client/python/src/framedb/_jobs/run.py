@@ -25,8 +25,11 @@ _GOOD_BATCHES = 20  # after which a halved batch is doubled
 class Run:
     """One call of `Job.run`. Any thread may use it."""
 
-    def __init__(self, client: Client, target: str, name: str, hello: Message, function: Callable[[Any], Any]) -> None:
+    def __init__(
+        self, client: Client, target: str, name: str, hello: Message, function: Callable[[Any], Any], prefix: str = ""
+    ) -> None:
         self.client, self.target, self.name, self.function = client, target, printable(name), function
+        self.prefix = prefix  # of the keys, which the function does not see
         self._hello = {**hello, "process": os.urandom(12).hex()}
         self.has_batches = "batch" in hello
         self.batch, self.turns = BatchSize(self.name, hello.get("batch", 1)), Turns()

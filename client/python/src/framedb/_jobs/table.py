@@ -22,8 +22,11 @@ _EARLIER_JOBS = re.compile(r"(?:results/[^/]+/)+")
 _REMEDY = "let the function return the same types for each object, leave the field out of columns=, or use results()"
 
 
-def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | None = None) -> Any:
-    """Return the table of results. If `job_bucket` names a set, and so not their own buckets, those get a column."""
+def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | None = None, files: bool = False) -> Any:
+    """Return the table of results. If `job_bucket` names a set, and so not their own buckets, those get a column.
+
+    With `files`, the keys are paths below a directory, so none is the result of an earlier job.
+    """
     columns = [columns] if isinstance(columns, str) else columns
     if columns is not None and not (isinstance(columns, (list, tuple)) and all(isinstance(n, str) for n in columns)):
         raise invalid("columns", f'{columns!r:.100} is not a list of fields: give one such as ["vector"]')
@@ -31,7 +34,7 @@ def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | No
     table = _Table(columns)
     for bucket, key, content_type, data in results:
         origin = {"key": key} if bucket == job_bucket else {"bucket": bucket, "key": key}
-        if earlier := _EARLIER_JOBS.match(key):
+        if not files and (earlier := _EARLIER_JOBS.match(key)):
             origin[_FIRST_KEY] = key[earlier.end() :]
 
         form = form_of(content_type)

@@ -179,7 +179,7 @@ class _Worker:
         return is_back
 
     def _process(self, leases: list[Lease]) -> None:
-        items = [JobItem(self._run.client, lease.fields, lease.data) for lease in leases]
+        items = [JobItem(self._run.client, lease.fields, lease.data, self._run.prefix) for lease in leases]
         try:
             values = self._call(self._apply, items, leases, leases=leases)
         except TimedOut:

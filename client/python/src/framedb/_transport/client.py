@@ -16,6 +16,7 @@ from urllib.parse import quote, urlencode
 from .._errors import Error, OutcomeUnknownError, PermissionDeniedError, UnavailableError, invalid
 from .._fork import register
 from .._values import json_default
+from . import personal
 from .http import Agent, Body, NoResponseError, Response
 from .settings import Address, Settings, is_local_socket
 
@@ -178,6 +179,8 @@ class Client:
 
         An address that refuses the probe is the last choice, and only until an agent has been found.
         """
+        self._restart_personal()
+
         alive: Agent | None = None
         refusing: Agent | None = None
         first_error: NoResponseError | None = None
@@ -212,6 +215,20 @@ class Client:
             self._discover(alive)
             self._needs_no_token |= bool(self._active.address.socket) and not self._active.token
 
+    def _restart_personal(self) -> None:
+        """Start the personal agent if this client uses it, and it has exited or is not ready."""
+        agent = self._configured[0]
+        if not agent.address.is_personal:
+            return
+
+        try:
+            self._probe(agent)
+        except Error:
+            # A pickled client may have come to another machine, where the socket has another path.
+            address = dataclasses.replace(agent.address, socket=personal.start())
+            if address != agent.address:
+                self._configured = [Agent(address, self.settings)]
+
     def _probe(self, agent: Agent) -> None:
         """Raise Error unless the agent is ready. One that would refuse for lack of a token counts as unreachable."""
         if self._needs_no_token and not agent.address.socket:
@@ -225,6 +242,9 @@ class Client:
     def _discover(self, agent: Agent) -> None:
         """Ask for the other agents, and for the unix socket of one on this machine."""
         self.status = agent.request("GET", "/v1/status?brief=true", timeout=self.settings.timeout).json()
+        if agent.address.is_personal:  # once it has exited, any user may listen at its port
+            return
+
         deployment = str(self.status.get("deployment") or "")
         known = {str(a.address) for a in self._configured}
         discovered = {}
@@ -297,6 +317,6 @@ def final_error(error: Error, uncertain: bool) -> Error:
     if isinstance(error, NoResponseError):
         return UnavailableError(
             f"cannot reach FrameDB: {error.message}",
-            remedy="start an agent, or give the address of one in FRAMEDB_ADDR",
+            remedy="start an agent, or give the address of one in FRAMEDB_ADDR; that of your own is `personal`",
         )
     return error

@@ -87,7 +87,7 @@ def _peek_file(s: socket.socket) -> io.FileIO | None:
 def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
     """Return a new connection, over TLS if the address says so."""
     if a.socket:
-        s = dial_unix(a.socket, _CONNECT_TIMEOUT)
+        s = dial_unix(a.socket, _CONNECT_TIMEOUT, only_own=a.is_personal)
         s.settimeout(timeout)
         return s
     s = socket.create_connection((a.host, a.port), _CONNECT_TIMEOUT)

@@ -7,10 +7,11 @@ import contextlib
 import os
 import socket
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from .._errors import invalid
+from . import personal
 
 _SOCKETS = ("/run/framedb/agent.sock", "/var/lib/framedb/agent.sock")
 _TCP = "127.0.0.1:5000"
@@ -25,6 +26,7 @@ class Address:
     host: str = ""
     port: int = 0
     tls: bool = False
+    is_personal: bool = False
 
     @classmethod
     def parse(cls, text: str, tls: bool = False) -> Address:
@@ -69,6 +71,21 @@ class Settings:
     node_tags: tuple[str, ...]
     timeout: float
     retry_for: float
+    defaults: int = 0
+    """How many of the last addresses nobody has named."""
+
+    def for_directories(self) -> Settings:
+        """Return the settings for a job on a directory. Another user may answer at a default address."""
+        if not self.defaults:
+            return self
+        if named := self.addresses[: -self.defaults]:
+            return replace(self, addresses=named, defaults=0)
+        return self._with_personal(password="")
+
+    def _with_personal(self, password: str) -> Settings:
+        """Start the personal agent. The secrets that the environment names are those of another deployment."""
+        address = Address(socket=personal.start(), is_personal=True)
+        return replace(self, addresses=(address,), defaults=0, ca_file="", token_file="", password=password)
 
     def has_default_retry_for(self) -> bool:
         """Report whether the program has left `retry_for` open."""
@@ -92,20 +109,29 @@ class Settings:
         texts = [addr] if isinstance(addr, str) else list(addr or ())
         if not texts and env.get("FRAMEDB_ADDR"):
             texts = env["FRAMEDB_ADDR"].split(",")
+        defaults = []
         if not texts:
-            sockets = [env["FRAMEDB_SOCKET"]] if env.get("FRAMEDB_SOCKET") else []
-            texts = ["unix://" + path for path in (*sockets, *_SOCKETS) if hasattr(socket, "AF_UNIX")] + [_TCP]
+            has_sockets = hasattr(socket, "AF_UNIX")
+            texts = ["unix://" + env["FRAMEDB_SOCKET"]] if has_sockets and env.get("FRAMEDB_SOCKET") else []
+            defaults = ["unix://" + path for path in _SOCKETS if has_sockets] + [_TCP]
         if timeout <= 0:
             raise invalid("timeout", f"{timeout} is out of range: give seconds above 0")
-        return cls(
-            addresses=tuple(Address.parse(t.strip(), tls=bool(ca)) for t in texts),
+
+        is_personal = personal.PERSONAL in (text.strip() for text in texts)
+        if is_personal and len(texts) > 1:
+            raise invalid("addr", "the personal agent belongs to no deployment: give personal alone")
+
+        settings = cls(
+            addresses=tuple(Address.parse(t.strip(), tls=bool(ca)) for t in texts + defaults),
             ca_file=ca,
             token_file=token_file or env.get("FRAMEDB_TOKEN_FILE", ""),
             password=password or _password_file(env.get("FRAMEDB_PASSWORD_FILE", "")),
             node_tags=tuple(node_tags),
             timeout=timeout,
             retry_for=retry_for,
+            defaults=len(defaults),
         )
+        return settings._with_personal(password or "") if is_personal else settings
 
 
 def is_local_socket(path: str) -> bool:
@@ -113,8 +139,8 @@ def is_local_socket(path: str) -> bool:
     return hasattr(socket, "AF_UNIX") and os.path.exists(path)  # Path.exists raises there
 
 
-def dial_unix(path: str, timeout: float) -> socket.socket:
-    """Connect to a unix socket. Raises OSError."""
+def dial_unix(path: str, timeout: float, only_own: bool = False) -> socket.socket:
+    """Connect to a unix socket, with `only_own` only to one of this user. Raises OSError."""
     if not hasattr(socket, "AF_UNIX"):
         raise ConnectionError("this system has no unix sockets; give an address such as http://host:5000")
     connection = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
@@ -123,6 +149,8 @@ def dial_unix(path: str, timeout: float) -> socket.socket:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _SEND_BUFFER)
         connection.settimeout(timeout)
         connection.connect(path)
+        if only_own:
+            personal.check_owner(connection)
     except BaseException:
         connection.close()
         raise

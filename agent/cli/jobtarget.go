@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/user"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
+)
+
+// namesDirectory reports whether the argument of a job's command is a directory. No bucket has such a name.
+func namesDirectory(arg string) bool {
+	first, _, _ := strings.Cut(arg, "/")
+	return first == "." || first == ".." || strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, "~")
+}
+
+// expandHome replaces a ~ or ~USER that the shell has left, as it does within quotes.
+func expandHome(path string) (string, error) {
+	name, hasTilde := strings.CutPrefix(path, "~")
+	if !hasTilde {
+		return path, nil
+	}
+
+	name, below, _ := strings.Cut(name, "/")
+	home, err := os.UserHomeDir()
+	if name != "" {
+		var account *user.User
+		if account, err = user.Lookup(name); err == nil {
+			home = account.HomeDir
+		}
+	}
+
+	if err != nil {
+		return "", wire.Errorf(wire.CodeInvalidArgument, "the home directory of %.200q is unknown (%v): give an absolute path", path, err)
+	}
+	return home + "/" + below, nil
+}
+
+// runOnTarget is like run, for a command whose first argument is a bucket or a directory.
+func (a *app) runOnTarget(f action) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		target := argument(args, 0, "")
+		if namesDirectory(target) {
+			return a.namedOrPersonal().run(f)(cmd, args)
+		}
+
+		hasAgent := false
+		err := a.run(func(ctx context.Context, s *session, args []string) error {
+			hasAgent = true
+			return f(ctx, s, args)
+		})(cmd, args)
+
+		if err != nil && (!hasAgent || isAboutBucketName(err, target)) {
+			return withDirectoryHint(err, target)
+		}
+		return err
+	}
+}
+
+func isAboutBucketName(err error, target string) bool {
+	bucket, _ := splitFolder(target)
+	isUnknown := errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "bucket"
+	return isUnknown || bucket.Validate() != nil
+}
+
+// withDirectoryHint tells how to name a directory, if there is one that the target may mean.
+func withDirectoryHint(err error, target string) error {
+	if !isLocalDirectory(target) {
+		return err
+	}
+	return fmt.Errorf("%w\nFor the directory of that name, give %s", err, printable(shell.Quote("./"+target)))
+}
+
+// jobTarget is where a command's job is. Path and Folder are empty for a bucket.
+type jobTarget wire.Directory
+
+// target finds the bucket of the argument BUCKET|DIRECTORY. It creates nothing.
+func (s *session) target(ctx context.Context, arg string) (jobTarget, error) {
+	if !namesDirectory(arg) {
+		return jobTarget{Bucket: wire.FrameDBID(arg)}, nil
+	}
+
+	path, err := expandHome(arg)
+	if err != nil {
+		return jobTarget{}, err
+	}
+
+	found, err := s.client.FindDirectory(ctx, path)
+	return jobTarget(found), err
+}
+
+// linkedTarget is like target for a directory, and gives that a bucket if it has none.
+func (s *session) linkedTarget(ctx context.Context, arg string) (jobTarget, error) {
+	path, err := expandHome(arg)
+	if err != nil {
+		return jobTarget{}, err
+	}
+
+	linked, err := s.client.LinkDirectory(ctx, path)
+	return jobTarget(linked), err
+}
+
+// job returns the job of the arguments BUCKET|DIRECTORY NAME.
+func (s *session) job(ctx context.Context, args []string) (*client.Job, jobTarget, error) {
+	target, err := s.target(ctx, args[0])
+	return s.client.JobOn(wire.Directory(target), wire.JobName(args[1])), target, err
+}
+
+func (a *app) jobMove() *cobra.Command {
+	return &cobra.Command{
+		Use:   "move OLD NEW",
+		Short: "Keep the results of a directory that has moved",
+		Long: `Keep the results of a directory that has moved. Its jobs continue at the new path.
+
+The command moves no file. A result counts again if its file has kept its size and its
+time, as it does with mv, cp -a and rsync -a.`,
+		Example: "  mv photos /mnt/disk/photos\n  framedb job move ./photos /mnt/disk/photos",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.namedOrPersonal().run(moveJobs)(cmd, args)
+		},
+	}
+}
+
+func moveJobs(ctx context.Context, s *session, args []string) error {
+	from, errFrom := expandHome(args[0])
+	to, errTo := expandHome(args[1])
+	if err := errors.Join(errFrom, errTo); err != nil {
+		return err
+	}
+
+	moved, err := s.client.MoveDirectory(ctx, from, to)
+	return s.result(moved, err, func() { fmt.Fprintln(s.out, printable("the jobs of "+args[0]+" continue in "+moved.Path)) })
+}

@@ -1,0 +1,54 @@
+package launcher
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/framedb/framedb/internal/netfs"
+	"github.com/framedb/framedb/internal/personal"
+)
+
+// prepare makes the agent's directories, which only their user may enter.
+func prepare(home personal.Home) error {
+	if err := os.MkdirAll(string(home), 0o700); err != nil {
+		return explainWrite(err)
+	}
+
+	// The user may have moved the data to another disk, and left a symbolic link.
+	data, err := filepath.EvalSymlinks(string(home))
+	if err != nil {
+		return err
+	}
+	if netfs.IsRemote(data) {
+		return fmt.Errorf("%s is on a network or FUSE file system, where a database is not safe: %s", home, personal.RemedyForHome)
+	}
+	if err := makePrivate(data); err != nil {
+		return err
+	}
+
+	if err := os.Mkdir(home.SocketDir(), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return explainWrite(err)
+	}
+	return makePrivate(home.SocketDir())
+}
+
+func makePrivate(dir string) error {
+	if err := personal.CheckOwn(dir); err != nil {
+		return err
+	}
+	return explainWrite(os.Chmod(dir, 0o700))
+}
+
+// explainWrite adds the remedy to an error of the agent's directories. It returns nil for nil.
+func explainWrite(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return fmt.Errorf("%w: free some space, or %s", err, personal.RemedyForHome)
+	}
+	return fmt.Errorf("%w: %s", err, personal.RemedyForHome)
+}

@@ -1,0 +1,157 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+const (
+	directoriesPath = "/v1/directories"
+	// newBucketWait is how long LinkDirectory waits for a bucket that it has created.
+	newBucketWait = 2 * time.Minute
+)
+
+// LinkDirectory returns the bucket that shows a directory of this machine, and creates it if there is none.
+// Each real path has a bucket of its own. The agent must see the same directory, and be allowed to link it.
+// The personal agent always is: see [PersonalAddr]. A client with the default addresses is refused. [Client.JobOn] takes the result.
+//
+// Errors: ErrNotFound and ErrInvalidArgument with Field "path"; ErrConflict (the agent is too old);
+// ErrForbidden (a new bucket needs the role admin).
+func (c *Client) LinkDirectory(ctx context.Context, path string) (wire.Directory, error) {
+	in, err := existingDirectory(path)
+	if err != nil {
+		return wire.Directory{}, err
+	}
+
+	found, err := c.findDirectory(ctx, in)
+	if !errors.Is(err, wire.ErrNotFound) {
+		return found, err
+	}
+	return c.linkDirectory(ctx, in)
+}
+
+// FindDirectory is like [Client.LinkDirectory], but creates nothing. The directory may be gone.
+func (c *Client) FindDirectory(ctx context.Context, path string) (wire.Directory, error) {
+	in, err := describeDirectory(path)
+	if err != nil {
+		return wire.Directory{}, err
+	}
+	return c.findDirectory(ctx, in)
+}
+
+// MoveDirectory gives a directory the bucket that it had at its former path. The results of its files
+// count again if those have kept their sizes and times. It moves no file.
+//
+// Errors: those of LinkDirectory; ErrNotFound (from has no bucket); ErrConflict (to has another).
+func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Directory, error) {
+	in, err := existingDirectory(to)
+	if err != nil {
+		return wire.Directory{}, err
+	}
+	if in.MovedFrom, err = filepath.Abs(from); err != nil {
+		return wire.Directory{}, err
+	}
+
+	// The former path may have become a symbolic link to the new one.
+	if _, err := c.findDirectory(ctx, wire.LinkDirectory{Path: in.MovedFrom}); errors.Is(err, wire.ErrNotFound) {
+		in.MovedFrom = realPath(in.MovedFrom)
+	} else if err != nil {
+		return wire.Directory{}, err
+	}
+	return c.linkDirectory(ctx, in)
+}
+
+func (c *Client) findDirectory(ctx context.Context, in wire.LinkDirectory) (wire.Directory, error) {
+	if len(c.cfg.Addrs) == 0 && os.Getenv(EnvAddr) == "" {
+		return wire.Directory{}, wire.InField("addr", wire.Errorf(wire.CodeInvalidArgument,
+			"another user's agent may answer at a default address: for a directory, set Config.Addrs or %s, such as to %q", EnvAddr, PersonalAddr))
+	}
+
+	r := newRequest(http.MethodGet, directoriesPath).with("path", in.Path).with("file_id", in.FileID)
+	found, err := doJSON[wire.Directory](ctx, c, r)
+
+	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" { // it lacks the route
+		return found, wire.Errorf(wire.CodeConflict,
+			"the agent is too old for a job on a directory: upgrade it, or link the directory with framedb bucket link")
+	}
+	return found, err
+}
+
+func (c *Client) linkDirectory(ctx context.Context, in wire.LinkDirectory) (wire.Directory, error) {
+	return doJSON[wire.Directory](ctx, c, newRequest(http.MethodPost, directoriesPath).json(in).waiting(newBucketWait))
+}
+
+func existingDirectory(path string) (wire.LinkDirectory, error) {
+	in, err := describeDirectory(path)
+	if err == nil && in.FileID == "" {
+		err = wire.InField("path", wire.Errorf(wire.CodeNotFound, "the directory %q does not exist: check its path and its mount", in.Path))
+	}
+	return in, err
+}
+
+// describeDirectory leaves FileID empty if the directory does not exist.
+func describeDirectory(path string) (wire.LinkDirectory, error) {
+	invalid := func(format string, args ...any) (wire.LinkDirectory, error) {
+		return wire.LinkDirectory{}, wire.InField("path", wire.Errorf(wire.CodeInvalidArgument, format, args...))
+	}
+
+	// filepath.Abs would remove "..", whose meaning depends on the symbolic links before it.
+	if !filepath.IsAbs(path) {
+		current, err := os.Getwd()
+		if err != nil {
+			return invalid("the working directory is unknown (%v): give an absolute path", err)
+		}
+		path = current + string(filepath.Separator) + path
+	}
+
+	in := wire.LinkDirectory{Path: realPath(path)}
+	info, err := os.Stat(in.Path)
+
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return in, nil
+	case err != nil:
+		return invalid("%v: give a directory that you may read", err)
+	case !info.IsDir():
+		return invalid("%q is not a directory: give its directory, and select the file with the option include", in.Path)
+	}
+
+	in.FileID = fileID(info)
+	return in, nil
+}
+
+// realPath resolves the symbolic links in as much of an absolute path as exists.
+func realPath(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+
+	path = filepath.Clean(path)
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(realPath(parent), filepath.Base(path))
+	}
+	return path
+}
+
+// JobOn returns the job of this name on a directory. The keys of its items, results and failures are
+// relative to the directory. JobOptions.Folder must stay empty.
+func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
+	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder}
+}
+
+// relative returns a key as the job's program sees it.
+func (j *Job) relative(key string) string { return strings.TrimPrefix(key, j.directory) }
+
+func (j *Job) makeRelative(failures []wire.JobFailure) {
+	for i := range failures {
+		failures[i].Key = j.relative(failures[i].Key)
+	}
+}

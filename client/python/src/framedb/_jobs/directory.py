@@ -1,0 +1,93 @@
+"""Jobs on a directory of this machine, which the agent gives a bucket and a link."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from .._errors import ConflictError, Error, NotFoundError, invalid
+from .._transport.client import Client, path
+
+_NEW_BUCKET_WAIT = 120.0  # seconds, as long as the agent waits
+
+
+def names_directory(folder: Any) -> bool:
+    """Report whether the first argument of a job is a directory. No bucket has such a name."""
+    if isinstance(folder, str):
+        return folder.partition("/")[0] in (".", "..") or folder.startswith(("/", "~"))
+    return isinstance(folder, os.PathLike)
+
+
+@dataclass(frozen=True)
+class Directory:
+    """A directory with its bucket. The keys of its files begin with `folder`."""
+
+    path: str
+    bucket: str
+    folder: str
+
+    @classmethod
+    def link(cls, client: Client, given: str | os.PathLike[str]) -> Directory:
+        """Return a directory, which gets a bucket if it has none. One that is gone must have its bucket already."""
+        real, file_id = _describe(given)
+        fields = {"path": real, "file_id": file_id}
+
+        try:
+            found = client.request("GET", path("directories"), query=fields).json()
+        except NotFoundError as e:
+            if not e.field:  # it lacks the route
+                remedy = "upgrade it, or link the directory with `framedb bucket link`"
+                raise ConflictError("the agent is too old for a job on a directory", remedy=remedy) from e
+            if not file_id:
+                raise _missing(real) from None
+            found = client.request("POST", path("directories"), json_body=fields, wait=_NEW_BUCKET_WAIT).json()
+
+        return cls(found["path"], found["bucket"], found["folder"])
+
+
+def check_exists(directory: str) -> None:
+    """Raise NotFoundError for a directory that is gone. Its job would wait for it."""
+    if not os.path.isdir(directory):
+        raise _missing(directory)
+
+
+@contextlib.contextmanager
+def suggesting_directory(given: str) -> Iterator[None]:
+    """Add to an error about a bucket how to name the directory that the user may have meant."""
+    try:
+        yield
+    except Error as e:
+        is_about_bucket = e.field == "bucket" or e.message.startswith("cannot reach FrameDB")
+        if is_about_bucket and os.path.isdir(given):
+            hint = f"for the directory of that name, give {'./' + given!r}"
+            e.remedy = f"{hint}; otherwise {e.remedy}" if e.remedy else hint
+        raise
+
+
+def _describe(given: str | os.PathLike[str]) -> tuple[str, str]:
+    """Return the real path, and its device and inode. Those are empty if it does not exist."""
+    try:
+        real = os.path.realpath(os.path.expanduser(os.fsdecode(given)))
+        real.encode()
+    except (OSError, ValueError) as e:
+        raise invalid("folder", f"{given!r:.200} is not a usable path ({e}): give an absolute one, in UTF-8") from e
+
+    try:
+        found = os.stat(real)
+    except FileNotFoundError:
+        return real, ""
+    except OSError as e:
+        raise invalid("folder", f"{e}: give a directory that you may read") from e
+
+    if not stat.S_ISDIR(found.st_mode):
+        raise invalid("folder", f"{real!r} is not a directory: give its directory, and select the file with include")
+    return real, f"{found.st_dev}:{found.st_ino}"
+
+
+def _missing(directory: str) -> NotFoundError:
+    remedy = "check its path and its mount; if it has moved, `framedb job move OLD NEW` keeps its results"
+    return NotFoundError(f"the directory {directory!r} does not exist", field="folder", remedy=remedy)

@@ -1,0 +1,144 @@
+"""Jobs on a directory, and the personal agent that they start."""
+
+from __future__ import annotations
+
+import os
+import pickle
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from agents import Agent, program
+
+import framedb
+from framedb._transport import personal, settings
+
+
+def stop() -> str:
+    return subprocess.run([program(), "agent", "stop"], capture_output=True, text=True, check=True).stdout
+
+
+@pytest.fixture
+def home(environment: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """A new home, which is the working directory. It has the directory `docs`, and no agent is named."""
+    with tempfile.TemporaryDirectory(dir="/tmp") as name:  # short, so that the sockets are in it
+        home = Path(name).resolve()
+        (home / "docs" / "d").mkdir(parents=True)
+        (home / "docs" / "a.txt").write_text("one")
+        (home / "docs" / "d" / "large.txt").write_text("word " * 100_000)
+        (home / "bin").mkdir()
+        (home / "bin" / "framedb").symlink_to(Path(program()).resolve())
+
+        monkeypatch.delenv("FRAMEDB_ADDR")
+        monkeypatch.setenv("HOME", str(home))
+        monkeypatch.setenv("XDG_DATA_HOME", str(home / "data"))
+        monkeypatch.setenv("PATH", str(home / "bin"))
+        monkeypatch.setattr(settings, "_SOCKETS", (str(home / "nobody.sock"),))
+        with monkeypatch.context() as inside:
+            inside.chdir(home)
+            yield home
+        stop()
+
+
+@pytest.mark.slow
+def test_directory_has_relative_keys_and_keeps_its_results(
+    home: Path, agent: Agent, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(settings, "_TCP", agent.tcp)  # somebody else answers at the default address
+
+    def describe(item: framedb.JobItem) -> list[object]:
+        return [item.name, len(item.text().split()), os.path.realpath(item.path)]
+
+    with framedb.connect() as db:
+        job = db.job("./docs", "words")
+        assert sorted(item.key for item in job.sample()) == ["a.txt", "d/large.txt"]
+        assert job.run(describe).stored == 2
+        assert dict(job.results()) == {
+            "a.txt": ["a.txt", 1, str(home / "docs/a.txt")],
+            "d/large.txt": ["large.txt", 100_000, str(home / "docs/d/large.txt")],
+        }
+        assert job.bucket not in [bucket.name for bucket in db.buckets()]
+
+        assert "has stopped" in stop()
+        assert job.run(describe) == framedb.JobCounts(done=2)
+        for spelling in (Path("docs"), "~/docs/", str(home / "docs/d/..")):
+            assert (db.job(spelling, "words").bucket, job.directory) == (job.bucket, str(home / "docs"))
+
+        picky = db.job("./docs", "picky")
+        with pytest.raises(framedb.JobFailedError, match=f"framedb job status {home}/docs picky") as failed:
+            picky.run(lambda item: 1 / (item.key != "a.txt"))
+        assert [failure.key for failure in (*failed.value.failures, *picky.status().failures)] == ["a.txt"] * 2
+
+        shutil.rmtree(home / "docs")
+        assert len(list(db.job("./docs", "words").results())) == 2
+        with pytest.raises(framedb.NotFoundError, match="does not exist"):
+            job.run(describe)
+
+    with framedb.connect("personal") as db:
+        assert [bucket.name for bucket in db.buckets()] == [job.bucket]
+
+
+def test_directory_uses_the_named_agent(home: Path, agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("FRAMEDB_SOCKET", agent.addr.removeprefix("unix://"))
+    (home / "docs" / "results" / "x").mkdir(parents=True)
+    (home / "docs" / "results" / "x" / "y.txt").touch()
+
+    with framedb.connect(retry_for=120) as db:
+        job = db.job("./docs", "sizes")
+        try:
+            job.run(lambda item: item.size)
+            assert job.table().to_pydict() == {
+                "key": ["a.txt", "d/large.txt", "results/x/y.txt"],
+                "value": [3, 500_000, 0],
+            }
+
+            item = pickle.loads(pickle.dumps(next(item for item in job.sample() if item.name == "large.txt")))
+            assert (item.key, len(item.read())) == ("d/large.txt", 500_000)
+            item._client.close()
+        finally:
+            db.remove_bucket(job.bucket)
+
+        with pytest.raises(framedb.NotFoundError, match="does not exist"):
+            db.job("./dosc", "sizes")
+        with pytest.raises(framedb.InvalidArgumentError, match="is not a directory"):
+            db.job("./docs/a.txt", "sizes")
+
+    assert not (home / "data").exists()
+
+
+def test_bucket_that_is_a_directory_gets_a_hint(home: Path, agent: Agent) -> None:
+    with framedb.connect(agent.addr) as db, pytest.raises(framedb.NotFoundError, match=r"give '\./docs'"):
+        db.job("docs", "words").run(len)
+
+    nobody = framedb.connect(f"unix://{home}/nobody.sock", retry_for=0)
+    with nobody, pytest.raises(framedb.UnavailableError, match=r"give '\./docs'.*`personal`"):
+        nobody.job("docs", "words").status()
+
+
+def test_agent_that_cannot_start_says_why(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as broken:
+        broken.setenv("XDG_DATA_HOME", str(home / "docs" / "a.txt"))
+        with pytest.raises(framedb.UnavailableError, match=r"not a directory.*set XDG_DATA_HOME"):
+            framedb.job("./docs", "words")
+
+    (home / "bin" / "framedb").unlink()
+    with pytest.raises(framedb.UnavailableError, match="needs the program `framedb`"):
+        framedb.job("./docs", "words")
+    with pytest.raises(framedb.InvalidArgumentError, match="give personal alone"):
+        framedb.connect(["personal", "127.0.0.1:1"])
+
+
+def test_program_of_the_package_comes_before_path(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    packages, script = home / ".local/lib/python3/site-packages", home / ".local/bin/framedb"
+    (packages / "framedb-1.0.0.dist-info").mkdir(parents=True)
+    (packages / "framedb-1.0.0.dist-info/RECORD").write_text("../../../bin/framedb,sha256=x,1\nframedb/_db.py,,\n")
+    script.parent.mkdir()
+    script.touch(0o700)
+
+    monkeypatch.setattr(personal, "__file__", str(packages / "framedb/_transport/personal.py"))
+    monkeypatch.setattr(sys, "executable", str(home / "bin" / "python3"))
+    assert Path(personal._find_program()).resolve() == script

@@ -1,0 +1,2 @@
+// Package personal tests the personal agent, and jobs on directories.
+package personal
