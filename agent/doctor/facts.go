@@ -176,7 +176,7 @@ func (f *facts) queryMembers(ctx context.Context, label string) {
 func (f *facts) queryMember(ctx context.Context, m *wire.Member, raft, label string) member {
 	var seen member
 	seen.ready, seen.clock, seen.api = f.queryReady(ctx, m.Address)
-	if f.isLocal {
+	if _, port, _ := net.SplitHostPort(m.Gossip); f.isLocal && port != "0" { // a personal agent has neither port
 		seen.gossip, seen.raft = probeGossip(ctx, m.Gossip, label), dial(ctx, "tcp", raft)
 	}
 	return seen

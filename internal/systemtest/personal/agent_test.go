@@ -142,6 +142,10 @@ func TestAgentServesOnlyItsUser(t *testing.T) {
 		}
 	}
 
+	if report, _ := u.try("doctor --addr personal", 0); !strings.Contains(report, "ok raft") || strings.Contains(report, "wrong ports") {
+		t.Errorf("got %s, want a report that does not miss the ports of Raft and gossip", report)
+	}
+
 	tcp := &http.Transport{DisableKeepAlives: true}
 	for _, route := range []string{"v1/buckets", "metrics"} {
 		for given, want := range map[string]string{"": "401", token: "200"} {
