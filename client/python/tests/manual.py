@@ -193,7 +193,7 @@ def shell_with_agent() -> Iterator[Shell]:
         env["PATH"] = os.pathsep.join([str(home), str(Path(sys.executable).parent), env["PATH"]])
         env |= {"FRAMEDB_ADDR": agent.addr, "HOME": str(home), "TZ": "UTC", "LC_ALL": "C.UTF-8"}
         env["AWS_EC2_METADATA_DISABLED"] = "true"
-        env["XDG_DATA_HOME"] = str(home / ".local" / "share")
+        env["XDG_DATA_HOME"] = str(home / "data")  # short, so that no directory for sockets stays in /tmp
         stack.callback(subprocess.run, [program(), "agent", "stop"], env=env, capture_output=True, check=True)
 
         replacements = {
