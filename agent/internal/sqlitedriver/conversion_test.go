@@ -254,7 +254,7 @@ func TestConversionKeepsLinksAndHiddenObjects(t *testing.T) {
 		states, err := links.States(ctx)
 		must(t, err)
 		if fmt.Sprint(got) != fmt.Sprint(files) || string(states[7]) != "state" {
-			t.Errorf("got %d files and the states %q, want the same %d files and their state", len(got), states, len(files))
+			t.Errorf("got %d files and the state %q, want the same %d files and their state", len(got), states[7], len(files))
 		}
 
 		hidden, err := b.Hidden(ctx)

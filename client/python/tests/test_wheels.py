@@ -17,6 +17,7 @@ pytestmark = pytest.mark.slow
 
 PACKAGE = ROOT / "client" / "python"
 ARM64 = b"\x7fELF".ljust(18, b"\0") + b"\xb7\0"
+JOB = "import framedb; print(framedb.job('./notes', 'size').run(lambda doc: len(doc.read())).stored)"
 
 # It writes its arguments in place of a binary, because compiling the agent takes minutes.
 GO = """#!/usr/bin/env bash
@@ -58,7 +59,7 @@ def commands_of(wheel: Path) -> dict[str, bytes]:
         return {Path(name).name: archive.read(name) for name in archive.namelist() if ".data/scripts/" in name}
 
 
-def test_wheel_installs_a_command_that_runs(tools: Path, tmp_path: Path) -> None:
+def test_wheel_installs_a_command_that_runs_jobs(tools: Path, tmp_path: Path) -> None:
     wheel = built(tools, FRAMEDB_WHEEL_BINARY=str(Path(program()).resolve()))
     assert wheel.name.endswith(f"-py3-none-manylinux_2_17_{platform.machine()}.whl")
 
@@ -67,6 +68,16 @@ def test_wheel_installs_a_command_that_runs(tools: Path, tmp_path: Path) -> None
     pip = [sys.executable, "-m", "pip", "--python", venv / "bin" / "python", "--disable-pip-version-check"]
     subprocess.run([*pip, "install", "-q", "--no-index", "--no-compile", wheel], check=True)
     assert "alpha" in subprocess.check_output([venv / "bin" / "framedb", "cluster", "list"], text=True)
+
+    # A job on a directory needs no other program, and its results outlast the agent.
+    (tmp_path / "notes").mkdir()
+    (tmp_path / "notes" / "cat.txt").write_text("the cat sleeps")
+    alone = {"HOME": str(tmp_path), "PATH": "/nonexistent"}
+    for stored in b"1\n", b"0\n":
+        try:
+            assert subprocess.check_output([venv / "bin" / "python", "-c", JOB], cwd=tmp_path, env=alone) == stored
+        finally:
+            subprocess.run([venv / "bin" / "framedb", "agent", "stop"], env=alone, check=True)
 
 
 def test_wheel_has_the_platform_of_a_given_binary(tools: Path, tmp_path: Path) -> None:
