@@ -28,7 +28,8 @@ personal agent keeps its results, unless --addr, FRAMEDB_ADDR or FRAMEDB_SOCKET 
 The command's stdout is stored as results/NAME/KEY if it exits with 0. Otherwise the
 object is tried three times, and the end of stderr is kept as the cause. No shell is
 involved. An argument {} or NAME={} gets the path of the object's file; without one,
-the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object.
+the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object. In a job on a
+DIRECTORY, FRAMEDB_KEY is relative to that.
 
 The path is a temporary copy if the command could change the stored file, as root and
 the agent's user can, or cannot reach it, as in most containers.
