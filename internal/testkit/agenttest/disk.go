@@ -106,11 +106,14 @@ func (d Disk) CutPower() {
 	a := d.agent
 	a.T.Helper()
 
+	// The processes end first, which syncs nothing. A sync that ext4's shutdown interrupts may report
+	// success, and no process would live to acknowledge that after a real power cut.
+	a.PowerOff()
+
 	root, err := os.Open(a.Dir)
 	Must(a.T, err)
 	const shutDown, withoutFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN
 	Must(a.T, errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutDown, withoutFlush), root.Close()))
-	a.PowerOff()
 
 	// Another test's child may have a copy of the mount, so the image gets a new file.
 	d.run("umount", "--lazy", a.Dir)
