@@ -26,7 +26,7 @@ _GO_ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 _ELF_MACHINES = {b"\x3e\0": "x86_64", b"\xb7\0": "aarch64"}  # the field e_machine, at byte 18
 
 
-class BinaryHook(BuildHookInterface):
+class BinaryHook(BuildHookInterface):  # type: ignore[type-arg]  # a subscript would tie it to one hatchling
     """What hatchling calls before and after it writes a wheel."""
 
     _work: tempfile.TemporaryDirectory[str] | None = None
