@@ -80,6 +80,9 @@ func parseBox(entry any) (box Box, corners [4]float64, ok bool) {
 	}
 
 	list, _ := fields["box"].([]any)
+	if named, isNamed := fields["box"].(map[string]any); isNamed { // as Hugging Face's pipelines give it
+		list = []any{named["xmin"], named["ymin"], named["xmax"], named["ymax"]}
+	}
 	if len(list) != len(corners) {
 		return box, corners, false
 	}

@@ -41,6 +41,14 @@ func TestBoxesFollowTheSharedCases(t *testing.T) {
 	}
 }
 
+func TestBoxesMayHaveNamedCorners(t *testing.T) {
+	const meta = `{"boxes": [{"label": "cat", "box": {"xmin": 1, "ymin": 2, "xmax": 30, "ymax": 40}}, {"box": {"xmin": 1}}]}`
+	got := frameWith([]byte(meta), "64x48", "").Boxes()
+	if want := image.Rect(1, 2, 30, 40); len(got) != 1 || got[0].Rect != want || got[0].Label != "cat" {
+		t.Errorf("got %v, want a cat at %v", got, want)
+	}
+}
+
 // FuzzBoxes checks that boxes lie within the picture, and stay the same when they are forwarded.
 func FuzzBoxes(f *testing.F) {
 	f.Add(`{"boxes_size":"7x9","unpadded_size":"999999x1","boxes":[[-1,2,3e8,4],{"box":[1,2,3,4],"label":"a","score":1}]}`)

@@ -2262,13 +2262,18 @@ paths:
       description: The body has messages as in docs/job-protocol.md. The last is `end` or `error`; a body without either was truncated.
       parameters:
       - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
+      - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
       - *resultsFrom
       - *recordingTo
       responses:
-        '200': {description: items, content: {application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}}}
+        '200':
+          description: 'items, or CSV with the header `Framedb-Job-Missing`, which counts the inputs that are left or have failed'
+          content:
+            application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
+            text/csv: {schema: {type: string}}
         default: *failure
   /v1/jobs/{bucket}/{name}/sample:
     parameters: [*jobBucket, *jobName]
@@ -2300,7 +2305,7 @@ paths:
         Failures have no traceback here.
       parameters:
       - {name: after, in: query, description: '`next` of the previous step', schema: {type: string}}
-      - {name: label, in: query, description: 'only results with this `label`, or with a box that has it; also in a line of JSON lines, or in its `meta`', schema: {type: string}}
+      - {name: label, in: query, description: 'only results with this label in any letter case, in one of the shapes of common models; also in a line of JSON lines, or in its `meta`', schema: {type: string}}
       - {name: failed, in: query, description: only failures, schema: {type: boolean}}
       responses:
         '200':

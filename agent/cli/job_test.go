@@ -112,6 +112,7 @@ func TestJobCommands(t *testing.T) {
 	for name, test := range map[string]func(jobFixture){
 		"PassTheObject":        testJobInput,
 		"ListJSONLines":        testJobLines,
+		"WriteCSV":             testJobCSV,
 		"NameEachFailure":      testJobFailures,
 		"RefuseBadInput":       testJobRefusals,
 		"KillAtTheTimeout":     testJobTimeout,
@@ -277,5 +278,6 @@ func TestJobResultsOfASetNameTheirBuckets(t *testing.T) {
 	fx.run("job run site/in copy --content-type text/plain -- cat", 0)
 	fx.run("job results site copy", 0,
 		`^\{"bucket":"site-a","key":"in/same","value":"site-a"\}\n\{"bucket":"site-b","key":"in/same","value":"site-b"\}\n$`)
+	fx.run("job results site/in copy -o csv", 0, "^bucket,key,value\r\nsite-a,in/same,site-a\r\nsite-b,in/same,site-b\r\n$")
 	fx.run("job results site-b copy", 0, `^\{"key":"in/same","value":"site-b"\}\n$`)
 }

@@ -25,7 +25,11 @@ const jobResultsHelp = `Each line is a JSON object with "key", the key of the in
 the rows that a function has yielded, have both: their "value" is a list.
 
 Results of deleted or changed inputs and of other versions are left out. For a set
-of buckets, "bucket" names the member. The output is JSON also with -o table.`
+of buckets, "bucket" names the member. The output is JSON also with -o table.
+
+With -o csv, each field of a JSON object is a column, a list of objects gives a row for
+each, and other nested values are JSON in their cell. A text that a spreadsheet would
+take for a formula gets an apostrophe before it.`
 
 // maxPrintedResult bounds the memory for one line.
 const maxPrintedResult = 16 << 20
@@ -44,9 +48,10 @@ type jobResultLine struct {
 func (a *app) jobResults() *cobra.Command {
 	var selection wire.JobSelection
 	cmd := &cobra.Command{
-		Use:               "results BUCKET|DIRECTORY NAME",
-		Short:             "Print a job's results as JSON lines",
-		Long:              "Print a job's results as JSON lines.\n\n" + jobResultsHelp,
+		Use:               "results DIRECTORY|BUCKET[/FOLDER] NAME",
+		Short:             "Print a job's results as JSON lines or CSV",
+		Long:              "Print a job's results as JSON lines or CSV.\n\n" + jobResultsHelp,
+		Example:           "  framedb job results ./photos detect -o csv > boxes.csv\n  framedb job results corpus/docs/ words",
 		ValidArgsFunction: a.completeJob,
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
 			return printJobResults(ctx, s, args, selection)
@@ -56,15 +61,47 @@ func (a *app) jobResults() *cobra.Command {
 	f := cmd.Flags()
 	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
 	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
+	f.VarP(resultsFormat{&a.output}, "output", "o", "output format: json or csv")
+	f.Lookup("output").DefValue = string(formatJSON)
+	must(cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"json", "csv"}, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 
 func printJobResults(ctx context.Context, s *session, args []string, selection wire.JobSelection) error {
-	job, target, err := s.job(ctx, args)
+	where, folder := args[0], ""
+	if !namesDirectory(where) {
+		where, folder, _ = strings.Cut(where, "/")
+	}
+
+	job, target, err := s.job(ctx, []string{where, args[1]})
 	if err != nil {
 		return err
 	}
 
+	var status wire.Job
+	if folder != "" || s.output == formatCSV {
+		if status, err = job.Status(ctx); err != nil {
+			return err
+		}
+	}
+	if folder != "" && strings.TrimSuffix(folder, "/") != strings.TrimSuffix(status.Folder, "/") {
+		return wire.Errorf(wire.CodeConflict, "job %s processes the folder %q, not %.300q: give that folder, or only the bucket",
+			status.Name, status.Folder, folder)
+	}
+
+	if s.output != formatCSV {
+		return s.printResultLines(ctx, job, target, wire.JobName(args[1]), selection)
+	}
+	if err := s.printResultsCSV(ctx, job, target, selection); err != nil {
+		return err
+	}
+	if len(selection.Include)+len(selection.Exclude) == 0 { // the counts are those of the job's own selection
+		s.noteMissingResults(status, where)
+	}
+	return nil
+}
+
+func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, name wire.JobName, selection wire.JobSelection) error {
 	for result, err := range job.SelectedResults(ctx, selection) {
 		if err != nil {
 			return err
@@ -78,7 +115,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 			return fmt.Errorf("the result for %q: %w", result.Key, err)
 		}
 		if line.Value == nil || isJSONLines(result.ContentType) {
-			line.Object = fmt.Sprintf("%s/%s%s%s", result.Bucket, jobwire.ResultsFolder(wire.JobName(args[1])), target.Folder, result.Key)
+			line.Object = fmt.Sprintf("%s/%s%s%s", result.Bucket, jobwire.ResultsFolder(name), target.Folder, result.Key)
 			line.Size, line.ContentType = &result.Size, result.ContentType
 		}
 

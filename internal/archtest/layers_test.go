@@ -18,7 +18,8 @@ var (
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
-		"internal/personal", "internal/retry", "internal/shell", "internal/textfile", "internal/units", "internal/yamlfile",
+		"internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
+		"internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -98,7 +99,8 @@ var layers = []layer{
 		"it gets store and actors as interfaces"},
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
-			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/frames", "internal/fleet"),
+			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/jobs/resultcsv",
+			"internal/frames", "internal/fleet"),
 		"it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
 	{"agent", slices.Concat(subjects, basicsAnd("actors", "client", "cluster", "deploy", "httpapi", agentParts, "raftstore")),

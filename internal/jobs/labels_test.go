@@ -3,14 +3,18 @@ package jobs
 import (
 	"archive/zip"
 	"bytes"
-	"strings"
+	"encoding/json"
+	"os"
+	"slices"
 	"testing"
+
+	"github.com/framedb/framedb/internal/predictions"
 )
 
 func TestLabelsAreFoundInEachForm(t *testing.T) {
 	var npz bytes.Buffer
 	archive := zip.NewWriter(&npz)
-	index, _ := archive.Create(npzIndex)
+	index, _ := archive.Create("framedb.json")
 	index.Write([]byte(`{"value": {"label": "car", "loss": NaN, "vector": null}}`))
 	archive.Close()
 
@@ -32,22 +36,44 @@ func TestLabelsAreFoundInEachForm(t *testing.T) {
 	}
 }
 
-func TestLabelsAreNotSoughtInMoreBytesThanAResultHas(t *testing.T) {
-	var npz bytes.Buffer
-	archive := zip.NewWriter(&npz)
-	index, _ := archive.Create(npzIndex)
-	index.Write([]byte(`{"value": {"label": "car"}` + strings.Repeat(" ", 1<<20) + `}`))
-	archive.Close()
-
-	if got := valueOfNPZ(npz.Bytes()); got != nil {
-		t.Errorf("got %s from an archive of %d bytes that unpacks to 1 MiB, want nothing", got, npz.Len())
+func TestLabelsFollowTheSharedCases(t *testing.T) {
+	var cases []struct {
+		Name          string
+		Value         json.RawMessage
+		NPZ           []byte
+		Finds, Misses []string
+		Want          []struct {
+			Label string
+			Score *float64
+		}
 	}
-}
+	text, err := os.ReadFile("../../client/testdata/predictions.json")
+	if err == nil {
+		err = json.Unmarshal(text, &cases)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 
-// If each of its quotes could begin a string, the time would grow with the square of the length.
-func TestLabelsTakeACutOffStringAsOne(t *testing.T) {
-	const text = `{"note": "\"NaN\"NaN`
-	if got := string(withoutNaN([]byte(text))); got != text {
-		t.Errorf("got %s, want %s", got, text)
+	for _, c := range cases {
+		var want []predictions.Prediction
+		for _, p := range c.Want {
+			if p.Label != "" && p.Score != nil {
+				want = append(want, predictions.Prediction{Label: p.Label, Score: *p.Score, HasScore: true})
+			} else if p.Label != "" {
+				want = append(want, predictions.Prediction{Label: p.Label})
+			}
+		}
+
+		for _, result := range [][]byte{c.Value, c.NPZ} {
+			if got := predictionsOf(result); result != nil && !slices.Equal(got, want) {
+				t.Errorf("%s, %.2q: got %v, want %v", c.Name, result, got, want)
+			}
+		}
+		for _, label := range slices.Concat(c.Finds, c.Misses) {
+			if got, want := hasLabel(c.Value, label), slices.Contains(c.Finds, label); got != want {
+				t.Errorf("%s: got %v for %q, want %v", c.Name, got, label, want)
+			}
+		}
 	}
 }

@@ -238,6 +238,9 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 	if err := web.FirstError(err, badSelection); err != nil {
 		return web.Reply{}, err
 	}
+	if query.Has("format") {
+		return s.resultsCSV(c, query, chosen)
+	}
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {

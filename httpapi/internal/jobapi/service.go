@@ -39,15 +39,16 @@ type Config struct {
 
 // Service has the handlers, which the table of routes in package httpapi names.
 type Service struct {
-	cfg      Config
-	jobs     *jobs.Service
-	scans    *web.Budget
-	searches *web.Budget
+	cfg       Config
+	jobs      *jobs.Service
+	scans     *web.Budget
+	searches  *web.Budget
+	downloads *web.Budget
 }
 
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, scans: web.NewBudget(maxScans), searches: web.NewBudget(maxSearches)}
+	s := &Service{cfg: cfg, scans: web.NewBudget(maxScans), searches: web.NewBudget(maxSearches), downloads: web.NewBudget(maxDownloads)}
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,

@@ -50,7 +50,7 @@ func (r *Results) Marks(ctx context.Context) (Marks, error) {
 		m.Results++
 		m.All = mark(m.All, "", at)
 
-		for _, label := range labelsOfLine(line) {
+		for _, label := range Labels(line) {
 			if list, known := m.Labels[label]; known || len(m.Labels) < maxLabels {
 				m.Labels[label] = mark(list, label, at)
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/predictions"
 )
 
 const (
@@ -43,7 +44,7 @@ func AppendResult(w io.Writer, source wire.SourceID, at time.Time, meta json.Raw
 		var fields map[string]json.RawMessage
 		json.Unmarshal(meta, &fields) // a forwarded meta is an object
 		line.Source, line.Meta = source, meta
-		line.Origin, line.OriginID = textOf(fields["origin"]), textOf(fields["origin_id"])
+		line.Origin, line.OriginID = predictions.TextOf(fields["origin"]), predictions.TextOf(fields["origin_id"])
 	}
 
 	encoder := json.NewEncoder(w)

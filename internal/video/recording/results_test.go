@@ -161,6 +161,15 @@ func FuzzScanResults(f *testing.F) {
 	})
 }
 
+func TestLabelsOfALineMatchInAnyLetterCase(t *testing.T) {
+	line := []byte(`{"time":"2026-01-01T00:00:00Z","meta":{"boxes":[[1,2,3,4]],"labels":["Käfer"]}}`)
+	for label, want := range map[string]bool{"Käfer": true, "KÄFER": true, "käf": false, "time": false} {
+		if got := hasLabel(line, label); got != want {
+			t.Errorf("%s: got %v, want %v", label, got, want)
+		}
+	}
+}
+
 // A camera at 5 fps gives 432,000 results a day. Each has two cars, and each tenth a person too.
 func BenchmarkResultsSearch(b *testing.B) {
 	const segmentsPerHour, perSegment = 360, 50

@@ -1,0 +1,98 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/resultcsv"
+	"github.com/framedb/framedb/internal/shell"
+)
+
+const formatCSV format = "csv"
+
+// resultsFormat is the value of --output for job results, the only command that writes CSV.
+type resultsFormat struct{ *format }
+
+func (f resultsFormat) Set(s string) error {
+	if s == string(formatCSV) {
+		*f.format = formatCSV
+	} else if f.format.Set(s) != nil {
+		return errors.New("give json or csv")
+	}
+	return nil
+}
+
+// printResultsCSV makes the file here, so that a broken connection resumes and an older agent serves too.
+func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {
+	rows, err := os.CreateTemp("", "framedb-csv-")
+	if err != nil {
+		return fmt.Errorf("the rows need a temporary file; TMPDIR chooses its directory: %w", err)
+	}
+	defer rows.Close()
+	os.Remove(rows.Name()) // the open file stays
+
+	table := resultcsv.New(rows)
+	for result, err := range job.SelectedResults(ctx, selection) {
+		if err == nil {
+			err = addResult(ctx, table, target, result)
+		}
+		if err != nil {
+			return err
+		}
+	}
+
+	if !s.terminal(s.out) {
+		return table.WriteCSV(s.out)
+	}
+	return table.WriteCSV(&printableLines{out: s.out})
+}
+
+func addResult(ctx context.Context, table *resultcsv.Table, target jobTarget, result *client.JobItem) error {
+	body, err := result.Open(ctx)
+	if err != nil {
+		return fmt.Errorf("the result for %q: %w", result.Key, err)
+	}
+	defer body.Close()
+
+	added := resultcsv.Result{Key: string(result.Key), IsFile: target.Path != "", ContentType: result.ContentType, Body: body}
+	if result.Bucket != target.Bucket {
+		added.Bucket = result.Bucket
+	}
+	return table.Add(added)
+}
+
+// noteMissingResults warns of a file that looks complete, and is not.
+func (s *session) noteMissingResults(status wire.Job, target string) {
+	if missing := status.Left + status.Failed; missing > 0 {
+		s.note("warning: the CSV lacks objects that are left or have failed (%d): see %s job status %s",
+			missing, s.commandLine(), printable(shell.Join(target, string(status.Name))))
+	}
+}
+
+// printableLines escapes the control characters that a terminal obeys. It writes only whole lines.
+type printableLines struct {
+	out  io.Writer
+	rest []byte
+}
+
+func (p *printableLines) Write(data []byte) (int, error) {
+	p.rest = append(p.rest, data...)
+	for {
+		line, rest, isWhole := bytes.Cut(p.rest, []byte("\n"))
+		if !isWhole {
+			return len(data), nil
+		}
+
+		p.rest = rest
+		if _, err := fmt.Fprintln(p.out, printable(strings.TrimSuffix(string(line), "\r"))); err != nil {
+			return 0, err
+		}
+	}
+}
