@@ -181,6 +181,9 @@ func (j *Job) openResults(ctx context.Context, selection wire.JobSelection, afte
 	}
 	query := req.URL.Query()
 	query["include"], query["exclude"] = selection.Include, selection.Exclude
+	if selection.Kind != "" {
+		query.Set("kind", string(selection.Kind))
+	}
 	req.URL.RawQuery = query.Encode()
 
 	res, err := j.client.Transport().RoundTrip(req)
@@ -198,6 +201,10 @@ func (j *Job) openResults(ctx context.Context, selection wire.JobSelection, afte
 	if isSelective && !jobwire.HasFeature(res.Header, jobwire.FeatureSelection) {
 		res.Body.Close()
 		return nil, jobwire.ErrOlderAgent("selection")
+	}
+	if selection.Kind != "" && !jobwire.HasFeature(res.Header, jobwire.FeatureKind) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("kind")
 	}
 	return res.Body, nil
 }

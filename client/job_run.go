@@ -26,9 +26,11 @@ const maxJobWorkers = 1024
 type JobOptions struct {
 	// Folder is the prefix of the inputs' keys, such as "docs/". Empty means the whole bucket.
 	Folder string
+	// Kind, if not empty, selects images, videos or audio files by their extensions.
+	Kind wire.FileKind
 	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
 	Include []string
-	// Exclude leaves out the objects whose names match one of these patterns. Both apply only to this run.
+	// Exclude leaves out the objects whose names match one of these patterns. All three apply only to this run.
 	Exclude []string
 	// Version names the function. A new one processes all objects again, and stops the workers of the
 	// former one. The default is "1".
@@ -186,7 +188,7 @@ func (r *jobRun) check() error {
 func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
 	hello := &jobwire.Hello{Folder: r.job.directory + o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
-	hello.JobSelection = wire.JobSelection{Include: o.Include, Exclude: o.Exclude}
+	hello.JobSelection = wire.JobSelection{Kind: o.Kind, Include: o.Include, Exclude: o.Exclude}
 	hello.Process, hello.Proven = r.process, r.isProven.Load()
 	if o.Timeout > 0 {
 		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)

@@ -1109,6 +1109,7 @@ paths:
                 folder: {type: string, description: 'selects the links in it, or a part of one; by default all'}
                 force: {type: boolean, description: 'accepts an origin that looks like a missing mount, and needs the role admin'}
                 if_new: {type: boolean, description: answers with the last scan if the link has had one since it was made or changed}
+                selection: {type: object, description: 'the kind, include and exclude of a job on the folder; it changes only the answer'}
       responses:
         '200':
           description: lines
@@ -2263,6 +2264,7 @@ paths:
       parameters:
       - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
       - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
+      - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio]}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
@@ -2286,6 +2288,7 @@ paths:
       - {name: n, in: query, required: true, description: how many, schema: {type: integer, minimum: 1, maximum: 10000}}
       - {name: folder, in: query, description: the prefix of the inputs' keys, schema: {type: string}}
       - {name: fps, in: query, description: is given for a job that reads frames, schema: {type: number}}
+      - *jobKind
       - *jobInclude
       - *jobExclude
       - *jobCameras
@@ -3793,10 +3796,14 @@ components:
         name: {type: string}
         folder: {type: string, description: the prefix of the inputs' keys}
         directory: {type: string, description: 'the path that the folder shows, for a job on a directory'}
-        include: {type: array, description: of the last run; the counts cover what it and exclude select, items: {type: string}}
+        kind: {enum: [image, video, audio]}
+        include: {type: array, description: 'of the last run; the counts cover what it, kind and exclude select', items: {type: string}}
         exclude: {type: array, items: {type: string}}
         version: {type: string}
         other_case: {type: integer, description: objects that include leaves out only because of letter case}
+        left_out: {type: string, description: "what the folder has beside the job's objects", examples: ['200 .xml, 10 symbolic links']}
+        unmatched: {type: string, description: a line for each pattern that matches no object}
+        stopped: {type: string, description: 'why the last run has stopped a worker as broken, while objects are left and no worker runs'}
         done: {type: integer}
         left: {type: integer}
         failed: {type: integer}
@@ -3932,6 +3939,8 @@ components:
         node: {type: string, description: "the node that has the directory; by default this agent's"}
         shared: {type: boolean, description: 'other nodes mount the directory at the same path, and read it themselves'}
         exclude: {type: array, items: {type: string}, description: shell patterns of files and directories to leave out}
+        no_default_excludes: {type: boolean, description: 'also shows what a NAS, Windows and macOS put among the files, such as @eaDir'}
+        follow_symlinks: {type: array, items: {type: string}, description: absolute paths of directories; symbolic links that lead below them are followed}
     Link:
       type: object
       required: [folder, origin, create_index, modify_index]
@@ -3939,6 +3948,7 @@ components:
         <<: *linkSpec
         bucket: {$ref: '#/components/schemas/FrameDBID'}
         of_set: {type: boolean, description: "later members of the bucket's set get the link too"}
+        has_default_excludes: {type: boolean, description: 'absent with no_default_excludes, and for a link of data format 7'}
         granted_by: {type: string, description: the development agent that has taken the origin from its own user}
         create_index: {type: integer}
         modify_index: {type: integer}
@@ -3961,8 +3971,9 @@ components:
                 type: object
                 required: [reason, count, examples]
                 properties:
-                  reason: {enum: [hidden, excluded, special, symlink, being_written, invalid_name, unreadable]}
+                  reason: {enum: [hidden, excluded, system, special, symlink, being_written, invalid_name, unreadable]}
                   count: {type: integer}
+                  unselected: {type: integer, description: "invalid or unreadable names that the scan's selection would not take anyway"}
                   examples: {type: array, items: {type: string}}
     CreateBucket:
       type: object

@@ -56,7 +56,8 @@ func (s *session) jobTable(all ...wire.Job) {
 	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
-		t.row(j.Bucket, j.Name, joinSet(" ", cmp.Or(j.Directory, j.Folder), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude))), j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
+		folder := joinSet(" ", cmp.Or(j.Directory, j.Folder), string(j.Kind), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude)))
+		t.row(j.Bucket, j.Name, folder, j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
 	}
 	t.flush()
 }

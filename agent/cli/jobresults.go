@@ -59,6 +59,7 @@ func (a *app) jobResults() *cobra.Command {
 	}
 
 	f := cmd.Flags()
+	addKindFlag(cmd, &selection.Kind, "print only the results of")
 	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
 	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
 	f.VarP(resultsFormat{&a.output}, "output", "o", "output format: json or csv")

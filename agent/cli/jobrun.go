@@ -85,6 +85,7 @@ func (a *app) jobRun() *cobra.Command {
 	f := cmd.Flags()
 	f.IntVarP(&fl.Workers, "workers", "j", 1, "how many commands run at the same time")
 	f.StringVar(&fl.Version, "version", "", `names the command; a new version processes all objects again (default "1")`)
+	addKindFlag(cmd, &fl.Kind, "process only")
 	f.StringArrayVar(&fl.Include, "include", nil, "process only the objects whose names match this pattern, such as '*.txt'; may be repeated")
 	f.StringArrayVar(&fl.Exclude, "exclude", nil, "leave out the objects whose names match this pattern; may be repeated")
 	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")

@@ -30,10 +30,14 @@ type Job struct {
 	// Directory is the path that Folder shows, for a job on a [Directory].
 	Directory string `json:"directory,omitempty"`
 	Version   string `json:"version"`
-	// Include and Exclude are those of the last run. The counts cover the objects that they select.
+	// Kind, Include and Exclude are those of the last run. The counts cover the objects that they select.
+	Kind    FileKind `json:"kind,omitempty"`
 	Include []string `json:"include,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`
 	JobProgress
+	// Stopped says why the last run has stopped a worker as broken, and how that worker's last call has failed.
+	// It is empty while the job has workers, and when nothing is left.
+	Stopped string `json:"stopped,omitempty"`
 	// ReadLocally and ReadRemotely count the done objects whose worker ran on their node, or on
 	// another one. Objects in a store count as neither.
 	ReadLocally  int64 `json:"read_locally"`
@@ -49,6 +53,8 @@ type Job struct {
 
 // JobSelection chooses among the objects of a job's folder. The zero value chooses all.
 type JobSelection struct {
+	// Kind, if not empty, selects the objects that have one of its extensions.
+	Kind FileKind `json:"kind,omitempty"`
 	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
 	Include []string `json:"include,omitempty"`
 	// Exclude leaves out the objects whose names match one of these patterns.
@@ -79,6 +85,10 @@ type JobProgress struct {
 	Failed int64 `json:"failed"`
 	// OtherCase counts the objects that Include leaves out only because of letter case, such as IMG.JPG.
 	OtherCase int64 `json:"other_case,omitempty"`
+	// LeftOut says what the folder has beside the job's objects, such as "200 .xml, 10 symbolic links".
+	LeftOut string `json:"left_out,omitempty"`
+	// Unmatched has a line for each pattern of Include and Exclude that matches no object, with its likely spelling.
+	Unmatched string `json:"unmatched,omitempty"`
 	// Counting is true while not all objects have been counted.
 	Counting bool `json:"counting,omitempty"`
 	// Paused says what holds the job up, such as a full disk. No object is blamed for that.

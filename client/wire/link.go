@@ -2,6 +2,7 @@ package wire
 
 import (
 	"path"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -18,6 +19,8 @@ const (
 	MaxOrigin = 1024
 	// MaxExcludes bounds the patterns of a link, and MaxExclude the bytes of each.
 	MaxExcludes, MaxExclude = 100, 255
+	// MaxFollowed bounds LinkSpec.FollowSymlinks.
+	MaxFollowed = 8
 )
 
 // LinkSpec is the body of POST /v1/buckets/{name}/links. A link is a read-only folder of a bucket
@@ -35,6 +38,11 @@ type LinkSpec struct {
 	// Exclude leaves out the files and directories that match one of these shell patterns. A pattern
 	// with a slash is compared with the path below the origin, and any other with each name in it.
 	Exclude []string `json:"exclude,omitempty"`
+	// NoDefaultExcludes also shows what a NAS, Windows and macOS put among the files, such as @eaDir and Thumbs.db.
+	NoDefaultExcludes bool `json:"no_default_excludes,omitempty"`
+	// FollowSymlinks has absolute paths of directories. The link follows the symbolic links that lead below one
+	// of them. The agent must allow each, as it must allow Origin.
+	FollowSymlinks []string `json:"follow_symlinks,omitempty"`
 }
 
 // Link is a link as the agents store it.
@@ -42,6 +50,8 @@ type Link struct {
 	LinkSpec
 	// OfSet is true if the link was made for the bucket's whole set, whose later members get it too.
 	OfSet bool `json:"of_set,omitempty"`
+	// HasDefaultExcludes is false with NoDefaultExcludes, and for a link that was made before data format 8.
+	HasDefaultExcludes bool `json:"has_default_excludes,omitempty"`
 	// GrantedBy names a development agent that has accepted the origin from its own user, without the
 	// setting origins. That counts only on this agent.
 	GrantedBy   NodeName `json:"granted_by,omitempty"`
@@ -68,6 +78,11 @@ func (s *LinkSpec) ApplyDefaults() {
 	} else if _, prefix, _ := s.S3(); prefix != "" && !strings.HasSuffix(prefix, "/") {
 		s.Origin += "/"
 	}
+
+	s.FollowSymlinks = slices.Clone(s.FollowSymlinks) // the caller's spec may share it
+	for i, dir := range s.FollowSymlinks {
+		s.FollowSymlinks[i] = path.Clean(dir)
+	}
 }
 
 // Validate checks a spec that has its defaults. It accepts an empty node.
@@ -87,6 +102,25 @@ func (s *LinkSpec) Validate() error {
 	}
 	if err := checkExcludes(s.Exclude); err != nil {
 		return InField("exclude", err)
+	}
+	if err := s.checkFollowed(); err != nil {
+		return InField("follow_symlinks", err)
+	}
+	return nil
+}
+
+func (s *LinkSpec) checkFollowed() error {
+	if _, _, isS3 := s.S3(); isS3 && len(s.FollowSymlinks) > 0 {
+		return Errorf(CodeInvalidArgument, "S3 has no symbolic links: leave it out")
+	}
+	if len(s.FollowSymlinks) > MaxFollowed {
+		return Errorf(CodeInvalidArgument, "give at most %d directories", MaxFollowed)
+	}
+
+	for _, dir := range s.FollowSymlinks {
+		if !path.IsAbs(dir) || len(dir) > MaxOrigin || !isPlainText(dir) {
+			return Errorf(CodeInvalidArgument, "%.100q is not a directory: give an absolute path of at most %d bytes of printable UTF-8", dir, MaxOrigin)
+		}
 	}
 	return nil
 }
@@ -195,7 +229,9 @@ type LinkScan struct {
 type LeftOut struct {
 	Reason LeftOutReason `json:"reason"`
 	Count  int64         `json:"count"`
-	// Examples are the first paths below the origin, with escapes for what is not printable.
+	// Unselected counts those names of a fault that ScanLinks.Selection would not take anyway.
+	Unselected int64 `json:"unselected,omitempty"`
+	// Examples are the first paths below the origin, with escapes for what is not printable. None is unselected.
 	Examples []string `json:"examples"`
 }
 
@@ -206,6 +242,7 @@ type LeftOutReason string
 const (
 	LeftOutHidden       LeftOutReason = "hidden"        // it begins with a dot
 	LeftOutExcluded     LeftOutReason = "excluded"      // it matches LinkSpec.Exclude
+	LeftOutSystem       LeftOutReason = "system"        // see LinkSpec.NoDefaultExcludes
 	LeftOutSpecial      LeftOutReason = "special"       // it is a pipe, a socket or a device
 	LeftOutSymlink      LeftOutReason = "symlink"       // it is a symbolic link, but not to a file that the link shows
 	LeftOutBeingWritten LeftOutReason = "being_written" // it has just changed, and has changed again
@@ -216,6 +253,8 @@ const (
 // Describe returns the reason in plain words.
 func (r LeftOutReason) Describe() string {
 	switch r {
+	case LeftOutSystem:
+		return "made by a NAS, Windows or macOS"
 	case LeftOutSpecial:
 		return "pipe, socket or device"
 	case LeftOutSymlink:
@@ -249,4 +288,6 @@ type ScanLinks struct {
 	Force bool `json:"force,omitempty"`
 	// IfNew answers with the last scan if the link has had one since it was made or changed.
 	IfNew bool `json:"if_new,omitempty"`
+	// Selection, if not nil, is that of a job on Folder. It changes only the answer; see LeftOut.Unselected.
+	Selection *JobSelection `json:"selection,omitempty"`
 }

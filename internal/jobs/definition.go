@@ -21,6 +21,8 @@ const (
 	definitionFormat = "framedb-job-1"
 	// framesFormat is that of a job with Frames. An older agent refuses it, and so prunes nothing that must stay.
 	framesFormat = "framedb-job-2"
+	// format8 is that of a job which only agents of data format 8 understand, such as one with a kind.
+	format8 = "framedb-job-3"
 	// maxFormer is how many superseded versions a definition remembers.
 	maxFormer = 500
 )
@@ -150,6 +152,7 @@ func errSuperseded(id ID, version, current string) error {
 }
 
 func (b bucket) swapDefinition(ctx context.Context, d definition, old bodies.Name) error {
+	d.Format = d.format() // it follows the last run's selection
 	text, err := json.MarshalIndent(d, "", "  ")
 	if err != nil {
 		return err

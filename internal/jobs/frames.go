@@ -43,7 +43,10 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 }
 
 func (d *definition) format() string {
-	if d.Frames != nil {
+	switch {
+	case d.Kind != "":
+		return format8
+	case d.Frames != nil:
 		return framesFormat
 	}
 	return definitionFormat

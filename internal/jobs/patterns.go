@@ -17,6 +17,9 @@ const maxPatterns = 100
 
 // checkSelection returns an ErrInvalidArgument that names the field.
 func checkSelection(s wire.JobSelection) error {
+	if err := s.Kind.Validate(); err != nil {
+		return wire.InField("kind", err)
+	}
 	if err := checkPatterns(s.Include); err != nil {
 		return wire.InField("include", err)
 	}
@@ -48,9 +51,7 @@ func selectionKey(s wire.JobSelection) string {
 }
 
 // isSelected reports whether a selection has the object with this name below the job's folder.
-func isSelected(s wire.JobSelection, name string) bool {
-	return objectdir.Patterns(s.Include).Match(name) && !isExcluded(s, name)
-}
+func isSelected(s wire.JobSelection, name string) bool { return objectdir.Selects(s, name) }
 
 func isExcluded(s wire.JobSelection, name string) bool {
 	return objectdir.Patterns(s.Exclude).Excludes(name)
@@ -61,12 +62,15 @@ func isOtherCase(s wire.JobSelection, name string) bool {
 	lowerName := strings.ToLower(name)
 	matches := func(pattern string) bool { return objectdir.Patterns{strings.ToLower(pattern)}.Match(lowerName) }
 
-	return slices.ContainsFunc(s.Include, matches) && !isExcluded(s, name)
+	return slices.ContainsFunc(s.Include, matches) && objectdir.HasKind(name, s.Kind) && !isExcluded(s, name)
 }
 
 // describeSelection returns the words that follow "no object", or "" if all objects are selected.
 func describeSelection(s wire.JobSelection) string {
 	var parts []string
+	if s.Kind != "" {
+		parts = append(parts, "is of the kind "+string(s.Kind))
+	}
 	if len(s.Include) > 0 {
 		parts = append(parts, fmt.Sprintf("matches %q", s.Include))
 	}

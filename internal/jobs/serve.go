@@ -54,6 +54,9 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	if err == nil && len(hello.Exclude) > 0 {
 		err = s.cfg.Features.Require(feature.Links, "exclude", "exclude") // any agent may coordinate
 	}
+	if err == nil && hello.Kind != "" {
+		err = s.cfg.Features.Require(feature.SQLite, "kind", "kind")
+	}
 	if err == nil && hello.Frames != nil {
 		err = s.cfg.Features.Require(feature.Links, "fps", "fps")
 	}

@@ -136,7 +136,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	d, job := &stored.definition, active.Job
 	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
-	job.Exclude = d.Exclude
+	job.Kind, job.Exclude = d.Kind, d.Exclude
 	if isCounted {
 		return job, nil
 	}

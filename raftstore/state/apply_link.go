@@ -19,6 +19,8 @@ type PutLink struct {
 	Bucket    wire.FrameDBID `json:"bucket"`
 	Spec      wire.LinkSpec  `json:"spec"`
 	GrantedBy wire.NodeName  `json:"granted_by,omitempty"`
+	// HasDefaultExcludes needs data format 8, as do Spec.NoDefaultExcludes and Spec.FollowSymlinks.
+	HasDefaultExcludes bool `json:"has_default_excludes,omitempty"`
 }
 
 // RemoveLink removes the link of a folder from a bucket, or from each member of a set.
@@ -163,7 +165,7 @@ func (c PutLink) apply(t *tx) (any, error) {
 	}
 
 	for i, old := range buckets {
-		link := wire.Link{LinkSpec: c.Spec, OfSet: isSet, GrantedBy: c.GrantedBy}
+		link := wire.Link{LinkSpec: c.Spec, OfSet: isSet, GrantedBy: c.GrantedBy, HasDefaultExcludes: c.HasDefaultExcludes}
 		if isSet {
 			link.Node = old.Bodies.Node
 		}

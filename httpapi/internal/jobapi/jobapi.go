@@ -227,7 +227,8 @@ func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error)
 func selectionOf(query url.Values) (wire.JobSelection, error) {
 	period, err := recording.ParsePeriod(query.Get("from"), query.Get("to"), time.Now().UTC())
 	return wire.JobSelection{
-		Include: query["include"], Exclude: query["exclude"], Cameras: query.Get("cameras"), From: period.From, To: period.To,
+		Kind: wire.FileKind(query.Get("kind")), Include: query["include"], Exclude: query["exclude"],
+		Cameras: query.Get("cameras"), From: period.From, To: period.To,
 	}, err
 }
 

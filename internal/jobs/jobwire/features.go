@@ -22,8 +22,11 @@ const FeatureSelection = "selection"
 // FeatureFrames means that the agent knows frames and keep_ms, and the selections among recordings.
 const FeatureFrames = "frames"
 
+// FeatureKind means that the agent knows kind, in a hello and in a reader's selection.
+const FeatureKind = "kind"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection + "," + FeatureFrames
+const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {
@@ -34,6 +37,9 @@ func HasFeature(header http.Header, feature string) bool {
 func (h *Hello) Confirm(header http.Header) error {
 	if len(h.Exclude) > 0 && !HasFeature(header, FeatureSelection) {
 		return ErrOlderAgent("exclude")
+	}
+	if h.Kind != "" && !HasFeature(header, FeatureKind) {
+		return ErrOlderAgent("kind")
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ const (
 	OpHello  Op = "hello"  // Hello; the first message
 	OpStart  Op = "start"  // IDs; the worker is about to process these items, and no others
 	OpResult Op = "result" // ID, ContentType, Data; More if further data of this result follows
-	OpFail   Op = "fail"   // ID, Message, Traceback; Final if a further call would be wasted
+	OpFail   Op = "fail"   // ID, Message, Traceback; Final if a further call would be wasted; BadInput
 	OpReturn Op = "return" // ID, without blame; Changed if the object has, or Message if it cannot be reached
 	OpBye    Op = "bye"    // the worker stops, and nothing is blamed
 )
@@ -61,6 +61,9 @@ type Message struct {
 	Final       bool   `json:"final,omitempty"`
 	Message     string `json:"message,omitempty"`
 	Traceback   string `json:"traceback,omitempty"`
+
+	// BadInput says that the object's own bytes are at fault, because the worker's decoder has refused them.
+	BadInput bool `json:"bad_input,omitempty"`
 
 	Progress *wire.JobProgress `json:"progress,omitempty"`
 	// Stored counts the results of this connection.

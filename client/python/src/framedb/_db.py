@@ -17,7 +17,7 @@ from ._frames.frame import FrameData, count_key, split_key
 from ._frames.run import Run
 from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
-from ._jobs.job import Job
+from ._jobs.job import Job, Kind
 from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
@@ -240,6 +240,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         name: str,
         *,
         version: str | int = ...,
+        kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
         fps: None = None,
@@ -252,6 +253,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         name: str,
         *,
         version: str | int = ...,
+        kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
         fps: float,
@@ -264,6 +266,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         name: str,
         *,
         version: str | int = "1",
+        kind: Kind | None = None,
         include: str | Sequence[str] = (),
         exclude: str | Sequence[str] = (),
         fps: float | None = None,
@@ -275,9 +278,10 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
             job.run(lambda doc: {"vector": model.encode(doc.text())})
 
         `folder` begins with a bucket, or with the name of a set of buckets. The results are in that bucket, below
-        "results/NAME/". A new `version` processes everything again. `include` selects objects by one or more
-        patterns, such as "*.txt", and `exclude` leaves some out. Both apply to what this handle processes and reads.
-        Nothing is stored before `Job.run`.
+        "results/NAME/". A new `version` processes everything again. Nothing is stored before `Job.run`.
+
+        `kind` selects objects by their extensions: "image", "video" or "audio". `include` selects by one or more
+        patterns, such as "*.txt", and `exclude` leaves some out. They apply to what this handle processes and reads.
 
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
         a bucket of its own at once, and its keys are relative to it. Your personal agent keeps its results, unless
@@ -291,8 +295,8 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
         client = self._client_for_directories() if names_directory(folder) else self._client
         if fps is not None:
-            return FrameJob(client, folder, name, version, include, exclude, fps=fps, size=size)
-        return Job(client, folder, name, version, include, exclude)
+            return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size)
+        return Job(client, folder, name, version, include, exclude, kind)
 
     def _client_for_directories(self) -> Client:
         if not self._client.settings.defaults:
@@ -579,6 +583,7 @@ def job(
     name: str,
     *,
     version: str | int = ...,
+    kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
     fps: None = None,
@@ -591,6 +596,7 @@ def job(
     name: str,
     *,
     version: str | int = ...,
+    kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
     fps: float,
@@ -603,6 +609,7 @@ def job(
     name: str,
     *,
     version: str | int = "1",
+    kind: Kind | None = None,
     include: str | Sequence[str] = (),
     exclude: str | Sequence[str] = (),
     fps: float | None = None,
@@ -610,5 +617,5 @@ def job(
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
-    found: Job = connect().job(folder, name, **options)
+    found: Job = connect().job(folder, name, kind=kind, **options)
     return found

@@ -9,7 +9,7 @@ import os
 import shlex
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, TypeVar, get_args, overload
 
 from .._errors import Error, invalid
 from .._transport.client import Client, path
@@ -22,6 +22,7 @@ from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
 T = TypeVar("T")
+Kind = Literal["image", "video", "audio"]
 
 _log = logging.getLogger("framedb")
 
@@ -120,6 +121,7 @@ class Job:
 
     directory = ""
     """The real path, for a job on a directory."""
+    kind: Kind | None = None
 
     def __init__(
         self,
@@ -129,6 +131,7 @@ class Job:
         version: str | int,
         include: str | Sequence[str],
         exclude: str | Sequence[str] = (),
+        kind: Kind | None = None,
     ) -> None:
         is_directory = names_directory(folder)
         if not is_directory and (not isinstance(folder, str) or not folder.partition("/")[0].strip(".")):
@@ -138,8 +141,10 @@ class Job:
             raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
         if not isinstance(version, (str, int)) or version == "":
             raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
+        if kind is not None and kind not in get_args(Kind):
+            raise invalid("kind", f'{kind!r:.100} is not a kind of file: give "image", "video" or "audio"')
 
-        self.name, self.version = name, str(version)
+        self.name, self.version, self.kind = name, str(version), kind
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
 
         if is_directory:
@@ -360,7 +365,7 @@ class Job:
 
     def _selection(self) -> Message:
         """Return the fields that choose this handle's objects, for a hello or a query."""
-        return {"include": self.include, "exclude": self.exclude}
+        return {"include": self.include, "exclude": self.exclude} | ({"kind": self.kind} if self.kind else {})
 
     def _check_older_agent(self) -> None:
         """Refuse an agent that ignores a reader's selection, unless the last run's is the same."""

@@ -6,7 +6,7 @@ import contextlib
 import http.client
 import weakref
 from collections.abc import Callable, Generator, Iterator
-from urllib.parse import urlencode
+from urllib.parse import parse_qs, urlencode
 
 from .._errors import ConflictError, Error, NotFoundError, error_from_json
 from .._transport.client import Backoff, Client, final_error, is_transient
@@ -87,6 +87,8 @@ def _items(
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
+        if "kind" in parse_qs(target.partition("?")[2]) and not has_feature(response, "kind"):
+            raise older_agent("kind")
         if not has_feature(response, "selection"):
             if_older()
 

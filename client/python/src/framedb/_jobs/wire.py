@@ -27,6 +27,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
     """Raise ConflictError if the agent that has answered an upgrade would ignore a field that the hello needs."""
     if hello.get("exclude") and not has_feature(response, "selection"):
         raise older_agent("exclude")
+    if hello.get("kind") and not has_feature(response, "kind"):
+        raise older_agent("kind")
     if "frames" in hello and not has_feature(response, "frames"):
         raise older_agent("fps")
 
