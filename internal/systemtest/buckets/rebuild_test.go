@@ -119,7 +119,7 @@ func TestRebuildThatIsKilledIsNeverServedAndGoesOn(t *testing.T) {
 	}
 
 	// The database is lost while its server runs.
-	agenttest.Must(t, os.RemoveAll(filepath.Join(folderOfCorpus(home), "database")))
+	home.LoseFolder(filepath.Join(folderOfCorpus(home), "database"))
 	other.Framedb("bucket adopt corpus --node n1 --rebuild", 1, "ready with 1 object", "it has no record", "1 stray kept")
 	agenttest.Must(t, checkCorpus(other, "large", noiseSize))
 

@@ -33,7 +33,7 @@ func TestRecoveryFromLostDisks(t *testing.T) {
 		s.wantWhole()
 
 		// The database is still running, and must not acknowledge puts into files that are gone.
-		agenttest.Must(s.t, os.RemoveAll(s.folder()))
+		s.agent.LoseFolder(s.folder())
 		s.agent.AwaitOutput("status", 0, "mount their disk", "framedb bucket remove corpus --keep-data")
 		wantRefusal(s.t, putCorpus(s.agent, "lost", 100), "503")
 
@@ -48,7 +48,7 @@ func TestRecoveryOfAnOlderBucketFromALostDataDisk(t *testing.T) {
 	_, released := agenttest.Format6Release(t)
 	s := newSite(t, released)
 
-	agenttest.Must(t, os.RemoveAll(s.folder()))
+	s.agent.LoseFolder(s.folder())
 	s.agent.AwaitOutput("status", 0, "mount their disk", "framedb bucket remove corpus --keep-data")
 	s.shell("framedb object get corpus/files/small - | cmp - files/small")
 	wantRefusal(t, putCorpus(s.agent, "lost", noiseSize), "503")

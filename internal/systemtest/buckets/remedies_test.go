@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -31,7 +30,7 @@ func TestRemediesBringABucketBack(t *testing.T) {
 	a.Follow(warning, "framedb bucket adopt")
 	wantWhole()
 
-	agenttest.Must(t, os.RemoveAll(folder))
+	a.LoseFolder(folder)
 	a.FollowOutput("status", 0, "framedb bucket remove")
 	a.Framedb("bucket remove corpus", 3)
 

@@ -31,7 +31,7 @@ func TestSQLiteRecoversFromLostDisks(t *testing.T) {
 	s.wantWhole()
 
 	// The file is still open, and must not take puts that no disk keeps.
-	agenttest.Must(t, os.RemoveAll(s.folder()))
+	s.agent.LoseFolder(s.folder())
 	s.agent.AwaitOutput("status", 0, "mount their disk", "framedb bucket remove corpus --keep-data")
 	wantRefusal(t, putCorpus(s.agent, "lost", 100), "503")
 

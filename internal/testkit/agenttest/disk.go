@@ -57,6 +57,18 @@ func (a *Agent) LoseDisk() {
 	Must(a.T, os.Mkdir(a.Dir, 0o700))
 }
 
+// LoseFolder deletes a folder of the running agent in one instant, as a disk is lost. It suspends the agent
+// meanwhile, which would otherwise write again what it finds missing, and so keep the folder from becoming empty.
+func (a *Agent) LoseFolder(path string) {
+	a.T.Helper()
+	Must(a.T, a.Signal(syscall.SIGSTOP))
+	defer a.Signal(syscall.SIGCONT)
+
+	_, err := syscall.Wait4(a.PID(), nil, syscall.WUNTRACED, nil) // returns once all its threads have stopped
+	Must(a.T, err)
+	Must(a.T, os.RemoveAll(path))
+}
+
 // Disk is a file system of its own below an agent's data directory.
 type Disk struct {
 	agent *Agent
