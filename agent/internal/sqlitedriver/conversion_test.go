@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -47,22 +48,34 @@ func must(t testing.TB, err error) {
 type node struct {
 	t        *testing.T
 	dir      string
+	host     string
 	row      *wire.PersistentInstance
 	driver   *Driver
 	isShared atomic.Bool
 	room     atomic.Int64
+	// serversOutliveIt keeps MariaDB running when this process dies.
+	serversOutliveIt bool
 	// stored has the size of each object.
 	stored map[objects.Key]int
 }
 
-func newNode(t *testing.T) *node {
-	n := &node{t: t, dir: proctest.TempDir(t), row: &wire.PersistentInstance{ID: "corpus"}, stored: map[objects.Key]int{}}
+func describeNode(t *testing.T, dir, host string) *node {
+	n := &node{t: t, dir: dir, host: host, row: &wire.PersistentInstance{ID: "corpus"}, stored: map[objects.Key]int{}}
 	n.row.StorageSpec = wire.StorageSpec{NodeTag: "site", Bodies: &wire.Bodies{Node: "n1", Identity: identity}}
 	n.row.ApplyDefaults()
 	n.room.Store(math.MaxInt64)
+	return n
+}
 
+func newNode(t *testing.T) *node {
+	n := describeNode(t, proctest.TempDir(t), proctest.Loopback())
 	n.start()
-	t.Cleanup(func() { must(t, n.driver.Close(context.Background())) })
+	t.Cleanup(func() {
+		must(t, n.driver.Close(context.Background()))
+		for _, pid := range proctest.Below(n.dir, "mariadb") {
+			syscall.Kill(pid, syscall.SIGKILL)
+		}
+	})
 	must(t, n.bodies().Create())
 
 	n.settle()
@@ -74,8 +87,8 @@ func newNode(t *testing.T) *node {
 
 func (n *node) start() {
 	servers, err := process.New(process.Config{
-		Dir: filepath.Join(n.dir, "p"), FoldersDir: n.dir, Host: proctest.Loopback(), Node: "n1", Password: password,
-		StorageOnly: true, DieWithParent: true,
+		Dir: filepath.Join(n.dir, "p"), FoldersDir: n.dir, Host: n.host, Node: "n1", Password: password,
+		StorageOnly: true, DieWithParent: !n.serversOutliveIt,
 	})
 	must(n.t, err)
 
@@ -169,36 +182,56 @@ func (n *node) wantFinding(words string) {
 	}
 }
 
-// interruptBefore ends a conversion before a step, and leaves its files as a kill would.
-func (n *node) interruptBefore(step string) {
-	f := n.folder()
+// envVictim makes a test the process that killBefore starts. It has the directory, the host and the step.
+const envVictim = "FRAMEDB_TEST_VICTIM"
+
+// killBefore converts the bucket in another process, which gets SIGKILL before a step. Its MariaDB keeps
+// running, as that of an agent does.
+func (n *node) killBefore(step string) {
+	must(n.t, n.driver.Close(n.t.Context()))
+	defer n.start()
+
+	victim := exec.Command(os.Args[0], "-test.run", "^"+n.t.Name()+"$")
+	victim.Env = append(os.Environ(), envVictim+"="+strings.Join([]string{n.dir, n.host, step}, "\n"))
+	out, err := victim.CombinedOutput()
+	if victim.ProcessState == nil || victim.ProcessState.Exited() {
+		n.t.Fatalf("got %v, want a kill before %q\n%s", err, step, out)
+	}
+}
+
+// convertUntilKilled returns only if the conversion has ended before the step of the order.
+func convertUntilKilled(t *testing.T, order string) {
+	fields := strings.Split(order, "\n")
+	n := describeNode(t, fields[0], fields[1])
+	n.serversOutliveIt = true
+	n.start()
+	n.settle()
+
 	n.driver.beforeStep = func(next string) {
-		if next == step {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			f.conversion.cancel()
+		if next == fields[2] {
+			syscall.Kill(os.Getpid(), syscall.SIGKILL)
+			select {}
 		}
 	}
 
 	n.isShared.Store(true)
 	n.apply()
-	<-f.conversion.done
-	if !errors.Is(f.conversion.err, context.Canceled) {
-		n.t.Fatalf("got %v, want the conversion to end before %q", f.conversion.err, step)
-	}
-
-	n.isShared.Store(false)
-	n.restart()
+	<-n.folder().conversion.done
+	t.Errorf("the conversion has ended with %v", n.folder().conversion.err)
 }
 
 func TestConversionLosesNothingWhereverItIsKilled(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
+	if order := os.Getenv(envVictim); order != "" {
+		convertUntilKilled(t, order)
+		return
+	}
 	n := newNode(t)
 
 	// Each put after a kill would be missing if a later attempt trusted the former copy.
 	for _, step := range []string{"mark the folder", "discard a former copy", "start MariaDB", "close SQLite", "copy the rows", "switch to MariaDB"} {
-		n.interruptBefore(step)
+		n.killBefore(step)
 		n.wantAll(true)
 		n.put(objects.Key("after the kill before "+step), 10)
 
@@ -207,7 +240,7 @@ func TestConversionLosesNothingWhereverItIsKilled(t *testing.T) {
 		}
 	}
 
-	n.interruptBefore("set SQLite aside")
+	n.killBefore("set SQLite aside")
 	n.wantAll(false)
 	n.put("only in MariaDB", 10)
 
