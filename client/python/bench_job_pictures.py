@@ -84,7 +84,8 @@ def with_job() -> int:
     sys.path.insert(0, str(Path(__file__).parent / "src"))
     import framedb
 
-    job = framedb.connect(ORDER["address"]).job(ORDER["folder"], ORDER["name"], version=ORDER["version"])
+    db = framedb.connect(ORDER["address"]) if ORDER["address"] else framedb  # which starts the personal agent
+    job = db.job(ORDER["folder"], ORDER["name"], version=ORDER["version"])
     if ORDER["batch"]:
         job.run(lambda items: [{"vector": embed(item.read())} for item in items], batch=ORDER["batch"])
     else:

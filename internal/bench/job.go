@@ -68,8 +68,9 @@ func measureJob(b *bench) {
 	}
 }
 
-func (b *bench) startJobBench() jobBench {
-	a := b.newAgent()
+func (b *bench) startJobBench() jobBench { return b.startJobBenchOn(b.newAgent()) }
+
+func (b *bench) startJobBenchOn(a *agent) jobBench {
 	b.start(a)
 	must(a.api.CreateBucket(b.ctx, wire.CreateBucket{Name: jobBucket}, timeout))
 	return jobBench{bench: b, agent: a, store: must(a.api.Objects(b.ctx, jobBucket))}

@@ -49,6 +49,8 @@ type pictureBench struct {
 	files    string
 	pictures int
 	links    int // so far
+	// env has further variables of the programs.
+	env []string
 }
 
 func (b *bench) startPictureBench() *pictureBench {
@@ -85,7 +87,7 @@ func (p *pictureBench) newJob(batch int) pictureOrder {
 
 func (p *pictureBench) command(order pictureOrder) *exec.Cmd {
 	script := filepath.Join(p.pythonDir, "bench_job_pictures.py")
-	cmd := command(p.pythonProgram(), []string{script}, "PYTHONDONTWRITEBYTECODE=")
+	cmd := command(p.pythonProgram(), []string{script}, append([]string{"PYTHONDONTWRITEBYTECODE="}, p.env...)...)
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(must(json.Marshal(order))), os.Stderr
 	return cmd
 }
