@@ -15,6 +15,14 @@ import (
 // Addr is the address by which clients name the personal agent.
 const Addr = "personal"
 
+// AddrFlag returns what a printed command needs at its end to reach the agent that prints it.
+func AddrFlag(isPersonal bool) string {
+	if isPersonal {
+		return " --addr " + Addr
+	}
+	return ""
+}
+
 // RemedyForHome ends each error about a place that cannot hold the agent's data.
 const RemedyForHome = "set XDG_DATA_HOME to a directory of your own on a local disk"
 

@@ -6,6 +6,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -72,7 +73,7 @@ func (s *Service) moveDirectory(c *gin.Context, from, to string) (wire.Directory
 	if other, otherLink := s.directoryAt(to); otherLink != nil && other.Bucket != moved.Bucket {
 		return moved, wire.InField("path", wire.Errorf(wire.CodeConflict,
 			"%q has a bucket of its own already: delete that with its results by framedb%s bucket remove %s, and repeat this command",
-			to, s.addrFlag(), other.Bucket))
+			to, personal.AddrFlag(s.cfg.IsPersonal), other.Bucket))
 	}
 
 	spec := link.LinkSpec
@@ -124,14 +125,6 @@ func (s *Service) checkSameDirectory(c *gin.Context, spec wire.LinkSpec, fileID 
 		return wire.InField("path", err)
 	}
 	return err
-}
-
-// addrFlag returns what a suggested command needs to reach this agent.
-func (s *Service) addrFlag() string {
-	if s.cfg.IsPersonal {
-		return " --addr personal"
-	}
-	return ""
 }
 
 func checkDirectoryPath(field, dir string) error {

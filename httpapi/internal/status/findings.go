@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/gin-gonic/gin"
@@ -21,6 +22,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 // NodeFindingsPath is the route at which agents ask each other for their findings.
@@ -62,7 +64,17 @@ func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
 	wg.Wait()
 
 	asked := placement.ExplainMaintenance(v, &status, append(slices.Concat(ofAgents...), ofClusters...))
-	return web.OK(findings.Merge(s.knownFindings(&status), asked))
+	return web.OK(s.addressed(findings.Merge(s.knownFindings(&status), asked)))
+}
+
+// addressed makes the commands of findings reach this agent. It changes the list.
+func (s *Service) addressed(list []wire.Finding) []wire.Finding {
+	for i, f := range list {
+		if strings.HasPrefix(f.Command, "framedb ") {
+			list[i].Command += personal.AddrFlag(s.cfg.IsPersonal)
+		}
+	}
+	return list
 }
 
 func (s *Service) NodeFindings(*gin.Context) (web.Reply, error) {

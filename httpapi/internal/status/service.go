@@ -37,6 +37,8 @@ type Config struct {
 	Ready          func() error
 	Gatherer       prometheus.Gatherer
 
+	// IsPersonal says that commands reach this agent only with a flag.
+	IsPersonal bool
 	// Jobs returns the findings about the jobs that this agent coordinates.
 	Jobs func() []wire.Finding
 	// Senders returns the findings about refused senders, and Ingest the state of ingestion.

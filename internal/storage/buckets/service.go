@@ -39,6 +39,8 @@ type Config struct {
 	// which folders it has claimed. Only an agent needs them.
 	Deployment  func() string
 	ReceiptsDir string
+	// AddrFlag ends each command that an error of a link advises.
+	AddrFlag string
 	// Stores may be nil.
 	Stores *Stores
 	// Password is the deployment's password, the default of an external database.

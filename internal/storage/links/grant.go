@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
 )
 
 // maxRootSymlinks bounds the symbolic links on the way to a root, as Linux does.
@@ -159,17 +158,17 @@ func (l *link) checkGrant(t tree, m memory) (isRetargeted bool, err error) {
 		return false, nil
 	}
 
-	const remedy = "Put the linked directory back, or accept this one with framedb bucket scan %s --force"
-	name := shell.Quote(l.String())
+	const remedy = "Put the linked directory back, or accept this one with %s"
+	command := l.forceCommand()
 	unknown, isRetargeted := granted.compareSymlinks(seen.Symlinks)
 	switch {
 	case unknown != "":
-		return false, unavailable("%q has become a symbolic link on node %s, so %s now leads to %q. "+remedy, unknown, d.node, l.Origin, d.real, name)
+		return false, unavailable("%q has become a symbolic link on node %s, so %s now leads to %q. "+remedy, unknown, d.node, l.Origin, d.real, command)
 	case isRetargeted:
 		return true, l.service.cfg.Origins.checkMovedSecrets(d)
 	case seen.Inode != granted.Inode && seen.Owner != granted.Owner:
 		return false, unavailable("%s on node %s is not the directory that was linked, and has another owner or group: "+
-			"its mount may be missing, or it was replaced. "+remedy, l.Origin, d.node, name)
+			"its mount may be missing, or it was replaced. "+remedy, l.Origin, d.node, command)
 	}
 	return false, nil
 }

@@ -79,8 +79,13 @@ func (l *link) checkWitnesses(ctx context.Context, t tree, m memory) error {
 	}
 
 	return unavailable("%s is not what node %s has scanned, and has none of its files, such as %q: its mount may be missing. "+
-		"Mount it again, or accept that the files are gone with framedb bucket scan %s --force",
-		l.Origin, l.scanner, m.Witnesses[0], shell.Quote(l.String()))
+		"Mount it again, or accept that the files are gone with %s",
+		l.Origin, l.scanner, m.Witnesses[0], l.forceCommand())
+}
+
+// forceCommand returns the command that accepts the origin as it is now.
+func (l *link) forceCommand() string {
+	return shell.Join("framedb", "bucket", "scan", l.String(), "--force") + l.service.cfg.AddrFlag
 }
 
 // isScanned reports whether the listing shows a whole scan of the link as it is now.

@@ -32,6 +32,8 @@ type Config struct {
 	Send func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID, method, uri string) (*http.Response, error)
 	// Cached returns a verified copy of a file whose bytes are not on this node, or nil. It may be nil.
 	Cached func(ctx context.Context, bucket wire.FrameDBID, info objects.Info) *os.File
+	// AddrFlag ends each command that an error advises.
+	AddrFlag string
 	// StallLimit is how long one call to an origin may take. The default leaves a NAS the time to wake its disks.
 	StallLimit time.Duration
 	Logger     *slog.Logger // nil is silent

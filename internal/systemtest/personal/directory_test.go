@@ -4,12 +4,14 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 )
 
 const (
@@ -66,6 +68,26 @@ func TestDirectoryThatHasMovedKeepsItsResults(t *testing.T) {
 	u.run("job run ./old"+countWords, 0, summary+"words 1 0 0 1")
 	u.run("job move ./old ./new", 4, "framedb --addr personal bucket remove old-")
 	u.run("job results ./new words", 0, `{"key":"a.txt","value":1}`)
+}
+
+func TestDirectoryThatWasReplacedIsAcceptedByThePrintedCommand(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	u.write("docs/a.txt", "one")
+	u.run("job run ./docs"+countWords, 0)
+
+	agenttest.Must(t, os.Rename(u.path("docs"), u.path("former")))
+	u.write("docs/b.txt", "two words")
+
+	bucket := regexp.MustCompile(`docs-\w{8}`).FindString(u.run("bucket list --addr personal", 0))
+	refusal := u.run("bucket scan --addr personal "+bucket, 5, "its mount may be missing")
+	polltest.Eventually(t, func() error {
+		_, err := u.try("status --addr personal", 0, " --addr personal")
+		return err
+	})
+
+	u.run(regexp.MustCompile(`bucket scan \S+ --force( --addr \w+)?`).FindString(refusal), 0)
+	u.run("job run ./docs"+countWords, 0, summary+"words 1 0 0 1")
 }
 
 func TestDirectoryAroundTheAgentLeavesItsDataOut(t *testing.T) {
