@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -176,7 +175,7 @@ func (r *fileReader) advance() {
 }
 
 func (r *fileReader) slotOf(at time.Duration) int64 {
-	return int64(math.Floor(at.Seconds()*r.plan.FPS + 0.001))
+	return int64(SlotOf(at.Seconds(), r.plan.FPS))
 }
 
 // missesSlot reports whether an interval of FPS before this frame or end has had no frame.

@@ -89,10 +89,10 @@ func (p *plan) outputs() []string {
 // with one number: four times its PTS, plus 2 for a keyframe, plus 1 if it is chosen.
 func (p *plan) selection() string {
 	keep := "1"
-	if fps := strconv.FormatFloat(p.FPS, 'f', -1, 64); p.FPS > 0 && p.live {
-		keep = liveRate(fps)
+	if p.FPS > 0 && p.live {
+		keep = liveRate(p.FPS)
 	} else if p.FPS > 0 {
-		keep = fmt.Sprintf(`isnan(prev_selected_t)+not(eq(floor(t*%[1]s+0.001),floor(prev_selected_t*%[1]s+0.001)))`, fps)
+		keep = fmt.Sprintf(`isnan(prev_selected_t)+not(eq(%s,%s))`, slotExpression("t", p.FPS), slotExpression("prev_selected_t", p.FPS))
 	}
 	if p.Keyframes { // some decoders ignore -skip_frame
 		keep = "key*(" + keep + ")"
