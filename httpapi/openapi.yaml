@@ -2265,6 +2265,7 @@ paths:
       - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
       - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
       - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio]}}
+      - {name: partial, in: query, description: 'also the partial results of inputs that have no whole one, of a job on rows or frames', schema: {type: boolean}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}

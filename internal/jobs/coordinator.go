@@ -256,6 +256,8 @@ func (c *coordinator) report(w *worker, n notes.Note) {
 		if sc := c.scannerOf(n.Ref.Bucket); sc != nil {
 			delete(sc.linked.changes, n.Ref.Key)
 		}
+	case notes.Saved:
+		c.scheduler.Saved(w.id, n.Ref)
 	case notes.Wait:
 		c.scheduler.Wait(w.id, n.Ref)
 	case notes.Fail:

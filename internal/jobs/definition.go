@@ -40,6 +40,9 @@ type definition struct {
 	// Frames is nil for all versions of a job, or for none. FormerFrames has those of the superseded versions.
 	Frames       *jobwire.Frames            `json:"frames,omitempty"`
 	FormerFrames map[string]*jobwire.Frames `json:"former_frames,omitempty"`
+	// Rows holds for all versions, or for none. Parts is true from the first worker on that may save parts.
+	Rows  bool `json:"rows,omitempty"`
+	Parts bool `json:"parts,omitempty"`
 }
 
 // A version appears in commands that errors suggest, so it needs no quotes.
@@ -57,6 +60,7 @@ func checkVersion(version string) error {
 func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 	d := definition{Format: definitionFormat, Name: name, Folder: hello.Folder, JobSelection: hello.JobSelection}
 	d.Version = cmp.Or(hello.Version, jobwire.DefaultVersion)
+	d.Rows = hello.Rows
 	if d.Folder != "" && !strings.HasSuffix(d.Folder, "/") {
 		d.Folder += "/"
 	}
@@ -80,7 +84,7 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 
 // isSameWork reports whether the workers of both definitions do the same.
 func (d *definition) isSameWork(other *definition) bool {
-	return d.Folder == other.Folder && d.Version == other.Version && isSameFrames(d.Frames, other.Frames) &&
+	return d.Folder == other.Folder && d.Version == other.Version && isSameFrames(d.Frames, other.Frames) && d.Rows == other.Rows &&
 		selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
 }
 
@@ -170,6 +174,8 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		stored, err := b.definition(ctx, id.Name)
 		next := stored.withVersion(wanted.Version)
 		next.JobSelection, next.Frames = wanted.JobSelection, wanted.Frames
+		next.Parts = next.Parts || wanted.Parts
+		next.Format = next.format()
 
 		switch {
 		case isUnknownJob(err):
@@ -177,11 +183,15 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		case err == nil:
 			err = stored.refuses(id, &wanted)
 		}
-		if err != nil || stored.isSameWork(&next) {
+		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts) {
 			return next, err
 		}
 
-		if err := b.swapDefinition(ctx, next, stored.name); !errors.Is(err, wire.ErrPrecondition) {
+		err = b.swapDefinition(ctx, next, stored.name)
+		if err == nil && stored.Version != next.Version {
+			err = b.discardFormerParts(ctx, &next)
+		}
+		if !errors.Is(err, wire.ErrPrecondition) {
 			return next, err
 		}
 	}
@@ -196,7 +206,7 @@ func (d *definition) refuses(id ID, wanted *definition) error {
 	case slices.Contains(d.Former, wanted.Version):
 		return errSuperseded(id, wanted.Version, d.Version)
 	}
-	return d.refusesFrames(id, wanted)
+	return cmp.Or(d.refusesFrames(id, wanted), d.refusesRows(id, wanted))
 }
 
 // checkUnused refuses a new job whose folders somebody else has filled. It accepts results without a

@@ -23,6 +23,7 @@ const (
 	metaCrashes  = "job-crashes"  // a number
 	metaRun      = "job-run"      // the run that has stored it, and does not try it again
 	metaUnproven = "job-unproven" // present if schedule.Task.Unproven
+	metaLasting  = "job-lasting"  // present if schedule.Cause.IsLasting
 	metaSince    = "job-since"    // when the object has first failed in that run
 	metaDue      = "job-due"      // when that run tries it again after all, if it follows its folder
 )
@@ -106,6 +107,9 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 	}
 	if r.State == schedule.Provisional && r.Task.Unproven {
 		user[metaUnproven] = "true"
+	}
+	if r.Cause.IsLasting {
+		user[metaLasting] = "true"
 	}
 	planRetry(user, r, failure.Time)
 	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: r.Task.Expires}, Old: found[key].Name}
@@ -209,6 +213,7 @@ func (b bucket) forgive(ctx context.Context, failure *storedFailure) error {
 	user := maps.Clone(failure.entry.User)
 	user[metaState], user[metaCrashes] = string(schedule.Provisional), "0"
 	delete(user, metaUnproven)
+	delete(user, metaLasting)
 
 	content := failure.JobFailure
 	content.Crashes = 0

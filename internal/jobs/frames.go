@@ -32,6 +32,8 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 		return refuse("folder", "cameras, from, to, fill and keep_ms are for a job on recordings: give frames, and the folder recordings/")
 	case d.Frames == nil:
 		return nil
+	case d.Rows:
+		return refuse("rows", "an object has rows or frames: give only one of rows and fps")
 	case d.Frames.FPS < 0 || d.Frames.FPS > maxFPS:
 		return refuse("fps", "%v is out of range: give up to %d, or 0 for all frames", d.Frames.FPS, maxFPS)
 	case !sizePattern.MatchString(d.Frames.Size):
@@ -44,7 +46,7 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 
 func (d *definition) format() string {
 	switch {
-	case d.Kind != "":
+	case d.Kind != "", d.Parts:
 		return format8
 	case d.Frames != nil:
 		return framesFormat

@@ -36,6 +36,8 @@ type selection struct {
 	otherCase *int64
 	// missing, if not nil, counts the inputs for which results yields nothing, because they are left or failed.
 	missing *int64
+	// withPartial makes results yield the partial result of an input that has no whole one. It still counts as missing.
+	withPartial bool
 }
 
 // selects reports whether an object of the folder is an input.
@@ -141,14 +143,20 @@ func (s selection) pairs(ctx context.Context, f func(pair) error) error {
 // results yields the results of the present inputs and version.
 func (s selection) results(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
-		err := s.pairs(ctx, func(p pair) error {
+		partialOf := s.partialFinder(ctx)
+		err := s.pairs(ctx, func(p pair) (err error) {
 			if s.missing != nil && !s.definition.isFor(p.result, p.input) {
 				*s.missing++
 			}
-			if s.definition.isCurrent(p.result, p.input) && !yield(p.result, nil) {
+
+			result := p.result
+			if !s.definition.isCurrent(result, p.input) {
+				result, err = partialOf(p.input)
+			}
+			if result != nil && !yield(result, nil) {
 				return errEnough
 			}
-			return nil
+			return err
 		})
 
 		if err != nil && err != errEnough {

@@ -95,6 +95,10 @@ func (s *Service) goBack(ctx context.Context, job *storedJob, scope Scope, versi
 		} else if err != nil {
 			return err
 		}
+
+		if err := b.discardFormerParts(ctx, &job.definition); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -130,6 +134,9 @@ func (s *Service) Prune(ctx context.Context, id ID, scope Scope, force bool) (ch
 
 		failures, err := sel.bucket.deleteAll(ctx, sel.orphanedFailures(ctx))
 		changed.Failures += failures
+		if err == nil {
+			err = sel.pruneParts(ctx, force)
+		}
 		if err != nil {
 			return changed, err
 		}
@@ -183,7 +190,7 @@ func withoutLinked(results entries, count *int64) entries {
 // resultsOfFailed yields the results that an older version or content has left for inputs that now fail.
 func (s selection) resultsOfFailed(ctx context.Context) entries {
 	return s.pickFromFailures(ctx, func(failure *storedFailure) *bodies.Entry {
-		if !failure.isFinal() || failure.result.User[metaInput] == "" {
+		if !failure.isFinal() || failure.result.User[metaInput] == "" || s.definition.mayReuse(&failure.result) {
 			return nil
 		}
 		return &failure.result
@@ -274,6 +281,10 @@ func (s *Service) Remove(ctx context.Context, id ID, scope Scope) (changed wire.
 			}
 		}
 
+		if err := b.discardParts(ctx, id.Name, func(*bodies.Entry) bool { return true }); err != nil {
+			return changed, err
+		}
+
 		err := b.store().Delete(ctx, objects.Key(jobwire.DefinitionKey(id.Name)), objects.Condition{})
 		if ignore(err, wire.ErrNotFound) != nil {
 			return changed, err
@@ -310,7 +321,7 @@ func (s *Service) checkOwnsAll(ctx context.Context, job *storedJob, scope Scope,
 	}
 
 	for _, member := range job.members {
-		for _, folder := range []string{jobwire.ResultsFolder(job.Name), jobwire.FailuresFolder(job.Name)} {
+		for _, folder := range append(partsFolders(job.Name), jobwire.ResultsFolder(job.Name), jobwire.FailuresFolder(job.Name)) {
 			for entry, err := range s.bucket(member.ID).objects(ctx, folder, "", nil) {
 				if err != nil {
 					return err

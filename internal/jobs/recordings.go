@@ -103,7 +103,29 @@ func (s selection) ofCameras(ctx context.Context, folder, prefix string) entries
 // keptResults is like results, but also yields those that have outlived their segments, whatever their versions.
 func (s selection) keptResults(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
-		d, folder := s.definition, jobwire.ResultsFolder(s.definition.Name)
+		kept := s.keptIn(ctx, jobwire.ResultsFolder(s.definition.Name))
+		if s.withPartial {
+			kept = withPartials(kept, s.keptIn(ctx, jobwire.PartialFolder(s.definition.Name)))
+		}
+
+		for result, err := range kept {
+			if !yield(result, err) || err != nil {
+				return
+			}
+		}
+
+		for _, err := range s.results(ctx) { // which counts the missing ones
+			if err != nil {
+				yield(nil, err)
+			}
+		}
+	}
+}
+
+// keptIn yields the whole or the partial ones of keptResults, as the folder says.
+func (s selection) keptIn(ctx context.Context, folder string) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		d := s.definition
 		inputs := cursor{bucket: s.bucket, prefix: d.Folder}
 
 		for result, err := range s.ofCameras(ctx, folder, d.Folder) {
@@ -121,12 +143,6 @@ func (s selection) keptResults(ctx context.Context) entries {
 				isSelected(d.JobSelection, strings.TrimPrefix(string(result.Key), folder+d.Folder))
 			if isChosen && d.outlives(result) && (input == nil || d.isFor(result, input)) && !yield(result, nil) {
 				return
-			}
-		}
-
-		for _, err := range s.results(ctx) { // which counts the missing ones
-			if err != nil {
-				yield(nil, err)
 			}
 		}
 	}

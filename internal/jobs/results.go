@@ -23,6 +23,15 @@ const resultsPageBytes = 2 << 20
 // Errors: those of Status, and f's. If a bucket of a set does not answer, the results end there with
 // an error. Otherwise a caller that goes on after its last item would skip that bucket.
 func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, f func(*jobwire.Message) error) error {
+	return s.results(ctx, id, scope, chosen, position, false, f)
+}
+
+// ResultsWithPartial is like Results. For an input without a result, it gives the partial one, if there is one.
+func (s *Service) ResultsWithPartial(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, f func(*jobwire.Message) error) error {
+	return s.results(ctx, id, scope, chosen, position, true, f)
+}
+
+func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, withPartial bool, f func(*jobwire.Message) error) error {
 	if err := checkSelection(chosen); err != nil {
 		return err
 	}
@@ -34,7 +43,10 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 	job.definition.JobSelection = chosen
 
 	lastBucket, lastKey, _ := strings.Cut(position, "/")
-	name, lastInput, _ := jobwire.SplitResult(lastKey)
+	name, lastInput, isWhole := jobwire.SplitResult(lastKey)
+	if !isWhole {
+		name, lastInput, _ = jobwire.SplitPartial(lastKey)
+	}
 	if position != "" && name != id.Name {
 		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
 	}
@@ -47,7 +59,7 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		}
 
 		sel := s.selectionOf(job, member, scope)
-		sel.missing = &missing
+		sel.missing, sel.withPartial = &missing, withPartial
 		if string(member.ID) < lastBucket {
 			continue
 		} else if string(member.ID) == lastBucket {

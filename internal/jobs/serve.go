@@ -60,15 +60,27 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	if err == nil && hello.Frames != nil {
 		err = s.cfg.Features.Require(feature.Links, "fps", "fps")
 	}
+	if err == nil && hello.Rows {
+		err = s.cfg.Features.Require(feature.SQLite, "rows", "rows=True")
+	}
 	if err != nil {
 		return session.Job{}, err
 	}
 
-	return session.Job{
+	// A job on frames also works without saved parts, as it must until all agents know them.
+	d.Parts = hello.Rows || (hello.Parts && s.cfg.Features.Allows(feature.SQLite))
+	d.Format = d.format()
+
+	results := &workerResults{Worker: w, service: s, definition: &d, keepMS: hello.KeepMS}
+	job := session.Job{
 		Control: &workerControl{Worker: w, service: s, definition: &d},
 		Inputs:  workerInputs{service: s},
-		Results: &workerResults{Worker: w, service: s, definition: &d, keepMS: hello.KeepMS},
-	}, nil
+		Results: results,
+	}
+	if d.Parts {
+		job.Parts = workerParts{results}
+	}
+	return job, nil
 }
 
 // workerControl finds a worker's coordinator, and applies the worker's token.

@@ -32,19 +32,25 @@ var _ session.Results = (*workerResults)(nil)
 func (w *workerResults) Store(
 	ctx context.Context, t *schedule.Task, contentType string, result io.Reader, size int64, check func() error,
 ) error {
-	result, done, err := w.Admit(ctx, t.Bucket, result, size)
+	return w.swap(ctx, t.Bucket, w.keyOf(t), w.swapOptions(t, contentType), result, size, check)
+}
+
+// swap stores a worker's bytes, if check agrees just before the commit.
+func (w *workerResults) swap(
+	ctx context.Context, bucket wire.FrameDBID, key objects.Key, opts bodies.SwapOptions, result io.Reader, size int64, check func() error,
+) error {
+	result, done, err := w.Admit(ctx, bucket, result, size)
 	if err != nil {
 		return err
 	}
 	defer done()
 
-	opts := w.swapOptions(t, contentType)
 	if size >= 0 {
 		opts.Size = &size
 	}
 	opts.ChecksumAtEnd = func() (*objects.Sum, error) { return nil, check() }
 
-	return w.service.bucket(t.Bucket).swap(ctx, w.keyOf(t), result, opts)
+	return w.service.bucket(bucket).swap(ctx, key, result, opts)
 }
 
 func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, size int64, choose func() []session.SmallResult) error {

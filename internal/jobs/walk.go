@@ -101,7 +101,7 @@ func (d *definition) judge(c candidate, run string) verdict {
 	case schedule.Killer:
 		return verdictFailed
 	case schedule.Failed:
-		if run == noRun || run == c.failure.User[metaRun] {
+		if run == noRun || run == c.failure.User[metaRun] || c.failure.User[metaLasting] != "" {
 			return verdictFailed
 		}
 	}
@@ -172,7 +172,7 @@ func (d *definition) obstacle(input *bodies.Entry) string {
 		return "the object is damaged: restore, replace or delete it"
 	}
 
-	if excess := len(jobwire.ResultsFolder(d.Name)) + len(input.Key) - objects.MaxKey; excess > 0 {
+	if excess := len(d.longestFolder()) + len(input.Key) - objects.MaxKey; excess > 0 {
 		return fmt.Sprintf("the key of its result would be %d bytes longer than the %d that a key may have: give the object or the job a shorter name", excess, objects.MaxKey)
 	}
 	return ""

@@ -236,16 +236,22 @@ func selectionOf(query url.Values) (wire.JobSelection, error) {
 func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 	query, err := web.QueryOf(c)
 	chosen, badSelection := selectionOf(query)
-	if err := web.FirstError(err, badSelection); err != nil {
+	withPartial, badPartial := web.ParseFlag(query, "partial")
+	if err := web.FirstError(err, badSelection, badPartial); err != nil {
 		return web.Reply{}, err
 	}
 	if query.Has("format") {
 		return s.resultsCSV(c, query, chosen)
 	}
 
+	results := s.jobs.Results
+	if withPartial {
+		results = s.jobs.ResultsWithPartial
+	}
+
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
-			return s.jobs.Results(ctx, id, scope, chosen, query.Get("after"), send)
+			return results(ctx, id, scope, chosen, query.Get("after"), send)
 		})
 	})
 }

@@ -25,8 +25,11 @@ const FeatureFrames = "frames"
 // FeatureKind means that the agent knows kind, in a hello and in a reader's selection.
 const FeatureKind = "kind"
 
+// FeatureParts means that the agent knows rows and parts, and gives partial results to a reader that asks for them.
+const FeatureParts = "parts"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind
+const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

@@ -65,6 +65,11 @@ type Message struct {
 	// BadInput says that the object's own bytes are at fault, because the worker's decoder has refused them.
 	BadInput bool `json:"bad_input,omitempty"`
 
+	// Partial, in the first message of a result, says that parts are missing. With Message, the object then fails.
+	Partial *Partial `json:"partial,omitempty"`
+	// Lasting says of a final failure that it lies in the object's bytes, so that no later run tries them again.
+	Lasting bool `json:"lasting,omitempty"`
+
 	Progress *wire.JobProgress `json:"progress,omitempty"`
 	// Stored counts the results of this connection.
 	Stored   int64             `json:"stored,omitempty"`
@@ -96,6 +101,10 @@ type Hello struct {
 	Frames *Frames `json:"frames,omitempty"`
 	// KeepMS is how long the result for a segment of a recording is kept, or 0 for as long as a stage's.
 	KeepMS int64 `json:"keep_ms,omitempty"`
+	// Rows says that the worker calls its function for the rows of each object. It implies Parts.
+	Rows bool `json:"rows,omitempty"`
+	// Parts says that the worker can save and resume the parts of an object. An item says whether it may.
+	Parts bool `json:"parts,omitempty"`
 }
 
 // Frames says which frames a function gets. It belongs to a job's version.
@@ -123,6 +132,8 @@ type Item struct {
 	Inline bool `json:"inline,omitempty"`
 	// Alone forbids to put the item into a batch, because a batch with it has died or hung.
 	Alone bool `json:"alone,omitempty"`
+	// Parts is nil unless the worker may send OpSave and partial results.
+	Parts *Parts `json:"parts,omitempty"`
 }
 
 // Write writes a message. It does not flush.

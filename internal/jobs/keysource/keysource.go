@@ -16,10 +16,16 @@ import (
 var frameKey = regexp.MustCompile(`(?s)^([^?]*)\?[^?]*\?.*__`)
 
 // Of returns the source of a frame, a frame's reference count or a segment of a recording. A job's
-// result or failure belongs to the source of its input.
+// result, failure or saved part belongs to the source of its input.
 func Of(key objects.Key) (source string, found bool) {
 	if _, input, isResult := jobwire.SplitResult(string(key)); isResult {
 		return Of(objects.Key(input))
+	}
+	if _, input, isPartial := jobwire.SplitPartial(string(key)); isPartial {
+		return Of(objects.Key(input))
+	}
+	if source, isSaved := jobwire.SourceOfSaved(string(key)); isSaved {
+		return source, true
 	}
 	if source, isFailure := jobwire.SourceOfFailure(string(key)); isFailure {
 		return source, true

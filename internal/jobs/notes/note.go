@@ -27,6 +27,7 @@ const (
 	Start   Kind = "start"   // Refs
 	Answer  Kind = "answer"  // Ref
 	Stored  Kind = "stored"  // Ref
+	Saved   Kind = "saved"   // Ref
 	Wait    Kind = "wait"    // Ref
 	Fail    Kind = "fail"    // Ref, Cause
 	Return  Kind = "return"  // Ref

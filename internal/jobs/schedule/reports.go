@@ -88,6 +88,19 @@ func (s *Scheduler) Stored(id WorkerID, ref Ref) {
 	}
 }
 
+// Saved reports that some parts of a running task are done and stored. So the function works, and the crashes
+// so far were not the object's fault.
+func (s *Scheduler) Saved(id WorkerID, ref Ref) {
+	w := s.byID[id]
+	if w == nil || w.tasks[ref] == nil {
+		return
+	}
+
+	t := w.tasks[ref]
+	t.Crashes = 0
+	s.noteSuccess(w.process, t.began)
+}
+
 // Wait reports that a result waits for room in its bucket. The worker goes on with other objects.
 func (s *Scheduler) Wait(id WorkerID, ref Ref) {
 	w := s.byID[id]

@@ -73,6 +73,8 @@ type Cause struct {
 	Node      wire.NodeName `json:"node,omitempty"`
 	// IsFinal is true if the call has succeeded, and its result can never be stored.
 	IsFinal bool `json:"is_final,omitempty"`
+	// IsLasting is true if the object's bytes are at fault, so that later runs leave them alone.
+	IsLasting bool `json:"is_lasting,omitempty"`
 }
 
 // State is what a stored failure means for later runs. Its values are stored.

@@ -123,6 +123,9 @@ func (se *session) attach(conn *notes.Conn) bool {
 	for _, held := range se.leases {
 		task := held.task
 		task.HasBegun = held.isRunning || held.isAnswered
+		if held.hasProgressed {
+			task.Crashes = 0
+		}
 		join.Holding = append(join.Holding, task)
 
 		if held.isComplete {

@@ -29,6 +29,7 @@ type Job struct {
 	Control
 	Inputs  Inputs
 	Results Results
+	Parts   Parts // nil unless the worker may save parts
 }
 
 // Control is how a session takes part in its job.

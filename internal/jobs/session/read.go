@@ -71,7 +71,13 @@ func (se *session) mayPause() bool {
 
 // handle ignores an answer for an item that the worker has lost.
 func (se *session) handle(m *jobwire.Message) error {
+	if (m.Op == jobwire.OpSave || m.Partial != nil) && se.job.Parts == nil {
+		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "save and partial are only for an item with the field parts"))
+	}
+
 	switch m.Op {
+	case jobwire.OpSave:
+		return se.takeSave(m)
 	case jobwire.OpStart:
 		se.start(m.IDs)
 	case jobwire.OpResult:
@@ -85,7 +91,7 @@ func (se *session) handle(m *jobwire.Message) error {
 		se.abandonStream()
 		se.end(ending{last: &jobwire.Message{Op: jobwire.OpEnd}})
 	default:
-		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "%.40q is unknown: send start, result, fail, return or bye", m.Op))
+		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "%.40q is unknown: send start, result, save, fail, return or bye", m.Op))
 	}
 	return nil
 }
@@ -174,7 +180,9 @@ func noteOfAnswer(m *jobwire.Message) notes.Note {
 	switch {
 	case m.Op == jobwire.OpFail:
 		message := cmp.Or(notes.Clip(m.Message, notes.MaxMessage), "the worker has given no reason")
-		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: message, Traceback: notes.Clip(m.Traceback, maxTraceback), IsFinal: m.Final}}
+		cause := schedule.Cause{Message: message, Traceback: notes.Clip(m.Traceback, maxTraceback), IsFinal: m.Final}
+		cause.IsLasting = m.Final && m.Lasting
+		return notes.Note{Kind: notes.Fail, Cause: cause}
 	case m.Changed, m.Message != "":
 		return notes.Note{Kind: notes.Drop, Reason: notes.Clip(m.Message, notes.MaxMessage)}
 	}

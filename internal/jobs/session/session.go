@@ -6,6 +6,7 @@ package session
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -60,6 +61,7 @@ type session struct {
 	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
 	stream      *resultStream // the result of which more will come; only the reader uses it
+	unsaved     []byte        // the same for saved answers
 	// ended gets the first reason to end the session.
 	ended chan ending
 	// detached is closed when the session follows no coordinator any more.
@@ -93,11 +95,16 @@ type lease struct {
 	task     schedule.Task
 	isInline bool
 	isShared bool // see notes.Note.IsShared
+	// hasParts is true if there may be saved answers or a partial result to discard.
+	hasParts atomic.Bool
+	// partial is set before a result is stored, unless that is whole.
+	partial *partialResult
 	// The remaining fields are guarded by session.mu.
 	isRunning bool
 	// isAnswered is true from the first part of the result, and isComplete from the last.
 	isAnswered, isComplete bool
 	isWaiting              bool // its result waits for room
+	hasProgressed          bool // parts of it have been saved
 }
 
 // tasksOf returns the tasks of the wanted leases.

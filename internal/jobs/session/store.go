@@ -55,16 +55,16 @@ func (se *session) takeResult(m *jobwire.Message) error {
 }
 
 // accept marks an item as answered, and registers its store. It returns nil if the result is not wanted.
-func (se *session) accept(id uint64) *lease {
+func (se *session) accept(m *jobwire.Message) *lease {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
-	l := se.answeredLocked(id)
+	l := se.answeredLocked(m.ID)
 	if l == nil || l.isAnswered || se.isEnding {
 		return nil
 	}
 
-	l.isAnswered = true
+	l.isAnswered, l.partial = true, partialOf(m)
 	se.stores.Add(1)
 	return l
 }
@@ -85,7 +85,7 @@ func (se *session) noteComplete(l *lease, size int64) {
 }
 
 func (se *session) takeWhole(m *jobwire.Message) {
-	l := se.accept(m.ID)
+	l := se.accept(m)
 	if l == nil {
 		return
 	}
@@ -102,7 +102,7 @@ func (se *session) takeWhole(m *jobwire.Message) {
 	switch {
 	case !isReserved:
 		se.stores.Done()
-	case size <= maxGrouped:
+	case size <= maxGrouped && l.partial == nil:
 		se.gather(result)
 	default:
 		se.storeAlone(result)
@@ -126,7 +126,7 @@ func (se *session) storeAlone(r wholeResult) {
 
 func (se *session) beginStream(m *jobwire.Message) {
 	se.stream = &resultStream{id: m.ID}
-	l := se.accept(m.ID)
+	l := se.accept(m)
 	if l == nil {
 		return
 	}
@@ -152,23 +152,37 @@ func (se *session) abandonStream() {
 
 // store stores a result, if the worker still holds the object and the former result is still there.
 func (se *session) store(l *lease, contentType string, result io.Reader, size int64) error {
-	return se.job.Results.Store(se.storing, &l.task, contentType, result, size, func() error {
-		if err := se.confirmInput(&l.task); err != nil {
-			return err
-		}
-		if err := se.checkVersion(l.task.Bucket); err != nil {
-			return err
-		}
-		if !se.holds(l) {
-			return errLeaseLost
-		}
-		return nil
-	})
+	check := func() error { return se.checkCommit(l) }
+	if l.partial != nil {
+		return se.job.Parts.StorePartial(se.storing, &l.task, l.partial.Partial, contentType, result, size, check)
+	}
+	return se.job.Results.Store(se.storing, &l.task, contentType, result, size, check)
+}
+
+// checkCommit returns why nothing may be stored for an object any more.
+func (se *session) checkCommit(l *lease) error {
+	if err := se.confirmInput(&l.task); err != nil {
+		return err
+	}
+	return se.checkHolds(l)
+}
+
+// checkHolds is checkCommit without the input.
+func (se *session) checkHolds(l *lease) error {
+	if err := se.checkVersion(l.task.Bucket); err != nil {
+		return err
+	}
+	if !se.holds(l) {
+		return errLeaseLost
+	}
+	return nil
 }
 
 // finishStore reports what has become of a result.
 func (se *session) finishStore(l *lease, err error) {
 	switch {
+	case err == nil && l.partial != nil:
+		se.notePartial(l)
 	case err == nil:
 		se.noteStored(l)
 	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
@@ -192,6 +206,9 @@ func (se *session) failResult(l *lease, message string) {
 
 func (se *session) noteStored(l *lease) {
 	se.job.Count(AttemptDone)
+	if l.hasParts.Load() {
+		se.job.Parts.Discard(se.storing, &l.task)
+	}
 
 	se.mu.Lock()
 	defer se.mu.Unlock()

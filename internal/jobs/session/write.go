@@ -72,7 +72,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		return
 	}
 
-	items = se.dropFinished(items)
+	items, parts := se.findParts(se.dropFinished(items))
 	data := se.readInline(items)
 
 	for i, l := range items {
@@ -80,7 +80,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		bytes, isInline := data[t.Ref]
 		item := &jobwire.Item{
 			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
-			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone,
+			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone, Parts: parts[l],
 		}
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}

@@ -67,7 +67,7 @@ func (in Instance) holdings(ctx context.Context, matches func(string) bool) (has
 		}
 
 		for _, camera := range processed {
-			if source := wire.SourceID(job + "." + camera); matches(camera) && in.hasJobResult(ctx, source) {
+			if source := wire.SourceID(strings.TrimSuffix(job, partialSuffix) + "." + camera); matches(camera) && in.hasJobResult(ctx, source) {
 				results = append(results, source)
 			}
 		}
@@ -76,17 +76,18 @@ func (in Instance) holdings(ctx context.Context, matches func(string) bool) (has
 }
 
 // hasJobResult looks at the first object only. A job without fps has the same keys, but other results.
-func (in Instance) hasJobResult(ctx context.Context, source wire.SourceID) (found bool) {
-	if folder, camera, hasJob := in.jobOf(source); hasJob {
-		ctx, cancel := context.WithTimeout(ctx, in.Patience)
-		defer cancel()
+func (in Instance) hasJobResult(ctx context.Context, source wire.SourceID) bool {
+	folder, camera, hasJob := in.jobOf(source)
+	ctx, cancel := context.WithTimeout(ctx, in.Patience)
+	defer cancel()
 
+	return hasJob && slices.ContainsFunc([]string{folder, partialFolder(folder)}, func(folder string) (found bool) {
 		page, _ := in.Store.List(ctx, objects.ListOptions{Prefix: folder + prefixOf(camera), Limit: 1}) // the caller has just listed the instance
 		for i := range page.Objects {
 			_, found = jobResultOf(in.ID, &page.Objects[i])
 		}
-	}
-	return found
+		return found
+	})
 }
 
 // folders returns the names of the folders directly below a prefix.

@@ -99,11 +99,20 @@ func (in Instance) eachJobResult(ctx context.Context, source wire.SourceID, p wi
 	}
 
 	filter := jobFilter{in: in, folder: folder, camera: camera, period: p}
+	if err := filter.each(ctx, folder, func(*objects.Info) {}, f); err != nil {
+		return err
+	}
+	return filter.eachPartial(ctx, f)
+}
+
+// each calls f for the results in a folder that count. It first shows each object to note.
+func (j *jobFilter) each(ctx context.Context, folder string, note func(*objects.Info), f func(Segment)) error {
 	var failure error
-	err := in.eachListed(ctx, folder, camera, p, func(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
+	err := j.in.eachListed(ctx, folder, j.camera, j.period, func(id wire.FrameDBID, o *objects.Info) (Segment, bool) {
+		note(o)
 		s, counts := jobResultOf(id, o)
-		if counts && failure == nil && in.JobResults != allJobResults {
-			counts, failure = filter.isPresent(ctx, o)
+		if counts && failure == nil && j.in.JobResults != allJobResults {
+			counts, failure = j.isPresent(ctx, o)
 		}
 		return s, counts && failure == nil
 	}, f)
@@ -143,7 +152,8 @@ func (j *jobFilter) isPresent(ctx context.Context, result *objects.Info) (bool, 
 			return false, err
 		}
 	}
-	return !j.segments[strings.TrimPrefix(string(result.Key), j.folder)], nil
+	_, segment, _ := strings.Cut(strings.TrimPrefix(string(result.Key), jobRoot), "/")
+	return !j.segments[segment], nil
 }
 
 // versionOfJob reads a job's definition. It returns "" if there is none.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"iter"
-	"math"
 	"slices"
 	"sync"
 	"time"
@@ -110,7 +109,7 @@ type frameCursor struct {
 }
 
 func (c *frameCursor) advance() {
-	slot := func(t time.Time) float64 { return math.Floor(float64(t.UnixMicro())/1e6*c.fps + 0.001) }
+	slot := func(t time.Time) float64 { return video.SlotOf(float64(t.UnixMicro())/1e6, c.fps) }
 	for previous := c.frame.Time; ; {
 		c.frame, c.err, c.more = c.next()
 		if c.more = c.more && c.err == nil; !c.more || c.fps == 0 || slot(c.frame.Time) != slot(previous) {

@@ -34,8 +34,8 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 
 	// A stage's results and a job's are listed one after the other.
 	type listing struct {
-		instance wire.FrameDBID
-		isOfJob  bool
+		instance           wire.FrameDBID
+		isOfJob, isPartial bool
 	}
 	newest := map[listing]int{} // the index of each one's last stretch
 	var cause error
@@ -44,7 +44,7 @@ func FindResults(ctx context.Context, instances []Instance, source wire.SourceID
 			return
 		}
 
-		from := listing{s.Instance, isOfJob(&s)}
+		from := listing{s.Instance, isOfJob(&s), isPartial(&s)}
 		if i, found := newest[from]; !found || !extend(&r.stretches[i], &s) {
 			newest[from] = len(r.stretches)
 			r.stretches = append(r.stretches, s)
@@ -85,15 +85,21 @@ func (r *Results) summarize(p wire.Period, now time.Time) {
 	r.Segments = nil
 }
 
-// forgetFilledLosses unmarks the sorted segments of a stage that begin where a job has results.
+// forgetFilledLosses unmarks the sorted segments of a stage that begin where a job has results, and the
+// pieces of a job's partial results that begin where the stage has some.
 func forgetFilledLosses(segments []Segment) {
-	var filled time.Time
+	var byJob, byStage time.Time // how far each has results
 	for i := range segments {
-		if s := &segments[i]; isOfJob(s) {
-			filled = maxTime(filled, s.To)
-		} else if !s.From.After(filled.Add(maxLead)) {
+		s := &segments[i]
+		own, other := &byStage, byJob
+		if isOfJob(s) {
+			own, other = &byJob, byStage
+		}
+
+		if !s.From.After(other.Add(maxLead)) {
 			s.AfterLoss = false
 		}
+		*own = maxTime(*own, s.To)
 	}
 }
 
@@ -188,7 +194,7 @@ func (r *Results) eachStartingIn(ctx context.Context, window wire.Period, f func
 		return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Instance, b.Instance))
 	})
 	for i := range segments {
-		if err := f(&segments[i], replaced(&segments[i], ofJob)); err != nil {
+		if err := f(&segments[i], append(replaced(&segments[i], ofJob), outside(&segments[i])...)); err != nil {
 			return err
 		}
 	}

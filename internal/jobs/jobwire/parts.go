@@ -1,0 +1,68 @@
+package jobwire
+
+import (
+	"strings"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+// An object has parts if a worker calls its function for each of its rows or frames. Until the object has a
+// result, the answers lie in two more folders, in which no reader of results looks:
+//
+//	results/NAME.saved/HASH/ID           some answers for the object whose key has this hash
+//	results/NAME.saved/SOURCE/HASH/ID    the same for an object of a source, so that tokens can bound it
+//	results/NAME.partial/KEY             a result for the object KEY in which parts are missing
+const savedSuffix, partialSuffix = ".saved", ".partial"
+
+// OpSave is sent by a worker, with ID and Data: answers that the next worker of the object need not compute.
+// It has More if further data of the same answers follows.
+const OpSave Op = "save"
+
+// MaxSave bounds the data of an OpSave with those that continue it.
+const MaxSave = 16 << 20
+
+// MetaPartial marks an item that is a partial result of an earlier job. Its bytes are in that job's PartialFolder.
+const MetaPartial = "job-partial"
+
+// Parts tells a worker that it may save an item's parts, and where earlier answers are.
+type Parts struct {
+	// Saved is the prefix of the objects with saved answers, if there are any.
+	Saved string `json:"saved,omitempty"`
+	// Previous is the key of the result for an earlier content of the object, if its answers may be used again.
+	Previous string `json:"previous,omitempty"`
+}
+
+// Partial describes a result in which parts are missing.
+type Partial struct {
+	// Gaps has the start and the end of each period without answers, in seconds after the start of a segment.
+	Gaps [][2]float64 `json:"gaps,omitempty"`
+}
+
+// SavedFolder returns the prefix of a job's saved answers.
+func SavedFolder(name wire.JobName) string { return Root + string(name) + savedSuffix + "/" }
+
+// PartialFolder returns what precedes the key of an input in the key of its partial result.
+func PartialFolder(name wire.JobName) string { return Root + string(name) + partialSuffix + "/" }
+
+// SplitPartial is like SplitResult, for the key of a partial result.
+func SplitPartial(key string) (name wire.JobName, input string, isPartial bool) {
+	rest, isBelow := strings.CutPrefix(key, Root)
+	folder, input, isInFolder := strings.Cut(rest, partialSuffix+"/")
+
+	name = wire.JobName(folder)
+	if !isBelow || !isInFolder || name.Validate() != nil {
+		return "", "", false
+	}
+	return name, input, true
+}
+
+// SourceOfSaved returns the source in the key of saved answers, if it has one.
+func SourceOfSaved(key string) (source string, found bool) {
+	rest, isBelow := strings.CutPrefix(key, Root)
+	parts := strings.Split(rest, "/")
+
+	if !isBelow || len(parts) != 4 || !strings.HasSuffix(parts[0], savedSuffix) {
+		return "", false
+	}
+	return parts[1], true
+}

@@ -1,0 +1,210 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/keysource"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+// The workers of a job with Parts call their function for each row or frame of an object. The agent keeps what they
+// save, and never reads it. jobwire/parts.go has the keys.
+
+// savedIDLength is the length of what follows savedPrefix in a key.
+const savedIDLength = 20
+
+func savedPrefix(name wire.JobName, input objects.Key) string {
+	folder, hash := jobwire.SavedFolder(name), objects.SumOf([]byte(input)).String()+"/"
+
+	source, hasSource := keysource.Of(input)
+	if !hasSource {
+		return folder + hash
+	}
+
+	prefix := folder + source + "/" + hash
+	if objects.Key(prefix+strings.Repeat("0", savedIDLength)).Validate() != nil {
+		return folder + "-/" + hash // as in failureKey
+	}
+	return prefix
+}
+
+func partialKey(name wire.JobName, input objects.Key) objects.Key {
+	return objects.Key(jobwire.PartialFolder(name)) + input
+}
+
+// partsFolders returns the folders with the answers for objects that have no result.
+func partsFolders(name wire.JobName) []string {
+	return []string{jobwire.PartialFolder(name), jobwire.SavedFolder(name)}
+}
+
+// longestFolder returns the longest text that precedes the key of an input in a key of the job.
+func (d *definition) longestFolder() string {
+	if d.Parts {
+		return jobwire.PartialFolder(d.Name)
+	}
+	return jobwire.ResultsFolder(d.Name)
+}
+
+// mayReuse reports whether an outdated result has answers that hold for the rows that have not changed.
+func (d *definition) mayReuse(result *bodies.Entry) bool {
+	return d.Rows && !result.Damaged && result.User[metaVersion] == d.Version
+}
+
+// refusesRows is the part of refuses that compares the option rows.
+func (d *definition) refusesRows(id ID, wanted *definition) error {
+	if d.Rows == wanted.Rows {
+		return nil
+	}
+
+	stored, given := "rows=True", "does not"
+	if wanted.Rows {
+		stored, given = "no rows=True", "has it"
+	}
+	return wire.InField("name", wire.Errorf(wire.CodeConflict,
+		"job %s has %s, and this worker %s: give the same, or give this job another name", id.Name, stored, given))
+}
+
+// discardParts deletes the saved answers and the partial results of a job for which isDoomed is true.
+func (b bucket) discardParts(ctx context.Context, name wire.JobName, isDoomed func(*bodies.Entry) bool) error {
+	for _, folder := range partsFolders(name) {
+		doomed := func(yield func(*bodies.Entry, error) bool) {
+			for entry, err := range b.objects(ctx, folder, "", nil) {
+				if (err != nil || isDoomed(entry)) && !yield(entry, err) {
+					return
+				}
+			}
+		}
+
+		if _, err := b.deleteAll(ctx, doomed); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// discardFormerParts follows a change of the version. The partial results for a recording stay, as its results do,
+// because their video may be gone.
+func (b bucket) discardFormerParts(ctx context.Context, d *definition) error {
+	if !d.Parts {
+		return nil
+	}
+
+	return b.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool {
+		return entry.User[metaVersion] != d.Version && !d.isPartialOfRecording(entry)
+	})
+}
+
+func (d *definition) isPartialOfRecording(entry *bodies.Entry) bool {
+	return d.isOnRecordings() && strings.HasPrefix(string(entry.Key), jobwire.PartialFolder(d.Name))
+}
+
+// pruneParts deletes the parts that no worker will use: those of inputs that are gone or done, and those of other
+// versions. Without force, it keeps those of linked files.
+func (s selection) pruneParts(ctx context.Context, force bool) error {
+	d := s.definition
+	if !d.Parts {
+		return nil
+	}
+
+	// Saved answers are named by a hash, so only a walk over the inputs can tell whose they are.
+	isDone := map[string]bool{} // by the owners of parts, once their inputs have been seen
+	hasParts := map[string]bool{}
+	for _, folder := range partsFolders(d.Name) {
+		for entry, err := range s.bucket.objects(ctx, folder, "", nil) {
+			if err != nil {
+				return err
+			}
+			hasParts[ownerOfParts(d.Name, entry.Key)] = true
+		}
+	}
+	if len(hasParts) == 0 {
+		return nil
+	}
+
+	err := s.pairs(ctx, func(p pair) error {
+		if owner := savedPrefix(d.Name, p.input.Key); hasParts[owner] {
+			isDone[owner] = d.isCurrent(p.result, p.input)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	return s.bucket.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool {
+		owner := ownerOfParts(d.Name, entry.Key)
+		done, hasInput := isDone[owner]
+
+		switch {
+		case !hasParts[owner] || !s.scope.Allows(entry.Key):
+			return false
+		case hasInput:
+			return done || entry.User[metaVersion] != d.Version
+		}
+		return !d.isPartialOfRecording(entry) && (force || entry.User[metaLinked] == "")
+	})
+}
+
+// ownerOfParts returns the savedPrefix of the input to which saved answers or a partial result belong.
+func ownerOfParts(name wire.JobName, key objects.Key) string {
+	if _, input, isPartial := jobwire.SplitPartial(string(key)); isPartial {
+		return savedPrefix(name, objects.Key(input))
+	}
+	return string(key[:strings.LastIndexByte(string(key), '/')+1])
+}
+
+// partialFinder returns a function that gives the partial result for an input's present content, or nil. It takes
+// the inputs in the order of their keys. It finds none unless the selection asks for them.
+func (s selection) partialFinder(ctx context.Context) func(input *bodies.Entry) (*bodies.Entry, error) {
+	d := s.definition
+	partials := cursor{bucket: s.bucket, prefix: jobwire.PartialFolder(d.Name)}
+
+	return func(input *bodies.Entry) (*bodies.Entry, error) {
+		if !s.withPartial || !d.Parts {
+			return nil, nil
+		}
+
+		partial, err := partials.find(ctx, string(partialKey(d.Name, input.Key)))
+		if err != nil || !d.isFor(partial, input) {
+			return nil, err
+		}
+		return partial, nil
+	}
+}
+
+// withPartials merges whole and partial results in the order of their inputs. An input that has both gets the whole one.
+func withPartials(whole, partials entries) entries {
+	inputOf := func(result *bodies.Entry) string {
+		_, input, _ := strings.Cut(strings.TrimPrefix(string(result.Key), jobwire.Root), "/")
+		return input
+	}
+
+	return func(yield func(*bodies.Entry, error) bool) {
+		next, stop := iter.Pull2(partials)
+		defer stop()
+		partial, partialErr, hasPartial := next()
+
+		for result, err := range whole {
+			for err == nil && hasPartial && partialErr == nil && inputOf(partial) <= inputOf(result) {
+				if inputOf(partial) < inputOf(result) && !yield(partial, nil) {
+					return
+				}
+				partial, partialErr, hasPartial = next()
+			}
+
+			if err = cmp.Or(err, partialErr); !yield(result, err) || err != nil {
+				return
+			}
+		}
+
+		for hasPartial && yield(partial, partialErr) {
+			partial, partialErr, hasPartial = next()
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package jobs
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/jobs/session"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/video/recording"
+)
+
+// contentSaved is the type of saved answers. Only workers read them.
+const contentSaved = "application/vnd.framedb.saved"
+
+// workerParts gives a worker's saved answers and partial results their keys and metadata, and stores them.
+type workerParts struct{ results *workerResults }
+
+var _ session.Parts = workerParts{}
+
+func (w workerParts) name() wire.JobName { return w.results.Job.Name }
+
+func (w workerParts) bucket(id wire.FrameDBID) bucket { return w.results.service.bucket(id) }
+
+func (w workerParts) Find(ctx context.Context, id wire.FrameDBID, tasks []*schedule.Task) (map[schedule.Ref]session.FoundParts, error) {
+	b := w.bucket(id)
+	hasNoSaves, err := b.isEmpty(ctx, jobwire.SavedFolder(w.name()))
+	if err != nil {
+		return nil, err
+	}
+
+	all := map[schedule.Ref]session.FoundParts{}
+	for page := range slices.Chunk(tasks, pageSize/2) {
+		stored, err := b.findAll(ctx, w.resultKeys(page))
+		if err != nil {
+			return nil, err
+		}
+
+		for _, t := range page {
+			var found session.FoundParts
+			_, found.HasPartial = stored[partialKey(w.name(), t.Key)]
+			if previous := stored[w.results.keyOf(t)]; w.results.definition.mayReuse(&previous) {
+				found.Previous = string(previous.Key)
+			}
+
+			if !hasNoSaves {
+				found.Saved, err = w.findSaved(ctx, t)
+			}
+			if err != nil {
+				return nil, err
+			}
+			all[t.Ref] = found
+		}
+	}
+	return all, nil
+}
+
+// resultKeys returns the keys of the tasks' partial results, and of their outdated ones.
+func (w workerParts) resultKeys(tasks []*schedule.Task) (keys []objects.Key) {
+	for _, t := range tasks {
+		keys = append(keys, partialKey(w.name(), t.Key))
+		if t.OldResult != "" {
+			keys = append(keys, w.results.keyOf(t))
+		}
+	}
+	return keys
+}
+
+// findSaved returns the prefix of a task's saved answers, or "" if it has none.
+func (w workerParts) findSaved(ctx context.Context, t *schedule.Task) (string, error) {
+	prefix := savedPrefix(w.name(), t.Key)
+	if isEmpty, err := w.bucket(t.Bucket).isEmpty(ctx, prefix); isEmpty || err != nil {
+		return "", err
+	}
+	return prefix, nil
+}
+
+func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error {
+	opts := w.results.swapOptions(t, contentSaved)
+	opts.Old, opts.Expires = bodies.Name{}, t.Expires
+
+	id := fmt.Sprintf("%011x%.9s", time.Now().UnixMilli(), rand.Text()) // of savedIDLength
+	key := objects.Key(savedPrefix(w.name(), t.Key) + id)
+	return w.results.swap(ctx, t.Bucket, key, opts, bytes.NewReader(answers), int64(len(answers)), check)
+}
+
+func (w workerParts) StorePartial(
+	ctx context.Context, t *schedule.Task, p *jobwire.Partial, contentType string, result io.Reader, size int64, check func() error,
+) error {
+	key := partialKey(w.name(), t.Key)
+	found, err := w.bucket(t.Bucket).findAll(ctx, []objects.Key{key})
+	if err != nil {
+		return err
+	}
+
+	opts := w.results.swapOptions(t, contentType)
+	opts.Old = found[key].Name
+	if w.results.definition.isOnRecordings() {
+		recording.DescribeGaps(opts.User, p.Gaps)
+	}
+	return w.results.swap(ctx, t.Bucket, key, opts, result, size, check)
+}
+
+func (w workerParts) Discard(ctx context.Context, t *schedule.Task) {
+	b := w.bucket(t.Bucket)
+	partialErr := b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
+	_, savedErr := b.deleteAll(ctx, b.objects(ctx, savedPrefix(w.name(), t.Key), "", nil))
+
+	if err := errors.Join(ignore(partialErr, wire.ErrNotFound), savedErr); err != nil && ctx.Err() == nil {
+		b.service.cfg.Logger.Warn("the saved parts of a finished object stay until the job is pruned", "job", w.results.Job, "error", err)
+	}
+}

@@ -1,0 +1,173 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// Parts keeps the answers for the rows or frames of objects that have no result yet.
+type Parts interface {
+	// Find says where the earlier answers for a bucket's tasks are.
+	Find(ctx context.Context, bucket wire.FrameDBID, tasks []*schedule.Task) (map[schedule.Ref]FoundParts, error)
+	// Save adds answers to those of a task. It calls check as Results.Store does.
+	Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error
+	// StorePartial is like Results.Store, for a result in which parts are missing. It replaces any such result.
+	StorePartial(ctx context.Context, t *schedule.Task, p *jobwire.Partial, contentType string, result io.Reader, size int64, check func() error) error
+	// Discard deletes the saved answers and the partial result of a task. What it leaves only takes room.
+	Discard(ctx context.Context, t *schedule.Task)
+}
+
+// FoundParts is what a task has from earlier workers.
+type FoundParts struct {
+	jobwire.Parts
+	HasPartial bool
+}
+
+// partialResult is a result in which parts are missing, and what becomes of its object once it is stored.
+type partialResult struct {
+	*jobwire.Partial
+	outcome notes.Note
+}
+
+// partialOf returns nil for a whole result. Without a message, nothing has failed, and the object stays left.
+func partialOf(m *jobwire.Message) *partialResult {
+	if m.Partial == nil {
+		return nil
+	}
+	if m.Message == "" {
+		return &partialResult{Partial: m.Partial, outcome: notes.Note{Kind: notes.Return}}
+	}
+
+	failure := *m
+	failure.Op = jobwire.OpFail
+	return &partialResult{Partial: m.Partial, outcome: noteOfAnswer(&failure)}
+}
+
+// findParts returns the items whose earlier answers are known, and those. Any other would pay for them again.
+func (se *session) findParts(items []*lease) ([]*lease, map[*lease]*jobwire.Parts) {
+	if se.job.Parts == nil {
+		return items, nil
+	}
+
+	byBucket := map[wire.FrameDBID][]*lease{}
+	for _, l := range items {
+		byBucket[l.task.Bucket] = append(byBucket[l.task.Bucket], l)
+	}
+
+	parts := map[*lease]*jobwire.Parts{}
+	for id, leases := range byBucket {
+		found, err := se.job.Parts.Find(se.storing, id, tasksOf(leases, func(*lease) bool { return true }))
+
+		for _, l := range leases {
+			if err != nil {
+				se.settle(l, notes.Note{Kind: notes.Drop, Reason: "saved parts cannot be listed: " + wire.AsError(err).Message})
+				continue
+			}
+
+			own := found[l.task.Ref]
+			parts[l] = &own.Parts
+			l.hasParts.Store(own.Saved != "" || own.HasPartial)
+		}
+	}
+	return slices.DeleteFunc(items, func(l *lease) bool { return parts[l] == nil }), parts
+}
+
+// takeSave handles saved answers, or a piece of them. They are stored before the worker's next message is read,
+// so that they are there when the object goes to another worker.
+func (se *session) takeSave(m *jobwire.Message) error {
+	if len(se.unsaved)+len(m.Data) > jobwire.MaxSave {
+		return wire.InField("bytes", wire.Errorf(wire.CodeTooLarge, "a save has more than %d bytes: send several", jobwire.MaxSave))
+	}
+
+	se.unsaved = append(se.unsaved, m.Data...)
+	if m.More {
+		return nil
+	}
+
+	answers := se.unsaved
+	se.unsaved = nil
+	if l := se.acceptSave(m.ID); l != nil {
+		defer se.stores.Done()
+		se.unwatched(func() { se.save(l, answers) })
+	}
+	return nil
+}
+
+// acceptSave registers a store. It returns nil if the answers are not wanted.
+func (se *session) acceptSave(id uint64) *lease {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	l := se.leases[id]
+	if l == nil || l.isAnswered || se.isEnding {
+		return nil
+	}
+
+	se.stores.Add(1)
+	return l
+}
+
+// save gives up after storePatience. The worker still has the answers for the object's result.
+func (se *session) save(l *lease, answers []byte) {
+	l.hasParts.Store(true)
+	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
+
+	for began := time.Now(); time.Since(began) < storePatience; {
+		err := se.job.Parts.Save(se.storing, &l.task, answers, func() error { return se.checkSave(l) })
+		if err == nil {
+			se.noteSaved(l)
+		}
+		if err == nil || !notes.IsPassing(err) || errors.Is(err, wire.ErrPrecondition) {
+			return
+		}
+
+		se.setPaused(pauseReason(l, err))
+		if !pause.Sleep(se.storing) {
+			return
+		}
+	}
+}
+
+// checkSave lets the answers for rows pass although their file has changed, because each names the fields that it is for.
+func (se *session) checkSave(l *lease) error {
+	if se.hello.Rows {
+		return se.checkHolds(l)
+	}
+	return se.checkCommit(l)
+}
+
+func (se *session) noteSaved(l *lease) {
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	if se.leases[l.id] == l {
+		se.isProven, l.hasProgressed = true, true
+		se.reportLocked(notes.Note{Kind: notes.Saved, Ref: l.task.Ref})
+	}
+	if se.waiting == 0 {
+		se.setPausedLocked("")
+	}
+}
+
+// notePartial follows a partial result that has been stored.
+func (se *session) notePartial(l *lease) {
+	if l.partial.outcome.Kind == notes.Fail {
+		se.job.Count(AttemptFailed)
+	}
+
+	se.mu.Lock()
+	defer se.mu.Unlock()
+	se.settleLocked(l, l.partial.outcome)
+	if se.waiting == 0 {
+		se.setPausedLocked("")
+	}
+}
