@@ -37,6 +37,9 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	defer s.work.Done()
 	defer s.contain(w.Job, func() {})
 
+	s.workers.Add(1)
+	defer s.workers.Add(-1)
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()

@@ -7,6 +7,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // workerInputs reads stored objects from their buckets, and linked files from their origins.
@@ -48,6 +50,26 @@ func (w workerInputs) ReadSmall(ctx context.Context, tasks []*schedule.Task) map
 
 func linkedInfo(t *schedule.Task) objects.Info {
 	return objects.Info{Key: t.Key, Size: t.Size, Sum: t.Sum, Linked: true}
+}
+
+func (w workerInputs) IsDistant(t *schedule.Task) bool {
+	if t.IsLinked {
+		return w.service.cfg.Links.IsDistant(t.Bucket, t.Key)
+	}
+	return t.Size > bodies.MaxInline && t.Node != w.service.cfg.Node // one statement brings many small objects
+}
+
+func (w workerInputs) ReadDistant(ctx context.Context, t *schedule.Task) ([]byte, error) {
+	return w.service.cfg.Links.Read(ctx, t.Bucket, linkedInfo(t))
+}
+
+func (w workerInputs) Hold(t *schedule.Task, isPrefetched bool) (release func()) {
+	return w.service.cfg.Hold(buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size}, isPrefetched)
+}
+
+// Room gives all workers a quarter of the cache. The objects that they have started may take another.
+func (w workerInputs) Room() int64 {
+	return w.service.cfg.CacheSize() / 4 / max(w.service.workers.Load(), 1)
 }
 
 func (w workerInputs) Prefetch(ctx context.Context, t *schedule.Task) {

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -38,6 +39,10 @@ type Config struct {
 	Dial func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error)
 	// Prefetch verifies a large object of this node, or brings any other into this node's cache.
 	Prefetch func(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum)
+	// Hold is buckets.Service.Hold, and CacheSize returns the limit of this node's cache. Like Prefetch, they
+	// are called only for objects that are large or linked.
+	Hold      func(v buckets.Version, isPrefetched bool) (release func())
+	CacheSize func() int64
 	// Spool returns a file for a result that cannot be stored at once.
 	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate
@@ -57,6 +62,9 @@ type Service struct {
 
 	// admissions makes the workers of a job join one at a time. Jobs share the locks by their hash.
 	admissions [64]sync.Mutex
+
+	// workers counts the connected workers, which share the cache.
+	workers atomic.Int64
 
 	mu     sync.Mutex
 	active map[activeKey]*coordinator // guarded by mu

@@ -119,6 +119,10 @@ func checkTarget(t backup.Target, isDuplicate bool) error {
 		return err
 	}
 	repo.Close()
+	return checkNameAndKeys(t, isDuplicate)
+}
+
+func checkNameAndKeys(t backup.Target, isDuplicate bool) error {
 	if isDuplicate {
 		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is already the name of another target", t.Name))
 	}

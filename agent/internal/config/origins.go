@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
 const originsKey = "origins"
@@ -91,7 +92,13 @@ func (c *Config) checkOrigins() (wrong []error) {
 
 // checkS3Origin refuses an origin in which FrameDB writes, or that would show the bodies of other buckets.
 func (c *Config) checkS3Origin(origin backup.Target, isDuplicate bool) error {
-	if err := checkTarget(origin, isDuplicate); err != nil {
+	reader, err := s3client.NewReader(origin, 1)
+	if err != nil {
+		return err
+	}
+	reader.Close()
+
+	if err := checkNameAndKeys(origin, isDuplicate); err != nil {
 		return err
 	}
 

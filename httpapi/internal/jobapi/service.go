@@ -52,7 +52,7 @@ func New(cfg Config) *Service {
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,
-		Spool: cfg.Buckets.Spool,
+		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize,
 	})
 	return s
 }
@@ -76,6 +76,8 @@ func (s *Service) catalog(ctx context.Context, id wire.FrameDBID, f func(bodies.
 func (s *Service) dial(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID) (io.ReadWriteCloser, error) {
 	return s.cfg.Buckets.Upgrade(ctx, node, bucket, "/v1/framedbs/"+string(bucket)+"/job-link", linkProtocol)
 }
+
+func (s *Service) cacheSize() int64 { return s.cfg.Buckets.Cache().Limit() }
 
 // prefetch ignores errors, which the worker gets when it asks for the object.
 func (s *Service) prefetch(ctx context.Context, bucket wire.FrameDBID, key objects.Key, sum objects.Sum) {

@@ -27,15 +27,18 @@ func (s *Service) find(c *gin.Context, at objectRef, req *getRequest) (buckets.L
 		return buckets.LocalObject{}, badHeader(localfile.Header, "%q is not valid: give %s or %s", web.Clip(wish), localfile.Present, localfile.Fetch)
 	}
 
+	local := localRequestOf(c, at, req)
 	if wish == "" || s.cfg.Buckets == nil || !web.OnSocket(c.Request) || req.neverMatches {
-		info, err := at.store.Stat(c.Request.Context(), at.key)
+		info, err := at.store.Stat(s.cfg.Buckets.WithHold(c.Request.Context(), local), at.key)
 		return buckets.LocalObject{Info: info}, err
 	}
 
-	return s.cfg.Buckets.Local(c.Request.Context(), buckets.LocalRequest{
-		ID: wire.FrameDBID(c.Param("framedb_id")), Store: at.store, Key: at.key, IfMatch: req.IfMatch,
-		Fetch: wish == localfile.Fetch, Patience: descriptorPatience, Recipient: recipientOf(c.Request),
-	})
+	local.Fetch, local.Patience, local.Recipient = wish == localfile.Fetch, descriptorPatience, recipientOf(c.Request)
+	return s.cfg.Buckets.Local(c.Request.Context(), local)
+}
+
+func localRequestOf(c *gin.Context, at objectRef, req *getRequest) buckets.LocalRequest {
+	return buckets.LocalRequest{ID: wire.FrameDBID(c.Param("framedb_id")), Store: at.store, Key: at.key, IfMatch: req.IfMatch}
 }
 
 func recipientOf(r *http.Request) *buckets.Recipient {

@@ -287,8 +287,10 @@ func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
+	ctx := s.cfg.Buckets.Join(c.Request.Context(), localRequestOf(c, at, &req))
+
 	var got download
-	done, err := s.cfg.Memory.Download(c.Request.Context(), func(ctx context.Context) (_ *objects.Reader, err error) {
+	done, err := s.cfg.Memory.Download(ctx, func(ctx context.Context) (_ *objects.Reader, err error) {
 		got, err = at.open(ctx, req)
 		return got.reader, err
 	})

@@ -28,8 +28,11 @@ const FeatureKind = "kind"
 // FeatureParts means that the agent knows rows and parts, and gives partial results to a reader that asks for them.
 const FeatureParts = "parts"
 
+// FeaturePrefetch means that the agent knows no_prefetch.
+const FeaturePrefetch = "prefetch"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts
+const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

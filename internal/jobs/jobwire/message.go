@@ -97,6 +97,8 @@ type Hello struct {
 	Process string `json:"process,omitempty"`
 	// Proven is true if the function has succeeded before this connection.
 	Proven bool `json:"proven,omitempty"`
+	// NoPrefetch is true if the agent fetches no large object ahead, because the function reads only ranges.
+	NoPrefetch bool `json:"no_prefetch,omitempty"`
 	// Frames, if not nil, says that the worker calls its function for the frames of each object.
 	Frames *Frames `json:"frames,omitempty"`
 	// KeepMS is how long the result for a segment of a recording is kept, or 0 for as long as a stage's.

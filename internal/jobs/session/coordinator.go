@@ -220,9 +220,8 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 
 		if l.isInline {
 			se.inline += task.Size
-		} else if task.Size > bodies.MaxInline {
-			se.prefetches.Push(l)
 		}
+		se.fetchAheadLocked(l)
 	}
 
 	if len(items) > 0 {

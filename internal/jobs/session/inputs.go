@@ -9,61 +9,10 @@ import (
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
-// readInline reads the small objects. It leaves out those that have changed or cannot be read: the
+// readInline reads the small objects that are near. It leaves out those that have changed or cannot be read: the
 // worker asks for them itself, and so learns why.
 func (se *session) readInline(items []*lease) map[schedule.Ref][]byte {
-	return se.job.Inputs.ReadSmall(se.storing, tasksOf(items, func(l *lease) bool { return l.isInline }))
-}
-
-// prefetch makes the large objects ready as files, in the order of their items.
-func (se *session) prefetch() {
-	var fetched []*lease
-
-	for {
-		select {
-		case <-se.prefetches.Ready():
-		case <-se.storing.Done():
-			return
-		}
-
-		queued, _ := se.prefetches.Take()
-		for _, l := range queued {
-			fetched = se.awaitTurn(l, fetched)
-			if se.isAhead(l) {
-				fetched = append(fetched, l)
-				se.job.Inputs.Prefetch(se.storing, &l.task)
-			}
-		}
-	}
-}
-
-// awaitTurn waits until an item fits beside those that are fetched and not started, and returns those.
-// Fetching more could push the next items out of the cache.
-func (se *session) awaitTurn(next *lease, fetched []*lease) []*lease {
-	for {
-		fetched = slices.DeleteFunc(fetched, func(l *lease) bool { return !se.isAhead(l) })
-		size := next.task.Size
-		for _, l := range fetched {
-			size += l.task.Size
-		}
-		if len(fetched) == 0 || size <= maxAheadBytes || !se.isAhead(next) {
-			return fetched
-		}
-
-		select {
-		case <-se.advanced:
-		case <-se.storing.Done():
-			return nil
-		}
-	}
-}
-
-// isAhead reports whether the worker holds an item and has not started it.
-func (se *session) isAhead(l *lease) bool {
-	se.mu.Lock()
-	defer se.mu.Unlock()
-
-	return se.leases[l.id] == l && !l.isRunning && !l.isAnswered
+	return se.job.Inputs.ReadSmall(se.storing, tasksOf(items, func(l *lease) bool { return l.isInline && !l.isDistant }))
 }
 
 // judgeLinked decides what it means that a worker has no result for a linked file. The function reads

@@ -62,7 +62,16 @@ const (
 type Inputs interface {
 	// ReadSmall leaves out the objects that have changed or cannot be read.
 	ReadSmall(ctx context.Context, tasks []*schedule.Task) map[schedule.Ref][]byte
-	// Prefetch makes a large object ready as a file.
+	// IsDistant reports whether reading an object takes a request over the network. It does not block.
+	IsDistant(t *schedule.Task) bool
+	// ReadDistant reads a small, distant object. Its error is an ErrUnavailable if others would fail too.
+	ReadDistant(ctx context.Context, t *schedule.Task) ([]byte, error)
+	// Hold lets the worker read a distant object without further questions to its origin, until release is
+	// called. With isPrefetched, its read shares the fetch of Prefetch. Neither function blocks.
+	Hold(t *schedule.Task, isPrefetched bool) (release func())
+	// Room returns how many bytes of distant objects the cache has for this worker. It does not block.
+	Room() int64
+	// Prefetch makes an object ready as a file.
 	Prefetch(ctx context.Context, t *schedule.Task)
 	// HasChanged reports whether the listing is known to show another version by now, or none.
 	HasChanged(ctx context.Context, t *schedule.Task) bool

@@ -34,12 +34,16 @@ type pace struct {
 	total int       // of all results
 	// recent has not been reviewed yet. past is halved at each review.
 	recent, past sample
+
+	distance distance
 }
 
 // sample is a number of results, and what they took.
 type sample struct {
 	results, bytes int64
 	busy           time.Duration
+	// cached is the part of bytes that distant inputs take in the cache, and not in memory.
+	cached int64
 }
 
 // noteBusy says whether the function runs from now on.
@@ -68,11 +72,14 @@ func (p *pace) noteResult(bytes int64) {
 
 // review reports whether ahead has changed.
 func (p *pace) review() bool {
-	if p.recent.busy < reviewTime && p.recent.results < reviewResults {
+	if p.recent.busy < reviewTime && p.recent.results < p.resultsPerReview() {
 		return false
 	}
 
-	all := sample{p.past.results/2 + p.recent.results, p.past.bytes/2 + p.recent.bytes, p.past.busy/2 + p.recent.busy}
+	all := sample{
+		results: p.past.results/2 + p.recent.results, bytes: p.past.bytes/2 + p.recent.bytes,
+		busy: p.past.busy/2 + p.recent.busy, cached: p.past.cached/2 + p.recent.cached,
+	}
 	p.past, p.recent = all, sample{}
 
 	byTime := all.results * int64(aheadTime) / max(int64(all.busy), 1)
@@ -81,6 +88,7 @@ func (p *pace) review() bool {
 	if ahead < minAhead || ahead <= p.usual || p.total < minResults {
 		ahead = 0
 	}
+	ahead = max(ahead, p.aheadForDistance(all))
 
 	hasChanged := ahead != p.ahead
 	p.ahead = ahead

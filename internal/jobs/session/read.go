@@ -133,7 +133,7 @@ func (se *session) hasRunningLocked() bool {
 // reviewPaceLocked follows a start or an answer.
 func (se *session) reviewPaceLocked() {
 	isBusy := se.hasRunningLocked()
-	se.pace.noteBusy(isBusy, time.Now())
+	se.pace.noteBusy(isBusy && !se.awaitsFetchLocked(), time.Now())
 
 	// The first result of a batch has taken the time of all.
 	if !isBusy && se.pace.review() {

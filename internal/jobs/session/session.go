@@ -34,8 +34,6 @@ const (
 	// results that wait to be stored.
 	maxInlineBytes = 16 << 20
 	maxResultBytes = 16 << 20
-	// maxAheadBytes bounds the large objects that are fetched ahead, apart from the first.
-	maxAheadBytes = 256 << 20
 	// maxProcessName bounds Hello.Process.
 	maxProcessName = 100
 
@@ -55,9 +53,10 @@ type session struct {
 	cancel, stopStoring context.CancelFunc
 	goroutines, stores  sync.WaitGroup
 
-	out        *queue.Queue[outgoing]
-	prefetches *queue.Queue[*lease]
-	// advanced has an element if the worker has started or lost an item.
+	out *queue.Queue[outgoing]
+	// prefetches has the items that are made ready as files, and distantReads the small, distant ones.
+	prefetches, distantReads *queue.Queue[*lease]
+	// advanced has an element if the worker has started or lost an item, or a prefetch has ended.
 	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
 	stream      *resultStream // the result of which more will come; only the reader uses it
@@ -80,6 +79,7 @@ type session struct {
 	inline      int64 // bytes of the leases
 	waiting     int   // the leases whose results wait for room
 	stored      int64
+	readFrom    uint64 // an outage keeps the leases before it from being read ahead
 	paused      string
 	progress    wire.JobProgress
 	watch       watch
@@ -99,6 +99,7 @@ type lease struct {
 	hasParts atomic.Bool
 	// partial is set before a result is stored, unless that is whole.
 	partial *partialResult
+	distantInput
 	// The remaining fields are guarded by session.mu.
 	isRunning bool
 	// isAnswered is true from the first part of the result, and isComplete from the last.
@@ -131,10 +132,11 @@ func Run(ctx context.Context, cfg Config) {
 	se := &session{
 		Config: cfg, out: queue.New[outgoing](), prefetches: queue.New[*lease](), resultBytes: semaphore.NewWeighted(maxResultBytes),
 		ended: make(chan ending, 1), detached: make(chan struct{}), advanced: make(chan struct{}, 1),
-		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{},
+		leases: map[uint64]*lease{}, byRef: map[schedule.Ref]*lease{}, distantReads: queue.New[*lease](),
 	}
 	se.ctx, se.cancel = context.WithCancel(ctx)
 	se.storing, se.stopStoring = context.WithCancel(se.ctx)
+	defer se.releaseHolds()
 	defer se.goroutines.Wait()
 	defer se.cancel()
 	context.AfterFunc(se.ctx, func() { cfg.Conn.Close() })
@@ -150,6 +152,7 @@ func Run(ctx context.Context, cfg Config) {
 	} else {
 		se.spawn(se.stayAttached)
 		se.spawn(se.prefetch)
+		se.spawn(se.readDistant)
 	}
 
 	read := make(chan struct{})
@@ -327,6 +330,7 @@ func (se *session) releaseLocked(l *lease) bool {
 
 	delete(se.leases, l.id)
 	delete(se.byRef, l.task.Ref)
+	l.releaseHoldLocked()
 	if l.isInline {
 		se.inline -= l.task.Size
 	}

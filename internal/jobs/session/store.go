@@ -81,6 +81,7 @@ func (se *session) noteComplete(l *lease, size int64) {
 	}
 
 	se.pace.noteResult(l.task.Size + size)
+	se.noteDistantResultLocked(l)
 	se.reviewPaceLocked()
 }
 

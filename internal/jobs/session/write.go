@@ -78,6 +78,10 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 	for i, l := range items {
 		t := &l.task
 		bytes, isInline := data[t.Ref]
+		if l.isInline && l.isDistant {
+			bytes, isInline = se.awaitDistant(w, l)
+		}
+
 		item := &jobwire.Item{
 			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
 			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone, Parts: parts[l],

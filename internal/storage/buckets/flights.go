@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxFlights is how many verifications and fetches run at once. Further ones wait.
-	maxFlights = 16
+	// maxVerifications and maxFetches are how many run at once. Further ones wait.
+	maxVerifications, maxFetches = 16, 128
 	// linger is how long a flight goes on while nobody waits for it, so that a program can ask again.
 	linger = 5 * time.Second
 )
@@ -36,8 +36,8 @@ type flight struct {
 	idle    *time.Timer // cancels the flight; guarded by the mu of flights
 }
 
-func newFlights() *flights {
-	return &flights{slots: make(chan struct{}, maxFlights), byKey: map[any]*flight{}}
+func newFlights(limit int) *flights {
+	return &flights{slots: make(chan struct{}, limit), byKey: map[any]*flight{}}
 }
 
 // do starts work unless a flight has this key, and waits for the flight's result. patience may be nil.

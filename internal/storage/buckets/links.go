@@ -96,7 +96,12 @@ func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info obje
 		return nil
 	}
 
-	patience, cancel := context.WithTimeout(ctx, cachedPatience)
+	limit := cachedPatience
+	if s.holds.find(id, info.Key, info.Sum) != nil { // the copy was made for this reader
+		limit = joinPatience
+	}
+
+	patience, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(p, info), info.Size)
@@ -108,7 +113,14 @@ func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info obje
 
 // openLinked returns the original if this node has it and the recipient may have it, and otherwise a copy.
 func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
-	if original := c.links.Original(ctx, c.ID, c.info, c.Recipient.mayHave); original != nil {
+	if c.held.awaitsPrefetch() && c.links.IsMounted(c.ID, c.Key) {
+		err := c.fetches.do(ctx, c.patience, c.held, c.readAhead)
+		if err == errPending || (err == nil && c.isAhead) {
+			return nil, err
+		}
+	}
+
+	if original := c.links.Original(c.held.in(ctx), c.ID, c.info, c.Recipient.mayHave); original != nil {
 		c.isOriginal = true
 		return original, nil
 	}
@@ -116,7 +128,7 @@ func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
 	switch {
 	case !c.Fetch:
 		return nil, nil
-	case c.info.Size <= bodies.MaxInline:
+	case c.info.Size <= bodies.MaxInline && !c.held.awaitsPrefetch():
 		return c.openSmall(ctx)
 	}
 
@@ -128,13 +140,33 @@ func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
 		return file, err
 	}
 
-	if err := c.flights.do(ctx, c.patience, c.key, c.fetchLinked); err != nil {
+	if err := c.fetches.do(ctx, c.patience, c.key, c.fetchLinked); err != nil || c.leavesVerification() {
 		return nil, err
 	}
 	return c.openCopy(ctx, c.patience, c.linked, c.info.Size)
 }
 
+func (c *localCall) readAhead(ctx context.Context) error {
+	if !c.links.ReadAhead(ctx, c.ID, c.info, c.held.linked) {
+		return errors.New("this node's mount does not give the file")
+	}
+	return nil
+}
+
+// hasCopy does not verify it.
+func (c *localCall) hasCopy() bool {
+	sum, bytes := c.cfg.Cache.Open(c.linked.sum, int64(len(objects.Sum{}))), c.cfg.Cache.Open(c.linked.bytes, c.info.Size)
+	defer sum.Close()
+	defer bytes.Close()
+
+	return sum != nil && bytes != nil
+}
+
 func (c *localCall) fetchLinked(ctx context.Context) error {
+	if c.hasCopy() { // from a flight that has just ended
+		return nil
+	}
+
 	cache := c.cfg.Cache
 	summer := objects.NewSummer()
 

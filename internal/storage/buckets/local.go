@@ -32,6 +32,9 @@ type LocalRequest struct {
 	Patience time.Duration
 	// Recipient gets no file through which it could gain the right to write.
 	Recipient *Recipient
+
+	// isAhead is true for a prefetch, which needs no file.
+	isAhead bool
 }
 
 // LocalObject is the answer to a LocalRequest.
@@ -57,10 +60,13 @@ func (s *Service) Local(ctx context.Context, req LocalRequest) (LocalObject, err
 		patience = timer.Done()
 	}
 
+	held := s.holds.find(req.ID, req.Key, req.IfMatch...)
+	req.Fetch = req.Fetch || held.isJoined()
+
 	var failed objectcache.Key
 	for lookups := 1; ; lookups++ {
-		call := &localCall{Service: s, LocalRequest: req, patience: patience}
-		if err := call.find(ctx); err != nil {
+		call := &localCall{Service: s, LocalRequest: req, patience: patience, held: held}
+		if err := call.find(held.in(ctx)); err != nil {
 			return LocalObject{}, err
 		}
 		if call.key == failed || lookups > maxLookups {
@@ -75,7 +81,12 @@ func (s *Service) Local(ctx context.Context, req LocalRequest) (LocalObject, err
 		if err == nil || err == errPending {
 			return LocalObject{Info: call.info, File: file, IsOriginal: call.isOriginal, Pending: err == errPending}, nil
 		}
-		failed = call.key // the object may have been replaced or deleted meanwhile
+
+		// The object may have been replaced or deleted meanwhile, which only its origin can tell.
+		if held != nil && ctx.Err() == nil {
+			held.isPrefetched.Store(false)
+		}
+		failed, held = call.key, nil
 	}
 }
 
@@ -83,7 +94,7 @@ func (s *Service) Local(ctx context.Context, req LocalRequest) (LocalObject, err
 //
 // Errors: those of Local.
 func (s *Service) Prefetch(ctx context.Context, req LocalRequest) error {
-	req.Fetch = true
+	req.Fetch, req.isAhead = true, true
 
 	object, err := s.Local(ctx, req)
 	if object.File != nil {
@@ -97,6 +108,7 @@ type localCall struct {
 	*Service
 	LocalRequest
 	patience <-chan struct{}
+	held     *hold // nil unless a worker holds the object
 
 	info objects.Info
 	key  objectcache.Key
@@ -105,6 +117,9 @@ type localCall struct {
 	// These are for a linked file.
 	linked     linkedCopy
 	isOriginal bool
+
+	// isSealed is true if the file is a small object in memory.
+	isSealed bool
 }
 
 // find looks up the object's current version.
@@ -158,21 +173,27 @@ func (c *localCall) open(ctx context.Context) (*os.File, error) {
 		return file, err
 	}
 
-	if err := c.flights.do(ctx, c.patience, c.key, c.fetch); err != nil {
+	if err := c.fetches.do(ctx, c.patience, c.key, c.fetch); err != nil || c.leavesVerification() {
 		return nil, err
 	}
 	return c.openCached(ctx)
 }
 
+// leavesVerification reports whether a prefetch ends with its fetch. The verification of a small file that has
+// just been written is not remembered, so the worker's read would repeat it.
+func (c *localCall) leavesVerification() bool {
+	return c.isAhead && c.held != nil && c.info.Size < worthATick
+}
+
 // mayPass reports whether the recipient may have the result of open. The agent's own files are read-only,
 // unless their disk or a copy has lost the modes. An original has been checked, and a small object is sealed.
 func (c *localCall) mayPass(file *os.File) bool {
-	return c.isOriginal || c.info.Size <= bodies.MaxInline || c.Recipient.mayHave(file)
+	return c.isOriginal || c.isSealed || c.Recipient.mayHave(file)
 }
 
 // copyTo reads the version that was found, as any get does.
 func (c *localCall) copyTo(ctx context.Context, w io.Writer) error {
-	r, err := c.Store.Get(ctx, c.Key, objects.GetOptions{IfMatch: []objects.Sum{c.info.Sum}})
+	r, err := c.Store.Get(c.held.in(ctx), c.Key, objects.GetOptions{IfMatch: []objects.Sum{c.info.Sum}})
 	if err != nil {
 		return err
 	}
@@ -183,6 +204,7 @@ func (c *localCall) copyTo(ctx context.Context, w io.Writer) error {
 }
 
 func (c *localCall) openSmall(ctx context.Context) (*os.File, error) {
+	c.isSealed = true
 	return memoryFile(func(w io.Writer) error { return c.copyTo(ctx, w) })
 }
 

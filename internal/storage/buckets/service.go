@@ -67,10 +67,12 @@ type Service struct {
 	cfg      Config
 	peers    *http.Transport
 	buffers  buffers.Pool
-	flights  *flights
 	verified verified
+	holds    holds
 	links    *links.Service
 	judge    unreadable.Judge // of bodies, by their bucket's identity
+
+	verifications, fetches *flights
 
 	unrecorded unrecorded
 	ownership
@@ -82,7 +84,7 @@ const (
 	// dialTimeout limits one attempt to connect to another agent.
 	dialTimeout = 3 * time.Second
 	// maxIdle is how many idle connections to each agent are kept, and idleTimeout for how long.
-	maxIdle     = 16
+	maxIdle     = maxFetches
 	idleTimeout = time.Minute
 )
 
@@ -94,10 +96,12 @@ func New(cfg Config) *Service {
 		return cfg.Dial(ctx, addr)
 	}
 
-	s := &Service{cfg: cfg, flights: newFlights(), peers: &http.Transport{
+	s := &Service{cfg: cfg, peers: &http.Transport{
 		DialContext: dial, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTimeout, DisableCompression: true,
 		ExpectContinueTimeout: 2 * stallLimit, // the watchdog comes first
 	}}
+	s.verifications, s.fetches = newFlights(maxVerifications), newFlights(maxFetches)
+	s.holds.byKey = map[holdKey]*hold{}
 	s.links = s.newLinks()
 	s.receipts = receipts(cfg.ReceiptsDir)
 	return s
@@ -105,7 +109,8 @@ func New(cfg Config) *Service {
 
 // Close ends the verifications and fetches, and closes the idle connections to other agents and stores.
 func (s *Service) Close() {
-	s.flights.close()
+	s.fetches.close()
+	s.verifications.close()
 	s.peers.CloseIdleConnections()
 	s.cfg.Stores.close()
 	s.links.Close()

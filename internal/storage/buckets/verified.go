@@ -79,7 +79,7 @@ func (s *Service) verify(ctx context.Context, patience <-chan struct{}, file *os
 	}
 
 	path := file.Name() // the flight may outlive the caller's descriptor
-	return s.flights.do(ctx, patience, state, func(ctx context.Context) error {
+	return s.verifications.do(ctx, patience, state, func(ctx context.Context) error {
 		if s.verified.has(state) { // by a flight that has just ended
 			return nil
 		}

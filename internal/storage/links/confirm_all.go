@@ -22,7 +22,7 @@ func (s *Service) ConfirmAll(ctx context.Context, bucket wire.FrameDBID, wanted 
 		}
 
 		confirm := l.confirmEach
-		if l.isHere() && !l.isS3() {
+		if !l.isDistant() {
 			confirm = l.confirmHere
 		}
 		for i, hasStamp := range confirm(ctx, files) {

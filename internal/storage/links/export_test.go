@@ -32,3 +32,6 @@ func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, f
 func (s *Service) ReadMounted(ctx context.Context, bucket wire.FrameDBID, files []objects.Info) map[objects.Key][]byte {
 	return s.linksOf(bucket, "")[0].readMounted(ctx, files)
 }
+
+// TakeMountsForRemote makes each directory count as a network mount. Call it before the first scan.
+func (s *Service) TakeMountsForRemote() { s.mounts.isRemote = func(string) bool { return true } }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
 // maxCalls bounds the calls to one origin that run at once. Each may block a thread for ever.
@@ -42,7 +44,11 @@ func (g *guards) of(what string) *guard {
 		g.byName = map[string]*guard{}
 	}
 	if g.byName[what] == nil {
-		g.byName[what] = &guard{what: what, limit: g.limit, canInterrupt: g.canInterrupt, slots: make(chan struct{}, maxCalls)}
+		calls := maxCalls
+		if g.canInterrupt { // such a call blocks no thread
+			calls = s3client.MaxReads
+		}
+		g.byName[what] = &guard{what: what, limit: g.limit, canInterrupt: g.canInterrupt, slots: make(chan struct{}, calls)}
 	}
 	return g.byName[what]
 }

@@ -116,7 +116,8 @@ func (o *object) read(ctx context.Context) ([]byte, error) {
 func (o *object) open(ctx context.Context) (err error) {
 	l, service := o.link, o.link.service
 
-	if service.cfg.Cached != nil && o.info.Size > bodies.MaxInline && !l.isMounted() {
+	mayBeCached := o.info.Size > bodies.MaxInline || heldIn(ctx, o.info.Key) != nil
+	if service.cfg.Cached != nil && mayBeCached && !l.isMounted() {
 		if cached := service.cfg.Cached(ctx, l.bucket, o.info); cached != nil {
 			if _, err := cached.Seek(o.off, io.SeekStart); err == nil {
 				o.body, o.guard = cached, service.guards.of("the cache of node "+string(service.cfg.Node))
@@ -126,7 +127,9 @@ func (o *object) open(ctx context.Context) (err error) {
 		}
 	}
 
-	o.body, o.guard, err = l.open(ctx, section{key: o.info.Key, stamp: o.info.Sum, off: o.off, n: o.end - o.off, isMountBad: o.isMountBad})
+	o.body, o.guard, err = l.open(ctx, section{
+		key: o.info.Key, stamp: o.info.Sum, off: o.off, n: o.end - o.off, size: o.info.Size, isMountBad: o.isMountBad,
+	})
 	return err
 }
 

@@ -51,7 +51,7 @@ func (d database) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 
 func (d database) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if l := d.catalog.linkOf(key); l != nil {
-		return l.stat(ctx, key)
+		return l.find(ctx, key)
 	}
 	return d.Database.Stat(ctx, key)
 }
@@ -62,7 +62,7 @@ func (d database) Open(ctx context.Context, key objects.Key) (objects.Object, er
 		return d.Database.Open(ctx, key)
 	}
 
-	info, err := l.stat(ctx, key)
+	info, err := l.find(ctx, key)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (c catalog) Find(ctx context.Context, key objects.Key) (bodies.Entry, error
 		return c.Catalog.Find(ctx, key)
 	}
 
-	info, err := l.stat(ctx, key)
+	info, err := l.find(ctx, key)
 	return l.entryOf(info), err
 }
 

@@ -96,6 +96,8 @@ type section struct {
 	key    objects.Key
 	stamp  objects.Sum
 	off, n int64
+	// size is that of the whole file, or 0 if it is not known.
+	size int64
 	// isMountBad is true if this node's own mount of a shared link has failed for the file.
 	isMountBad bool
 }
@@ -118,6 +120,11 @@ func (l *link) open(ctx context.Context, s section) (io.ReadCloser, *guard, erro
 
 func (l *link) openHere(ctx context.Context, s section) (io.ReadCloser, error) {
 	return enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (io.ReadCloser, error) {
+		if bucket, isS3 := t.(*s3Tree); isS3 && s.n > 0 && s.off+s.n <= s.size {
+			hasStamp := func(sent file) bool { return l.rowOf(sent).Stamp == s.stamp }
+			return bucket.openIf(ctx, file{name: l.nameOf(s.key), size: s.size}, s.off, s.n, hasStamp)
+		}
+
 		f, err := l.statVersion(ctx, t, s.key, s.stamp)
 		if err != nil {
 			return nil, err
@@ -141,12 +148,7 @@ func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info obje
 	}
 
 	opened, _ := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (*os.File, error) {
-		f, err := l.statVersion(ctx, t, info.Key, info.Sum)
-		if err != nil {
-			return nil, err
-		}
-
-		opened, err := t.(*directory).openFile(f)
+		opened, err := l.openOriginal(ctx, t, info)
 		if err == nil && !accept(opened) {
 			opened.Close()
 			return nil, fs.ErrPermission
@@ -154,6 +156,23 @@ func (s *Service) Original(ctx context.Context, bucket wire.FrameDBID, info obje
 		return opened, err
 	})
 	return opened
+}
+
+// openOriginal prefers the descriptor through which the file has been read ahead.
+func (l *link) openOriginal(ctx context.Context, t tree, info objects.Info) (*os.File, error) {
+	f, err := l.statVersion(ctx, t, info.Key, info.Sum)
+	if err != nil {
+		return nil, err
+	}
+
+	d := t.(*directory)
+	if opened := heldIn(ctx, info.Key).take(); opened != nil {
+		if _, err := d.checkUnchanged(opened, f); err == nil {
+			return opened, nil
+		}
+		opened.Close()
+	}
+	return d.openFile(f)
 }
 
 // Confirm returns nil if a linked file has this stamp. With mustOpen, the agent must also be able to read it.

@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// parallelReads is how many small files are fetched at once from S3 or from another node.
-const parallelReads = 16
+// parallelReads is how many distant files one call fetches or examines at once.
+const parallelReads = 64
 
 // ReadSmall returns the bytes of those of the linked files that still have the given size and stamp.
 // The caller gets each other one by itself, and so learns why it is missing.
@@ -32,6 +32,22 @@ func (s *Service) ReadSmall(ctx context.Context, bucket wire.FrameDBID, wanted [
 		}
 	}
 	return data
+}
+
+// Read returns the bytes of one version of a small linked file.
+//
+// Errors: ErrConflict (it has changed or is gone), ErrForbidden, ErrCorrupt, ErrUnavailable.
+func (s *Service) Read(ctx context.Context, bucket wire.FrameDBID, info objects.Info) ([]byte, error) {
+	l := s.linkOf(bucket, info.Key)
+	if l == nil {
+		return nil, errReplaced(info.Key)
+	}
+	return l.readAll(ctx, info)
+}
+
+func (l *link) readAll(ctx context.Context, info objects.Info) ([]byte, error) {
+	data, _, err := objects.New(oneObject{object: l.newObject(info)}).ReadAll(ctx, info.Key, info.Size)
+	return data, err
 }
 
 // readMounted opens the origin only once.
@@ -74,7 +90,7 @@ func (l *link) fetchSmall(ctx context.Context, files []objects.Info) map[objects
 	group.SetLimit(parallelReads)
 	for _, info := range files {
 		group.Go(func() error {
-			bytes, _, err := objects.New(oneObject{object: l.newObject(info)}).ReadAll(ctx, info.Key, info.Size)
+			bytes, err := l.readAll(ctx, info)
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()

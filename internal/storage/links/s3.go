@@ -10,9 +10,6 @@ import (
 	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
-// s3Page is the most keys that S3 lists at once.
-const s3Page = 1000
-
 // s3Tree is an origin in S3.
 type s3Tree struct {
 	selection
@@ -51,8 +48,14 @@ func (t *s3Tree) hasObjects(ctx context.Context) (has bool, err error) {
 	return has, t.explain(ctx, err)
 }
 
+// mayShow reports whether a scan would show an object with this name.
+func (t *s3Tree) mayShow(name string) bool {
+	_, why := t.hidesPath(name)
+	return why == "" && name != "" && !strings.HasSuffix(name, "/")
+}
+
 func (t *s3Tree) stat(ctx context.Context, name string) (file, error) {
-	if _, why := t.hidesPath(name); why != "" || name == "" || strings.HasSuffix(name, "/") {
+	if !t.mayShow(name) {
 		return file{}, errMissing
 	}
 
@@ -86,32 +89,48 @@ func (t *s3Tree) explainObject(ctx context.Context, name string, err error) erro
 }
 
 func (t *s3Tree) open(ctx context.Context, f file, off, n int64) (io.ReadCloser, error) {
-	defer t.watch.progress()
 	if n == 0 {
 		return io.NopCloser(strings.NewReader("")), nil
 	}
+	return t.openIf(ctx, f, off, n, func(sent file) bool { return sent.etag == f.etag })
+}
 
-	return openLasting(ctx, func(ctx context.Context) (io.ReadCloser, error) {
-		body, err := t.reader.Open(ctx, s3client.Object{Key: t.prefix + f.name, Size: f.size, ETag: f.etag}, off, n)
-		if err != nil {
-			return nil, t.explainObject(ctx, f.name, err)
-		}
-		return body, nil
+// openIf is like open, for a file of which only the name and the size are known. It needs no stat, because
+// isVersion gets what the response says of the file. n is above 0.
+func (t *s3Tree) openIf(ctx context.Context, f file, off, n int64, isVersion func(file) bool) (io.ReadCloser, error) {
+	if !t.mayShow(f.name) {
+		return nil, errChanged
+	}
+
+	body, err := openLasting(ctx, func(ctx context.Context) (io.ReadCloser, error) {
+		return t.reader.Open(ctx, s3client.Section{
+			Key: t.prefix + f.name, Size: f.size, Offset: off, Length: n,
+			IsVersion: func(o s3client.Object) bool { return isVersion(t.fileOf(o)) },
+		})
 	})
+	t.watch.progress()
+	if err == nil {
+		return body, nil
+	}
+
+	// A refusal is about this object only if the bucket can be listed.
+	if errors.Is(err, wire.ErrForbidden) {
+		if _, listErr := t.hasObjects(ctx); listErr != nil {
+			return nil, listErr
+		}
+	}
+	return nil, t.explainObject(ctx, f.name, err)
 }
 
 func (t *s3Tree) walk(ctx context.Context, dir string, v visitor) error {
-	var previous, lastHidden string
+	var lastHidden string
 	var failure error
 
-	err := t.reader.List(ctx, t.prefix+dir, s3Page, func(o s3client.Object) bool {
-		t.watch.progress()
+	err := t.reader.ListSorted(ctx, t.prefix+dir, t.watch.progress, func(o s3client.Object) error {
 		f := t.fileOf(o)
 		hidden, why := t.hidesPath(f.name)
 
 		switch {
-		case o.Key <= previous:
-			failure = unavailable("%s does not list its keys in order, which a link needs: use a general-purpose bucket", t.origin)
 		case why != "" && hidden != lastHidden:
 			v.leaveOut(hidden, why)
 			lastHidden = hidden
@@ -119,13 +138,14 @@ func (t *s3Tree) walk(ctx context.Context, dir string, v visitor) error {
 		default:
 			failure = t.visitValid(f, v)
 		}
-
-		previous = o.Key
-		return failure == nil
+		return failure
 	})
 
-	if failure != nil {
+	switch {
+	case failure != nil:
 		return failure
+	case errors.Is(err, s3client.ErrUnordered):
+		return unavailable("%s does not list its keys in order, which a link needs: use a general-purpose bucket", t.origin)
 	}
 	return t.explain(ctx, err)
 }

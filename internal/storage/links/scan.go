@@ -177,6 +177,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m mem
 		return result, err
 	}
 	m.Root, m.Problem, m.IsScanning = t.identity(), "", true
+	l.service.mounts.note(l.key(), t)
 
 	err = w.aside(func() error {
 		return l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/netfs"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/unreadable"
 	"github.com/framedb/framedb/raftstore/state"
@@ -53,6 +54,7 @@ type Service struct {
 
 	admissions admissions
 	listings   *listings
+	mounts     mounts
 
 	mu       sync.Mutex
 	problems map[linkKey]string // why the links that this node scans are unavailable; guarded by mu
@@ -69,6 +71,7 @@ func New(cfg Config) *Service {
 		servers: guards{limit: cfg.StallLimit, canInterrupt: true},
 		wake:    make(chan struct{}, 1), problems: map[linkKey]string{},
 		admissions: admissions{admitted: map[linkKey]rootState{}, checked: map[string]*grant{}}, listings: newListings(),
+		mounts: mounts{isRemote: netfs.IsRemote, remote: map[linkKey]bool{}},
 	}
 }
 

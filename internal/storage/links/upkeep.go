@@ -63,6 +63,7 @@ func (u *upkeep) look(ctx context.Context) {
 	u.peers.forgetIdle()
 	u.listings.forgetOld()
 	u.admissions.forgetUnless(u.exists)
+	u.mounts.forgetUnless(u.exists)
 	u.start(linkKey{}, func() { u.recheckReads(ctx) })
 
 	for _, p := range u.cfg.View().PersistentInstances() {

@@ -239,6 +239,14 @@ func (c *Cache) orphans(exists func(scope string) bool) (keys []Key) {
 	return keys
 }
 
+// Limit returns the size that the cache may reach.
+func (c *Cache) Limit() int64 {
+	if c == nil {
+		return 0
+	}
+	return c.cfg.Limit
+}
+
 // Bytes returns the size of all entries.
 func (c *Cache) Bytes() int64 {
 	if c == nil {

@@ -23,13 +23,22 @@ type Client struct {
 	transport *http.Transport
 	versions  *versions
 	rights    string // that the key needs
+
+	isAnonymous bool
 }
 
 // New returns a client without connecting. The caller must close it. tries limits the attempts at
 // a request that gets a server error or no response.
 //
-// Errors: those of Target.Validate.
+// Errors: those of Target.Validate, and the same for an anonymous target.
 func New(t Target, tries int) (*Client, error) {
+	if t.Anonymous {
+		return nil, invalid("anonymous", "only an entry of origins can do without keys: give access_key_file and secret_key_file")
+	}
+	return newClient(t, tries)
+}
+
+func newClient(t Target, tries int) (*Client, error) {
 	if err := t.Validate(); err != nil {
 		return nil, err
 	}
@@ -39,7 +48,8 @@ func New(t Target, tries int) (*Client, error) {
 		return nil, err
 	}
 
-	c := &Client{Bucket: t.Bucket, transport: transport, versions: &versions{next: transport}, rights: writerRights}
+	c := &Client{Bucket: t.Bucket, transport: transport, rights: writerRights, isAnonymous: t.Anonymous}
+	c.versions = &versions{next: newThrottle(transport)}
 	if c.Core, err = t.client(c.versions, tries); err != nil {
 		return nil, err
 	}

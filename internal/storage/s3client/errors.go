@@ -94,7 +94,9 @@ func (c *Client) translate(key string, err error) error {
 	case errors.As(err, &untrusted):
 		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
 	}
-	if f == faults["AccessDenied"] {
+	if f == faults["AccessDenied"] && c.isAnonymous {
+		f = fault{f.code, "anonymous", "S3 refuses this without keys: give access_key_file and secret_key_file in place of anonymous"}
+	} else if f == faults["AccessDenied"] {
 		f.message += "; it needs " + c.rights
 	}
 

@@ -26,9 +26,9 @@ type Object struct {
 	ETag string
 }
 
-// NewReader is like New.
+// NewReader is like New, but also takes an anonymous target.
 func NewReader(t Target, tries int) (*Reader, error) {
-	client, err := New(t, tries)
+	client, err := newClient(t, tries)
 	if err != nil {
 		return nil, err
 	}
@@ -48,8 +48,12 @@ func (r *Reader) Location() string {
 // List calls visit for each object that has the prefix, in the server's order, until visit returns
 // false. pageSize is how many it asks for at once.
 func (r *Reader) List(ctx context.Context, prefix string, pageSize int, visit func(Object) bool) error {
+	return r.list(ctx, prefix, true, pageSize, visit)
+}
+
+func (r *Reader) list(ctx context.Context, prefix string, isRecursive bool, pageSize int, visit func(Object) bool) error {
 	c := r.client
-	opts := minio.ListObjectsOptions{Prefix: c.Root + prefix, Recursive: true, MaxKeys: pageSize}
+	opts := minio.ListObjectsOptions{Prefix: c.Root + prefix, Recursive: isRecursive, MaxKeys: pageSize}
 
 	for o := range c.Core.ListObjectsIter(ctx, c.Bucket, opts) {
 		if o.Err != nil {
@@ -77,26 +81,39 @@ func (r *Reader) Stat(ctx context.Context, key string) (o Object, found bool, er
 	return objectOf(key, &info), err == nil, c.Fail(ctx, key, err)
 }
 
-// Open returns n bytes from off of exactly this version of an object.
+// Section is a range of one version of an object.
+type Section struct {
+	Key string
+	// Size is that of the whole object.
+	Size           int64
+	Offset, Length int64
+	// IsVersion reports whether the object that the server sends is the wanted version.
+	IsVersion func(Object) bool
+}
+
+// Open returns the bytes of a section. It makes one request, and returns no byte of another version.
 //
 // Errors: ErrConflict if the object has been replaced or deleted.
-func (r *Reader) Open(ctx context.Context, o Object, off, n int64) (io.ReadCloser, error) {
+func (r *Reader) Open(ctx context.Context, s Section) (io.ReadCloser, error) {
 	c := r.client
 	var opts minio.GetObjectOptions
-	if n < o.Size {
-		opts.Set("Range", fmt.Sprintf("bytes=%d-%d", off, off+n-1))
+	if s.Length < s.Size {
+		opts.Set("Range", fmt.Sprintf("bytes=%d-%d", s.Offset, s.Offset+s.Length-1))
 	}
 
-	body, info, header, err := c.Core.GetObject(ctx, c.Bucket, c.Root+o.Key, opts)
-	isGone := IsMissing(c.Fail(ctx, o.Key, err)) || minio.ToErrorResponse(err).Code == minio.InvalidRange
+	body, info, header, err := c.Core.GetObject(ctx, c.Bucket, c.Root+s.Key, opts)
+	isGone := IsMissing(c.Fail(ctx, s.Key, err)) || minio.ToErrorResponse(err).Code == minio.InvalidRange
 	if err != nil && !isGone {
-		return nil, c.Fail(ctx, o.Key, err)
+		return nil, c.Fail(ctx, s.Key, err)
 	}
 
-	if isGone || strings.Trim(info.ETag, `"`) != o.ETag {
-		err = wire.Errorf(wire.CodeConflict, "%q has been replaced or deleted", o.Key)
+	sent := objectOf(s.Key, &info)
+	sent.Size = s.Size // the response has that of the range; checkRange compares the object's
+
+	if isGone || !s.IsVersion(sent) {
+		err = wire.Errorf(wire.CodeConflict, "%q has been replaced or deleted", s.Key)
 	} else {
-		err = checkRange(o.Key, header.Get("Content-Range"), info.Size, off, n, o.Size)
+		err = checkRange(s.Key, header.Get("Content-Range"), info.Size, s.Offset, s.Length, s.Size)
 	}
 	if err != nil && body != nil {
 		body.Close()

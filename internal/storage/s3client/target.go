@@ -40,6 +40,8 @@ type Target struct {
 	SecretKeyFile string `json:"secret_key_file"`
 	// SessionTokenFile is the path of a file that holds the token of temporary keys; empty for none.
 	SessionTokenFile string `json:"session_token_file,omitempty"`
+	// Anonymous sends no keys, for a public bucket. Only NewReader takes it.
+	Anonymous bool `json:"anonymous,omitempty"`
 	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
 	CAFile string `json:"ca_file,omitempty"`
 	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
@@ -70,9 +72,11 @@ func (t Target) Validate() error {
 		return invalid("bucket", "give the name of an existing bucket")
 	case t.Region != "" && !regionName.MatchString(t.Region):
 		return invalid("region", "%q is not the name of a region, such as %s", t.Region, defaultRegion)
-	case t.AccessKeyFile == "":
+	case t.Anonymous && t.AccessKeyFile+t.SecretKeyFile+t.SessionTokenFile != "":
+		return invalid("anonymous", "anonymous requests use no keys: remove either anonymous or the files of the keys")
+	case t.AccessKeyFile == "" && !t.Anonymous:
 		return invalid("access_key_file", "give the path of a file that holds the access key; instance roles are not supported")
-	case t.SecretKeyFile == "":
+	case t.SecretKeyFile == "" && !t.Anonymous:
 		return invalid("secret_key_file", "give the path of a file that holds the secret key")
 	case t.CAFile != "" && t.Insecure:
 		return invalid("ca_file", "plain HTTP uses no CA: remove either ca_file or insecure")
@@ -121,6 +125,8 @@ func (t Target) transport() (*http.Transport, error) {
 	if err != nil {
 		return nil, err
 	}
+	transport.MaxIdleConnsPerHost = MaxReads // a new connection costs several round trips
+
 	if t.CAFile != "" {
 		pool, err := t.roots()
 		if err != nil {
@@ -140,8 +146,14 @@ func (t Target) client(transport http.RoundTripper, tries int) (*minio.Core, err
 	if region == "" {
 		region = defaultRegion
 	}
+
+	keys := credentials.New(&keyFiles{target: t})
+	if t.Anonymous {
+		keys = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
+	}
+
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
-		Creds: credentials.New(&keyFiles{target: t}), Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
+		Creds: keys, Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
 	})
 	if err != nil {
 		return nil, invalid("endpoint", "%v", err)

@@ -92,16 +92,22 @@ func StartWith(t testing.TB, configure func(*httpapi.Config)) *API {
 // cache, which would answer each read in the place of the store.
 func StartWithStores(t testing.TB, stores *buckets.Stores, configure func(*httpapi.Config)) *API {
 	t.Helper()
-	return start(t, stores, nil, configure)
+	return start(t, stores, nil, stores == nil, configure)
+}
+
+// StartWithCachedStores is like StartWithStores, for an agent that has a cache.
+func StartWithCachedStores(t testing.TB, stores *buckets.Stores) *API {
+	t.Helper()
+	return start(t, stores, nil, true, func(*httpapi.Config) {})
 }
 
 // StartWithOrigin is like Start, for an agent whose setting origins has this entry in S3.
 func StartWithOrigin(t testing.TB, origin s3client.Target) *API {
 	t.Helper()
-	return start(t, nil, []s3client.Target{origin}, func(*httpapi.Config) {})
+	return start(t, nil, []s3client.Target{origin}, true, func(*httpapi.Config) {})
 }
 
-func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, configure func(*httpapi.Config)) *API {
+func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, hasCache bool, configure func(*httpapi.Config)) *API {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "f") // socket paths must be short
 	if err != nil {
@@ -115,7 +121,7 @@ func start(t testing.TB, stores *buckets.Stores, s3Origins []s3client.Target, co
 	if err != nil {
 		t.Fatal(err)
 	}
-	if stores != nil {
+	if !hasCache {
 		cache = nil
 	}
 	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{os.TempDir()}, S3: s3Origins})

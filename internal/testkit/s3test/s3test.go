@@ -47,6 +47,8 @@ type Server struct {
 	api   http.Handler
 	http  *httptest.Server
 
+	isPublic atomic.Bool
+
 	down    atomic.Bool
 	serving sync.RWMutex // read-locked during each request, so that Kill can wait for them
 }
@@ -81,7 +83,10 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	if s.down.Load() {
 		panic(http.ErrAbortHandler)
 	}
-	if authenticate(w, r) {
+
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	isAnonymous := r.Header.Get("Authorization") == ""
+	if (isRead && isAnonymous && s.isPublic.Load()) || authenticate(w, r) {
 		s.api.ServeHTTP(w, r)
 	}
 }
@@ -97,6 +102,9 @@ func (s *Server) Kill() {
 
 // Restart ends the outage. The server still has its objects.
 func (s *Server) Restart() { s.down.Store(false) }
+
+// Publish lets anyone read and list without a signature.
+func (s *Server) Publish() { s.isPublic.Store(true) }
 
 // MakeBucket creates an empty bucket.
 func (s *Server) MakeBucket(name string) {

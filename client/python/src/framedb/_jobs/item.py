@@ -94,7 +94,7 @@ class JobItem:
         """Return all bytes. For a large object, `open` and `path` need less memory."""
         if self._data is not None:
             return self._data
-        with self._bucket().open(self._stored_key, checksum=self.checksum) as file:
+        with self._bucket()._open_file(self._stored_key, self.checksum, "fetch") as file:  # it joins a prefetch
             return file.read()
 
     def text(self, encoding: str | None = None, errors: str = "strict") -> str:
@@ -135,7 +135,7 @@ class JobItem:
         return decode(self.content_type, self.read())
 
     def open(self) -> io.BufferedIOBase:
-        """Return the object as a seekable binary file. Only what is read is transferred."""
+        """Return the object as a seekable binary file. With `prefetch=False`, only what is read is transferred."""
         if self._data is not None:
             return io.BytesIO(self._data)
         return self._stack().enter_context(self._bucket().open(self._stored_key, checksum=self.checksum))

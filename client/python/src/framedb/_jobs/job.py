@@ -162,6 +162,7 @@ class Job:
         workers: int = ...,
         follow: bool = ...,
         timeout: float | None = ...,
+        prefetch: bool = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -173,6 +174,7 @@ class Job:
         workers: int = ...,
         follow: bool = ...,
         timeout: float | None = ...,
+        prefetch: bool = ...,
     ) -> JobCounts: ...
 
     def run(
@@ -183,6 +185,7 @@ class Job:
         workers: int = 1,
         follow: bool = False,
         timeout: float | None = None,
+        prefetch: bool = True,
     ) -> JobCounts:
         """Call a function for each object that has no result, and store what it returns.
 
@@ -195,6 +198,8 @@ class Job:
 
         Any number of programs may call this at the same time. It returns when the objects of its start are done.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
+
+        With `prefetch=False`, no large object is fetched ahead, so `item.open()` transfers only what is read.
 
         An exception fails its object, after three attempts. While all calls fail, the run pauses, and no object fails.
         Ctrl-C and SIGTERM keep the finished results.
@@ -215,6 +220,8 @@ class Job:
             hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
         if timeout is not None:
             hello["timeout_ms"] = _milliseconds(timeout)
+        if not prefetch:
+            hello["no_prefetch"] = True
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
         with self._explaining(reads_inputs=True):

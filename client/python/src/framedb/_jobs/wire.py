@@ -31,6 +31,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("kind")
     if "frames" in hello and not has_feature(response, "frames"):
         raise older_agent("fps")
+    if hello.get("no_prefetch") and not has_feature(response, "prefetch"):
+        raise older_agent("prefetch")
 
 
 def older_agent(field: str) -> ConflictError:

@@ -179,7 +179,10 @@ class Objects:
 
         Raises NotFoundError, and ConflictError if `checksum` is given and the object has another.
         """
-        found = self._find_file(key, checksum, "present")
+        return self._open_file(key, checksum, "present")
+
+    def _open_file(self, key: str, checksum: str, wish: str) -> io.BufferedReader:
+        found = self._find_file(key, checksum, wish)
         if found.file is not None:
             found.file.name = key
             return io.BufferedReader(found.file, _FILE_BUFFER)
