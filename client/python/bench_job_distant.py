@@ -81,3 +81,4 @@ if __name__ == "__main__":
     start = time.monotonic()
     digests = prepared()
     print(json.dumps({"seconds": time.monotonic() - start, "right": digests.count(ORDER["digest"])}), flush=True)
+    os._exit(0)  # Daft's threads still run while the interpreter shuts down

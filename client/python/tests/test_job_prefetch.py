@@ -16,7 +16,9 @@ import framedb
 SIZE = 8 << 20
 KEYS = ["in/a", "in/b", "in/c"]
 BODY = bytes(range(256)) * (SIZE // 256)
-ENTRY = "<Contents><Key>{}</Key><Size>{}</Size><ETag>v1</ETag><LastModified>2025-01-01T00:00:00Z</LastModified></Contents>"
+ENTRY = (
+    "<Contents><Key>{}</Key><Size>{}</Size><ETag>v1</ETag><LastModified>2025-01-01T00:00:00Z</LastModified></Contents>"
+)
 
 
 class Lake(ThreadingHTTPServer):
