@@ -13,6 +13,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from framedb._encoding.forms import decode, encode
+from framedb._jobs import result_rows
 from framedb._jobs import table as job_table
 
 COLUMNS = {"n": [1, 2], "text": ["a", "ü"]}
@@ -64,7 +65,7 @@ def test_arrow_writes_to_its_own_memory(monkeypatch: pytest.MonkeyPatch, table: 
 def test_table_keeps_no_array_of_numpy(monkeypatch: pytest.MonkeyPatch, shape: tuple[int, ...]) -> None:
     arrays = [np.ones(shape, np.float32)]
     array = weakref.ref(arrays[0])
-    monkeypatch.setattr(job_table, "decode_result", lambda *_, **__: {"vector": arrays.pop()})
+    monkeypatch.setattr(result_rows, "decode_result", lambda *_, **__: {"vector": arrays.pop()})
 
     table = job_table.join([("b", "key", "application/x-npz", b"")], "b")
 

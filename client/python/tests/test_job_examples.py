@@ -16,7 +16,7 @@ def stand_ins(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_job_examples_have_at_most_20_lines() -> None:
-    assert [len(path.read_text().splitlines()) <= 20 for path in EXAMPLES.glob("*.py")] == [True] * 3
+    assert [len(path.read_text().splitlines()) <= 20 for path in EXAMPLES.glob("*.py")] == [True] * 4
 
 
 @pytest.mark.slow

@@ -10,6 +10,7 @@
 """
 
 from ._db import Cluster, FrameDB, Group, Mapping, StoredFrame, connect, consume, job
+from ._encoding.predictions import predictions
 from ._errors import (
     ConflictError,
     Error,
@@ -88,4 +89,5 @@ __all__ = [
     "connect",
     "consume",
     "job",
+    "predictions",
 ]

@@ -47,15 +47,20 @@ def _axes(sides: tuple[int, int], unpadded: tuple[int, int] | None) -> tuple[_Ax
     return _Axis(width, across), _Axis(height, down)
 
 
-def _is_box(corners: Any) -> bool:
+def is_box(corners: Any) -> bool:
+    """Report whether a value is a list of four coordinates."""
     if not isinstance(corners, list) or len(corners) != 4:
         return False
     return all(type(value) in (int, float) and abs(value) <= _MAX_CORNER for value in corners)
 
 
 def corners_of(entry: Any) -> Any:
-    """Return the coordinates of an entry of `boxes`, which may also stand alone."""
-    return entry.get("box") if isinstance(entry, dict) else entry
+    """Return the coordinates of an entry of `boxes`, which may also stand alone, or have Hugging Face's names."""
+    if not isinstance(entry, dict):
+        return entry
+
+    box = entry.get("box")
+    return [box.get(name) for name in ("xmin", "ymin", "xmax", "ymax")] if isinstance(box, dict) else box
 
 
 def scale_boxes(meta: Any, largest: str, size: str, sides: tuple[int, int]) -> list[dict[str, Any]]:
@@ -75,9 +80,9 @@ def scale_boxes(meta: Any, largest: str, size: str, sides: tuple[int, int]) -> l
     boxes = []
     for entry in meta["boxes"]:
         fields = entry if isinstance(entry, dict) else {"box": entry}
-        if _is_box(fields.get("box")):
-            x1, x2 = sorted(x.place(value, given_x) for value in fields["box"][0::2])
-            y1, y2 = sorted(y.place(value, given_y) for value in fields["box"][1::2])
+        if is_box(corners := corners_of(fields)):
+            x1, x2 = sorted(x.place(value, given_x) for value in corners[0::2])
+            y1, y2 = sorted(y.place(value, given_y) for value in corners[1::2])
             boxes.append({"box": None, "label": None, "score": None} | fields | {"box": [x1, y1, x2, y2]})
     return boxes
 

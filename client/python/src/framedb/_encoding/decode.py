@@ -12,7 +12,8 @@ from typing import Any
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .formats import is_raw
-from .headers import Header, is_whole, probe
+from .headers import ORIENTATION_TAG, Header, is_whole, probe
+from .imagefiles import AVIF, HEIC, RAW, REMEDIES, THUMBNAIL, kind_of
 from .pixels import from_pillow, from_raw, reorder, to_bgr, upright
 
 
@@ -66,6 +67,8 @@ def _decompress(data: memoryview, format: str, header: Header | None, native: bo
         return reorder(samples.reshape(header.height, header.width, -1), "y" if header.channels == 1 else "rgb")
     required("cv2", "PIL.Image")
     _keep_freed_pictures()
+    if header is None and (kind := kind_of(data)):
+        return _decompress_other(data, kind)
     channels = 0 if header is None else header.channels if native else 3
     picture = _with_opencv(data, channels)
     if picture is None:  # older versions of OpenCV read no GIF and no animated WebP
@@ -79,6 +82,50 @@ def _decompress(data: memoryview, format: str, header: Header | None, native: bo
     if channels == 4:
         return np.dstack([to_bgr(picture), np.full(picture.shape[:2], 255, np.uint8)])
     return to_bgr(picture) if channels == 3 else picture[:, :, 0]
+
+
+def _decompress_other(data: memoryview, kind: str) -> Any:
+    """Return the upright pixels of a file that `kind_of` knows."""
+    if kind in (RAW, THUMBNAIL):
+        raise _unreadable(data, kind, "and OpenCV and Pillow cannot read the full image")
+
+    picture = _heic(data) if kind == HEIC else _avif(data) if kind == AVIF else None
+    if picture is None:
+        picture = _with_opencv(data, 0)
+    if picture is None:
+        picture = _with_pillow(data, None)  # a program may have registered a plugin
+    if picture is None:
+        raise _unreadable(data, kind, "and no installed decoder reads it")
+    return picture
+
+
+def _unreadable(data: memoryview, kind: str, reason: str) -> InvalidArgumentError:
+    error = _undecodable(data, "unknown", f"it is {kind}, {reason}")
+    error.message, error.remedy = error.message.replace("format unknown, ", "", 1), REMEDIES[kind]
+    return error
+
+
+def _heic(data: memoryview) -> Any:
+    """Return None without a decoder. libheif turns the picture upright, and Pillow gets no plugin."""
+    heif = installed("pillow_heif") or installed("pi_heif")
+    if heif is None:
+        return None
+    try:
+        return from_pillow(heif.open_heif(io.BytesIO(data)).to_pillow())
+    except (OSError, ValueError, SyntaxError, EOFError, RuntimeError) as e:
+        raise _undecodable(data, "heic", f"it is cut off or broken, or has a codec other than HEVC: {e}") from e
+
+
+def _avif(data: memoryview) -> Any:
+    """Return None without a decoder. OpenCV may have one too, but that ignores the rotation."""
+    pillow = installed("PIL.Image")
+    if pillow is None or not installed("PIL._avif"):
+        return None
+    try:
+        image = pillow.open(io.BytesIO(data))
+        return upright(from_pillow(image), image.getexif().get(ORIENTATION_TAG, 1))
+    except (OSError, ValueError, SyntaxError, EOFError, RuntimeError, pillow.DecompressionBombError) as e:
+        raise _undecodable(data, "avif", f"it is cut off or broken: {e}") from e
 
 
 @functools.cache

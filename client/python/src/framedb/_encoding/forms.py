@@ -18,7 +18,8 @@ from typing import Any, TypeAlias
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .._values import parse_time
-from .npz import Bytes, from_npy, from_zip, to_npy, to_zip
+from .names import are_fields, is_series, names_of, to_parameter, warn_of_lost_names
+from .npz import INDEX, Bytes, early_array, from_npy, from_zip, plain_index, to_npy, to_zip
 
 NOTHING = "application/x-empty"
 BYTES = "application/octet-stream"
@@ -33,9 +34,10 @@ FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with i
 SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
 _PILLOW = "; library=pillow"  # after the type of a picture
 
-# This entry of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
+# The entry INDEX of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
 # other entries to their places in that value. `pictures` names those of `bytes` that were pictures of PIL.
-_INDEX = "framedb.json"
+_INDEX_STARTS = (b'{"value":{', b'{"value":[')  # as `_to_npz` writes them
+_EARLY_ENTRIES = 8  # for later ones, it is quicker to list all
 _READABLE = re.compile(r"[\w-]{1,100}")  # a part of the name of an entry
 _MAX_DEPTH = 100
 _SCALARS = frozenset((str, int, float, bool, type(None)))
@@ -82,15 +84,16 @@ def _encode(value: Any) -> tuple[str, bytes]:
 
     parts = _Parts()
     plain = parts.split(value, ())
+    names = to_parameter(value, parts.named) if parts.named else ""
     if () in parts.arrays:
-        return NPY, to_npy(parts.arrays[()])
+        return NPY + names, to_npy(parts.arrays[()])
     if parts.arrays or parts.bytes:
-        return NPZ, _to_npz(plain, parts)
+        return NPZ + names, _to_npz(plain, parts)
 
     try:
-        return JSON, _to_json(plain).encode()
+        return JSON + names, _to_json(plain).encode()
     except ValueError:
-        return JSON5, _to_json5(plain).encode()
+        return JSON5 + names, _to_json5(plain).encode()
 
 
 def encode_row(row: Any, number: int) -> bytes:
@@ -112,15 +115,23 @@ def with_lists(value: Any, place: Place = ()) -> Any:
     plain = parts.split(value, place)
     for found in parts.bytes:
         raise _unstorable(found, "has bytes or a picture, which a row cannot hold", "store them in a job of their own")
+    for part in parts.named.values():
+        warn_of_lost_names(part)
     return plain
 
 
 def as_meta(value: Any) -> dict[str, Any]:
     """Return what a function has returned for a frame as a dict. Raises InvalidArgumentError."""
     meta = value if isinstance(value, dict) else with_lists(value)
-    if not isinstance(meta, dict):
-        raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
-    return meta
+    if isinstance(meta, dict):
+        return meta
+
+    if isinstance(meta, list) and all(isinstance(entry, dict) for entry in meta):  # as Hugging Face's pipelines return
+        if all("box" in entry for entry in meta):
+            return {"boxes": meta}
+        if all(entry.keys() == {"label", "score"} for entry in meta):
+            return {"labels": [entry["label"] for entry in meta], "scores": [entry["score"] for entry in meta]}
+    raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
 
 
 def check_batch(returned: Any, count: int) -> list[Any]:
@@ -157,6 +168,7 @@ class _Parts:
         self.pictures: set[Place] = set()  # among the bytes
         self.arrays: dict[Place, Any] = {}
         self.bytes: dict[Place, bytes] = {}
+        self.named: dict[Place, Any] = {}  # the parts whose elements have names, which their form lacks
 
     def split(self, value: Any, place: Place) -> Any:
         """Return the value with None in place of each array."""
@@ -168,6 +180,10 @@ class _Parts:
         if isinstance(value, Mapping):
             fields = ((_field_name(key, place), part) for key, part in value.items())
             return {name: self.split(part, (*place, name)) for name, part in fields}
+        if type(value) is not list and names_of(value):
+            if is_series(value) and value.dtype.kind == "O" and are_fields(names_of(value)):  # no array can hold it
+                return self.split(value.to_dict(), place)
+            self.named[place] = value
         if isinstance(value, (list, tuple)):
             if _SCALARS.issuperset(map(type, value)):
                 return value
@@ -288,7 +304,7 @@ def _to_npz(plain: Any, parts: _Parts) -> bytes:
             entries[name] = to_npy(part) if kind == "arrays" else part
             if place in parts.pictures:
                 index.setdefault("pictures", []).append(name)
-    return to_zip({**entries, _INDEX: _to_json5(index).encode()})
+    return to_zip({**entries, INDEX: _to_json5(index).encode()})
 
 
 def _arrays_to_npz(value: dict[Any, Any]) -> bytes | None:
@@ -301,7 +317,7 @@ def _arrays_to_npz(value: dict[Any, Any]) -> bytes | None:
     index = _index_of_arrays(tuple(value))
     if index is None:
         return None
-    return to_zip({f"{name}.npy": to_npy(array) for name, array in value.items()} | {_INDEX: index})
+    return to_zip({f"{name}.npy": to_npy(array) for name, array in value.items()} | {INDEX: index})
 
 
 def _is_numeric(dtype: Any) -> bool:
@@ -339,14 +355,15 @@ def form_of(content_type: str) -> str:
     return content_type.partition(";")[0].strip().lower()
 
 
-def decode(content_type: str, data: bytes, for_table: bool = False) -> Any:
+def decode(content_type: str, data: bytes, for_table: bool = False, fields: frozenset[str] | None = None) -> Any:
     """Return the value that was stored. An unknown content type gives the bytes.
 
-    `for_table` leaves pictures as bytes, and does not copy arrays.
+    `for_table` leaves pictures as bytes, and does not copy arrays. If `fields` is given, a dict's other fields may have
+    None in place of their arrays and bytes.
     """
     form = form_of(content_type)
     if form == NPZ:
-        return _from_npz(data, for_table)
+        return _from_npz(data, for_table, fields)
     if form == NPY:
         return from_npy(data, copy=not for_table)
     if form in (JSON, JSON5):
@@ -366,10 +383,12 @@ def decode(content_type: str, data: bytes, for_table: bool = False) -> Any:
     return data
 
 
-def decode_result(key: str, content_type: str, data: bytes, for_table: bool = False) -> Any:
+def decode_result(
+    key: str, content_type: str, data: bytes, for_table: bool = False, fields: frozenset[str] | None = None
+) -> Any:
     """Like `decode`, but an error names the input's key."""
     try:
-        return decode(content_type, data, for_table)
+        return decode(content_type, data, for_table, fields)
     except (ValueError, EOFError, OSError, zipfile.BadZipFile) as e:
         message = f"the result for {key!r} is not what its content type {content_type!r} says: {e}"
         raise InvalidArgumentError(message, remedy="fix the job's program, and run it with a new version") from e
@@ -387,19 +406,51 @@ def _from_picture_file(data: Bytes) -> Any:
     return pillow.open(io.BytesIO(data)) if pillow else bytes(data)
 
 
-def _from_npz(data: bytes, for_table: bool) -> Any:
-    entries = from_zip(data)
-    if _INDEX not in entries:  # another program has written it
-        return {name.removesuffix(".npy"): from_npy(entry) for name, entry in entries.items()}
+def _from_npz(data: bytes, for_table: bool, fields: frozenset[str] | None) -> Any:
+    entries: Mapping[str, Bytes] | None = None
+    text = plain_index(data)
+    if text is not None and text.startswith(_INDEX_STARTS):
+        index = text.decode()
+        value, end = _from_json(index, len('{"value":'))
+        parts = _parts_of_index(index[end:], fields)  # most results of a job have the same
+    else:
+        entries = from_zip(data)
+        if INDEX not in entries:  # another program has written it
+            return {name.removesuffix(".npy"): from_npy(entry) for name, entry in entries.items()}
 
-    index = _from_json(str(entries[_INDEX], "utf-8").lstrip())[0]
-    for name, place in index["arrays"].items():
-        _insert(index["value"], place, from_npy(entries[name], copy=not for_table))
+        whole = _from_json(str(entries[INDEX], "utf-8").lstrip())[0]
+        value, parts = whole["value"], _parts_of(whole, fields)
 
-    pictures = () if for_table else index.get("pictures", ())
-    for name, place in index["bytes"].items():
-        _insert(index["value"], place, _from_picture_file(entries[name]) if name in pictures else bytes(entries[name]))
-    return index["value"]
+    for number, name, place, kind in parts:
+        is_early = for_table and kind == "arrays" and not entries and number < _EARLY_ENTRIES
+        part = early_array(data, number, name) if is_early else None
+        if part is None:
+            entries = entries or from_zip(data)
+            part = _from_entry(entries[name], kind, for_table)
+        _insert(value, place, part)
+    return value
+
+
+def _from_entry(entry: Bytes, kind: str, for_table: bool) -> Any:
+    if kind == "arrays":
+        return from_npy(entry, copy=not for_table)
+    return _from_picture_file(entry) if kind == "pictures" and not for_table else bytes(entry)
+
+
+@functools.lru_cache(64)
+def _parts_of_index(after_value: str, fields: frozenset[str] | None) -> tuple[tuple[int, str, Place, str], ...]:
+    return _parts_of(json.loads(f'{{"value":0{after_value}'), fields)
+
+
+def _parts_of(index: dict[str, Any], fields: frozenset[str] | None) -> tuple[tuple[int, str, Place, str], ...]:
+    """Return the number, the name, the place and the kind of each entry that is wanted."""
+    pictures = index.get("pictures", ())
+    entries = [(kind, *entry) for kind in ("arrays", "bytes") for entry in index[kind].items()]
+    return tuple(
+        (number, name, tuple(place), "pictures" if name in pictures else kind)
+        for number, (kind, name, place) in enumerate(entries)
+        if fields is None or not isinstance(place[0], str) or place[0] in fields
+    )
 
 
 def _insert(parent: Any, place: Place, part: Any) -> None:

@@ -19,9 +19,15 @@ Bytes: TypeAlias = bytes | memoryview
 
 _NPY_1 = b"\x93NUMPY\1\0"  # the length of the header follows in two bytes
 _LOCAL, _CENTRAL, _END = struct.Struct("<4s5H3L2H"), struct.Struct("<4s6H3L5H2L"), struct.Struct("<4s4H2LH")
+_SIZES = struct.Struct("<6xL12xLHH")  # what `early_array` needs of _LOCAL
+_USUAL_HEADER = 128  # bytes of an .npy file before its data
 _LOCAL_MARK, _CENTRAL_MARK, _END_MARK = b"PK\3\4", b"PK\1\2", b"PK\5\6"
 _VERSION, _UNIX, _FIRST_DAY, _OWNER_ONLY = 20, 3 << 8, 33, 0o600 << 16  # as zipfile writes them
 _MAX_SIZE, _MAX_ENTRIES = 1 << 30, 1000  # well below what needs the extensions of ZIP64
+
+INDEX = "framedb.json"
+_TAIL = struct.Struct(f"<8xL12xL14xL{len(INDEX)}s4s18x")  # of the last _CENTRAL, its name, and _END
+_PLAIN_TAIL, _INDEX_DATA = (INDEX.encode(), _END_MARK, 0), _LOCAL.size + len(INDEX)
 
 
 def to_npy(array: Any) -> bytes:
@@ -94,6 +100,42 @@ def from_zip(data: bytes) -> Mapping[str, Bytes]:
         return entries
     with zipfile.ZipFile(io.BytesIO(data)) as archive:
         return {name: archive.read(name) for name in archive.namelist()}
+
+
+def plain_index(data: bytes) -> bytes | None:
+    """Return the entry INDEX if it is the last of an archive as `to_zip` writes it. It reads no other entry."""
+    try:
+        flags_and_method, size, offset, name, mark = _TAIL.unpack(data[-_TAIL.size :])
+    except struct.error:
+        return None
+
+    start = offset + _INDEX_DATA
+    is_plain = (name, mark, flags_and_method) == _PLAIN_TAIL and data.startswith(_CENTRAL_MARK, start + size)
+    return data[start : start + size] if is_plain else None
+
+
+def early_array(data: bytes, number: int, name: str) -> Any:
+    """Return a view of the array in one of the first entries of an archive as `to_zip` writes it, or None."""
+    start = end = 0
+    for _ in range(number + 1):
+        flags_and_method, size, name_size, extra = _SIZES.unpack_from(data, end)
+        start = end + _LOCAL.size + name_size
+        end = start + size
+        if flags_and_method or extra or end + _LOCAL.size > len(data):
+            return None
+
+    layout = _layout_after(data[start - name_size : start + _USUAL_HEADER], name)
+    if layout is None or layout[2] != size - _USUAL_HEADER:
+        return None
+    return layout[3](layout[0], layout[1], data, start + _USUAL_HEADER)
+
+
+@functools.lru_cache(256)
+def _layout_after(name_and_header: bytes, name: str) -> tuple[tuple[int, ...], Any, int, Any] | None:
+    """Return what `_layout_of` does and numpy's class, if an entry has this name and a header of the usual length."""
+    start = name.encode() + _NPY_1 + (_USUAL_HEADER - len(_NPY_1) - 2).to_bytes(2, "little")
+    layout = _layout_of(name_and_header[-_USUAL_HEADER:]) if name_and_header.startswith(start) else None
+    return layout and (*layout, required("numpy").ndarray)
 
 
 def _plain_entries(data: bytes) -> dict[str, Bytes]:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from itertools import accumulate
+from itertools import accumulate, repeat
+from operator import attrgetter
 from typing import Any
 
 from .._optional import required
 
 _NONE = type(None)
+_LAYOUT = attrgetter("shape", "dtype")
 
 
 def to_column(cells: Sequence[Any]) -> Any:
@@ -20,7 +22,7 @@ def to_column(cells: Sequence[Any]) -> Any:
 def _convert(cells: Sequence[Any]) -> Any:
     pa, ndarray = required("pyarrow"), getattr(sys.modules.get("numpy"), "ndarray", list)
     kinds = set(map(type, cells)) - {_NONE}
-    if ndarray is not list and ndarray in kinds and any(getattr(cell, "ndim", 1) == 0 for cell in cells):
+    if ndarray is not list and ndarray in kinds and 0 in map(getattr, cells, repeat("ndim"), repeat(1)):
         return _convert(_without_scalar_arrays(cells, ndarray, keep_type=len(kinds) == 1))
 
     if kinds and kinds <= {list, ndarray}:
@@ -59,6 +61,9 @@ def _structs(cells: Sequence[Any]) -> Any:
 
 def _lists(cells: Sequence[Any]) -> Any:
     pa = required("pyarrow")
+    if _are_alike_arrays(cells):
+        return _stacked(cells)
+
     offsets = pa.array(accumulate((0 if cell is None else len(cell) for cell in cells), initial=0), pa.int32())
     filled = [cell for cell in cells if cell is not None and len(cell)]
 
@@ -68,6 +73,21 @@ def _lists(cells: Sequence[Any]) -> Any:
     else:
         elements = _convert([part for cell in filled for part in _as_list(cell)])
     return pa.ListArray.from_arrays(offsets, elements, mask=_missing(cells))
+
+
+def _are_alike_arrays(cells: Sequence[Any]) -> bool:
+    """Report whether all cells are vectors with one length and one type of numbers, as embeddings are."""
+    try:
+        (shape, dtype), *others = set(map(_LAYOUT, cells))
+    except AttributeError:
+        return False
+    return not others and len(shape) == 1 and shape[0] > 0 and dtype.kind in "iuf" and dtype.isnative
+
+
+def _stacked(vectors: Sequence[Any]) -> Any:
+    pa, np = required("pyarrow"), required("numpy")
+    flat = np.concatenate(vectors)
+    return pa.ListArray.from_arrays(np.arange(0, len(flat) + 1, len(vectors[0]), np.int32), flat)
 
 
 def _as_list(cell: Any) -> Any:

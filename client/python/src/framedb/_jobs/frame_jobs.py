@@ -8,6 +8,7 @@ import dataclasses
 import itertools
 import logging
 import math
+import os
 import re
 from collections.abc import Callable, Iterator, Sequence
 from datetime import timedelta
@@ -181,6 +182,21 @@ class RecordingJob:
         from .table import join
 
         return join((("", *result[1:]) for result in self._read_results(start, end, warn=True)), "", columns)
+
+    def export(
+        self,
+        path: str | os.PathLike[str],
+        columns: Sequence[str] | None = None,
+        *,
+        start: When = None,
+        end: When = None,
+    ) -> int:
+        """Write the rows of `table` to a file, as `Job.export` does."""
+        from .export import export
+        from .result_rows import ResultRows
+
+        results = (("", *result[1:]) for result in self._read_results(start, end, warn=True))
+        return export(ResultRows(results, "", columns), path)
 
     def status(self) -> JobStatus:
         """Return the counts for the last run's cameras and period, the segments in work, and the first failures."""

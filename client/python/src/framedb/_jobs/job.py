@@ -306,7 +306,8 @@ class Job:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
         A dict gives one row, with a column for each field. Arrays become lists. A table and a generator give all their
-        rows. Any other result is in the column `value`. A result's own field `key` is named `result_key`.
+        rows. A NamedTuple and a Series give their names, and `label, score` the columns `value_0` and `value_1`.
+        Any other result is in the column `value`. A result's own field `key` is named `result_key`.
         `columns` selects fields. Numbers widen, and empty results take the type of the others.
 
         A job with `fps` has a row for each frame, with its `position` in seconds.
@@ -318,6 +319,21 @@ class Job:
         from .table import join
 
         return join(self._read_results(warn=True), self.bucket, columns, files=bool(self.directory))
+
+    def export(self, path: str | os.PathLike[str], columns: Sequence[str] | None = None) -> int:
+        """Write the results to a file that ends with .csv, .parquet or .jsonl, and return the number of rows.
+
+        The rows are those of `table`, except that a list of dicts gives a row for each. In CSV, other nested values
+        are JSON, and a text that a spreadsheet would compute gets an apostrophe before it. In Parquet, vectors of one
+        length are fixed-size lists. Only Parquet needs pyarrow.
+
+        Memory does not grow with the results. The file is replaced when it is complete. It logs a warning if objects
+        are left or have failed.
+        """
+        from .export import export
+        from .result_rows import ResultRows
+
+        return export(ResultRows(self._read_results(warn=True), self.bucket, columns, bool(self.directory)), path)
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""

@@ -33,10 +33,11 @@ def read_results(
         query = urlencode({"after": after, **fields}, doseq=True)
         with contextlib.closing(_items(client, f"{target}?{query}", if_older, progress)) as items:
             try:
-                for item in items:
-                    key = item.key.split("/", 2)[2].removeprefix(prefix)
-                    yield item.bucket, key, item.content_type, _read(item)
-                    after = f"{item.bucket}/{item.key}"
+                for item, data in items:  # a JobItem for each small result would take a tenth of a table's time
+                    bucket, key = item["bucket"], item["key"]
+                    whole = data if item.get("inline") else _read(JobItem(client, item, data))
+                    yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), whole
+                    after = f"{bucket}/{key}"
                 return None if began else progress.get("left")
             except _InterruptedError as e:
                 error = e.error
@@ -50,7 +51,8 @@ def read_results(
 def read_sample(client: Client, target: str, fields: Message, prefix: str) -> list[JobItem]:
     """Return the items of a sample. Their files stay until they are collected."""
     try:
-        items = list(_items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {}, prefix))
+        found = _items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {})
+        items = [JobItem(client, item, data, prefix) for item, data in found]
     except _InterruptedError as e:
         raise final_error(e.error, uncertain=False) from None
     except NotFoundError as e:
@@ -81,8 +83,8 @@ def _read(item: JobItem) -> bytes:
 
 
 def _items(
-    client: Client, target: str, if_older: Callable[[], None], progress: Message, prefix: str = ""
-) -> Generator[JobItem, None, None]:
+    client: Client, target: str, if_older: Callable[[], None], progress: Message
+) -> Generator[tuple[Message, bytes], None, None]:
     timeout = client.settings.timeout + SCAN_WAIT
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
@@ -94,7 +96,7 @@ def _items(
 
         for message, data in _messages(response):
             if message["op"] == "item":
-                yield JobItem(client, message["item"], data, prefix)
+                yield message["item"], data
             elif message["op"] == "end":
                 progress.update(message.get("progress", {}))
                 return

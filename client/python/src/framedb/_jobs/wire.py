@@ -16,6 +16,7 @@ MAX_DATA = 1 << 20
 MAX_LINE = 1 << 20
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
+_from_json = json.JSONDecoder().raw_decode
 
 
 def has_feature(response: http.client.HTTPResponse, feature: str) -> bool:
@@ -56,44 +57,45 @@ class Parser:
     """Finds the messages in the pieces of a stream."""
 
     def __init__(self) -> None:
-        self._buffer = bytearray()
-        self._searched = 0  # the buffer has no line break before this position
-        self._message: Message | None = None  # its data is not complete
+        self._pieces: list[bytes] = []  # of a message that is not complete
+        self._size = 0  # of those
+        self._needed = 0  # the size of that message with its data, once its line is complete
 
     def feed(self, piece: bytes) -> list[tuple[Message, bytes]]:
         """Return the messages that this piece completes, with their data. Raises ValueError for anything else."""
-        self._buffer += piece
-        found = []
+        self._pieces.append(piece)
+        self._size += len(piece)
+        is_waiting = self._size < self._needed if self._needed else b"\n" not in piece and self._size < MAX_LINE
+        if is_waiting:
+            return []
 
-        while message := self._message or self._next_line():
-            size = message.get("bytes", 0)
-            if len(self._buffer) < size:
-                self._message = message
+        buffer, found = b"".join(self._pieces), []
+        start = self._needed = 0
+        while (end := buffer.find(b"\n", start, start + MAX_LINE)) >= 0:
+            message = _parse(buffer[start:end].decode())
+            stop = end + 1 + message.get("bytes", 0)
+            if stop > len(buffer):
+                self._needed = stop - start
                 break
 
-            found.append((message, bytes(self._buffer[:size])))
-            del self._buffer[:size]
-            self._message = None
+            found.append((message, buffer[end + 1 : stop]))
+            start = stop
+
+        self._pieces, self._size = [buffer[start:]], len(buffer) - start
+        if not self._needed and self._size >= MAX_LINE:
+            raise ValueError(f"a line has more than {MAX_LINE} bytes")
         return found
 
-    def _next_line(self) -> Message | None:
-        end = self._buffer.find(b"\n", self._searched, MAX_LINE)
-        if end < 0 and len(self._buffer) >= MAX_LINE:
-            raise ValueError(f"a line has more than {MAX_LINE} bytes")
-        if end < 0:
-            self._searched = len(self._buffer)
-            return None
 
-        try:
-            message = json.loads(self._buffer[:end].decode())
-        except RecursionError as e:
-            raise ValueError("a line is nested too deeply") from e
-        del self._buffer[: end + 1]
-        self._searched = 0
+def _parse(line: str) -> Message:
+    try:
+        message, end = _from_json(line)  # `json.loads` takes twice as long
+    except RecursionError as e:
+        raise ValueError("a line is nested too deeply") from e
 
-        if not isinstance(message, dict) or not isinstance(message.get("op"), str):
-            raise ValueError("a line has no op")
-        size = message.get("bytes", 0)
-        if type(size) is not int or not 0 <= size <= MAX_DATA:
-            raise ValueError(f"a message announces {size!r:.40} bytes")
-        return message
+    if end != len(line) or type(message) is not dict or type(message.get("op")) is not str:
+        raise ValueError("a line has no op")
+    size = message.get("bytes", 0)
+    if type(size) is not int or not 0 <= size <= MAX_DATA:
+        raise ValueError(f"a message announces {size!r:.40} bytes")
+    return message
