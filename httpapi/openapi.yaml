@@ -2020,6 +2020,7 @@ paths:
         The content decides, not the key or the content type. Pictures are scaled as in framePicture. The answer is 409 `conflict`
         for any other object, a broken one, a picture above 64 MiB or with more than 160 MiB of pixels, and a video above 4K.
         So it is for a video if the agent has no ffmpeg, or gets no frame within 10 s and 64 MiB.
+        ffmpeg also decodes HEIC, AVIF, and a JPEG or TIFF with more pixels. Without ffmpeg, their 409 has `X-Framedb-Original-Kind`, because a browser may show the object itself.
       parameters:
       - &keyQuery {name: key, in: query, required: true, schema: {type: string, minLength: 1, maxLength: 255}}
       - {name: width, in: query, description: maximum width in pixels, schema: {type: integer, minimum: 16, maximum: 3840, default: 320}}

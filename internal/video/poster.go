@@ -24,8 +24,11 @@ const (
 	memoryInterval  = 20 * time.Millisecond
 )
 
+// posterOutput makes ffmpeg write one JPEG.
+const posterOutput = "-map 0:V:0 -frames:v 1 -threads 1 -c:v mjpeg -pix_fmt yuvj420p -q:v 3 -f image2pipe pipe:1"
+
 // ErrPosterMemory is returned when ffmpeg has been ended because of its memory.
-var ErrPosterMemory = fmt.Errorf("the video needs more than %d MiB to decode", maxPosterMemory>>20)
+var ErrPosterMemory = fmt.Errorf("it needs more than %d MiB to decode", maxPosterMemory>>20)
 
 // Poster returns the first frame at or after a position as an upright JPEG. It uses one core, and
 // reads only the ranges that ffmpeg needs. The caller bounds its time with ctx.
@@ -40,12 +43,11 @@ func posterWithin(ctx context.Context, memory int64, program string, content *io
 	if position > 0 {
 		input += fmt.Sprintf(" -ss %.3f", position.Seconds())
 	}
-	const output = "-map 0:V:0 -frames:v 1 -threads 1 -c:v mjpeg -pix_fmt yuvj420p -q:v 3 -f image2pipe pipe:1"
 
 	var jpeg bytes.Buffer
 	p := File{content: content}.reader()
 	p.program, p.stdout = program, &jpeg
-	p.args = slices.Concat(quietArgs(), strings.Fields(input), p.args, strings.Fields(output))
+	p.args = slices.Concat(quietArgs(), strings.Fields(input), p.args, strings.Fields(posterOutput))
 	if err := p.start(ctx); err != nil {
 		return nil, err
 	}

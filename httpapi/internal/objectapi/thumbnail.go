@@ -85,7 +85,10 @@ func (s *Service) Thumbnail(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, objectError(err)
 	}
-	small, err := s.cfg.Scaler.OfObject(ctx, original, req.width)
+	small, err := s.cfg.Scaler.OfObject(ctx, thumbnail.FFmpeg{Program: s.cfg.FFmpeg, Timeout: posterTimeout}, original, req.width)
+	if small.IsForBrowsers {
+		c.Header(headerOriginalKind, kind)
+	}
 	if err != nil {
 		return web.Reply{}, err
 	}
@@ -129,10 +132,10 @@ func (s *Service) readOriginal(ctx context.Context, req thumbnailRequest) (pictu
 		return picture, "video", err
 	}
 
-	switch _, isPicture := images.Probe(start); {
+	switch {
 	case !isKnown:
 		return nil, "", thumbnail.NoneFor("it is not a picture or a video")
-	case !isPicture:
+	case !thumbnail.IsPicture(start):
 		return nil, "", thumbnail.NoneFor("its format is not supported")
 	case info.Size > maxThumbnailRead:
 		return nil, "", thumbnail.NoneFor(fmt.Sprintf("it is larger than %d MiB", maxThumbnailRead>>20))

@@ -9,9 +9,7 @@ import (
 // shrink turns a picture upright and scales it down with a box filter, to at most width and
 // maxHeight. It keeps one row of the source at a time.
 func shrink(h images.Header, pixels rowReader, width int) *image.RGBA {
-	shownWidth, shownHeight := h.Upright()
-	width = max(1, min(width, shownWidth, shownWidth*maxHeight/shownHeight))
-	height := min(max(1, shownHeight*width/shownWidth), maxHeight)
+	width, height := fit(h, width)
 	out := image.NewRGBA(image.Rect(0, 0, width, height))
 	if h.Orientation >= 5 { // the code below works on the pixels as they are stored
 		width, height = height, width
@@ -31,6 +29,13 @@ func shrink(h images.Header, pixels rowReader, width int) *image.RGBA {
 		}
 	}
 	return out
+}
+
+// fit returns the size of the upright thumbnail.
+func fit(h images.Header, maxWidth int) (width, height int) {
+	shownWidth, shownHeight := h.Upright()
+	width = max(1, min(maxWidth, shownWidth, shownWidth*maxHeight/shownHeight))
+	return width, min(max(1, shownHeight*width/shownWidth), maxHeight)
 }
 
 // addRow splits a row into as many equal parts as there are sums, and adds the colors of each.
