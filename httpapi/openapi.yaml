@@ -2312,6 +2312,8 @@ paths:
       - {name: after, in: query, description: '`next` of the previous step', schema: {type: string}}
       - {name: label, in: query, description: 'only results with this label in any letter case, in one of the shapes of common models; also in a line of JSON lines, or in its `meta`', schema: {type: string}}
       - {name: failed, in: query, description: only failures, schema: {type: boolean}}
+      - {name: min_score, in: query, description: 'the score that `label` must reach if it has one, with at most two decimals', schema: {type: number, minimum: 0, maximum: 1}}
+      - {name: count, in: query, description: also count the labels in all results of the step, schema: {type: boolean}}
       responses:
         '200':
           description: one step
@@ -2325,6 +2327,16 @@ paths:
                   searched: {type: integer, description: the inputs of this step}
                   unread: {type: integer, description: 'results whose labels are unknown, because they are damaged or above 16 MiB'}
                   next: {type: string, description: absent after the last step}
+                  labels:
+                    type: array
+                    description: With `count`. A result counts once for each of its labels, in any letter case.
+                    items:
+                      type: object
+                      required: [label]
+                      properties:
+                        label: {type: string}
+                        unscored: {type: integer, description: the results that have the label without a score}
+                        scores: {type: object, additionalProperties: {type: integer}, description: 'the other results, by the whole hundredths of their best score'}
         default: *failure
   /v1/jobs/{bucket}/{name}/work:
     parameters: [*jobBucket, *jobName]

@@ -17,11 +17,6 @@ func mayHaveLabels(result *bodies.Entry) bool {
 	return !slices.ContainsFunc(binary, func(kind string) bool { return strings.HasPrefix(result.ContentType, kind) })
 }
 
-// hasLabel reports whether a result has a label, in any letter case.
-func hasLabel(result []byte, label string) bool {
-	return predictions.Has(predictionsOf(result), label)
-}
-
 // predictionsOf returns the labels of a result with their scores. The result may be JSON, JSON lines or an .npz.
 func predictionsOf(result []byte) []predictions.Prediction {
 	if bytes.HasPrefix(result, []byte("PK\x03\x04")) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/predictions"
 )
 
 // One step of a search ends at the first of these bounds.
@@ -26,9 +27,15 @@ type Search struct {
 	After string
 	// Label selects the results that have it.
 	Label string
+	// MinScore is the score that the label must reach if it has one, in hundredths.
+	MinScore int
 	// Failed selects the failures.
 	Failed bool
+	// Count asks for Step.Labels.
+	Count bool
 }
+
+func (s Search) readsLabels() bool { return s.Label != "" || s.Count }
 
 // Step is a part of a search.
 type Step struct {
@@ -38,6 +45,8 @@ type Step struct {
 	Searched int `json:"searched"`
 	// Unread counts the results whose labels are unknown, because they are too large or damaged.
 	Unread int `json:"unread,omitempty"`
+	// Labels counts the labels in all results of this step, whichever the search selects.
+	Labels []LabelCount `json:"labels,omitempty"`
 	// Next is empty after the last step.
 	Next string `json:"next,omitempty"`
 }
@@ -91,8 +100,8 @@ func (s selection) step(ctx context.Context, search Search) (Step, error) {
 	if last != "" {
 		step.Next = string(s.bucket.id) + "/" + string(last)
 	}
-	if search.Label != "" {
-		if pairs, step.Unread, err = s.withLabel(ctx, pairs, search.Label); err != nil {
+	if search.readsLabels() {
+		if pairs, err = s.searchLabels(ctx, pairs, search, &step); err != nil {
 			return Step{}, err
 		}
 	}
@@ -120,7 +129,7 @@ func (s selection) nextPairs(ctx context.Context, search Search) (pairs []pair, 
 			pairs = append(pairs, p)
 			if !s.definition.isCurrent(p.result, p.input) {
 				unfinished++
-			} else if search.Label != "" && mayHaveLabels(p.result) {
+			} else if search.readsLabels() && mayHaveLabels(p.result) {
 				size += min(p.result.Size, maxSearched)
 			}
 		}
@@ -138,9 +147,28 @@ func (s selection) nextPairs(ctx context.Context, search Search) (pairs []pair, 
 	return pairs, last, err
 }
 
-// withLabel returns the pairs whose present result has a label, and how many results it could not read.
-func (s selection) withLabel(ctx context.Context, pairs []pair, label string) (matches []pair, unread int, err error) {
-	pairs = slices.DeleteFunc(pairs, func(p pair) bool {
+// searchLabels returns the pairs that have the search's label, or all if it has none. It fills in the step's counts.
+func (s selection) searchLabels(ctx context.Context, pairs []pair, search Search, step *Step) (matches []pair, err error) {
+	counts := labelCounts{}
+	step.Unread, err = s.readPredictions(ctx, pairs, func(p pair, all []predictions.Prediction) {
+		if search.Count {
+			counts.add(all)
+		}
+		if search.selects(all) {
+			matches = append(matches, p)
+		}
+	})
+
+	step.Labels = counts.sorted()
+	if search.Label == "" {
+		return pairs, err
+	}
+	return matches, err
+}
+
+// readPredictions calls f for each present result that may have labels. It returns how many it could not read.
+func (s selection) readPredictions(ctx context.Context, pairs []pair, f func(pair, []predictions.Prediction)) (unread int, err error) {
+	pairs = slices.DeleteFunc(slices.Clone(pairs), func(p pair) bool {
 		return !s.definition.isCurrent(p.result, p.input) || !mayHaveLabels(p.result)
 	})
 
@@ -152,7 +180,7 @@ func (s selection) withLabel(ctx context.Context, pairs []pair, label string) (m
 	}
 	small, err := s.bucket.readSmall(ctx, sums)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 
 	for _, p := range pairs {
@@ -164,13 +192,11 @@ func (s selection) withLabel(ctx context.Context, pairs []pair, label string) (m
 				continue
 			}
 			if ignore(err, wire.ErrNotFound) != nil {
-				return nil, 0, err
+				return 0, err
 			}
 		}
 
-		if hasLabel(data, label) {
-			matches = append(matches, p)
-		}
+		f(p, predictionsOf(data))
 	}
-	return matches, unread, nil
+	return unread, nil
 }

@@ -17,6 +17,7 @@ func TestOutcomesAreFound(t *testing.T) {
 		"OfOneObject":   testOutcomesOfOneObject,
 		"InStepsOfASet": testOutcomesInStepsOfASet,
 		"InShortSteps":  testOutcomesInShortSteps,
+		"WithCounts":    testOutcomesWithCounts,
 		"OfRunningJobs": testOnlyRunningJobsAreListed,
 	})
 }
@@ -79,7 +80,7 @@ func testOutcomesInStepsOfASet(fx *fixture) {
 		}
 	}
 
-	for _, query := range []string{"after=corpus/docs/1", "label=car&failed=true"} {
+	for _, query := range []string{"after=corpus/docs/1", "label=car&failed=true", "min_score=0.5", "label=car&min_score=NaN", "label=car&min_score=0.123", "label=car&min_score=50"} {
 		if status, answer := fx.request(http.MethodGet, "/v1/jobs/site/upper/outcomes?"+query, ""); status != http.StatusBadRequest && status != http.StatusUnprocessableEntity {
 			fx.t.Errorf("%s: got %d %s, want a refusal", query, status, answer)
 		}
@@ -96,6 +97,32 @@ func testOutcomesInShortSteps(fx *fixture) {
 	step := decode[jobs.Step](fx, http.MethodGet, "/v1/jobs/corpus/upper/outcomes?failed=true", "")
 	if step.Searched != 201 || step.Next != "corpus/docs/left-199" {
 		fx.t.Errorf("got %d inputs up to %q, want a step that ends after 200 without a result", step.Searched, step.Next)
+	}
+}
+
+func testOutcomesWithCounts(fx *fixture) {
+	results := map[string]string{
+		"docs/a": `[{"label": "Car", "score": 0.3}, {"label": "car", "score": 0.915}, {"label": "dog"}]`,
+		"docs/b": `{"labels": ["car"], "scores": [0.5]}`,
+	}
+	fx.putDocs("a", "b", "bad")
+	w := fx.connect("corpus/upper", docs)
+	for range results {
+		m := w.take()
+		w.Answer(m.ID, results[m.Item.Key])
+	}
+	w.run()
+
+	for query, want := range map[string]string{
+		"count=true&failed=true":   "upper docs/bad: it is bad [{Car 0 map[50:1 91:1]} {dog 1 map[]}]",
+		"label=car&min_score=0.5":  "upper docs/a: done, upper docs/b: done []",
+		"label=car&min_score=0.51": "upper docs/a: done []",
+		"label=dog&min_score=1":    "upper docs/a: done []",
+	} {
+		step := decode[jobs.Step](fx, http.MethodGet, "/v1/jobs/corpus/upper/outcomes?"+query, "")
+		if got := fmt.Sprintf("%s %v", describe(step.Outcomes), step.Labels); got != want {
+			fx.t.Errorf("%s: got %q, want %q", query, got, want)
+		}
 	}
 }
 

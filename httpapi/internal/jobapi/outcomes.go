@@ -2,6 +2,9 @@ package jobapi
 
 import (
 	"context"
+	"math"
+	"net/url"
+	"strconv"
 
 	"github.com/gin-gonic/gin"
 
@@ -42,12 +45,9 @@ func (s *Service) SearchOutcomes(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	search := jobs.Search{After: query.Get("after"), Label: query.Get("label")}
-	if search.Failed, err = web.ParseFlag(query, "failed"); err != nil {
+	search, err := searchOf(query)
+	if err != nil {
 		return web.Reply{}, err
-	}
-	if search.Failed && search.Label != "" {
-		return web.Reply{}, wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "a failure has no label: give label or failed"))
 	}
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (jobs.Step, error) {
@@ -59,4 +59,33 @@ func (s *Service) SearchOutcomes(c *gin.Context) (web.Reply, error) {
 
 		return s.jobs.Search(ctx, id, scope, search)
 	})
+}
+
+func searchOf(query url.Values) (jobs.Search, error) {
+	failed, failedErr := web.ParseFlag(query, "failed")
+	count, countErr := web.ParseFlag(query, "count")
+	minScore, scoreErr := parseScore(query.Get("min_score"))
+	search := jobs.Search{After: query.Get("after"), Label: query.Get("label"), MinScore: minScore, Failed: failed, Count: count}
+
+	switch {
+	case failed && search.Label != "":
+		return search, wire.InField("label", wire.Errorf(wire.CodeInvalidArgument, "a failure has no label: give label or failed"))
+	case minScore > 0 && search.Label == "":
+		return search, wire.InField("min_score", wire.Errorf(wire.CodeInvalidArgument, "a score belongs to a label: give label too"))
+	}
+	return search, web.FirstError(failedErr, countErr, scoreErr)
+}
+
+// parseScore returns hundredths, and 0 for the empty text.
+func parseScore(text string) (int, error) {
+	if text == "" {
+		return 0, nil
+	}
+
+	score, err := strconv.ParseFloat(text, 64)
+	hundredths := math.Round(score * 100)
+	if err != nil || hundredths/100 != score || score < 0 || score > 1 {
+		return 0, wire.InField("min_score", wire.Errorf(wire.CodeInvalidArgument, "%.100q is not a score: give 0 to 1, with at most two decimals", text))
+	}
+	return int(hundredths), nil
 }
