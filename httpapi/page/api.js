@@ -28,7 +28,7 @@ export function setToken(token) {
 	if (token) sessionStorage.setItem(tokenKey, token); else sessionStorage.removeItem(tokenKey);
 }
 
-// Failure is a failed request. Its status is 0 if no complete response arrived. It then has the headers that did.
+// Failure is a failed request. Its status is 0 if no complete response arrived. It has the headers that did.
 export class Failure extends Error {
 	constructor(status, body) {
 		super(sentence(body.message ?? 'The agent does not answer.'));
@@ -77,7 +77,7 @@ export async function send(url, { as = 'json', headers = {}, signal, timeout = h
 	const failure = response.status >= 400 && new Failure(response.status, body);
 	if (response.status >= 502 && !failure.code) connectionEvents.lost(); else connectionEvents.responded();
 	if (response.status === 401) connectionEvents.locked(failure);
-	if (failure) throw failure;
+	if (failure) throw Object.assign(failure, { headers: response.headers });
 	return { status: response.status, headers: response.headers, body };
 }
 

@@ -1,6 +1,7 @@
 // The page shell: the open view, the session and the connection state.
 import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
 import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
+import { queryChanged, route } from './address.js';
 import { button } from './dialog.js';
 import { clusters } from './clusters.js';
 import { groups } from './groups.js';
@@ -15,6 +16,7 @@ import { token } from './token.js';
 // A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
 const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, jobs, clusters };
 let keys = {};
+let shownRoute = null;
 let connected = false; // the agent has answered the first request
 
 const isAllowed = (view) => !isNarrow() || view === 'sources' || Boolean(session.instances && ['objects', 'jobs'].includes(view));
@@ -22,9 +24,10 @@ const isAllowed = (view) => !isNarrow() || view === 'sources' || Boolean(session
 function show(quietly) {
 	if (!connected) return;
 	for (const dialog of document.querySelectorAll('dialog')) dialog.close();
-	const [, view = '', ...rest] = location.hash.split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
+	const [, view = '', ...rest] = route().split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
 	if (!isAllowed(view)) { location.replace('#/sources'); return; }
 	newView();
+	shownRoute = route();
 	keys = {};
 	const scroll = scrollY;
 	const children = session.role ? (views[view] ?? overview)(...rest) : token(start);
@@ -118,7 +121,11 @@ addEventListener('unhandledrejection', (e) => {
 });
 // A file that is dropped beside the drop area must not replace the page.
 for (const name of ['dragover', 'drop']) addEventListener(name, (e) => { if (e.dataTransfer.types.includes('Files')) e.preventDefault(); });
-addEventListener('hashchange', () => (takeTokenFromAddress() ? start(true) : show()));
+addEventListener('hashchange', () => {
+	if (takeTokenFromAddress()) start(true);
+	else if (route() === shownRoute) queryChanged();
+	else show();
+});
 document.querySelector('.skip').onclick = (e) => { e.preventDefault(); $('main').focus(); };
 addEventListener('keydown', (e) => {
 	if (e.altKey || e.ctrlKey || e.metaKey || e.target.closest('input, select, textarea, dialog')) return;

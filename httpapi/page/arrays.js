@@ -1,16 +1,17 @@
 // Reads what the files of numpy and Parquet say about themselves. Each function throws if its file is broken.
 
-const maxListed = 40000; // elements of an array that may hold boxes
+const maxListed = 40000; // elements of an array that may hold boxes, labels or scores
 const maxHeader = 10000; // bytes, as in numpy
 const elementTypes = {
-	f4: Float32Array, f8: Float64Array, i2: Int16Array, i4: Int32Array, i8: BigInt64Array, u2: Uint16Array, u4: Uint32Array,
+	f2: Uint16Array, f4: Float32Array, f8: Float64Array, i1: Int8Array, i2: Int16Array, i4: Int32Array, i8: BigInt64Array,
+	u1: Uint8Array, u2: Uint16Array, u4: Uint32Array, u8: BigUint64Array,
 };
 const kinds = { f: 'float', i: 'int', u: 'uint', c: 'complex' };
 
 export const decode = (data) => new TextDecoder().decode(data);
 export const viewOf = (data) => new DataView(data.buffer, data.byteOffset, data.length);
 
-// readNpy returns the type and shape of an array in words, and the rows of a small one with two dimensions.
+// readNpy returns the type and shape of an array in words, and the `values` of a small one with one or two dimensions.
 export function readNpy(data) {
 	const [start, length] = data[6] === 1 ? [10, viewOf(data).getUint16(8, true)] : [12, viewOf(data).getUint32(8, true)];
 	const header = decode(data.subarray(start, start + Math.min(length, maxHeader)));
@@ -20,14 +21,29 @@ export function readNpy(data) {
 	const type = kinds[code[0]] ? kinds[code[0]] + 8 * code.slice(1) : code.replace('b1', 'bool');
 	const array = { summary: `array of ${type}, shape (${shape.join(', ')})` };
 
-	const [rows, columns] = shape;
-	const isPlain = order === '<' && elementTypes[code] && !header.includes("'fortran_order': True");
-	const end = start + length + rows * columns * code[1];
-	if (isPlain && shape.length === 2 && columns > 0 && rows * columns <= maxListed && end <= data.length) {
-		const values = Array.from(new elementTypes[code](data.slice(start + length, end).buffer), Number);
-		array.rows = Array.from({ length: rows }, (_, i) => values.slice(i * columns, (i + 1) * columns));
-	}
+	const [rows, columns = 1] = shape;
+	const isPlain = order !== '>' && [1, 2].includes(shape.length) && !header.includes("'fortran_order': True");
+	const values = isPlain && columns > 0 && rows * columns <= maxListed && elementsOf(data.subarray(start + length), code, rows * columns);
+	if (values) array.values = shape.length === 1 ? values : Array.from({ length: rows }, (_, i) => values.slice(i * columns, (i + 1) * columns));
 	return array;
+}
+
+// elementsOf returns n numbers or texts, or null if the type is another one or the data is too short.
+function elementsOf(data, code, n) {
+	const isText = /^U[1-9]\d{0,3}$/.test(code);
+	const size = code.slice(1) * (isText ? 4 : 1);
+	if (!(isText || Object.hasOwn(elementTypes, code)) || n * size > data.length) return null;
+
+	const { buffer } = data.slice(0, n * size);
+	const textAt = (_, i) => String.fromCodePoint(...new Uint32Array(buffer, i * size, size / 4).filter((c) => c > 0 && c <= 0x10ffff));
+	return isText ? Array.from({ length: n }, textAt) : Array.from(new elementTypes[code](buffer), code === 'f2' ? fromHalf : Number);
+}
+
+// fromHalf reads a float of 16 bits.
+function fromHalf(bits) {
+	const [sign, exponent, fraction] = [bits >> 15 ? -1 : 1, (bits >> 10) & 31, (bits & 1023) / 1024];
+	if (exponent === 31) return NaN;
+	return sign * (exponent ? 1 + fraction : 2 * fraction) * 2 ** (exponent - 15);
 }
 
 // zipEntries returns the bytes of each entry by its name, or null for a compressed one.

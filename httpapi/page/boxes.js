@@ -1,7 +1,12 @@
-// Draws meta.boxes over a picture.
+// Draws the boxes of a meta over a picture.
 import { h } from './dom.js';
+import { predictionsOf } from './predictions.js';
 import { clamp, scaleBoxes } from './scale.js';
 
+// maxBoxSeconds is how long the boxes of a frame stay over a video. After that, what they enclose has moved on.
+export const maxBoxSeconds = 0.2;
+
+const maxBoxes = 1000;
 const maxLabel = 40; // characters
 const minLabelledWidth = 240; // pixels; labels would cover a thumbnail
 const labelFont = '600 12px system-ui, sans-serif';
@@ -23,9 +28,10 @@ const resizes = new ResizeObserver((entries) => {
 
 // drawBoxes replaces the boxes over an <img> that fills its parent. Their pixels are those of meta.boxes_size, or else of the largest of sizes.
 export function drawBoxes(img, meta, sizes = []) {
-	drawings.set(img, { meta, sizes });
+	const boxes = predictionsOf(meta).filter((p) => p.box).slice(0, maxBoxes);
+	drawings.set(img, { meta: { ...meta, boxes }, sizes });
 
-	if (meta?.boxes?.length) resizes.observe(img);
+	if (boxes.length) resizes.observe(img);
 	redraw(img);
 }
 

@@ -1,16 +1,18 @@
 // The card of an object in a grid. Its item has a `bucket` and an `input`, and may be the outcome of a job.
 import { Failure } from './api.js';
 import { drawBoxes } from './boxes.js';
-import { findings, labelsOf, readContent } from './content.js';
+import { readContent } from './content.js';
 import { h, icon } from './dom.js';
 import { bytes, sentence } from './format.js';
+import { findings, hasBoxes, hasLabel, metaOf, withScore } from './predictions.js';
+import { frameOf, segmentOf, withPositions } from './segments.js';
 import { showBlob, thumbnailOf } from './thumbnails.js';
 
 const maxResultBytes = 1e6;
 
-// card returns a button. Of a video it shows the first frame that has the label, or any boxes. It calls onLabels
-// with the labels of the result.
-export function card(item, { name, open, label, onLabels }) {
+// card returns a button. Of a video it shows the first frame that has the label, or any boxes.
+// It leaves out the predictions below the score.
+export function card(item, { name, open, label, score }) {
 	const { bucket, input, job, result, failure } = item;
 	const frame = h('span.frame');
 	const status = failure ? [icon('wrong'), failure.message] : !result && 'No result yet';
@@ -18,20 +20,21 @@ export function card(item, { name, open, label, onLabels }) {
 
 	async function showResult(signal) {
 		const content = await readContent(bucket, result, maxResultBytes, signal);
-		note.textContent = findings(content) || content.summary;
-		onLabels((content.lines ?? []).flatMap((line) => labelsOf(line.meta)));
-		return content;
+		const lines = withScore(content.lines ?? [], score);
+		note.textContent = findings(lines) || content.summary;
+		return { kind: content.kind, lines };
 	}
 
 	async function showInput({ lines = [], kind }, signal) {
-		const line = lines.find(({ meta }) => (label ? labelsOf(meta).includes(label) : meta.boxes?.length));
-		item.position = Number.isFinite(line?.position) ? line.position : undefined;
+		const segment = segmentOf(input);
+		const line = withPositions(lines, segment?.from).find((l) => (label ? hasLabel(l, label) : hasBoxes(l)));
+		const position = Number.isFinite(line?.position) ? line.position : undefined;
 
 		const img = h('img', { alt: '' });
-		const original = await thumbnailOf(bucket, input, { position: item.position, signal });
+		const original = await (segment && !segment.hasThumbnail ? frameOf(segment, position ?? 0, signal) : thumbnailOf(bucket, input, { position, signal }));
 		await showBlob(img, original.blob);
 		frame.replaceChildren(img, original.kind === 'video' ? h('span.age', icon('play'), 'video') : '');
-		if (original.kind !== 'video' || item.position !== undefined) drawBoxes(img, line?.meta, [original.size]);
+		if (original.kind !== 'video' || position !== undefined) drawBoxes(img, metaOf(line), [original.size]);
 
 		if (kind !== 'picture') return;
 		const inset = h('img.inset', { alt: '' });

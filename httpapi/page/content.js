@@ -2,13 +2,13 @@
 import { Failure, get, objectPath, retry } from './api.js';
 import { decode, readNpy, readParquetFooter, viewOf, zipEntries } from './arrays.js';
 import { bytes, count } from './format.js';
+import { lineOf } from './predictions.js';
 
 const headBytes = 256e3; // are read of each object, and shown of a text
-const maxBoxes = 1000;
 
 const signatures = [
-	['picture', /^(\xff\xd8\xff|\x89PNG|GIF8|RIFF....WEBP|BM|P[56]\s|....ftypavi|\0\0[^\0]\0.\0...\0.\0 \0)/s],
-	['video', /^(....ftyp(?!hei|mif1|crx)|.E\xdf\xa3)/s],
+	['picture', /^(\xff\xd8\xff|\x89PNG|GIF8|RIFF....WEBP|BM|P[56]\s|....ftyp(avi|hei|hev|mif1|msf1)|II\*\0|MM\0\*|\0\0[^\0]\0.\0...\0.\0 \0)/s],
+	['video', /^(....ftyp(?!crx)|.E\xdf\xa3)/s],
 	['array', /^\x93NUMPY/],
 	['archive', /^PK/],
 	['table', /^PAR1/],
@@ -23,8 +23,8 @@ function kindOf(head) {
 	return head.subarray(0, 4096).some(isControl) || /^P[56]\s+\d+\s+\d+\s+255\s/.test(start) ? signed : 'text';
 }
 
-// readContent returns an object's `kind` and a `summary`. It may have `text` to show, and `lines`, each with a `meta`
-// and perhaps a `position`. Of JSON and archives it reads up to `limit` bytes.
+// readContent returns an object's `kind` and a `summary`. It may have `text` to show, and `lines` as lineOf gives them.
+// Of JSON and archives it reads up to `limit` bytes.
 export async function readContent(id, o, limit, signal) {
 	if (!o.size) return { summary: 'empty' };
 
@@ -41,8 +41,8 @@ export async function readContent(id, o, limit, signal) {
 		if (kind === 'archive' && o.size <= limit) return { kind, ...fromArchive(zipEntries(await upToLimit())) };
 		if (kind === 'table') return { kind, summary: await describeTable(read, o.size) };
 		if (kind === 'text') {
-			const isObject = decode(head.subarray(0, 1)) === '{';
-			return { kind, ...fromText(decode(isObject ? await upToLimit() : head), o.size > (isObject ? limit : headBytes)) };
+			const isJSON = startsLikeJSON(decode(head.subarray(0, 1)));
+			return { kind, ...fromText(decode(isJSON ? await upToLimit() : head), o.size > (isJSON ? limit : headBytes)) };
 		}
 	} catch (e) {
 		if (e instanceof Failure || signal.aborted) throw e; // otherwise the file is not what it begins like
@@ -90,15 +90,11 @@ function indent(json) {
 	}).join('');
 }
 
-function lineOf(value) {
-	const meta = value.boxes || value.label ? value : value.meta ?? value;
-	const boxes = Array.isArray(meta?.boxes) ? meta.boxes.slice(0, maxBoxes) : undefined;
-	return { position: value?.position, meta: { ...(meta?.constructor === Object && meta), boxes } };
-}
+const startsLikeJSON = (text) => /^[[{]/.test(text);
 
 function fromText(all, isCut) {
 	const value = isCut ? undefined : parse(all);
-	const values = value === undefined ? all.split('\n').filter((line) => line.startsWith('{')).map(parse) : [value];
+	const values = value === undefined ? all.split('\n').filter(startsLikeJSON).map(parse) : [value];
 
 	const isShort = !isCut && all.length <= headBytes;
 	const text = value !== undefined && isShort ? indent(all) : all.slice(0, headBytes) + (isShort ? '' : '\n…');
@@ -106,7 +102,7 @@ function fromText(all, isCut) {
 }
 
 // fromArchive reads an .npz. In that of a job, framedb.json has the value, and the places of the arrays in it.
-function fromArchive(entries) {
+export function fromArchive(entries) {
 	const arrays = new Map([...entries].filter(([name]) => name.endsWith('.npy')).map(([name, data]) => [name, data && readNpy(data)]));
 	if (!arrays.size && !entries.has('framedb.json')) throw new TypeError('it is another archive');
 
@@ -123,21 +119,5 @@ function fromArchive(entries) {
 		return value;
 	};
 	const json = JSON.stringify(valueWith((array, name) => `<${array?.summary ?? bytes(entries.get(name).length)}>`));
-	return { ...fromText(json, false), summary: described.join('; ') || json, lines: [lineOf(valueWith((array) => array?.rows))] };
-}
-
-// labelsOf returns the label of a meta and those of its boxes.
-export const labelsOf = (meta) => [meta, ...(meta.boxes ?? [])]
-	.map((part) => part?.label)
-	.filter((label) => typeof label === 'number' || (typeof label === 'string' && label))
-	.map(String);
-
-// findings says what a result has found, such as "car ×2, person". It is empty if the result has no labels and no boxes.
-export function findings({ lines = [] }) {
-	const counts = new Map();
-	for (const label of lines.flatMap((line) => labelsOf(line.meta))) counts.set(label, (counts.get(label) ?? 0) + 1);
-	if (counts.size) return [...counts].slice(0, 20).map(([label, n]) => (n > 1 ? `${label} ×${n}` : label)).join(', ');
-
-	const boxes = lines.flatMap((line) => line.meta.boxes ?? []).length;
-	return lines.some((line) => line.meta.boxes) ? `${boxes || 'no'} box${boxes === 1 ? '' : 'es'}` : '';
+	return { ...fromText(json, false), summary: described.join('; ') || json, lines: [lineOf(valueWith((array) => array?.values) ?? {})] };
 }

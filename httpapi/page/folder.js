@@ -1,14 +1,17 @@
 // A folder as a grid of thumbnails.
+import { get, path, retry } from './api.js';
 import { card } from './cards.js';
+import { shownFolder } from './directories.js';
 import { h, icon } from './dom.js';
 import { Grid } from './grid.js';
-import { folderAddress, openViewer } from './preview.js';
+import { folderAddress } from './preview.js';
+import { Viewer } from './viewer.js';
 
 const minPictures = 6;
 
 // looksLikePictures chooses the first layout of a folder. That is all for which a name or a content type counts.
 export function looksLikePictures(objects) {
-	const media = objects.filter((o) => /^(image|video)\//.test(o.content_type) || /\.(jpe?g|png|webp|gif|bmp|mp4|mov|mkv|webm)$/i.test(o.key));
+	const media = objects.filter((o) => /^(image|video)\//.test(o.content_type) || /\.(jpe?g|png|webp|gif|bmp|hei[cf]|avif|tiff?|mp4|mov|mkv|webm)$/i.test(o.key));
 	return media.length >= Math.max(minPictures, objects.length / 2);
 }
 
@@ -32,11 +35,19 @@ export function folderGrid(id, prefix, first, { read, reload, signal }) {
 		if (cursor) add(await read(cursor));
 	}
 
-	const cardOf = (item, i) => (item.folder
-		? h('a.card', { href: folderAddress(id, item.folder) }, h('span.frame', h('span.blank', icon('folder'))), h('b', item.folder.slice(prefix.length)))
-		: card(item, { name: item.input.key.slice(prefix.length) || '(no name)', open: () => openViewer(grid, i, reload) }));
+	const cardOf = (item) => (item.folder
+		? h('a.card', { href: folderAddress(id, item.folder) }, h('span.frame', h('span.blank', icon('folder'))), h('b', `${shownFolder(id, item.folder)}/`))
+		: card(item, { name: item.input.key.slice(prefix.length) || '(no name)', open: () => viewer.open(id, item.input.key) }));
 
 	const grid = new Grid({ label: 'Objects', cardOf, more, signal });
+	const viewer = new Viewer({ bucket: id, folder: prefix, grid: () => grid, lookUp, reload, signal });
 	add(first);
+	viewer.follow();
 	return grid.el;
+}
+
+async function lookUp(id, key, signal) {
+	const { objects } = await retry(() => get(`v1/framedbs/${path(id)}/objects?delimiter=/&prefix=${path(key)}`, { signal }), signal);
+	const input = objects.find((o) => o.key === key);
+	return input && { bucket: id, input };
 }

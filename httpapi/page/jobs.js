@@ -1,12 +1,14 @@
 // The jobs of a bucket, and one job with its objects in work, its failures and its results.
-import { announce, empty, facts, h, head, replaceIfChanged, state, table } from './dom.js';
+import { empty, facts, h, head, replaceIfChanged, state, table } from './dom.js';
 import { Failure, get, path, sleep } from './api.js';
 import { button } from './dialog.js';
-import { poll, pollNow, viewSignal } from './poll.js';
-import { folderAddress, openViewer } from './preview.js';
-import { causeOf, jobAddress as link, outcomesOf } from './results.js';
-import { resultsOf } from './search.js';
-import { count, number, shell, time } from './format.js';
+import { noteDirectory, shownKey } from './directories.js';
+import { failuresOf } from './failures.js';
+import { poll, pollNow } from './poll.js';
+import { folderAddress } from './preview.js';
+import { jobAddress as link } from './results.js';
+import { Results } from './search.js';
+import { count, number, sentence, shell, time } from './format.js';
 
 export const jobs = (bucket = '', name = '') => (name ? job(bucket, name) : list(bucket));
 
@@ -32,6 +34,7 @@ function stateOf(j) {
 	if (j.paused) return state('warning', `Paused: ${j.paused}`);
 	if (j.unreachable) return state('warning', `Not counted, because unreachable: ${j.unreachable.join(', ')}`);
 	if (j.workers) return state('ok', `${j.counting ? 'Counting' : 'Running'}, ${count(j.workers, 'worker')}`);
+	if (j.stopped) return [state('wrong', 'A worker was stopped'), h('small.reason.cause', sentence(j.stopped))];
 	if (j.left) return state('warning', 'No workers');
 	return j.failed ? state('wrong', 'Finished with failures') : state('ok', 'Finished');
 }
@@ -59,27 +62,30 @@ export const jobTable = (all) => h('div.panel', table('Jobs', [['Job'], ['Folder
 function job(bucket, name) {
 	// The failures are drawn apart from the counts, so that a traceback stays open and selected.
 	const [summary, work, failures] = [h('div', h('p.none', 'Counting the objects …')), h('div'), h('div')];
-	const results = resultsOf(bucket, name);
+	const results = new Results(bucket, name, drawFailures);
+	const linkTo = (o) => h('button.link', { type: 'button', onclick: () => results.open(o) }, o.bucket === bucket ? shownKey(bucket, o.key) : `${o.bucket}/${o.key}`);
+	const others = h('a', { href: link(bucket) }, `All jobs of ${bucket}`);
+	let j = {};
+
+	function drawFailures() {
+		const version = JSON.stringify([j.failures, j.failed, results.causes.total]);
+		replaceIfChanged(failures, version, () => j.failed > 0 && failuresOf(j, results.causes, linkTo, failures));
+	}
+
 	const refresh = watch(`v1/jobs/${path(bucket, name)}`, (answer) => {
-		const j = answer instanceof Failure ? {} : answer;
-		const linkTo = (o) => h('button', { type: 'button', class: 'link', onclick: () => openObject(o, name, results.restart) },
-			o.bucket === bucket ? o.key.slice(j.directory ? j.folder.length : 0) : `${o.bucket}/${o.key}`);
+		j = answer instanceof Failure ? {} : answer;
+		noteDirectory(bucket, j.directory);
+		if (j.directory) others.textContent = 'All jobs of this directory';
 
 		replaceIfChanged(summary, answer.message ?? JSON.stringify({ ...j, in_work: null }), () => (j.name ? summaryOf(j) : empty('The job cannot be read', answer.message)));
 		replaceIfChanged(work, JSON.stringify(j.in_work ?? []), () => j.in_work && h('div.panel.part',
 			table('In work', [['In work', 'most'], ['Node'], ['For', 'n']], j.in_work.map((w) => [linkTo(w), w.node, time(Math.round(w.running_ms / 1000))]))));
-		replaceIfChanged(failures, JSON.stringify([j.failures, j.failed]), () => j.failures && failuresOf(j, linkTo, failures));
+		drawFailures();
 		if (j.name) results.update(j);
 		return j.workers > 0;
 	});
 
-	return [head(`Job ${name}`, h('a', { href: link(bucket) }, `All jobs of ${bucket}`), refresh), h('div.parts', summary, work, failures), results];
-}
-
-// openObject shows an input of a job.
-async function openObject({ bucket, key }, name, reload) {
-	const outcome = (await outcomesOf(bucket, key, viewSignal())).find((o) => o.job === name);
-	if (outcome) openViewer({ items: [outcome] }, 0, reload); else announce(`${key} has been deleted.`);
+	return [head(`Job ${name}`, others, refresh), h('div.parts', summary, work, failures), results.el];
 }
 
 function summaryOf(j) {
@@ -88,19 +94,11 @@ function summaryOf(j) {
 		['State', stateOf(j)],
 		['Objects', `${number(j.done)} done, ${number(j.left)} left, ${number(j.failed)} failed`],
 		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, folderOf(j))],
-		j.include && ['Only', j.include.join(', ')],
+		(j.kind || j.include) && ['Only', [j.kind && `${j.kind} files`, ...(j.include ?? [])].filter(Boolean).join(', ')],
 		j.exclude && ['Without', j.exclude.join(', ')],
+		j.left_out && ['Left out', j.left_out],
+		j.unmatched && ['Patterns', j.unmatched.split('\n').map((line) => state('warning', sentence(line)))],
 		['Version', j.version],
-		read > 0 && ['Read on their own node', `${Math.floor(100 * j.read_locally / read)} %`],
+		read > 0 && !j.directory && ['Read on their own node', `${Math.floor(100 * j.read_locally / read)} %`],
 	]));
-}
-
-// failuresOf keeps those tracebacks open that are open in `shown`.
-function failuresOf(j, linkTo, shown) {
-	const opened = new Set([...shown.querySelectorAll('details[open]')].map((d) => d.dataset.key));
-	const failure = (f) => h('div.failure', h('h3', linkTo(f)), causeOf(f, opened.has(`${f.bucket}/${f.key}`)));
-
-	return h('div.panel.job.part', h('h2', count(j.failed, 'failure')),
-		h('p.hint', j.failed > j.failures.length && `These are ${j.failures.length} of them. `, 'To try them again: ', h('code', `framedb job retry ${shell(j.bucket)} ${shell(j.name)}`)),
-		j.failures.map(failure));
 }

@@ -1,4 +1,5 @@
 // The links of a bucket: folders that show a user's own files.
+import { shownFolder, isInDirectory } from './directories.js';
 import { h, state, table } from './dom.js';
 import { bytes, count, date, sentence } from './format.js';
 import { folderAddress } from './preview.js';
@@ -15,7 +16,8 @@ const scanOf = ({ scan }) => (scan ? [date(scan.ended), h('small.reason', `The s
 // linkTable shows the links that lie in a folder, or the one in which it lies.
 export function linkTable(id, folder, links) {
 	const near = links.filter((link) => link.folder.startsWith(folder) || folder.startsWith(link.folder));
-	const rows = near.map((link) => [h('a', { href: folderAddress(id, link.folder) }, link.folder), stateOf(link), originOf(link), scanOf(link)]);
+	const nameOf = (link) => (isInDirectory(id, link.folder) ? `${shownFolder(id, link.folder)}/` : link.folder);
+	const rows = near.map((link) => [h('a', { href: folderAddress(id, link.folder) }, nameOf(link)), stateOf(link), originOf(link), scanOf(link)]);
 
 	return rows.length > 0 && h('div.panel.links', table('Links', [['Linked folder'], ['State'], ['Origin', 'wide'], ['Last scan', 'wide']], rows));
 }

@@ -2,9 +2,10 @@
 import { Failure, get, objectPath, retry } from './api.js';
 import { announce, h, icon } from './dom.js';
 import { sentence } from './format.js';
-import { showBlob, thumbnailOf } from './thumbnails.js';
+import { videoOf } from './segments.js';
+import { maxPictureBytes, showBlob, thumbnailOf } from './thumbnails.js';
 
-const [maxPictureBytes, maxVideoBytes, maxDownloadBytes] = [32e6, 256e6, 512e6];
+const [maxVideoBytes, maxDownloadBytes] = [256e6, 512e6];
 export const maxContentBytes = 16e6;
 
 export const baseName = (key) => key.slice(key.lastIndexOf('/') + 1) || '(no name)';
@@ -34,13 +35,24 @@ async function picture(id, o, signal) {
 	return Object.assign(img, { originals: [size] });
 }
 
-// A video is held in memory, because a <video> cannot send the token. Its own type could be that of a page.
-async function video(id, o, signal) {
-	const src = URL.createObjectURL(new Blob([await blobOf(id, o, signal)], { type: 'video/mp4' }));
+// videoElement holds the video in memory, because a <video> cannot send the token. Its own type could be that of a page.
+function videoElement(o, blob, signal) {
+	const src = URL.createObjectURL(new Blob([blob], { type: 'video/mp4' }));
 	signal.addEventListener('abort', () => URL.revokeObjectURL(src));
 
 	const onerror = () => el.replaceWith(noPreview('This browser cannot play the video. Download it, and open it in a player.'));
 	const el = h('video', { src, controls: true, playsinline: true, 'aria-label': baseName(o.key), onerror });
+	return el;
+}
+
+// presentSegment returns a video that has the time of its first frame in `recordedAt`.
+export async function presentSegment(o, segment, signal) {
+	const { blob, from } = await videoOf(segment, signal);
+	return Object.assign(videoElement(o, blob, signal), { recordedAt: from });
+}
+
+async function video(id, o, signal) {
+	const el = videoElement(o, await blobOf(id, o, signal), signal);
 
 	// A browser stretches pixels that are not square, but boxes count the stored ones.
 	thumbnailOf(id, o, { signal }).then(({ size }) => { el.originals = [size]; }, orNull);
@@ -51,7 +63,11 @@ export async function download(id, o) {
 	if (o.size > maxDownloadBytes) return announce('It is too large for the browser. Use framedb object get.');
 
 	announce(`Reading ${baseName(o.key)} …`);
-	const url = URL.createObjectURL(await blobOf(id, o));
-	h('a', { href: url, download: baseName(o.key) }).click();
+	save(await blobOf(id, o), baseName(o.key));
+}
+
+export function save(blob, name) {
+	const url = URL.createObjectURL(blob);
+	h('a', { href: url, download: name }).click();
 	setTimeout(() => URL.revokeObjectURL(url), 60000);
 }

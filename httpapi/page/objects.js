@@ -2,6 +2,8 @@
 import { setCurrent, empty, h, head, icon, replaceIfChanged, table } from './dom.js';
 import { Failure, get, hasRole, isNarrow, path, retry, session } from './api.js';
 import { createBucket } from './actions.js';
+import { onQuery, query, setQuery } from './address.js';
+import { directoryOf, noteDirectory, shownFolder } from './directories.js';
 import { button } from './dialog.js';
 import { poll, viewSignal } from './poll.js';
 import { folderGrid, looksLikePictures } from './folder.js';
@@ -10,7 +12,6 @@ import { folderAddress as link, preview } from './preview.js';
 import { upload } from './upload.js';
 import { bytes, date, shell } from './format.js';
 
-let opened = ''; // the object that is shown; it stays open when its folder is read again
 let layout = ''; // 'List' or 'Grid', once the user has chosen
 
 const typeOf = (o) => (o.content_type ?? '').toLowerCase();
@@ -24,11 +25,15 @@ export function objects(id = '', ...folder) {
 	const [body, queue] = [h('div', h('p.none', 'Reading the objects …')), h('div.queue')];
 	const [jobs, links] = [h('span'), h('div')];
 	let isLinked = false; // the folder lies in a link, so nothing can be stored in it
-	const layouts = h('fieldset.switch', { 'aria-label': 'Layout', onchange(e) { layout = e.target.value; list(); } },
+	const layouts = h('fieldset.switch', { 'aria-label': 'Layout', onchange(e) { layout = e.target.value; setQuery({ open: undefined }, { replace: true }); list(); } },
 		['List', 'Grid'].map((value) => h('label', h('input', { type: 'radio', name: 'layout', value }), h('span', value))));
-	const start = h('input', { id: 'filter', name: 'start', type: 'search', placeholder: 'Names that begin with', 'aria-label': 'Names that begin with', onchange: list, oninput: () => start.value || list() });
+	const start = h('input', { id: 'filter', name: 'start', type: 'search', placeholder: 'Names that begin with', 'aria-label': 'Names that begin with', onchange: chooseStart, oninput: () => start.value || chooseStart() });
 	const tools = h('div.tools', { hidden: true }, start, layouts, choose, picker, up);
 	const uploadFiles = (files) => upload(id, prefix, [...files], queue, list);
+
+	let listedStart = '';
+	function chooseStart() { setQuery({ start: start.value || undefined, open: undefined }); }
+	onQuery(() => listing && (query().start ?? '') !== listedStart && list(), signal);
 
 	// A listing may be expensive, so it is read only when the view opens and after a change.
 	let listing;
@@ -37,7 +42,8 @@ export function objects(id = '', ...folder) {
 		if (signal.aborted) return;
 		listing?.abort();
 		const listSignal = (listing = new AbortController()).signal;
-		const wanted = prefix + start.value;
+		if (listedStart !== (query().start ?? '')) start.value = listedStart = query().start ?? '';
+		const wanted = prefix + listedStart;
 		const page = await retry(() => read(id, wanted, listSignal).catch((e) => {
 			if (e instanceof Failure) body.replaceChildren(queue, empty('The objects cannot be read', [e.message, e.transient && [h('br'), 'This page tries again every few seconds.']]));
 			throw e;
@@ -58,6 +64,7 @@ export function objects(id = '', ...folder) {
 		}
 		replaceIfChanged(choose, ids.join(), () => (ids.includes(id) ? ids : [id, ...ids]).map((i) => h('option', { selected: i === id }, i)));
 		const { bodies, links: known = [] } = status.storage.find((s) => s.framedb_id === id) ?? {};
+		noteDirectory(id, directoryOf(id, known));
 		up.hidden = isLinked = known.some((l) => prefix.startsWith(l.folder));
 		replaceIfChanged(jobs, JSON.stringify(bodies ?? null), () => bodies && h('a', { href: `#/jobs/${path(bodies.set ?? id)}` }, `Jobs of ${bodies.set ?? id}`));
 		if (!listing) list();
@@ -81,30 +88,29 @@ async function read(id, prefix, signal, before = { folders: [], objects: [], nex
 async function draw(folder, page) {
 	const { id, prefix, wanted, signal, body, queue, uploadFiles, isLinked, reload, isGrid } = folder;
 	const canUpload = hasRole('writer') && !isLinked;
-	const aside = h('aside.preview', { 'aria-live': 'polite' }, h('p.no', 'Choose an object to preview it.'));
+	const aside = h('aside.preview', { 'aria-live': 'polite' });
 	const rows = new Map();
 	const open = async (o) => {
-		opened = `${id}/${o.key}`;
 		for (const [other, b] of rows) setCurrent(b, other === o);
 		await preview(aside, { bucket: id, input: o }, signal, reload);
 	};
 	const onDrag = (on) => (e) => { if (canUpload) { e.preventDefault(); drop.classList.toggle('over', on); } };
-	const parts = prefix.split('/').slice(0, -1);
+	const parents = prefix.split('/').slice(0, -1).map((_, i, parts) => `${parts.slice(0, i + 1).join('/')}/`);
 	const entry = (o) => {
-		const b = h('button', { type: 'button', class: 'entry', onclick() { open(o); aside.scrollIntoView({ block: 'nearest' }); } }, icon(typeOf(o).startsWith('image/') ? 'picture' : 'file'), h('span', o.key.slice(prefix.length) || '(no name)'));
+		const b = h('button', { type: 'button', class: 'entry', onclick() { setQuery({ open: o.key.slice(prefix.length) }); aside.scrollIntoView({ block: 'nearest' }); } }, icon(typeOf(o).startsWith('image/') ? 'picture' : 'file'), h('span', o.key.slice(prefix.length) || '(no name)'));
 		rows.set(o, b);
 		return [b, o.damaged ? 'damaged' : [bytes(o.size), o.linked && ', linked'], o.modified ? date(o.modified) : ''];
 	};
 	const readNext = (next) => retry(() => read(id, wanted, signal, { folders: [], objects: [], next }), signal);
 	const entries = () => (isGrid ? h('div.pad', folderGrid(id, prefix, page, { read: readNext, reload, signal })) : table('Objects', [['Name', 'most'], ['Size', 'n'], ['Changed', 'n']], [
-		...page.folders.map((f) => [h('a.entry', { href: link(id, f) }, icon('folder'), h('span', f.slice(prefix.length))), '', '']), ...page.objects.map(entry)]));
+		...page.folders.map((f) => [h('a.entry', { href: link(id, f) }, icon('folder'), h('span', `${shownFolder(id, f)}/`)), '', '']), ...page.objects.map(entry)]));
 	const nothing = () => {
 		if (wanted !== prefix) return empty('No name begins like that', 'Upper and lower case differ.');
 		if (isLinked) return empty('The last scan has found nothing here', 'To look again, type:', `framedb bucket scan ${shell(`${id}/${prefix}`)}`);
 		return empty('Nothing is here yet', 'Drop files here, or type:', `framedb object put ${shell(`${id}/${prefix}`)} pictures`);
 	};
 	const drop = h('div.panel.drop', { ondragover: onDrag(true), ondragleave: onDrag(false), ondrop(e) { onDrag(false)(e); if (canUpload) uploadFiles(e.dataTransfer.files); } },
-		h('nav.path', { 'aria-label': 'Folder' }, h('a', { href: link(id, '') }, id), parts.map((p, i) => [h('i', '/'), h('a', { href: link(id, `${parts.slice(0, i + 1).join('/')}/`) }, p || '(no name)')])),
+		h('nav.path', { 'aria-label': 'Folder' }, h('a', { href: link(id, '') }, id), parents.map((f) => [h('i', '/'), h('a', { href: link(id, f) }, shownFolder(id, f) || '(no name)')])),
 		queue,
 		page.folders.length + page.objects.length || page.next ? entries() : nothing(),
 		page.next && !isGrid && h('p.hint', button('Show more', async () => draw(folder, await retry(() => read(id, wanted, signal, page))))),
@@ -112,8 +118,14 @@ async function draw(folder, page) {
 	if (isGrid) return body.replaceChildren(drop);
 
 	body.replaceChildren(h('div.split', drop, aside));
-	const last = page.objects.find((o) => `${id}/${o.key}` === opened);
-	if (last) return open(last);
-	const first = page.objects.find((o) => typeOf(o).startsWith('image/') && o.size < 4e6 && !o.damaged);
-	if (first && innerWidth > 1100) await open(first);
+	const first = innerWidth > 1100 && page.objects.find((o) => typeOf(o).startsWith('image/') && o.size < 4e6 && !o.damaged);
+	const follow = () => {
+		const chosen = page.objects.find((o) => o.key.slice(prefix.length) === query().open) ?? first;
+		if (chosen) return open(chosen);
+
+		for (const b of rows.values()) setCurrent(b, false);
+		aside.replaceChildren(h('p.no', 'Choose an object to preview it.'));
+	};
+	onQuery(() => aside.isConnected && follow(), signal);
+	await follow();
 }

@@ -1,11 +1,11 @@
 // The boxes of a stage's recorded results over a recorded video.
 import { get, path } from './api.js';
-import { drawBoxes } from './boxes.js';
+import { drawBoxes, maxBoxSeconds } from './boxes.js';
 import { orMissing, periodQuery } from './timeline.js';
 
 // A result is shown from `early` milliseconds before its time, because the video's times differ slightly, until the next one or for `hold`.
 const early = 20;
-const hold = 1000;
+const hold = 1000 * maxBoxSeconds;
 const maxShortfall = 2500; // milliseconds that a video without pauses may be shorter than its period
 
 // Playback follows a <video>, and calls onTime with the capture time of each picture.

@@ -83,7 +83,7 @@ export function recording(id, signal, onChange) {
 	}
 	// explainCut throws a failure again, with the agent's reason if that has cut its answer off.
 	async function explainCut(failure) {
-		const answer = failure.headers?.get('X-Framedb-Answer');
+		const answer = failure.status === 0 && failure.headers?.get('X-Framedb-Answer');
 		const cut = answer && await get(`${route}/cut?${new URLSearchParams({ answer })}`, { signal }).catch(() => null);
 		throw cut?.cause ? new Error(`This period cannot become a video: ${cut.cause}`) : failure;
 	}

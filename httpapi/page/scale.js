@@ -8,6 +8,12 @@ const largestOf = (sizes) => sizes.map(sidesOf).filter(Boolean).sort((a, b) => b
 
 const isCorner = (value) => Number.isFinite(value) && Math.abs(value) <= maxCorner;
 
+// cornersOf returns a box as four numbers, or null. Hugging Face's pipelines name the corners.
+export function cornersOf(box) {
+	const corners = Array.isArray(box) ? box : [box?.xmin, box?.ymin, box?.xmax, box?.ymax];
+	return corners.length === 4 && corners.every(isCorner) ? corners : null;
+}
+
 export const clamp = (value, min, max) => Math.max(min, Math.min(value, max));
 
 // axesOf returns the two sides of a size, and the part of each that the camera's picture fills.
@@ -36,9 +42,9 @@ export function scaleBoxes(meta, sizes, width, height) {
 
 	return meta.boxes
 		.map((entry) => (Array.isArray(entry) ? { box: entry } : entry))
-		.filter((entry) => Array.isArray(entry?.box) && entry.box.length === 4 && entry.box.every(isCorner))
+		.filter((entry) => cornersOf(entry?.box))
 		.map((entry) => {
-			const [x1, y1, x2, y2] = entry.box.map((value, i) => place(value, from[i % 2], to[i % 2]));
+			const [x1, y1, x2, y2] = cornersOf(entry.box).map((value, i) => place(value, from[i % 2], to[i % 2]));
 			return { ...entry, box: [Math.min(x1, x2), Math.min(y1, y2), Math.max(x1, x2), Math.max(y1, y2)] };
 		});
 }

@@ -1,141 +1,181 @@
 // The grid of a job's objects with their results, and its filters.
-import { Failure, get, path, retry } from './api.js';
+import { onQuery } from './address.js';
+import { path, send } from './api.js';
 import { card } from './cards.js';
 import { button } from './dialog.js';
-import { h, replaceIfChanged, state } from './dom.js';
+import { announce, h, replaceIfChanged, state } from './dom.js';
+import { Causes, patternOf } from './failures.js';
+import { chooseFailures, filter } from './filter.js';
 import { count, number } from './format.js';
 import { Grid } from './grid.js';
+import { LabelCounts, labelControls } from './labels.js';
+import { save } from './media.js';
 import { viewSignal } from './poll.js';
-import { openViewer } from './preview.js';
+import { outcomesOf } from './results.js';
+import { Search } from './steps.js';
+import { Viewer } from './viewer.js';
 
-const maxLabels = 200; // that the filter suggests
+const countedAtOnce = 20000; // objects; counting reads each result, so the user decides about more
+const csvTimeout = 3600e3; // milliseconds; the file begins when the agent has read all results
 
-// Search asks the agent for one step after another. With a filter it goes on by itself, and else when more is needed.
-class Search {
-	searched = 0;
-	unread = 0;
-	isComplete = false;
-	error = '';
-	#next = '';
-	#running = null; // aborts the steps
+// Results is the lower part of a job's view. Its element is `el`.
+export class Results {
+	causes = new Causes();
+	#job;
+	#finishedAtStart; // how many objects had a result or a failure when the counting began
+	#filter; // of the grid
+	#grid;
+	#search;
+	#counting;
+	#viewer;
+	#ends = {}; // by name: what aborts the search or the counting
 
-	constructor(url, filter, signal, onStep) { Object.assign(this, { url, filter, signal, onStep }); }
-	get isFiltered() { return Object.keys(this.filter).length > 0; }
-	get isRunning() { return Boolean(this.#running); }
+	#labels = labelControls();
+	#failed = h('input', { type: 'checkbox', onchange: (e) => chooseFailures(e.target.checked) });
+	#progress = h('div.progress', { role: 'status' });
+	#counted = h('div.counted');
+	#body = h('div');
 
-	stop() { this.#running?.abort(); }
+	// onCauses is called when `causes` has changed.
+	constructor(bucket, name, onCauses) {
+		Object.assign(this, { bucket, name, onCauses, url: `v1/jobs/${path(bucket, name)}`, signal: viewSignal() });
 
-	async run() {
-		if (this.#running || this.isComplete) return;
-		this.#running = new AbortController();
-		const signal = AbortSignal.any([this.signal, this.#running.signal]);
-		this.error = '';
-		this.onStep([]);
+		const csv = button('Download CSV', () => this.#download(csv), { title: 'All results, whatever the filter' });
+		const tools = h('div.tools', this.#labels.tools, h('label', this.#failed, 'Only failures'), csv);
+		this.el = h('section', { hidden: true }, h('div.head.filters', h('h2', 'Results'), this.#progress, tools), this.#labels.buttons, this.#counted, this.#body);
 
-		let found = [];
-		try {
-			found = await this.#step(signal);
-			while (this.isFiltered && !this.isComplete) {
-				this.onStep(found.splice(0));
-				found = await this.#step(signal);
-			}
-		} catch (e) {
-			if (e instanceof Failure) this.error = e.message;
-			else if (!signal.aborted) throw e;
-		}
-		this.#running = null;
-		if (!this.signal.aborted) this.onStep(found);
+		onQuery(() => this.#job && JSON.stringify(filter()) !== JSON.stringify(this.#filter) && this.#restart(), this.signal);
 	}
 
-	async #step(signal) {
-		const url = `${this.url}?${new URLSearchParams({ ...this.filter, after: this.#next })}`;
-		const step = await retry(() => get(url, { signal, timeout: 60000 }));
+	// update takes the job's state.
+	update(job) {
+		this.#job = job;
+		this.el.hidden = false;
 
-		this.searched += step.searched;
-		this.unread += step.unread ?? 0;
-		this.#next = step.next;
-		this.isComplete = !step.next;
-		return step.outcomes;
-	}
-}
+		// The grid takes a job's last results by itself, unless the user is working with it.
+		const isInUse = this.#isFiltered || scrollY > 0 || document.querySelector('dialog, .grid:focus-within');
+		if (!this.#search || (this.#isOutdated && !job.workers && !isInUse)) this.#restart(); else this.#drawProgress();
+		if (this.#viewer) return;
 
-// resultsOf returns the element. Its method update takes the job's state, and restart reads the results again.
-export function resultsOf(bucket, name) {
-	const [progress, body, labels] = [h('div.progress', { role: 'status' }), h('div'), h('datalist', { id: 'labels' })];
-	const label = h('input', { id: 'filter', name: 'label', type: 'search', list: 'labels', placeholder: 'Label', 'aria-label': 'Label', autocomplete: 'off' });
-	const failed = h('input', { type: 'checkbox', onchange: restart });
-	const suggested = new Set();
-	let job, search, grid, ended;
-	let finishedAtStart; // how many objects had a result or a failure when the search began
-
-	const isOutdated = () => finishedAtStart !== job.done + job.failed;
-
-	label.oninput = () => label.value || restart(); // the field's own button clears it without a change event
-	label.onchange = () => {
-		failed.checked = false;
-		restart();
-	};
-
-	function suggest(found) {
-		for (const text of found) {
-			if (suggested.has(text) || suggested.size === maxLabels) continue;
-			suggested.add(text);
-			labels.append(h('option', { value: text }));
-			label.placeholder = `Label, such as ${[...suggested][0]}`;
-		}
-	}
-
-	function restart() {
-		if (!job) return;
-		ended?.abort();
-		ended = new AbortController();
-		const signal = AbortSignal.any([viewSignal(), ended.signal]);
-
-		if (failed.checked) label.value = '';
-		const filter = failed.checked ? { failed: true } : { ...(label.value && { label: label.value }) };
-		finishedAtStart = job.done + job.failed;
-		search = new Search(`v1/jobs/${path(bucket, name)}/outcomes`, filter, signal, (outcomes) => {
-			if (outcomes.length || !search.isRunning) grid.add(outcomes);
-			drawProgress();
+		this.#viewer = new Viewer({
+			bucket: this.bucket, folder: job.folder, grid: () => this.#grid, reload: () => this.#restart(true), signal: this.signal,
+			lookUp: async (bucket, key, signal) => (await outcomesOf(bucket, key, signal)).find((o) => o.job === this.name),
 		});
-
-		const cardOf = (item, i) => card(item, {
-			name: item.input.key.slice(job.folder.length), label: filter.label, onLabels: suggest, open: () => openViewer(grid, i, restart),
-		});
-		const more = () => search.isFiltered || search.error || search.run();
-		grid = new Grid({ label: 'Results', cardOf, more, signal });
-		body.replaceChildren(grid.el);
-		search.run();
+		this.#viewer.follow();
 	}
 
-	function drawProgress() {
-		const { searched, unread, error, isComplete, isFiltered, isRunning } = search;
-		const total = Math.max(searched, job.done + job.left + job.failed);
-		const matches = search.filter.failed ? count(grid.items.length, 'failure') : `${number(grid.items.length)} with this label`;
+	open({ bucket, key }) { this.#viewer.open(bucket, key); }
+
+	get #isOutdated() { return this.#finishedAtStart !== this.#job.done + this.#job.failed; }
+	get #isFiltered() { return Boolean(this.#filter?.label || this.#filter?.failed); }
+	get #total() { return this.#job.done + this.#job.left + this.#job.failed; }
+
+	// renew ends the requests of a part, and returns the signal for its next ones.
+	#renew(part) {
+		this.#ends[part]?.abort();
+		this.#ends[part] = new AbortController();
+		return AbortSignal.any([this.signal, this.#ends[part].signal]);
+	}
+
+	#restart(hasChanged = this.#isOutdated) {
+		this.#filter = filter();
+		this.#failed.checked = this.#filter.failed;
+		this.#labels.follow();
+
+		if (hasChanged) this.#count();
+		this.#list();
+	}
+
+	#count() {
+		const counts = new LabelCounts();
+		this.causes = new Causes();
+		this.#finishedAtStart = this.#job.done + this.#job.failed;
+
+		this.#counting = new Search({
+			url: `${this.url}/outcomes`, parameters: { failed: true, count: true }, signal: this.#renew('counting'),
+			onStep: ({ labels, outcomes }) => {
+				counts.add(labels);
+				this.#labels.draw(counts);
+				this.causes.add(outcomes.map((outcome) => outcome.failure));
+				this.onCauses();
+			},
+			onChange: () => this.#drawCounted(),
+		});
+		this.#counting.run(countedAtOnce);
+	}
+
+	// list goes on by itself if there is a filter, and else when the grid needs more.
+	#list() {
+		const { label, score, failed, cause } = this.#filter;
+		const signal = this.#renew('search');
+		const hasCause = ({ failure }) => !failed || cause === undefined || patternOf(failure) === cause;
+
+		const search = new Search({
+			url: `${this.url}/outcomes`, parameters: { ...(failed && { failed }), ...(label && { label, min_score: score }) }, signal,
+			onStep: ({ outcomes }) => grid.add(outcomes.filter(hasCause)),
+			onChange: () => {
+				this.#drawProgress();
+				if (!search.isRunning) grid.draw();
+			},
+		});
+		const cardOf = (item) => card(item, {
+			name: item.input.key.slice(this.#job.folder.length), label, score, open: () => this.open({ bucket: item.bucket, key: item.input.key }),
+		});
+		const grid = new Grid({ label: 'Results', cardOf, more: () => this.#isFiltered || search.error || search.run(0), signal });
+
+		[this.#search, this.#grid] = [search, grid];
+		this.#body.replaceChildren(grid.el);
+		this.#resume();
+	}
+
+	#resume() { this.#search.run(this.#isFiltered ? Infinity : 0); }
+
+	#drawProgress() {
+		const { searched, unread, error, isComplete, isRunning } = this.#search;
+		const [isFiltered, found, total] = [this.#isFiltered, this.#grid.items.length, Math.max(searched, this.#total)];
+		const ofCause = this.#filter.cause === undefined ? '' : ' with this cause';
+		const matches = this.#filter.failed ? count(found, 'failure') + ofCause : `${number(found)} with this label`;
 		const extent = isComplete ? `all ${count(searched, 'object')}` : `${number(searched)} of ${count(total, 'object')}`;
 		const text = isFiltered ? `${isRunning || isComplete ? 'Searched' : 'Stopped after'} ${extent}: ${matches}.` : count(total, 'object');
 		const canGoOn = !isComplete && (isFiltered || error);
 
 		// The buttons stay while the text changes, so that they can be clicked.
-		replaceIfChanged(progress, [canGoOn, isRunning && isFiltered, isOutdated(), error].join(), () => [
+		replaceIfChanged(this.#progress, [canGoOn, isRunning && isFiltered, this.#isOutdated, error].join(), () => [
 			h('span'),
 			error && state('warning', error),
-			canGoOn && button(isRunning ? 'Stop' : 'Continue', () => (search.isRunning ? search.stop() : search.run())),
-			isOutdated() && button('Show the new results', restart),
+			canGoOn && button(isRunning ? 'Stop' : 'Continue', () => (this.#search.isRunning ? this.#search.stop() : this.#resume())),
+			this.#isOutdated && button('Show the new results', () => this.#restart()),
 		]);
-		progress.firstChild.textContent = unread ? `${text} ${count(unread, 'result')} could not be searched: too large or damaged.` : text;
+		this.#progress.firstChild.textContent = unread ? `${text} ${count(unread, 'result')} could not be searched: too large or damaged.` : text;
 	}
 
-	const el = h('section', { hidden: true },
-		h('div.head.filters', h('h2', 'Results'), progress, h('div.tools', label, labels, h('label', failed, 'Only failures'))), body);
+	// drawCounted says what the counts leave out.
+	#drawCounted() {
+		const { searched, unread, error, isComplete, isRunning } = this.#counting;
+		const isPartial = !isComplete && (searched > 0 || Boolean(error));
+		const toggle = () => (this.#counting.isRunning ? this.#counting.stop() : this.#counting.run());
 
-	function update(latest) {
-		job = latest;
-		el.hidden = false;
-
-		// The grid takes a job's last results by itself, unless the user is working with it.
-		const isInUse = search?.isFiltered || scrollY > 0 || document.querySelector('dialog, .grid:focus-within');
-		if (!search || (isOutdated() && !job.workers && !isInUse)) restart(); else drawProgress();
+		replaceIfChanged(this.#counted, [isPartial, isRunning, error].join(), () => [
+			h('span'), error && state('warning', error), isPartial && button(isRunning ? 'Stop counting' : 'Count all', toggle, { kind: 'quiet' }),
+		]);
+		this.#counted.hidden = !isPartial && !unread;
+		this.#counted.firstChild.textContent = [
+			isPartial && `The labels of ${number(searched)} of ${count(Math.max(searched, this.#total), 'object')} are counted.`,
+			unread && `The counts leave out ${count(unread, 'result')}: too large or damaged.`,
+		].filter(Boolean).join(' ');
 	}
-	return Object.assign(el, { update, restart });
+
+	async #download(pressed) {
+		pressed.disabled = true;
+		announce('Collecting the results …');
+
+		try {
+			const { body, headers } = await send(`${this.url}/results?format=csv`, { as: 'blob', signal: this.signal, timeout: csvTimeout });
+			const missing = Number(headers.get('Framedb-Job-Missing'));
+			save(body, `${this.name}.csv`);
+			announce(`${this.name}.csv is ready.${missing ? ` It lacks ${count(missing, 'object')} without a result.` : ''}`);
+		} finally {
+			pressed.disabled = false;
+		}
+	}
 }

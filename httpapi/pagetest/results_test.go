@@ -50,6 +50,8 @@ func TestPageShowsObjectsWithTheirResults(t *testing.T) {
 	checkFormsOfResults(n, b)
 	checkParsersKeepToTheirBytes(b)
 	checkVideoWithBoxes(n, b)
+	checkVideoAtOneFrameASecond(n, b)
+	checkSegmentsOfARecording(n, b)
 	checkLinkedFolder(n, b, origin)
 	checkNarrowToken(n, b)
 }
@@ -60,23 +62,32 @@ func (n *node) put(key, data string) {
 	n.mustRequest(http.MethodPut, "v1/framedbs/corpus/objects/"+url.PathEscape(key), "application/octet-stream", data)
 }
 
+// client returns a client with the node's token, until the end of the test.
+func (n *node) client() *client.Client {
+	n.t.Helper()
+	cfg := client.Config{Addrs: []string{n.url()}}
+	if n.token != "" {
+		cfg.TokenFile = filepath.Join(proctest.TempDir(n.t), "token")
+		n.check(os.WriteFile(cfg.TokenFile, []byte(n.token), 0o600))
+	}
+
+	c, err := client.New(cfg)
+	n.check(err)
+	n.t.Cleanup(func() { c.Close() })
+	return c
+}
+
 // runJob runs a job of corpus to its end. Its results have no telling content type.
 func (n *node) runJob(name, folder string, f func(name string) (string, error)) {
 	n.t.Helper()
-	tokenFile := filepath.Join(proctest.TempDir(n.t), "token")
-	if err := os.WriteFile(tokenFile, []byte(n.token), 0o600); err != nil {
-		n.t.Fatal(err)
-	}
-	c, err := client.New(client.Config{Addrs: []string{n.url()}, TokenFile: tokenFile})
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer c.Close()
+	n.run(n.client().Job("corpus", wire.JobName(name)), client.JobOptions{Folder: folder, Workers: 4}, "", f)
+}
 
-	opts := client.JobOptions{Folder: folder, Workers: 4}
-	progress, err := c.Job("corpus", wire.JobName(name)).Run(n.t.Context(), opts, func(_ context.Context, item *client.JobItem) (client.JobResult, error) {
+func (n *node) run(job *client.Job, opts client.JobOptions, contentType string, f func(name string) (string, error)) {
+	n.t.Helper()
+	progress, err := job.Run(n.t.Context(), opts, func(_ context.Context, item *client.JobItem) (client.JobResult, error) {
 		text, err := f(path.Base(string(item.Key)))
-		return client.JobResult{Data: []byte(text)}, err
+		return client.JobResult{Data: []byte(text), ContentType: contentType}, err
 	})
 	if err != nil && progress.Failed == 0 {
 		n.t.Fatal(err)
@@ -162,7 +173,7 @@ func checkJobGrid(b *browser) {
 	b.checkLayout("job-wide", wideWidth, wideHeight)
 
 	// The keyboard reaches the last card, and returns to the one that the viewer has shown.
-	b.eval("document.querySelector('[type=checkbox]').focus()")
+	b.waitUntil("the labels are counted", "visible('.chip').length === 2 && (visible('.chip')[1].focus(), true)")
 	b.press("Tab")
 	b.press("End")
 	b.press("ArrowLeft")
@@ -329,7 +340,7 @@ func checkVideoWithBoxes(n *node, b *browser) {
 	b.waitUntil("the video begins there", boxIsAt(".large", [4]int{10, 20, 110, 120}, 320, 180))
 	b.screenshot("video")
 
-	b.eval("visible('video')[0].currentTime = 1.75")
+	b.eval("visible('video')[0].currentTime = 1.65")
 	b.waitUntil("the boxes follow", boxIsAt(".large", [4]int{200, 40, 300, 160}, 320, 180))
 	b.eval("visible('video')[0].currentTime = 2.25")
 	b.waitUntil("a frame without a result has none", "!visible('.large svg.boxes').length")
