@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 const (
@@ -148,7 +149,23 @@ func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
 }
 
 // relative returns a key as the job's program sees it.
-func (j *Job) relative(key string) string { return strings.TrimPrefix(key, j.directory) }
+func (j *Job) relative(key string) string {
+	if first, isBelow := strings.CutPrefix(jobwire.FirstKey(key), j.directory); isBelow && j.directory != "" {
+		return first
+	}
+	return key
+}
+
+// folder returns the prefix of the inputs' keys.
+func (j *Job) folder(given string) string {
+	if j.directory != "" {
+		return j.earlier + j.directory
+	}
+	if name, _, isLaterStep := jobwire.SplitResult(j.earlier); isLaterStep {
+		return jobwire.ResultsFolder(name)
+	}
+	return given
+}
 
 func (j *Job) makeRelative(failures []wire.JobFailure) {
 	for i := range failures {

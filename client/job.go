@@ -33,11 +33,21 @@ type Job struct {
 	name   wire.JobName
 	// directory is the folder of a job on a directory, and otherwise empty.
 	directory string
+	// earlier precedes the folder for a later step: it is "results/NAME/" for each step before it, the nearest first.
+	earlier string
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
 func (c *Client) Job(bucket wire.FrameDBID, name wire.JobName) *Job {
 	return &Job{client: c, bucket: bucket, name: name}
+}
+
+// Then returns the job of this name whose inputs are the results of j. JobOptions.Folder stays empty for it.
+// On a directory, the keys of all steps are those of the files.
+func (j *Job) Then(name wire.JobName) *Job {
+	next := *j
+	next.name, next.earlier = name, jobwire.ResultsFolder(j.name)+j.earlier
+	return &next
 }
 
 // Jobs returns the jobs of a bucket or a set. If bucket is empty, it returns those of all buckets that

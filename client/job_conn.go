@@ -213,6 +213,9 @@ func (jc *jobConn) read() (*jobwire.Message, error) {
 				return nil, err
 			}
 			item.Key = objects.Key(jc.run.job.relative(m.Item.Key))
+			if item.source != nil {
+				item.source.Key = objects.Key(jc.run.job.relative(m.Item.Source.Key))
+			}
 			jc.items.add(item, m.Item.Alone, m.More)
 		}
 

@@ -38,6 +38,10 @@ type JobItem struct {
 	// isSuspect is true if a worker has died or hung while it had the item.
 	isSuspect bool
 	data      []byte
+	// source is the first input of the item's chain. If it is nil, noSource may say why.
+	source   *JobItem
+	noSource string
+	isRead   atomic.Bool
 
 	mu      sync.Mutex
 	opened  []io.Closer // guarded by mu
@@ -53,13 +57,44 @@ func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
 		return nil, wire.Errorf(wire.CodeInternal, "the agent has sent an item with a wrong checksum: %v", err)
 	}
 
+	var source *JobItem
+	if m.Item.Source != nil {
+		if source, err = newJobItem(c, &jobwire.Message{ID: m.ID, Item: m.Item.Source}); err != nil {
+			return nil, err
+		}
+	}
+
 	key := objects.Key(m.Item.Key)
 	return &JobItem{
 		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
 		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, isSuspect: m.Item.Alone, data: m.Data,
-		isLinked: m.Item.Linked,
+		isLinked: m.Item.Linked, source: source, noSource: m.Item.NoSource,
 	}, nil
 }
+
+// Source returns the first input of a chain of jobs, for an item of its function. In the first step, that is the
+// item itself. The result depends on the source if the function calls its Bytes, Open, Local or UnguardedLocal.
+//
+// Errors: ErrConflict (an agent is too old).
+func (it *JobItem) Source() (*JobItem, error) {
+	_, _, isResult := jobwire.SplitResult(string(it.stored))
+
+	switch {
+	case it.source != nil:
+		return it.source, nil
+	case !isResult:
+		return it, nil
+	case it.noSource != "":
+		return nil, wire.InField("source", wire.Errorf(wire.CodeConflict, "%s", it.noSource))
+	}
+	return nil, jobwire.ErrOlderAgent("source")
+}
+
+// StoredKey returns the key under which the bucket has the item's bytes. It differs from Key for a result, and in
+// a job on a directory.
+func (it *JobItem) StoredKey() objects.Key { return it.stored }
+
+func (it *JobItem) hasReadSource() bool { return it.source != nil && it.source.isRead.Load() }
 
 // Bytes returns the whole object. The caller owns the slice.
 func (it *JobItem) Bytes(ctx context.Context) ([]byte, error) {
@@ -79,6 +114,7 @@ func (it *JobItem) Bytes(ctx context.Context) ([]byte, error) {
 
 // Open returns a reader of the object. ctx also applies to its reads.
 func (it *JobItem) Open(ctx context.Context) (io.ReadCloser, error) {
+	it.isRead.Store(true)
 	if it.isInline {
 		return io.NopCloser(bytes.NewReader(it.data)), nil
 	}
@@ -123,6 +159,7 @@ func (it *JobItem) UnguardedLocal(ctx context.Context) (*LocalObject, error) {
 }
 
 func (it *JobItem) local(ctx context.Context, opts LocalOptions) (o *LocalObject, err error) {
+	it.isRead.Store(true)
 	opts.IfMatch = []objects.Sum{it.sum}
 	if it.isInline {
 		o, err = it.localInline(ctx)
@@ -183,6 +220,10 @@ func (it *JobItem) keep(c io.Closer) {
 
 // release closes what the item has opened. It can then be processed again.
 func (it *JobItem) release() {
+	if it.source != nil {
+		it.source.release()
+	}
+
 	it.mu.Lock()
 	opened := it.opened
 	it.opened, it.readErr = nil, nil
@@ -207,6 +248,13 @@ func (it *JobItem) noteRead(ctx context.Context, err error) {
 // excuse returns the answer for an item that could not be read, whatever the function has made of that.
 // It gives the item back, unless the fault is that object's own. It returns nil if all reads have succeeded.
 func (it *JobItem) excuse() *jobwire.Message {
+	if it.source != nil {
+		if excuse := it.source.excuse(); excuse != nil {
+			excuse.ReadSource = true
+			return excuse
+		}
+	}
+
 	it.mu.Lock()
 	defer it.mu.Unlock()
 

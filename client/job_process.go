@@ -151,7 +151,7 @@ func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 		return
 	}
 
-	failure := &jobwire.Message{Op: jobwire.OpFail, ID: item.id, Message: clipFailure(err.Error())}
+	failure := &jobwire.Message{Op: jobwire.OpFail, ID: item.id, Message: clipFailure(err.Error()), ReadSource: item.hasReadSource()}
 	if panicked, isPanic := errors.AsType[*panicError](err); isPanic {
 		failure.Traceback = clipFailure(string(panicked.stack))
 	}
@@ -195,7 +195,9 @@ func (jc *jobConn) sendResult(call *jobCall, item *JobItem, result JobResult, le
 		}
 
 		// After a failed write, the reader ends the connection.
-		isSent := jc.send(&jobwire.Message{Op: jobwire.OpResult, ID: item.id, ContentType: result.ContentType, Data: part, More: hasMore})
+		isSent := jc.send(&jobwire.Message{
+			Op: jobwire.OpResult, ID: item.id, ContentType: result.ContentType, Data: part, More: hasMore, ReadSource: item.hasReadSource(),
+		})
 		if !hasMore {
 			jc.run.isProven.Store(true)
 			jobwire.TellStarter(jobwire.ReportProgress)

@@ -179,6 +179,8 @@ func (r *jobRun) check() error {
 		return wire.InField("workers", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", r.opts.Workers, maxJobWorkers))
 	case r.job.directory != "" && r.opts.Folder != "":
 		return wire.InField("folder", wire.Errorf(wire.CodeInvalidArgument, "a job on a directory takes all of it: leave it empty, or give Include"))
+	case r.job.earlier != "" && r.opts.Folder != "":
+		return wire.InField("folder", wire.Errorf(wire.CodeInvalidArgument, "a later step takes all results of the one before: leave it empty, or give Include"))
 	case r.opts.Timeout < 0:
 		return wire.InField("timeout", wire.Errorf(wire.CodeInvalidArgument, "%v is negative: give 0 for no limit", r.opts.Timeout))
 	}
@@ -187,7 +189,7 @@ func (r *jobRun) check() error {
 
 func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
-	hello := &jobwire.Hello{Folder: r.job.directory + o.Folder, Version: o.Version, Batch: r.batch, Follow: o.Follow}
+	hello := &jobwire.Hello{Folder: r.job.folder(o.Folder), Version: o.Version, Batch: r.batch, Follow: o.Follow}
 	hello.JobSelection = wire.JobSelection{Kind: o.Kind, Include: o.Include, Exclude: o.Exclude}
 	hello.Process, hello.Proven = r.process, r.isProven.Load()
 	if o.Timeout > 0 {

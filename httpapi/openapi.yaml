@@ -3821,6 +3821,10 @@ components:
         done: {type: integer}
         left: {type: integer}
         failed: {type: integer}
+        reused: {type: integer, description: 'linked files with other times whose bytes the present run has found to be the same'}
+        earlier_left: {type: integer, description: objects that an earlier step of the chain has not processed yet}
+        earlier_failed: {type: integer, description: objects that have failed in an earlier step}
+        earlier_job: {type: string, description: the first step that lacks results}
         counting: {type: boolean, description: not all objects have been counted yet}
         paused: {type: string, description: 'what holds the job up, such as a full disk'}
         read_locally: {type: integer, description: done objects whose worker ran on their node}

@@ -74,6 +74,8 @@ func jobState(j *wire.Job) string {
 		return "running"
 	case j.Left > 0:
 		return "no workers"
+	case j.EarlierLeft+j.EarlierFailed > 0:
+		return fmt.Sprintf("earlier steps lack %d", j.EarlierLeft+j.EarlierFailed)
 	case j.Failed > 0:
 		return "finished with failures"
 	}
@@ -91,6 +93,9 @@ func showJob(ctx context.Context, s *session, args []string) error {
 		s.jobTable(j)
 		if read := j.ReadLocally + j.ReadRemotely; read > 0 {
 			fmt.Fprintf(s.out, "\nread on their own node: %d of %d (%d %%)\n", j.ReadLocally, read, 100*j.ReadLocally/read)
+		}
+		if lack := s.earlierLack(args[0], j.JobProgress); lack != "" {
+			fmt.Fprintf(s.out, "\n%s\n", lack)
 		}
 		s.printJobWork(&j)
 		s.printJobFailures(&j)

@@ -16,7 +16,6 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
@@ -91,7 +90,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 	}
 
 	if s.output != formatCSV {
-		return s.printResultLines(ctx, job, target, wire.JobName(args[1]), selection)
+		return s.printResultLines(ctx, job, target, selection)
 	}
 	if err := s.printResultsCSV(ctx, job, target, selection); err != nil {
 		return err
@@ -102,7 +101,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 	return nil
 }
 
-func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, name wire.JobName, selection wire.JobSelection) error {
+func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {
 	for result, err := range job.SelectedResults(ctx, selection) {
 		if err != nil {
 			return err
@@ -116,7 +115,7 @@ func (s *session) printResultLines(ctx context.Context, job *client.Job, target 
 			return fmt.Errorf("the result for %q: %w", result.Key, err)
 		}
 		if line.Value == nil || isJSONLines(result.ContentType) {
-			line.Object = fmt.Sprintf("%s/%s%s%s", result.Bucket, jobwire.ResultsFolder(name), target.Folder, result.Key)
+			line.Object = fmt.Sprintf("%s/%s", result.Bucket, result.StoredKey())
 			line.Size, line.ContentType = &result.Size, result.ContentType
 		}
 

@@ -31,6 +31,10 @@ involved. An argument {} or NAME={} gets the path of the object's file; without 
 the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object. In a job on a
 DIRECTORY, FRAMEDB_KEY is relative to that.
 
+With --after, the objects are the results of that earlier job on the same DIRECTORY or
+BUCKET. With --source, an argument {source} gets the path of the file with which the first
+job has begun. The result is then computed again when that file changes.
+
 The path is a temporary copy if the command could change the stored file, as root and
 the agent's user can, or cannot reach it, as in most containers.
 
@@ -44,6 +48,8 @@ type jobRunFlags struct {
 	client.JobOptions
 	contentType string
 	unguarded   bool
+	after       string
+	source      bool
 }
 
 func (a *app) jobRun() *cobra.Command {
@@ -70,7 +76,7 @@ func (a *app) jobRun() *cobra.Command {
 						return err
 					}
 				}
-				return s.runJob(ctx, target, wire.JobName(args[1]), fl.JobOptions, command)
+				return s.runJob(ctx, target, wire.JobName(args[1]), fl, command)
 			})(cmd, args)
 		},
 	}
@@ -91,6 +97,8 @@ func (a *app) jobRun() *cobra.Command {
 	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
 	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
 	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
+	f.StringVar(&fl.after, "after", "", "process the results of this job, in place of the files")
+	f.BoolVar(&fl.source, "source", false, "give an argument {source} the path of the first job's input")
 	f.BoolVar(&fl.unguarded, "unguarded", false,
 		"make no copy for {}; a command that writes to it can then destroy the stored object")
 	return cmd
@@ -126,7 +134,16 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 		return "", nil, err
 	}
 
-	command.Unguarded = fl.unguarded
+	if fl.source && !command.NamesSource() {
+		return "", nil, errors.New("--source: give the command an argument {source}, or NAME={source}")
+	}
+	if cmd.Flags().Changed("after") {
+		if err := wire.JobName(fl.after).Validate(); err != nil {
+			return "", nil, fmt.Errorf("--after: %w", err)
+		}
+	}
+
+	command.Unguarded, command.PassesSource = fl.unguarded, fl.source
 	return bucket, command, nil
 }
 
@@ -136,7 +153,16 @@ func isContentType(text string) bool {
 	return err == nil && strings.Contains(media, "/") && len(text) <= longest && printable(text) == text
 }
 
-func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobName, opts client.JobOptions, command *jobexec.Command) error {
+func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobName, fl jobRunFlags, command *jobexec.Command) error {
+	opts, job := fl.JobOptions, s.client.JobOn(wire.Directory(target), name)
+	if fl.after != "" {
+		earlier, err := s.earlierJob(ctx, target, wire.JobName(fl.after), opts.Folder)
+		if err != nil {
+			return err
+		}
+		opts.Folder, job = "", earlier.Then(name)
+	}
+
 	// A closed terminal would otherwise kill this process, which would blame the objects in work.
 	if !signal.Ignored(syscall.SIGHUP) {
 		var stop context.CancelFunc
@@ -150,7 +176,7 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}
 	opts.Progress, opts.Warn = display.show, display.warn
-	sum, err := s.client.JobOn(wire.Directory(target), name).Run(ctx, opts, command.Start)
+	sum, err := job.Run(ctx, opts, command.Start)
 	display.bar.finish()
 
 	failed, hasFailed := errors.AsType[*client.JobFailedError](err)
@@ -164,12 +190,19 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 		t.flush()
 	})
 
+	if sum.Reused > 0 {
+		s.note("kept the results of %s with other times and the same bytes", plural(int(sum.Reused), "file"))
+	}
+	if lack := s.earlierLack(cmp.Or(target.Path, string(target.Bucket)), sum.JobProgress); lack != "" {
+		s.note("%s", lack)
+	}
+
 	// Nothing but an interrupt ends --follow, so that is no error.
 	if opts.Follow && errors.Is(err, context.Canceled) {
 		err = nil
 		failed, hasFailed = &client.JobFailedError{Name: name, Failed: sum.Failed}, sum.Failed > 0
 	}
-	if err == nil && !hasFailed && !opts.Follow && sum.Stored == 0 {
+	if err == nil && !hasFailed && !opts.Follow && sum.Stored == 0 && sum.Reused == 0 {
 		s.note("nothing was left to do; if you have changed the command, give a new --version")
 	}
 	if hasFailed {

@@ -89,6 +89,14 @@ type JobProgress struct {
 	LeftOut string `json:"left_out,omitempty"`
 	// Unmatched has a line for each pattern of Include and Exclude that matches no object, with its likely spelling.
 	Unmatched string `json:"unmatched,omitempty"`
+	// Reused counts the linked files whose times have changed, and whose bytes this run has found to be the same.
+	// Their results stay, without a call.
+	Reused int64 `json:"reused,omitempty"`
+	// EarlierLeft and EarlierFailed count the objects that have not reached a job on another job's results, because
+	// an earlier step has no result for them. EarlierJob is the first such step.
+	EarlierLeft   int64   `json:"earlier_left,omitempty"`
+	EarlierFailed int64   `json:"earlier_failed,omitempty"`
+	EarlierJob    JobName `json:"earlier_job,omitempty"`
 	// Counting is true while not all objects have been counted.
 	Counting bool `json:"counting,omitempty"`
 	// Paused says what holds the job up, such as a full disk. No object is blamed for that.

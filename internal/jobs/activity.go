@@ -66,6 +66,7 @@ func (c *coordinator) summaryLocked() wire.Job {
 	for _, sc := range c.scanners {
 		n := sc.countsLocked()
 		n.addTo(&job)
+		job.Reused += sc.linked.reused
 		job.Counting = job.Counting || !sc.isCounted || (sc.linked.scan != nil && !sc.linked.isKnown)
 		job.Paused = cmp.Or(job.Paused, sc.trouble)
 	}

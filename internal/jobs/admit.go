@@ -172,14 +172,7 @@ func (s *Service) inherit(id ID, wanted *definition, scope Scope, members []*wir
 // so that the workers of any other folder share the work, whatever their tokens. Each worker's agent
 // still checks each key.
 func scopeOfFolder(scope Scope, folder string) Scope {
-	for {
-		_, inner, isResult := jobwire.SplitResult(folder)
-		if !isResult {
-			break
-		}
-		folder = inner
-	}
-
+	folder = jobwire.FirstKey(folder)
 	if folder == "" || strings.HasPrefix(folder, "recordings/") {
 		return scope
 	}
@@ -229,11 +222,12 @@ func (s *Service) hasObject(members []*wire.PersistentInstance, key objects.Key)
 	})
 }
 
-// mayHaveInputs is also true if the bucket does not answer.
+// mayHaveInputs is also true if the bucket does not answer, or if only the bytes of linked files can tell.
 func (s *Service) mayHaveInputs(sel selection) bool {
 	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
 	defer cancel()
 
+	sel.comparison = refuseToCompare()
 	for range sel.inputs(ctx) {
 		return true
 	}

@@ -54,8 +54,8 @@ func (s *Service) directoryOf(ctx context.Context, id ID) (string, error) {
 	}
 
 	bucket, found := s.cfg.View().Persistent(id.Bucket)
-	if found && dirbucket.LinkOf(bucket) != nil && job.definition.Folder == dirbucket.Folder {
-		return dirbucket.Folder, nil
+	if found && dirbucket.LinkOf(bucket) != nil && jobwire.FirstKey(job.definition.Folder) == dirbucket.Folder {
+		return job.definition.Folder, nil
 	}
 	return "", nil
 }

@@ -43,6 +43,8 @@ type definition struct {
 	// Rows holds for all versions, or for none. Parts is true from the first worker on that may save parts.
 	Rows  bool `json:"rows,omitempty"`
 	Parts bool `json:"parts,omitempty"`
+	// ReadsSource is true once a result depends on the first input of the job's chain.
+	ReadsSource bool `json:"reads_source,omitempty"`
 }
 
 // A version appears in commands that errors suggest, so it needs no quotes.

@@ -198,11 +198,22 @@ func (s selection) readFailures(ctx context.Context, page []bodies.Entry) ([]*st
 	}
 
 	found, err := s.bucket.findAll(ctx, related)
+	if err != nil {
+		return nil, err
+	}
+
+	var inputs []*bodies.Entry
 	for _, failure := range failures {
 		if input, exists := found[objects.Key(failure.Key)]; exists {
-			result := found[results+input.Key]
-			failure.input, failure.result = &input, result
-			failure.isCurrent = s.selects(&input) && s.definition.isCurrent(failure.entry, &input) && !s.definition.isCurrent(&result, &input)
+			failure.input, failure.result = &input, found[results+input.Key]
+			inputs = append(inputs, &input)
+		}
+	}
+
+	err = s.bucket.addSources(ctx, inputs)
+	for _, failure := range failures {
+		if input := failure.input; input != nil {
+			failure.isCurrent = s.selects(input) && s.definition.isCurrent(failure.entry, input) && !s.definition.isCurrent(&failure.result, input)
 		}
 	}
 	return failures, err

@@ -46,7 +46,7 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 
 func (d *definition) format() string {
 	switch {
-	case d.Kind != "", d.Parts:
+	case d.Kind != "", d.Parts, d.ReadsSource:
 		return format8
 	case d.Frames != nil:
 		return framesFormat

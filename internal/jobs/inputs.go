@@ -16,7 +16,7 @@ import (
 const (
 	metaInput   = "job-input"              // the checksum of the input
 	metaVersion = recording.MetaJobVersion // of the job
-	metaLinked  = "job-linked"             // of a result: present if its input was a linked file
+	metaLinked  = "job-linked"             // of a result: present if its input, or the source of that, was a linked file
 	metaRead    = "job-read"               // of a result: "local" or "remote"; absent for a bucket in a store
 )
 
@@ -38,6 +38,10 @@ type selection struct {
 	missing *int64
 	// withPartial makes results yield the partial result of an input that has no whole one. It still counts as missing.
 	withPartial bool
+	// earlier, if not nil, counts what the earlier steps of a chain lack.
+	earlier *lack
+	// comparison may be nil. The stamp then decides for a linked file that nobody has compared yet.
+	comparison *comparison
 }
 
 // selects reports whether an object of the folder is an input.
@@ -112,7 +116,13 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 		if from, isInFolder := strings.CutPrefix(s.from, folder); isInFolder {
 			inner.from = from
 		}
-		inner.results(ctx)(yield)
+
+		inner.earlier, inner.comparison = s.earlier, s.comparison
+		if s.earlier != nil {
+			inner.resultsAndLack(ctx, parent.JobSelection)(yield)
+		} else {
+			inner.results(ctx)(yield)
+		}
 	}
 }
 
@@ -121,6 +131,18 @@ type pair struct{ input, result *bodies.Entry }
 
 // pairs calls f for each input, until f returns an error.
 func (s selection) pairs(ctx context.Context, f func(pair) error) error {
+	if s.comparison == nil {
+		return s.listPairs(ctx, f)
+	}
+
+	c := comparer{comparison: s.comparison, definition: s.definition, next: f}
+	if err := s.listPairs(ctx, func(p pair) error { return c.add(ctx, p) }); err != nil {
+		return err
+	}
+	return c.flush(ctx)
+}
+
+func (s selection) listPairs(ctx context.Context, f func(pair) error) error {
 	folder := jobwire.ResultsFolder(s.definition.Name)
 	results := cursor{bucket: s.bucket, prefix: folder}
 
@@ -153,7 +175,7 @@ func (s selection) results(ctx context.Context) entries {
 			if !s.definition.isCurrent(result, p.input) {
 				result, err = partialOf(p.input)
 			}
-			if result != nil && !yield(result, nil) {
+			if result != nil && !yield(pair{p.input, result}.withSource(), nil) {
 				return errEnough
 			}
 			return err
@@ -176,7 +198,7 @@ func (d *definition) isCurrent(outcome, input *bodies.Entry) bool {
 // isFor reports whether a result or a failure is for the input's content and the job's version.
 // A damaged object has no metadata, so it is not.
 func (d *definition) isFor(outcome, input *bodies.Entry) bool {
-	return outcome != nil && !outcome.Damaged && outcome.User[metaVersion] == d.Version && outcome.User[metaInput] == sumOf(input).String()
+	return outcome != nil && !outcome.Damaged && outcome.User[metaVersion] == d.Version && hasBasis(outcome, input)
 }
 
 // sumOf returns the zero checksum for a damaged input. Its result is thus left out, and it fails by name.

@@ -146,7 +146,8 @@ func testLaterJobTakesResults(fx *fixture) {
 	fx.remove("corpus/docs/b")
 	fx.put("corpus/docs/c", "changed")
 
-	fx.connect("corpus/second", jobwire.Hello{Folder: "results/first/"}).finish(2, 0, "results/first/docs/a", "results/first/docs/sub/d")
+	lacksOne := wire.JobProgress{Done: 2, EarlierLeft: 1, EarlierJob: "first"}
+	fx.connect("corpus/second", jobwire.Hello{Folder: "results/first/"}).finishWith(lacksOne, "results/first/docs/a", "results/first/docs/sub/d")
 	fx.connect("corpus/third", jobwire.Hello{Folder: "results/second/results/first/docs/sub/"}).finish(1, 0, "results/second/results/first/docs/sub/d")
 
 	fx.remove("corpus/docs/sub/d")

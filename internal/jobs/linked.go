@@ -43,6 +43,8 @@ type linkedFiles struct {
 	// changes counts the calls in a row during which a file has changed, within one run.
 	changes map[objects.Key]int
 	run     string
+	// reused counts the files that this run has compared, and found to have the same bytes.
+	reused int64
 }
 
 // linkScan is a scan of all links in a job's folder. Its results are set before done is closed.
@@ -54,6 +56,21 @@ type linkScan struct {
 
 	statuses []wire.LinkStatus
 	took     time.Duration
+}
+
+// newComparison lets a later step go on while the files are unavailable, because it may not need them.
+func (p *pass) newComparison(b bucket) *comparison {
+	comparison := b.compareStrictly()
+	if p.definition.isLaterStep() {
+		comparison = b.compareIfPossible()
+	}
+
+	comparison.onReused = func(count int64) {
+		p.c.mu.Lock()
+		defer p.c.mu.Unlock()
+		p.linked.reused += count
+	}
+	return comparison
 }
 
 // scanLinks begins a scan if one is due, and waits a moment for its end. If that does not come, the pass
@@ -83,13 +100,13 @@ func (p *pass) scanLinks() error {
 // dueScan returns nil if the pass needs none. mayGoOn is false if a provisional pass would hardly find work.
 func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 	c, linked := p.c, &p.linked
-	hasLinks := c.service.cfg.Links.Has(p.member.ID, p.definition.Folder)
+	hasLinks := c.service.cfg.Links.Has(p.member.ID, p.sourceFolder)
 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
 	if linked.run != p.runID {
-		linked.changes, linked.run = nil, p.runID
+		linked.changes, linked.reused, linked.run = nil, 0, p.runID
 	}
 	if !hasLinks {
 		*linked = linkedFiles{}
@@ -106,7 +123,7 @@ func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 }
 
 func (p *pass) startScanLocked() *linkScan {
-	c, bucket, folder := p.c, p.member.ID, p.definition.Folder
+	c, bucket, folder := p.c, p.member.ID, p.sourceFolder
 	scan := &linkScan{began: p.began, done: make(chan struct{}), patience: scanPatience}
 
 	c.spawn(func() {
@@ -119,7 +136,8 @@ func (p *pass) startScanLocked() *linkScan {
 	return scan
 }
 
-// useScan fails if a link is unavailable, because no pass can tell then what is missing.
+// useScan fails if a link is unavailable, because no pass can tell then what is missing. That and the
+// files which a link cannot show are for the first step of a chain to report.
 func (p *pass) useScan(scan *linkScan) error {
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
@@ -129,6 +147,9 @@ func (p *pass) useScan(scan *linkScan) error {
 	p.seenSince, p.scanTook = scan.began, scan.took
 
 	for _, link := range scan.statuses {
+		if p.definition.isLaterStep() {
+			break
+		}
 		if link.State == wire.LinkUnavailable {
 			linked.isStale = true
 			return wire.Errorf(wire.CodeUnavailable, "the link %q is unavailable: %s", link.Folder, link.Reason)
@@ -210,13 +231,14 @@ func (p *pass) obstacleLocked(key objects.Key) string {
 
 // mayHaveLinkedInputs is like mayHaveInputs, for the files that no scan has seen yet.
 func (s *Service) mayHaveLinkedInputs(sel selection) bool {
-	bucket, folder := sel.bucket.id, sel.definition.Folder
-	if !s.cfg.Links.Has(bucket, folder) {
-		return false
-	}
-
 	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
 	defer cancel()
+
+	bucket := sel.bucket.id
+	folder, err := sel.bucket.sourceFolder(ctx, sel.definition)
+	if err != nil || !s.cfg.Links.Has(bucket, folder) {
+		return err != nil
+	}
 
 	// The scan ends with the first input, and the coordinator begins its own.
 	var looking sync.WaitGroup
@@ -233,7 +255,7 @@ func (s *Service) mayHaveLinkedInputs(sel selection) bool {
 	looking.Wait()
 
 	for _, link := range statuses {
-		if link.State == wire.LinkUnavailable || len(faultsOf(link)) > 0 {
+		if !sel.definition.isLaterStep() && (link.State == wire.LinkUnavailable || len(faultsOf(link)) > 0) {
 			return true // the run says so
 		}
 	}
@@ -245,7 +267,11 @@ func (s *Service) mayHaveLinkedInputs(sel selection) bool {
 // checkNoScan refuses to judge which inputs are gone while a listing is being changed.
 func (s *Service) checkNoScan(ctx context.Context, job *storedJob) error {
 	for _, member := range job.members {
-		statuses, err := s.cfg.Links.Statuses(ctx, member.ID, job.definition.Folder)
+		folder, err := s.bucket(member.ID).sourceFolder(ctx, &job.definition)
+		if err != nil {
+			return err
+		}
+		statuses, err := s.cfg.Links.Statuses(ctx, member.ID, folder)
 		if err != nil {
 			return err
 		}

@@ -68,7 +68,7 @@ func linkedJobFollowsFiles(fx *fixture) {
 	fx.wantPruned("", wire.ChangedJob{Kept: 1})
 
 	origin.Rename(".b", "b")
-	fx.connect("corpus/upper", docs).finish(4, 0)
+	fx.connect("corpus/upper", docs).finishWith(wire.JobProgress{Done: 4, Reused: 1})
 
 	fx.call(http.MethodDelete, "/v1/buckets/corpus/links?folder=docs/", "")
 	fx.wantPruned("", wire.ChangedJob{Kept: 4})

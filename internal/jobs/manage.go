@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -105,6 +104,7 @@ func (s *Service) goBack(ctx context.Context, job *storedJob, scope Scope, versi
 
 // Prune deletes the results and the failures whose inputs are gone, and the outdated results of the
 // inputs that have failed. Without force it keeps the results of linked files, whose mount may only be missing.
+// A later step also loses what a prune of the earlier ones would take from it, so their order does not matter.
 //
 // Errors: those of Status; ErrConflict while a link of the job's folder is being scanned.
 func (s *Service) Prune(ctx context.Context, id ID, scope Scope, force bool) (changed wire.ChangedJob, err error) {
@@ -117,74 +117,11 @@ func (s *Service) Prune(ctx context.Context, id ID, scope Scope, force bool) (ch
 	}
 
 	for _, member := range job.members {
-		sel := s.selectionOf(job, member, scope)
-
-		orphans := sel.orphans(ctx)
-		if !force {
-			orphans = withoutLinked(orphans, &changed.Kept)
-		}
-
-		for _, doomed := range []entries{orphans, sel.resultsOfFailed(ctx)} {
-			results, err := sel.bucket.deleteAll(ctx, doomed)
-			changed.Results += results
-			if err != nil {
-				return changed, err
-			}
-		}
-
-		failures, err := sel.bucket.deleteAll(ctx, sel.orphanedFailures(ctx))
-		changed.Failures += failures
-		if err == nil {
-			err = sel.pruneParts(ctx, force)
-		}
-		if err != nil {
+		if err := s.selectionOf(job, member, scope).prune(ctx, force, &changed); err != nil {
 			return changed, err
 		}
 	}
 	return changed, nil
-}
-
-// orphans yields the results whose inputs are gone. It never yields what another program has put there.
-func (s selection) orphans(ctx context.Context) entries {
-	return func(yield func(*bodies.Entry, error) bool) {
-		folder := jobwire.ResultsFolder(s.definition.Name)
-		inputs := cursor{bucket: s.bucket, prefix: s.definition.Folder}
-
-		for result, err := range s.bucket.objects(ctx, folder+s.definition.Folder, "", nil) {
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-
-			// The cursor's page may be older than the result, so a missing input is looked up again.
-			key := strings.TrimPrefix(string(result.Key), folder)
-			input, err := inputs.find(ctx, key)
-			if err == nil && (input != nil || result.User[metaInput] == "" || s.definition.outlives(result) || !s.scope.Allows(result.Key)) {
-				continue
-			}
-
-			var found map[objects.Key]bodies.Entry
-			if err == nil {
-				found, err = s.bucket.findAll(ctx, []objects.Key{objects.Key(key)})
-			}
-			if (err != nil || len(found) == 0) && (!yield(result, err) || err != nil) {
-				return
-			}
-		}
-	}
-}
-
-// withoutLinked leaves out the results of linked files, and counts them.
-func withoutLinked(results entries, count *int64) entries {
-	return func(yield func(*bodies.Entry, error) bool) {
-		for result, err := range results {
-			if err == nil && result.User[metaLinked] != "" {
-				*count++
-			} else if !yield(result, err) {
-				return
-			}
-		}
-	}
 }
 
 // resultsOfFailed yields the results that an older version or content has left for inputs that now fail.
@@ -199,7 +136,7 @@ func (s selection) resultsOfFailed(ctx context.Context) entries {
 
 func (s selection) orphanedFailures(ctx context.Context) entries {
 	return s.pickFromFailures(ctx, func(failure *storedFailure) *bodies.Entry {
-		if failure.input != nil {
+		if failure.input != nil && (failure.input.Source != nil || !s.definition.isLaterStep()) {
 			return nil
 		}
 		return failure.entry

@@ -37,6 +37,9 @@ func (s *Service) OutcomesOf(ctx context.Context, id wire.FrameDBID, key objects
 	if !exists {
 		return all, err
 	}
+	if err := b.addSources(ctx, []*bodies.Entry{&object}); err != nil {
+		return nil, err
+	}
 	selections, err := b.selections(ctx, scope)
 	if err != nil {
 		return nil, err
@@ -64,7 +67,7 @@ func (s *Service) OutcomesOf(ctx context.Context, id wire.FrameDBID, key objects
 				all = append(all, outcome)
 			}
 			if outcome.Result != nil {
-				inputs = append(inputs, p.result)
+				inputs = append(inputs, p.withSource())
 			}
 		}
 	}

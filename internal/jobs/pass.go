@@ -35,9 +35,13 @@ type pass struct {
 	scanTook  time.Duration
 
 	definition definition
-	offered    int
-	countTook  time.Duration
-	pending    []candidate // fresh or last, and not offered yet
+	// sourceFolder has the first inputs of the job's chain.
+	sourceFolder string
+	comparison   *comparison
+
+	offered   int
+	countTook time.Duration
+	pending   []candidate // fresh or last, and not offered yet
 }
 
 func (p *pass) run() (err error) {
@@ -51,6 +55,11 @@ func (p *pass) run() (err error) {
 		return err
 	}
 	p.isClaimed = true
+
+	if p.sourceFolder, err = b.sourceFolder(p.ctx, &p.definition); err != nil {
+		return err
+	}
+	p.comparison = p.newComparison(b)
 
 	if err := p.scanLinks(); err != nil {
 		return err
@@ -67,7 +76,7 @@ func (p *pass) run() (err error) {
 }
 
 func (p *pass) selection() selection {
-	return selection{bucket: p.c.service.bucket(p.member.ID), definition: &p.definition, scope: p.c.scope}
+	return selection{bucket: p.c.service.bucket(p.member.ID), definition: &p.definition, scope: p.c.scope, comparison: p.comparison}
 }
 
 func (p *pass) walk(sel selection, f func(candidate, verdict) error) error {
@@ -119,7 +128,7 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	seen, isChasing := 0, false
 
 	sel := p.selection()
-	sel.otherCase = &n.otherCase
+	sel.otherCase, sel.earlier = &n.otherCase, &n.earlier
 
 	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
@@ -165,7 +174,7 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	p.c.mu.Unlock()
 
 	p.flush(verdictFresh)
-	p.countTook = time.Since(start)
+	p.countTook = time.Since(start) - p.comparison.took
 	return overflow, hasLast, nil
 }
 

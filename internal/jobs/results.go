@@ -52,6 +52,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 	}
 
 	var missing int64
+	var earlier lack
 	gap := slices.IndexFunc(job.unreachable, func(bucket wire.FrameDBID) bool { return string(bucket) >= lastBucket })
 	for _, member := range job.members {
 		if gap >= 0 && member.ID > job.unreachable[gap] {
@@ -60,6 +61,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 
 		sel := s.selectionOf(job, member, scope)
 		sel.missing, sel.withPartial = &missing, withPartial
+		sel.earlier, sel.comparison = &earlier, sel.bucket.compareIfPossible()
 		if string(member.ID) < lastBucket {
 			continue
 		} else if string(member.ID) == lastBucket {
@@ -74,7 +76,10 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 	if gap >= 0 {
 		return job.incomplete("the results are incomplete (to read one bucket of the set, give its name)")
 	}
-	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: &wire.JobProgress{Left: missing}})
+
+	progress := &wire.JobProgress{Left: missing}
+	earlier.addTo(progress)
+	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress})
 }
 
 // sendResults reads the next page while the caller takes one. Each needs about as long as the other.

@@ -52,6 +52,7 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 			s.mayHaveLinkedInputs(probe) // it scans a link until that has one
 		}
 
+		sel.comparison = sel.bucket.compareIfPossible()
 		if sample, err = sel.draw(ctx, sample, count); err != nil {
 			return err
 		}
@@ -62,7 +63,17 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 
 	for _, one := range sample {
 		items, err := one.bucket.itemsOf(ctx, []*bodies.Entry{&one.input}, true)
-		if err := cmp.Or(err, sendAll(items, f)); err != nil {
+		if err != nil {
+			return err
+		}
+
+		if source := one.input.Source; source != nil { // a trial stores nothing, so any agent may be older
+			items[0].Item.Source = &jobwire.Item{
+				Bucket: one.bucket.id, Key: string(source.Key), Size: source.Size, Checksum: source.Sum.String(),
+				ContentType: source.ContentType, User: source.User, Linked: source.Linked,
+			}
+		}
+		if err := sendAll(items, f); err != nil {
 			return err
 		}
 	}

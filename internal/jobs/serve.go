@@ -79,6 +79,8 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		Control: &workerControl{Worker: w, service: s, definition: &d},
 		Inputs:  workerInputs{service: s},
 		Results: results,
+
+		CheckSource: s.checkSource,
 	}
 	if d.Parts {
 		job.Parts = workerParts{results}

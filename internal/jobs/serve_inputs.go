@@ -93,3 +93,11 @@ func (w workerInputs) ConfirmAll(ctx context.Context, bucket wire.FrameDBID, tas
 	}
 	return w.service.cfg.Links.ConfirmAll(ctx, bucket, files)
 }
+
+func (w workerInputs) State(ctx context.Context, t *schedule.Task) (bodies.FileState, error) {
+	return w.service.cfg.Links.State(ctx, t.Bucket, t.Key, t.Sum)
+}
+
+func (w workerInputs) Checksum(ctx context.Context, t *schedule.Task) (objects.Sum, bodies.FileState, error) {
+	return w.service.cfg.Links.Checksum(ctx, t.Bucket, t.Key, t.Sum, t.Changed)
+}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
@@ -25,6 +26,8 @@ type workerResults struct {
 	service    *Service
 	definition *definition
 	keepMS     int64 // see jobwire.Hello
+	// marked has the buckets whose definitions are known to have ReadsSource.
+	marked sync.Map
 }
 
 var _ session.Results = (*workerResults)(nil)
@@ -32,6 +35,9 @@ var _ session.Results = (*workerResults)(nil)
 func (w *workerResults) Store(
 	ctx context.Context, t *schedule.Task, contentType string, result io.Reader, size int64, check func() error,
 ) error {
+	if err := w.markSource(ctx, t); err != nil {
+		return err
+	}
 	return w.swap(ctx, t.Bucket, w.keyOf(t), w.swapOptions(t, contentType), result, size, check)
 }
 
@@ -62,12 +68,28 @@ func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, siz
 
 	var swaps []bodies.SmallSwap
 	for _, r := range choose() {
+		if err := w.markSource(ctx, r.Task); err != nil {
+			return err
+		}
 		swaps = append(swaps, bodies.SmallSwap{Key: w.keyOf(r.Task), Data: r.Data, SwapOptions: w.swapOptions(r.Task, r.ContentType)})
 	}
 	if swaps == nil {
 		return nil
 	}
 	return w.service.bucket(bucket).swapAll(ctx, swaps)
+}
+
+// markSource prepares the definition for a result that depends on its source.
+func (w *workerResults) markSource(ctx context.Context, t *schedule.Task) error {
+	if _, isMarked := w.marked.Load(t.Bucket); isMarked || !t.HasReadSource {
+		return nil
+	}
+
+	err := w.service.bucket(t.Bucket).markReadsSource(ctx, w.Job.Name)
+	if err == nil {
+		w.marked.Store(t.Bucket, true)
+	}
+	return err
 }
 
 func (w *workerResults) keyOf(t *schedule.Task) objects.Key {
@@ -78,14 +100,19 @@ func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies
 	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
 	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
 	opts.ContentType = contentType
-	opts.User = map[string]string{metaInput: t.Sum.String(), metaVersion: w.definition.Version}
+	opts.User = map[string]string{metaVersion: w.definition.Version}
+	inputBasis().write(opts.User, t)
+	if t.HasReadSource {
+		sourceBasis().write(opts.User, t.Source)
+	}
+
 	if t.Node == w.service.cfg.Node {
 		opts.User[metaRead] = readLocally
 	} else if t.Node != "" {
 		opts.User[metaRead] = readRemotely
 	}
 
-	if t.IsLinked {
+	if t.IsLinked || (t.Source != nil && t.Source.IsLinked) {
 		opts.User[metaLinked] = "true"
 	}
 	if w.definition.isOnRecordings() {

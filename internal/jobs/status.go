@@ -146,7 +146,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	for _, member := range stored.members {
 		var n counts
 		sel := s.selectionOf(stored, member, scope)
-		sel.otherCase = &n.otherCase
+		sel.otherCase, sel.earlier = &n.otherCase, &n.earlier
 
 		err := sel.walk(ctx, func(c candidate) error {
 			n.count(c, d.judge(c, noRun))

@@ -112,6 +112,7 @@ func (d *definition) judge(c candidate, run string) verdict {
 type counts struct {
 	schedule.Tally
 	left, otherCase int64
+	earlier         lack
 }
 
 func (n *counts) count(c candidate, v verdict) {
@@ -139,6 +140,7 @@ func (n *counts) addTo(job *wire.Job) {
 	job.Left += n.left
 	job.OtherCase += n.otherCase
 	job.Failed += n.Failed
+	n.earlier.addTo(&job.JobProgress)
 	job.ReadLocally += n.ReadLocally
 	job.ReadRemotely += n.ReadRemotely
 }
@@ -146,14 +148,11 @@ func (n *counts) addTo(job *wire.Job) {
 // taskOf returns the task for an input that needs a result.
 func (d *definition) taskOf(member *wire.PersistentInstance, c candidate, v verdict) schedule.Task {
 	in := c.input
-	t := schedule.Task{
-		Ref: schedule.Ref{Bucket: member.ID, Key: in.Key}, Node: member.Bodies.Node,
-		Size: in.Size, Sum: sumOf(in), ContentType: in.ContentType, User: in.User, Expires: in.Expires,
-		HasRecord: c.failure != nil, Retry: v == verdictLast,
-	}
+	t := taskOfObject(member, in)
+	t.HasRecord, t.Retry = c.failure != nil, v == verdictLast
 
-	if in.Linked {
-		t.IsLinked, t.Node = true, in.Node
+	if in.Source != nil {
+		t.Source = new(taskOfObject(member, in.Source))
 	}
 	if c.result != nil {
 		t.OldResult = c.result.Name.String()
@@ -162,6 +161,19 @@ func (d *definition) taskOf(member *wire.PersistentInstance, c candidate, v verd
 		t.Unproven = c.failure.User[metaUnproven] != ""
 		t.Crashes = crashesOf(c.failure)
 		t.Alone = t.Crashes > 0 || stateOf(c.failure) == schedule.Crashed
+	}
+	return t
+}
+
+func taskOfObject(member *wire.PersistentInstance, in *bodies.Entry) schedule.Task {
+	t := schedule.Task{
+		Ref: schedule.Ref{Bucket: member.ID, Key: in.Key}, Node: member.Bodies.Node,
+		Size: in.Size, Sum: sumOf(in), ContentType: in.ContentType, User: in.User, Expires: in.Expires,
+	}
+
+	if in.Linked {
+		t.IsLinked, t.Node = true, in.Node
+		t.InDirectory, t.Changed, t.Content = in.InDirectory, in.Changed, in.Content
 	}
 	return t
 }

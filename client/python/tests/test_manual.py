@@ -23,6 +23,7 @@ LATER_PAGES = [
     "docs/runs.md",
     "docs/s3.md",
     "docs/stages.md",
+    "docs/steps.md",
     "docs/storage.md",
     "docs/links.md",
     "docs/tutorial.md",

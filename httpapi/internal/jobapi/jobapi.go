@@ -192,7 +192,7 @@ func (s *Service) addDirectory(job *wire.Job, scope jobs.Scope) {
 		return
 	}
 
-	if link := dirbucket.LinkOf(bucket); link != nil && link.Folder == job.Folder {
+	if link := dirbucket.LinkOf(bucket); link != nil && link.Folder == jobwire.FirstKey(job.Folder) {
 		job.Directory = link.Origin
 	}
 }

@@ -30,10 +30,15 @@ const (
 // fileArgument matches {} and the likes of --input={}. Other braces may belong to a script.
 var fileArgument = regexp.MustCompile(`^([-\w]+=)?\{\}$`)
 
+// sourceArgument is the same for {source}.
+var sourceArgument = regexp.MustCompile(`^([-\w]+=)?\{source\}$`)
+
 // Command is a program with its arguments. It is safe for concurrent use.
 type Command struct {
 	// Unguarded gives the program the path of client.JobItem.UnguardedLocal.
 	Unguarded bool
+	// PassesSource makes an argument {source} stand for the file of the item's source. Otherwise it is plain text, as jq takes it.
+	PassesSource bool
 	// FirstCopy, if not nil, is told why the object's file is a copy, the first time that it is one.
 	FirstCopy func(why string)
 
@@ -81,6 +86,9 @@ func (c *Command) Start(ctx context.Context, item *client.JobItem) (result clien
 	if err := c.passObject(p.ctx, p.cmd, item); err != nil {
 		return result, err
 	}
+	if err := c.passSource(p.ctx, p.cmd, item); err != nil {
+		return result, err
+	}
 	if p.stdout, err = p.cmd.StdoutPipe(); err != nil {
 		return result, err
 	}
@@ -102,13 +110,36 @@ func (c *Command) passObject(ctx context.Context, cmd *exec.Cmd, item *client.Jo
 		return err
 	}
 
+	return c.passFile(ctx, cmd, item, fileArgument)
+}
+
+// NamesSource reports whether an argument is {source}, or the likes of --image={source}.
+func (c *Command) NamesSource() bool {
+	return slices.ContainsFunc(c.args[1:], sourceArgument.MatchString)
+}
+
+func (c *Command) passSource(ctx context.Context, cmd *exec.Cmd, item *client.JobItem) error {
+	if !c.PassesSource {
+		return nil
+	}
+
+	source, err := item.Source()
+	if err != nil {
+		return err
+	}
+	return c.passFile(ctx, cmd, source, sourceArgument)
+}
+
+// passFile puts the path of an item's file into the arguments that match a placeholder.
+func (c *Command) passFile(ctx context.Context, cmd *exec.Cmd, item *client.JobItem, placeholder *regexp.Regexp) error {
 	file, err := c.fileOf(ctx, item)
 	if err != nil {
 		return err
 	}
+
 	for i, arg := range c.args[1:] {
-		if fileArgument.MatchString(arg) {
-			cmd.Args[i+1] = strings.TrimSuffix(arg, "{}") + file.Path
+		if match := placeholder.FindStringSubmatch(arg); match != nil {
+			cmd.Args[i+1] = match[1] + file.Path
 		}
 	}
 	return nil

@@ -38,6 +38,18 @@ func SplitResult(key string) (name wire.JobName, input string, isResult bool) {
 	return name, input, true
 }
 
+// FirstKey returns the key with which a chain of jobs has begun, for a result of any of its steps. It also
+// takes a prefix, and returns any other key as it is.
+func FirstKey(key string) string {
+	for {
+		_, input, isResult := SplitResult(key)
+		if !isResult {
+			return key
+		}
+		key = input
+	}
+}
+
 // SourceOfFailure returns the source in the key of a failure, if it has one.
 func SourceOfFailure(key string) (source string, found bool) {
 	rest, isBelow := strings.CutPrefix(key, Root)

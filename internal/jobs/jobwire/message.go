@@ -70,6 +70,9 @@ type Message struct {
 	// Lasting says of a final failure that it lies in the object's bytes, so that no later run tries them again.
 	Lasting bool `json:"lasting,omitempty"`
 
+	// ReadSource, in any answer for an item, says that the function has read Item.Source.
+	ReadSource bool `json:"read_source,omitempty"`
+
 	Progress *wire.JobProgress `json:"progress,omitempty"`
 	// Stored counts the results of this connection.
 	Stored   int64             `json:"stored,omitempty"`
@@ -136,6 +139,10 @@ type Item struct {
 	Alone bool `json:"alone,omitempty"`
 	// Parts is nil unless the worker may send OpSave and partial results.
 	Parts *Parts `json:"parts,omitempty"`
+	// Source is the object with which the chain has begun, if the item is another job's result. It is never inline.
+	Source *Item `json:"source,omitempty"`
+	// NoSource says why the worker cannot have the Source.
+	NoSource string `json:"no_source,omitempty"`
 }
 
 // Write writes a message. It does not flush.

@@ -47,6 +47,14 @@ type Task struct {
 	Expires     time.Time         `json:"expires,omitzero"`
 	// IsLinked is true for a linked file, whose Sum is a stamp.
 	IsLinked bool `json:"linked,omitempty"`
+	// InDirectory, Changed and Content are those of bodies.Entry. A session sets Content for the result's metadata.
+	InDirectory bool        `json:"in_directory,omitempty"`
+	Changed     int64       `json:"changed,omitempty"`
+	Content     objects.Sum `json:"content,omitzero"`
+	// Source describes the first input of the chain, if the object is another job's result.
+	Source *Task `json:"source,omitempty"`
+	// HasReadSource is true if the result depends on the Source. Only a session sets it, after the call.
+	HasReadSource bool `json:"-"`
 	// OldResult names the version of the outdated result, if there is one.
 	OldResult string `json:"old_result,omitempty"`
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
 const (
@@ -101,12 +102,17 @@ func (se *session) storeGroup(id wire.FrameDBID, results []wholeResult) {
 
 // storeTogether makes the checks of store, and returns the leases whose results are synced.
 func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*lease]bool {
-	defer se.watchSilence(results[0].lease)()
-
 	var size int64
+	tasks := make(map[*lease]*schedule.Task, len(results))
 	for _, r := range results {
+		task, err := se.taskOfResult(r.lease)
+		if err != nil {
+			return nil
+		}
+		tasks[r.lease] = task
 		size += int64(len(r.data))
 	}
+	defer se.watchSilence(results[0].lease)()
 
 	isChosen := make(map[*lease]bool, len(results))
 	choose := func() (chosen []SmallResult) {
@@ -117,7 +123,7 @@ func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*
 
 		for _, r := range confirmed {
 			if se.holds(r.lease) {
-				chosen = append(chosen, SmallResult{Task: &r.lease.task, ContentType: r.contentType, Data: r.data})
+				chosen = append(chosen, SmallResult{Task: tasks[r.lease], ContentType: r.contentType, Data: r.data})
 				isChosen[r.lease] = true
 			}
 		}

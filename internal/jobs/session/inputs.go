@@ -17,8 +17,8 @@ func (se *session) readInline(items []*lease) map[schedule.Ref][]byte {
 
 // judgeLinked decides what it means that a worker has no result for a linked file. The function reads
 // the user's own file, so any of its errors may come from a change of that, or from its mount.
-func (se *session) judgeLinked(l *lease, n notes.Note) notes.Note {
-	err := se.job.Inputs.Confirm(se.storing, &l.task, true)
+func (se *session) judgeLinked(file *schedule.Task, n notes.Note) notes.Note {
+	err := se.job.Inputs.Confirm(se.storing, file, true)
 
 	switch wire.CodeOf(err) {
 	case wire.CodePrecondition:
@@ -37,12 +37,16 @@ func (se *session) judgeLinked(l *lease, n notes.Note) notes.Note {
 }
 
 // confirmInput compares the stamp of a linked file again, because an open file does not keep its version.
-func (se *session) confirmInput(t *schedule.Task) error {
-	if !t.IsLinked {
+func (se *session) confirmInput(l *lease) error {
+	file := se.linkedFileOf(l)
+	if file == nil {
 		return nil
 	}
+	return aboutInput(se.job.Inputs.Confirm(se.storing, file, false))
+}
 
-	err := se.job.Inputs.Confirm(se.storing, t, false)
+// aboutInput gives an error the field fieldInput.
+func aboutInput(err error) error {
 	if known, hasCode := errors.AsType[*wire.Error](err); hasCode {
 		return &wire.Error{Code: known.Code, Message: known.Message, Field: fieldInput}
 	}
@@ -61,8 +65,8 @@ func isFaultOfInput(err error) bool {
 func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult) []wholeResult {
 	var files []*schedule.Task
 	for _, r := range results {
-		if t := &r.lease.task; t.IsLinked {
-			files = append(files, t)
+		if file := se.linkedFileOf(r.lease); file != nil {
+			files = append(files, file)
 		}
 	}
 	if files == nil {
@@ -71,6 +75,7 @@ func (se *session) withConfirmedInputs(id wire.FrameDBID, results []wholeResult)
 
 	isConfirmed := se.job.Inputs.ConfirmAll(se.storing, id, files)
 	return slices.DeleteFunc(slices.Clone(results), func(r wholeResult) bool {
-		return r.lease.task.IsLinked && !isConfirmed[r.lease.task.Key]
+		file := se.linkedFileOf(r.lease)
+		return file != nil && !isConfirmed[file.Key]
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // Config is all that a session has of its agent.
@@ -30,6 +31,8 @@ type Job struct {
 	Inputs  Inputs
 	Results Results
 	Parts   Parts // nil unless the worker may save parts
+	// CheckSource returns why the worker cannot have the first inputs of its chain, or nil. It does not block.
+	CheckSource func() error
 }
 
 // Control is how a session takes part in its job.
@@ -81,6 +84,10 @@ type Inputs interface {
 	Confirm(ctx context.Context, t *schedule.Task, mustOpen bool) error
 	// ConfirmAll returns those linked files of a bucket that still have their stamps.
 	ConfirmAll(ctx context.Context, bucket wire.FrameDBID, tasks []*schedule.Task) map[objects.Key]bool
+	// State returns what tells a linked file from others with its stamp. It has the errors of Confirm.
+	State(ctx context.Context, t *schedule.Task) (bodies.FileState, error)
+	// Checksum reads a linked file, and also returns its state afterwards. It has the errors of Confirm.
+	Checksum(ctx context.Context, t *schedule.Task) (objects.Sum, bodies.FileState, error)
 }
 
 // Results stores results. Each replaces only the one that its task names.

@@ -74,6 +74,7 @@ func (se *session) handle(m *jobwire.Message) error {
 	if (m.Op == jobwire.OpSave || m.Partial != nil) && se.job.Parts == nil {
 		return wire.InField("op", wire.Errorf(wire.CodeInvalidArgument, "save and partial are only for an item with the field parts"))
 	}
+	se.noteSourceRead(m)
 
 	switch m.Op {
 	case jobwire.OpSave:
@@ -109,6 +110,7 @@ func (se *session) start(ids []uint64) {
 	for _, id := range ids {
 		if l := se.leases[id]; l != nil && !l.isAnswered && !l.isRunning {
 			l.isRunning = true
+			l.basis.started, l.basis.batch = time.Now(), len(ids)
 			se.watch.running = append(se.watch.running, l)
 			refs = append(refs, l.task.Ref)
 		}
@@ -166,8 +168,8 @@ func (se *session) giveUp(m *jobwire.Message) {
 	}
 
 	n := noteOfAnswer(m)
-	if l.task.IsLinked && n.Kind != notes.Return {
-		se.unwatched(func() { n = se.judgeLinked(l, n) })
+	if file := se.linkedFileOf(l); file != nil && n.Kind != notes.Return {
+		se.unwatched(func() { n = se.judgeLinked(file, n) })
 	}
 
 	if n.Kind == notes.Fail {

@@ -39,6 +39,9 @@ type heldResult struct {
 func (se *session) storePatiently(l *lease, result *heldResult) error {
 	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
 
+	// Reading a large file takes long, which says nothing about the bucket. Each attempt gets any error again.
+	se.taskOfResult(l)
+
 	// A frozen database gives no error for a long time. A large result takes long anyway.
 	if result.size <= jobwire.MaxData {
 		defer se.watchSilence(l)()

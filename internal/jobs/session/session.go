@@ -52,6 +52,9 @@ type session struct {
 	ctx, storing        context.Context
 	cancel, stopStoring context.CancelFunc
 	goroutines, stores  sync.WaitGroup
+	// reading ends earlier still, when no more large files are read for their checksums.
+	reading     context.Context
+	stopReading context.CancelFunc
 
 	out *queue.Queue[outgoing]
 	// prefetches has the items that are made ready as files, and distantReads the small, distant ones.
@@ -106,6 +109,7 @@ type lease struct {
 	isAnswered, isComplete bool
 	isWaiting              bool // its result waits for room
 	hasProgressed          bool // parts of it have been saved
+	basis                  basis
 }
 
 // tasksOf returns the tasks of the wanted leases.
@@ -136,6 +140,7 @@ func Run(ctx context.Context, cfg Config) {
 	}
 	se.ctx, se.cancel = context.WithCancel(ctx)
 	se.storing, se.stopStoring = context.WithCancel(se.ctx)
+	se.reading, se.stopReading = context.WithCancel(se.storing)
 	defer se.releaseHolds()
 	defer se.goroutines.Wait()
 	defer se.cancel()
@@ -237,6 +242,7 @@ func (se *session) fail(err error) {
 func (se *session) conclude(reason ending) {
 	se.end(reason) // so that no further store begins
 	se.flush()
+	defer time.AfterFunc(checksumGrace, se.stopReading).Stop()
 
 	grace := byeGrace
 	if reason.hasCrashed {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
@@ -76,6 +77,7 @@ func (se *session) noteComplete(l *lease, size int64) {
 	defer se.mu.Unlock()
 
 	se.isProven, l.isComplete = true, true
+	l.basis.noteEnd(time.Now())
 	if se.leases[l.id] == l {
 		se.reportLocked(notes.Note{Kind: notes.Answer, Ref: l.task.Ref})
 	}
@@ -153,16 +155,21 @@ func (se *session) abandonStream() {
 
 // store stores a result, if the worker still holds the object and the former result is still there.
 func (se *session) store(l *lease, contentType string, result io.Reader, size int64) error {
+	task, err := se.taskOfResult(l)
+	if err != nil {
+		return err
+	}
+
 	check := func() error { return se.checkCommit(l) }
 	if l.partial != nil {
-		return se.job.Parts.StorePartial(se.storing, &l.task, l.partial.Partial, contentType, result, size, check)
+		return se.job.Parts.StorePartial(se.storing, task, l.partial.Partial, contentType, result, size, check)
 	}
-	return se.job.Results.Store(se.storing, &l.task, contentType, result, size, check)
+	return se.job.Results.Store(se.storing, task, contentType, result, size, check)
 }
 
 // checkCommit returns why nothing may be stored for an object any more.
 func (se *session) checkCommit(l *lease) error {
-	if err := se.confirmInput(&l.task); err != nil {
+	if err := se.confirmInput(l); err != nil {
 		return err
 	}
 	return se.checkHolds(l)

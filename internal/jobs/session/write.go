@@ -4,9 +4,11 @@ import (
 	"bufio"
 	"slices"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
 // outgoing is something for the worker. One of its fields is set.
@@ -74,6 +76,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 
 	items, parts := se.findParts(se.dropFinished(items))
 	data := se.readInline(items)
+	se.noteStates(items)
 
 	for i, l := range items {
 		t := &l.task
@@ -81,12 +84,21 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		if l.isInline && l.isDistant {
 			bytes, isInline = se.awaitDistant(w, l)
 		}
-
-		item := &jobwire.Item{
-			Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
-			Linked: t.IsLinked, Inline: isInline, Alone: t.Alone, Parts: parts[l],
+		if isInline && t.InDirectory {
+			se.noteContent(l, objects.SumOf(bytes))
 		}
+
+		item := itemOf(t)
+		item.Inline, item.Parts = isInline, parts[l]
+		se.addSource(item, l)
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
+	}
+}
+
+func itemOf(t *schedule.Task) *jobwire.Item {
+	return &jobwire.Item{
+		Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
+		Linked: t.IsLinked, Alone: t.Alone,
 	}
 }
 

@@ -116,6 +116,13 @@ type Entry struct {
 	HasBody bool
 	// Node alone has the bytes of a linked file. It is empty if each agent reads them itself.
 	Node wire.NodeName
+	// InDirectory is true for a linked file whose stamp does not follow its bytes, as an ETag does.
+	InDirectory bool
+	// Changed and Content are those of LinkedFile.
+	Changed int64
+	Content objects.Sum
+	// Source is the object with which a chain of jobs has begun. Only jobs set it, for their results.
+	Source *Entry
 }
 
 // Catalog is what the agent asks of a bucket's database, beyond the methods of objects.Store. Its

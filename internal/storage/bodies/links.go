@@ -26,6 +26,17 @@ type LinkedFile struct {
 	// Modified is in microseconds since 1970.
 	Modified int64
 	Stamp    objects.Sum
+	// Changed is the file's ctime in nanoseconds since 1970. It is 0 if that is the time of its last write, or unknown.
+	Changed int64
+	// Content is the true checksum of the file with this Stamp and Changed. It is zero until somebody has asked for it.
+	Content objects.Sum
+}
+
+// FileState tells apart the files that may have one name and one stamp. It is zero for a file in S3.
+type FileState struct {
+	// Changed is that of LinkedFile.
+	Changed int64  `json:"changed,omitempty"`
+	Inode   uint64 `json:"inode,omitempty"`
 }
 
 // LinkTables keeps the names of linked files apart from those of objects, so that no sweep, expiry or
@@ -38,8 +49,12 @@ type LinkTables interface {
 	Files(ctx context.Context, link LinkID, prefix, from string, limit int) ([]LinkedFile, error)
 	// FindFiles returns those of a link's files that exist.
 	FindFiles(ctx context.Context, link LinkID, keys []objects.Key) ([]LinkedFile, error)
-	// PutFiles adds or replaces files.
+	// PutFiles adds or replaces files, without their Changed and Content.
 	PutFiles(ctx context.Context, link LinkID, files []LinkedFile) error
+	// PutChanges stores the Changed of files.
+	PutChanges(ctx context.Context, link LinkID, files []LinkedFile) error
+	// PutContents stores the Content of files. It is listed while they have the given Stamp and Changed.
+	PutContents(ctx context.Context, link LinkID, files []LinkedFile) error
 	DeleteFiles(ctx context.Context, link LinkID, keys []objects.Key) error
 
 	// States returns what SaveState has stored for each link.

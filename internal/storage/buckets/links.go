@@ -56,8 +56,9 @@ func (s *Service) sendTo(ctx context.Context, node wire.NodeName, id wire.FrameD
 // the second holds the true checksum of the first.
 type linkedCopy struct{ bytes, sum objectcache.Key }
 
-func linkedCopyOf(p *wire.PersistentInstance, info objects.Info) linkedCopy {
-	digest := sha256.Sum256(fmt.Appendf(nil, "%q %s", info.Key, info.Sum))
+// linkedCopyOf also takes the file's ctime, because another file may get its name and its stamp.
+func linkedCopyOf(p *wire.PersistentInstance, info objects.Info, changed int64) linkedCopy {
+	digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %d", info.Key, info.Sum, changed))
 	half := len(digest) / 2
 
 	return linkedCopy{
@@ -90,7 +91,7 @@ func (s *Service) openCopy(ctx context.Context, patience <-chan struct{}, c link
 }
 
 // cachedLinked implements links.Config.Cached.
-func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info objects.Info) *os.File {
+func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info objects.Info, changed int64) *os.File {
 	p, found := s.cfg.View().Persistent(id)
 	if !found {
 		return nil
@@ -104,7 +105,7 @@ func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info obje
 	patience, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(p, info), info.Size)
+	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(p, info, changed), info.Size)
 	if file != nil {
 		s.cfg.Cache.CountHit()
 	}

@@ -255,7 +255,7 @@ func (d *directory) resolve(dir, target string) string {
 }
 
 func fileOf(name string, info fs.FileInfo) file {
-	return file{name: name, size: info.Size(), modified: info.ModTime().UnixMicro()}
+	return file{name: name, size: info.Size(), modified: info.ModTime().UnixMicro(), state: stateOf(info)}
 }
 
 func (d *directory) stat(_ context.Context, name string) (file, error) {
@@ -315,7 +315,7 @@ func (d *directory) checkUnchanged(opened *os.File, want file) (fs.FileInfo, err
 	if err != nil {
 		return nil, d.explainRead(want.name, err)
 	}
-	if !info.Mode().IsRegular() || fileOf(want.name, info) != want {
+	if !info.Mode().IsRegular() || !fileOf(want.name, info).hasStampOf(want) {
 		return nil, errChanged
 	}
 	return info, nil

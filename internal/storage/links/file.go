@@ -2,9 +2,11 @@ package links
 
 import (
 	"encoding/binary"
+	"io/fs"
 	"mime"
 	"path"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
@@ -20,7 +22,33 @@ type file struct {
 	size     int64
 	modified int64  // in microseconds, which most file systems and copying tools keep
 	etag     string // only in S3
+	state    bodies.FileState
 }
+
+// hasStampOf ignores the state, which also changes with a file's mode or its number of names.
+func (f file) hasStampOf(other file) bool {
+	f.state = other.state
+	return f == other
+}
+
+// stateOf leaves out a ctime that only repeats the time of the last write. Most files then need no row for it.
+func stateOf(info fs.FileInfo) bodies.FileState {
+	stat := info.Sys().(*syscall.Stat_t)
+
+	state := bodies.FileState{Inode: stat.Ino}
+	if changed := ctimeOf(stat); changed != info.ModTime().UnixNano() {
+		state.Changed = changed
+	}
+	return state
+}
+
+// Stat is a file as it is now. It passes between agents, of which older ones send no state.
+type Stat struct {
+	objects.Info
+	bodies.FileState
+}
+
+func (l *link) statOf(f file) Stat { return Stat{infoOf(l.rowOf(f)), f.state} }
 
 // rowOf gives a file its key and its stamp. Stored results name stamps, so their formula must never change.
 // It leaves out the inode, the ctime and the origin, so that a copy on a new disk repeats no work.
@@ -39,7 +67,7 @@ func (l *link) rowOf(f file) bodies.LinkedFile {
 		text = binary.BigEndian.AppendUint64(text, uint64(f.modified))
 	}
 
-	return bodies.LinkedFile{Key: objects.Key(key), Size: f.size, Modified: f.modified, Stamp: objects.SumOf(text)}
+	return bodies.LinkedFile{Key: objects.Key(key), Size: f.size, Modified: f.modified, Stamp: objects.SumOf(text), Changed: f.state.Changed}
 }
 
 // latestTime is the last millisecond that JSON and HTTP can express. A file may claim any time.
@@ -56,10 +84,23 @@ func infoOf(row bodies.LinkedFile) objects.Info {
 
 func (l *link) entryOf(info objects.Info) bodies.Entry {
 	entry := bodies.Entry{Info: info, Name: bodies.Name(info.Sum), HasBody: info.Size > bodies.MaxInline}
+	entry.InDirectory = !l.isS3()
 	if !l.Shared {
 		entry.Node = l.Node
 	}
 	return entry
+}
+
+func (l *link) entryOfRow(row bodies.LinkedFile) bodies.Entry {
+	entry := l.entryOf(infoOf(row))
+	entry.Changed, entry.Content = row.Changed, row.Content
+	return entry
+}
+
+// isSameRow compares what LinkTables.PutFiles stores.
+func isSameRow(a, b bodies.LinkedFile) bool {
+	a.Changed, a.Content = b.Changed, b.Content
+	return a == b
 }
 
 // selection says which names a link shows. Scans and reads share it.

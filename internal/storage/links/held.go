@@ -23,7 +23,7 @@ type Held struct {
 
 	mu sync.Mutex
 	// The remaining fields are guarded by mu.
-	info *objects.Info // nil before the first lookup
+	info *Stat // nil before the first lookup
 	// opened is the original that has been read ahead, until a program takes it. FUSE would drop its pages
 	// at another open.
 	opened           *os.File
@@ -60,7 +60,7 @@ func heldIn(ctx context.Context, key objects.Key) *Held {
 }
 
 // find is like stat, unless the context has a version that the listing shows.
-func (l *link) find(ctx context.Context, key objects.Key) (objects.Info, error) {
+func (l *link) find(ctx context.Context, key objects.Key) (Stat, error) {
 	if h := heldIn(ctx, key); h != nil {
 		if info := h.listedIn(ctx, l); info != nil {
 			return *info, nil
@@ -70,7 +70,7 @@ func (l *link) find(ctx context.Context, key objects.Key) (objects.Info, error) 
 }
 
 // listedIn returns nil if the listing has another version, or cannot be read.
-func (h *Held) listedIn(ctx context.Context, l *link) *objects.Info {
+func (h *Held) listedIn(ctx context.Context, l *link) *Stat {
 	h.mu.Lock()
 	info := h.info
 	h.mu.Unlock()
@@ -89,7 +89,7 @@ func (h *Held) listedIn(ctx context.Context, l *link) *objects.Info {
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.info = new(infoOf(rows[0]))
+	h.info = &Stat{infoOf(rows[0]), bodies.FileState{Changed: rows[0].Changed}}
 	return h.info
 }
 

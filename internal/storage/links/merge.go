@@ -48,6 +48,7 @@ type merge struct {
 	kept []string
 
 	puts      []bodies.LinkedFile
+	changes   []bodies.LinkedFile // whose ctimes are not the stored ones
 	deletes   []objects.Key
 	flushedAt time.Time
 	unsettled []unsettledFile
@@ -90,21 +91,22 @@ func (m *merge) visit(f file) error {
 
 	now := time.Now()
 	switch {
-	case former != nil && *former == row:
+	case former != nil && isSameRow(*former, row):
 		m.count(row)
+		m.noteCtime(row, former)
 	case f.etag == "" && now.Sub(time.UnixMicro(f.modified)).Abs() < settleTime:
 		if former != nil {
 			former = new(*former) // or it would hold its whole page
 		}
 		m.unsettled = append(m.unsettled, unsettledFile{f, former})
 	default:
-		m.put(row, former != nil)
+		m.put(row, former)
 	}
 
 	if len(m.unsettled) >= maxUnsettled {
 		return m.settle()
 	}
-	if len(m.puts) >= rowsTogether || now.Sub(m.flushedAt) >= flushEvery {
+	if max(len(m.puts), len(m.changes)) >= rowsTogether || now.Sub(m.flushedAt) >= flushEvery {
 		return m.flush()
 	}
 	return nil
@@ -170,14 +172,27 @@ func (m *merge) isKept(key objects.Key) bool {
 	return false
 }
 
-func (m *merge) put(row bodies.LinkedFile, hasRow bool) {
+func (m *merge) put(row bodies.LinkedFile, former *bodies.LinkedFile) {
 	m.puts = append(m.puts, row)
 	m.count(row)
+	m.noteCtime(row, former)
 
-	if hasRow {
+	if former != nil {
 		m.report.Changed++
 	} else {
 		m.report.Added++
+	}
+}
+
+// noteCtime counts no file as changed. Only a job that compares its bytes can tell.
+func (m *merge) noteCtime(row bodies.LinkedFile, former *bodies.LinkedFile) {
+	var stored int64
+	if former != nil {
+		stored = former.Changed
+	}
+
+	if row.Changed != stored {
+		m.changes = append(m.changes, row)
 	}
 }
 
@@ -227,6 +242,9 @@ func exampleOf(name string) string {
 func (m *merge) flush() error {
 	return m.watch.aside(func() error {
 		err := m.progress(m.report.Files, m.report.Bytes, m.witnesses)
+		if err == nil { // first, so that no job takes a new file without its ctime
+			err = m.tables.PutChanges(m.ctx, m.link.id(), m.changes)
+		}
 		if err == nil {
 			err = m.tables.PutFiles(m.ctx, m.link.id(), m.puts)
 		}
@@ -234,7 +252,7 @@ func (m *merge) flush() error {
 			err = m.tables.DeleteFiles(m.ctx, m.link.id(), m.deletes)
 		}
 
-		m.puts, m.deletes, m.flushedAt = m.puts[:0], m.deletes[:0], time.Now()
+		m.puts, m.changes, m.deletes, m.flushedAt = m.puts[:0], m.changes[:0], m.deletes[:0], time.Now()
 		return err
 	})
 }
@@ -260,8 +278,8 @@ func (m *merge) settle() error {
 		switch {
 		case m.ctx.Err() != nil:
 			return m.ctx.Err()
-		case err == nil && now == f.file:
-			m.put(m.link.rowOf(now), f.former != nil)
+		case err == nil && now.hasStampOf(f.file):
+			m.put(m.link.rowOf(now), f.former)
 			continue
 		case err == nil:
 			m.leaveOut(f.name, wire.LeftOutBeingWritten)

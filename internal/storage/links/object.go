@@ -22,6 +22,8 @@ type object struct {
 	link     *link
 	info     objects.Info
 	off, end int64
+	// changed is the file's ctime, which tells the cached copies of two files with one stamp apart.
+	changed int64
 
 	// body is nil while no read is in progress.
 	body  io.ReadCloser
@@ -35,6 +37,12 @@ var _ objects.Object = (*object)(nil)
 
 func (l *link) newObject(info objects.Info) *object {
 	return &object{link: l, info: info, end: info.Size}
+}
+
+func (l *link) objectOf(stat Stat) *object {
+	o := l.newObject(stat.Info)
+	o.changed = stat.Changed
+	return o
 }
 
 func (o *object) Info() objects.Info { return o.info }
@@ -118,7 +126,7 @@ func (o *object) open(ctx context.Context) (err error) {
 
 	mayBeCached := o.info.Size > bodies.MaxInline || heldIn(ctx, o.info.Key) != nil
 	if service.cfg.Cached != nil && mayBeCached && !l.isMounted() {
-		if cached := service.cfg.Cached(ctx, l.bucket, o.info); cached != nil {
+		if cached := service.cfg.Cached(ctx, l.bucket, o.info, o.changed); cached != nil {
 			if _, err := cached.Seek(o.off, io.SeekStart); err == nil {
 				o.body, o.guard = cached, service.guards.of("the cache of node "+string(service.cfg.Node))
 				return nil

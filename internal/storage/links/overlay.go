@@ -51,7 +51,8 @@ func (d database) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 
 func (d database) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
 	if l := d.catalog.linkOf(key); l != nil {
-		return l.find(ctx, key)
+		stat, err := l.find(ctx, key)
+		return stat.Info, err
 	}
 	return d.Database.Stat(ctx, key)
 }
@@ -66,7 +67,7 @@ func (d database) Open(ctx context.Context, key objects.Key) (objects.Object, er
 	if err != nil {
 		return nil, err
 	}
-	return l.newObject(info), nil
+	return l.objectOf(info), nil
 }
 
 func (d database) OpenRange(ctx context.Context, key objects.Key, r objects.Range) (objects.Object, error) {
@@ -141,8 +142,10 @@ func (c catalog) Find(ctx context.Context, key objects.Key) (bodies.Entry, error
 		return c.Catalog.Find(ctx, key)
 	}
 
-	info, err := l.find(ctx, key)
-	return l.entryOf(info), err
+	stat, err := l.find(ctx, key)
+	entry := l.entryOf(stat.Info)
+	entry.Changed = stat.Changed
+	return entry, err
 }
 
 func (c catalog) Swap(ctx context.Context, key objects.Key, r io.Reader, opts bodies.SwapOptions) (objects.Info, error) {
@@ -181,7 +184,7 @@ func (c catalog) List(ctx context.Context, prefix, from string, limit int) (entr
 				return nil, err
 			}
 			for _, row := range rows {
-				entries = append(entries, l.entryOf(infoOf(row)))
+				entries = append(entries, l.entryOfRow(row))
 			}
 		}
 
@@ -218,7 +221,7 @@ func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.K
 			return nil, err
 		}
 		for _, row := range rows {
-			found[row.Key] = l.entryOf(infoOf(row))
+			found[row.Key] = l.entryOfRow(row)
 		}
 	}
 

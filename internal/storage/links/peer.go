@@ -63,8 +63,8 @@ func (l *link) ask(ctx context.Context, method, route string, query url.Values) 
 	return nil, wire.Errorf(failure.Code, "%s", failure.Message)
 }
 
-func (l *link) statThere(ctx context.Context, key objects.Key) (objects.Info, error) {
-	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *watch) (info objects.Info, err error) {
+func (l *link) statThere(ctx context.Context, key objects.Key) (Stat, error) {
+	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, _ *watch) (info Stat, err error) {
 		body, err := l.ask(ctx, http.MethodGet, "linked-file", url.Values{"key": {string(key)}})
 		if err != nil {
 			return info, err
@@ -163,7 +163,7 @@ func aboutFile(err error) error {
 }
 
 // Stat returns a file as it is now.
-func (s Served) Stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+func (s Served) Stat(ctx context.Context, key objects.Key) (Stat, error) {
 	info, err := s.link.statHere(ctx, key)
 	return info, aboutFile(err)
 }

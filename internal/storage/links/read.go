@@ -23,7 +23,7 @@ func errReplaced(key objects.Key) error {
 // stat returns a file as it is now.
 //
 // Errors: ErrNotFound, ErrForbidden, ErrCorrupt, ErrUnavailable.
-func (l *link) stat(ctx context.Context, key objects.Key) (objects.Info, error) {
+func (l *link) stat(ctx context.Context, key objects.Key) (Stat, error) {
 	if l.isHere() {
 		return l.statHere(ctx, key)
 	}
@@ -36,18 +36,18 @@ func (l *link) stat(ctx context.Context, key objects.Key) (objects.Info, error) 
 	return l.statThere(ctx, key)
 }
 
-func (l *link) statHere(ctx context.Context, key objects.Key) (objects.Info, error) {
-	return judged(ctx, l, key, 0, func(ctx context.Context) (objects.Info, error) { return l.statOrigin(ctx, key) })
+func (l *link) statHere(ctx context.Context, key objects.Key) (Stat, error) {
+	return judged(ctx, l, key, 0, func(ctx context.Context) (Stat, error) { return l.statOrigin(ctx, key) })
 }
 
 // statOrigin calls a file missing only if its origin is there.
-func (l *link) statOrigin(ctx context.Context, key objects.Key) (objects.Info, error) {
-	return enter(ctx, l, func(ctx context.Context, t tree, w *watch) (objects.Info, error) {
+func (l *link) statOrigin(ctx context.Context, key objects.Key) (Stat, error) {
+	return enter(ctx, l, func(ctx context.Context, t tree, w *watch) (Stat, error) {
 		f, err := t.stat(ctx, l.nameOf(key))
 		if err == nil {
-			return infoOf(l.rowOf(f)), nil
+			return l.statOf(f), nil
 		} else if err != errMissing {
-			return objects.Info{}, err
+			return Stat{}, err
 		}
 
 		var m memory
@@ -61,21 +61,21 @@ func (l *link) statOrigin(ctx context.Context, key objects.Key) (objects.Info, e
 		if err == nil {
 			err = errNotFound(key)
 		}
-		return objects.Info{}, err
+		return Stat{}, err
 	})
 }
 
 // statShared succeeds only if this node sees what the last scan has seen.
-func (l *link) statShared(ctx context.Context, key objects.Key) (objects.Info, error) {
+func (l *link) statShared(ctx context.Context, key objects.Key) (Stat, error) {
 	seen, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (file, error) { return t.stat(ctx, l.nameOf(key)) })
 	if err != nil {
-		return objects.Info{}, err
+		return Stat{}, err
 	}
 
 	row := l.rowOf(seen)
-	return infoOf(row), l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {
+	return l.statOf(seen), l.service.withTables(ctx, l.bucket, func(tables bodies.LinkTables) error {
 		scanned, err := tables.FindFiles(ctx, l.id(), []objects.Key{key})
-		if err == nil && (len(scanned) == 0 || scanned[0] != row) {
+		if err == nil && (len(scanned) == 0 || !isSameRow(scanned[0], row)) {
 			return errChanged
 		}
 		return err
@@ -179,27 +179,19 @@ func (l *link) openOriginal(ctx context.Context, t tree, info objects.Info) (*os
 //
 // Errors: ErrPrecondition (the file has changed or is gone), ErrForbidden, ErrCorrupt (it fails alone), ErrUnavailable.
 func (s *Service) Confirm(ctx context.Context, bucket wire.FrameDBID, key objects.Key, stamp objects.Sum, mustOpen bool) error {
-	errOther := wire.Errorf(wire.CodePrecondition, "the file of %q has changed or vanished", key)
-	l := s.linkOf(bucket, key)
-	if l == nil {
-		return errOther
-	}
-
-	info, err := l.stat(ctx, key)
-	if errors.Is(err, wire.ErrNotFound) || (err == nil && info.Sum != stamp) {
-		return errOther
-	} else if err != nil || !mustOpen {
+	l, info, err := s.statWithStamp(ctx, bucket, key, stamp)
+	if err != nil || !mustOpen {
 		return err
 	}
 
-	o := l.newObject(info)
+	o := l.objectOf(info)
 	defer o.Close()
 	o.Section(0, min(info.Size, 1))
 
 	// An empty file has no byte to read, but may still refuse to open.
 	_, err = o.nextJudged(ctx)
 	if errors.Is(err, wire.ErrConflict) {
-		return errOther
+		return errOtherVersion(key)
 	}
 	return err
 }

@@ -31,8 +31,9 @@ type Config struct {
 	Catalogs bodies.Catalogs
 	// Send sends a request to another agent, with the proof that this one may open the bucket.
 	Send func(ctx context.Context, node wire.NodeName, bucket wire.FrameDBID, method, uri string) (*http.Response, error)
-	// Cached returns a verified copy of a file whose bytes are not on this node, or nil. It may be nil.
-	Cached func(ctx context.Context, bucket wire.FrameDBID, info objects.Info) *os.File
+	// Cached returns a verified copy of a file whose bytes are not on this node, or nil. changed is that of
+	// bodies.LinkedFile. Cached may be nil.
+	Cached func(ctx context.Context, bucket wire.FrameDBID, info objects.Info, changed int64) *os.File
 	// AddrFlag ends each command that an error advises.
 	AddrFlag string
 	// StallLimit is how long one call to an origin may take. The default leaves a NAS the time to wake its disks.

@@ -46,7 +46,7 @@ func (l *link) recheck(ctx context.Context, key objects.Key, off int64) error {
 		return err
 	}
 
-	o := l.newObject(info)
+	o := l.objectOf(info)
 	defer o.Close()
 	o.Section(off, min(pieceSize, info.Size-off))
 

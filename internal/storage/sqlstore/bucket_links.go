@@ -1,8 +1,10 @@
 package sqlstore
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
+	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -11,12 +13,18 @@ import (
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
-// linkTables are created by a bucket's first scan.
+// linkTables are created by a bucket's first scan. framedb_linked_bytes has further columns for some rows of
+// framedb_linked, into which agents of data format 7 insert without naming the columns.
 var linkTables = [...]string{
 	"CREATE TABLE IF NOT EXISTS framedb_linked (link BIGINT NOT NULL, k VARBINARY(255) NOT NULL, " +
 		"size BIGINT NOT NULL, modified BIGINT NOT NULL, stamp BINARY(16) NOT NULL, PRIMARY KEY (link, k))",
 	"CREATE TABLE IF NOT EXISTS framedb_links (link BIGINT NOT NULL PRIMARY KEY, state MEDIUMBLOB NOT NULL)",
+	"CREATE TABLE IF NOT EXISTS framedb_linked_bytes (link BIGINT NOT NULL, k VARBINARY(255) NOT NULL, " +
+		"changed BIGINT NOT NULL, content VARBINARY(40) NOT NULL, PRIMARY KEY (link, k))",
 }
+
+// fileTables have the rows of files.
+var fileTables = [...]string{"framedb_linked", "framedb_linked_bytes"}
 
 const (
 	// maxStatement leaves room in the smallest packet for one more row and the end of the statement.
@@ -59,24 +67,59 @@ func (l linkRows) FindFiles(ctx context.Context, link bodies.LinkID, keys []obje
 }
 
 func (l linkRows) selectFiles(ctx context.Context, link bodies.LinkID, condition string, args []any) (files []bodies.LinkedFile, err error) {
-	query := fmt.Sprintf("SELECT k, size, modified, stamp FROM framedb_linked WHERE link = %d AND %s", link, condition)
+	hasTables := false
+	read := func(rows *sql.Rows) (err error) {
+		hasTables = true
+		files, err = scanFiles(rows)
+		return err
+	}
+	filter := fmt.Sprintf(" WHERE link = %d AND %s", link, condition)
 
-	err = l.query(ctx, query, args, func(rows *sql.Rows) error {
-		files = nil
-		var key, stamp sql.RawBytes
-		var f bodies.LinkedFile
+	const joined = "SELECT k, size, modified, stamp, changed, content FROM framedb_linked LEFT JOIN framedb_linked_bytes USING (link, k)"
+	if err := l.query(ctx, joined+filter, args, read); err != nil || hasTables {
+		return files, err
+	}
 
-		for rows.Next() {
-			if err := rows.Scan(&key, &f.Size, &f.Modified, &stamp); err != nil {
-				return err
-			}
-			f.Key = objects.Key(key)
-			copy(f.Stamp[:], stamp)
-			files = append(files, f)
-		}
-		return nil
-	})
+	// No agent of data format 8 has scanned a link of this bucket.
+	err = l.query(ctx, "SELECT k, size, modified, stamp, NULL, NULL FROM framedb_linked"+filter, args, read)
 	return files, err
+}
+
+func scanFiles(rows *sql.Rows) (files []bodies.LinkedFile, err error) {
+	var key, stamp, content sql.RawBytes
+	var changed sql.NullInt64
+	var f bodies.LinkedFile
+
+	for rows.Next() {
+		if err := rows.Scan(&key, &f.Size, &f.Modified, &stamp, &changed, &content); err != nil {
+			return nil, err
+		}
+
+		f.Key, f.Changed = objects.Key(key), changed.Int64
+		copy(f.Stamp[:], stamp)
+		f.Content = decodeContent(&f, content)
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+// A value of the column content has a file's Stamp, its Changed and its Content. So it never describes a
+// later version, whoever has scanned that.
+func appendVersion(b []byte, f *bodies.LinkedFile) []byte {
+	return binary.BigEndian.AppendUint64(append(b, f.Stamp[:]...), uint64(f.Changed))
+}
+
+func encodeContent(f *bodies.LinkedFile) []byte {
+	return append(appendVersion(nil, f), f.Content[:]...)
+}
+
+// decodeContent returns the zero checksum if the value is for another version.
+func decodeContent(f *bodies.LinkedFile, value []byte) (content objects.Sum) {
+	var buffer [24]byte
+	if rest, isForFile := bytes.CutPrefix(value, appendVersion(buffer[:0], f)); isForFile {
+		copy(content[:], rest)
+	}
+	return content
 }
 
 // query calls read once for each attempt, and not at all if the table does not exist.
@@ -97,18 +140,42 @@ func (l linkRows) query(ctx context.Context, query string, args []any, read func
 	})
 }
 
-// PutFiles writes its values into the statements, as numbers and hexadecimal digits. Parameters
-// would cost two more round trips, and a packet for each long key.
 func (l linkRows) PutFiles(ctx context.Context, link bodies.LinkID, files []bodies.LinkedFile) error {
-	onConflict := l.b.dialect.orReplace("size", "modified", "stamp")
+	return l.upsert(ctx, "framedb_linked", []string{"size", "modified", "stamp"}, files, func(row []byte, f *bodies.LinkedFile) []byte {
+		row = fmt.Appendf(row, "%d,x'%x',%d,%d,x'", link, string(f.Key), f.Size, f.Modified)
+		return append(hex.AppendEncode(row, f.Stamp[:]), '\'')
+	})
+}
+
+func (l linkRows) PutChanges(ctx context.Context, link bodies.LinkID, files []bodies.LinkedFile) error {
+	return l.upsert(ctx, "framedb_linked_bytes", []string{"changed"}, files, func(row []byte, f *bodies.LinkedFile) []byte {
+		return fmt.Appendf(row, "%d,x'%x',%d,x''", link, string(f.Key), f.Changed)
+	})
+}
+
+// PutContents leaves the column changed to the scans, one of which may be running.
+func (l linkRows) PutContents(ctx context.Context, link bodies.LinkID, files []bodies.LinkedFile) error {
+	return l.upsert(ctx, "framedb_linked_bytes", []string{"content"}, files, func(row []byte, f *bodies.LinkedFile) []byte {
+		return fmt.Appendf(row, "%d,x'%x',0,x'%x'", link, string(f.Key), encodeContent(f))
+	})
+}
+
+// upsert adds a row for each file, or replaces some columns of it. appendValues writes the values into the
+// statement, as numbers and hexadecimal digits. Parameters would cost two more round trips, and a packet for each long key.
+func (l linkRows) upsert(
+	ctx context.Context, table string, replaced []string, files []bodies.LinkedFile, appendValues func([]byte, *bodies.LinkedFile) []byte,
+) error {
+	if len(files) == 0 {
+		return nil
+	}
+	onConflict := l.b.dialect.orReplace(replaced...)
 
 	statement := make([]byte, 0, minPacket)
 	for len(files) > 0 {
-		statement = append(statement[:0], "INSERT INTO framedb_linked VALUES "...)
+		statement = fmt.Appendf(statement[:0], "INSERT INTO %s VALUES ", table)
 		for ; len(files) > 0 && len(statement) < maxStatement; files = files[1:] {
-			f := &files[0]
-			statement = fmt.Appendf(statement, "(%d,x'%x',%d,%d,x'", link, string(f.Key), f.Size, f.Modified)
-			statement = append(hex.AppendEncode(statement, f.Stamp[:]), "'),"...)
+			statement = appendValues(append(statement, '('), &files[0])
+			statement = append(statement, "),"...)
 		}
 
 		if _, err := l.b.change(ctx, string(statement[:len(statement)-1])+onConflict); err != nil {
@@ -121,8 +188,10 @@ func (l linkRows) PutFiles(ctx context.Context, link bodies.LinkID, files []bodi
 func (l linkRows) DeleteFiles(ctx context.Context, link bodies.LinkID, keys []objects.Key) error {
 	for batch := range slices.Chunk(keys, maxList) {
 		args := keyArguments[[]byte](batch)
-		if _, err := l.b.change(ctx, fmt.Sprintf("DELETE FROM framedb_linked WHERE link = %d AND k %s", link, inList(args)), args...); err != nil {
-			return err
+		for _, table := range fileTables {
+			if _, err := l.b.change(ctx, fmt.Sprintf("DELETE FROM %s WHERE link = %d AND k %s", table, link, inList(args)), args...); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -151,13 +220,19 @@ func (l linkRows) SaveState(ctx context.Context, link bodies.LinkID, state []byt
 }
 
 func (l linkRows) Forget(ctx context.Context, link bodies.LinkID) error {
-	for {
-		deleted, err := l.b.change(ctx, l.b.dialect.deleteLinked, int64(link), forgottenTogether)
-		if err != nil {
-			return err
-		}
-		if deleted == 0 {
-			break
+	if err := l.Prepare(ctx); err != nil { // an older agent has created only some of the tables
+		return err
+	}
+
+	for _, table := range fileTables {
+		for {
+			deleted, err := l.b.change(ctx, fmt.Sprintf(l.b.dialect.deleteLinked, table), int64(link), forgottenTogether)
+			if err != nil {
+				return err
+			}
+			if deleted == 0 {
+				break
+			}
 		}
 	}
 

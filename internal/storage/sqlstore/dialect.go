@@ -21,7 +21,7 @@ type dialect struct {
 	orderedJoin string
 	// noBytes is the empty value of a binary column.
 	noBytes string
-	// deleteLinked deletes rows of a link. Its arguments are the link and their largest number.
+	// deleteLinked deletes rows of a link from the table %[1]s. Its arguments are the link and their largest number.
 	deleteLinked string
 	// tables replaces the statements that create the tables, by their names.
 	tables map[string]string
@@ -37,7 +37,7 @@ func serverDialect() *dialect {
 		inserted:     "VALUES(%s)",
 		orderedJoin:  "STRAIGHT_JOIN",
 		noBytes:      "''",
-		deleteLinked: "DELETE FROM framedb_linked WHERE link = ? LIMIT ?",
+		deleteLinked: "DELETE FROM %[1]s WHERE link = ? LIMIT ?",
 	}
 }
 
@@ -50,7 +50,7 @@ func sqliteDialect() *dialect {
 		inserted:     "excluded.%s",
 		orderedJoin:  "CROSS JOIN",
 		noBytes:      "x''",
-		deleteLinked: "DELETE FROM framedb_linked WHERE link = ?1 AND k IN (SELECT k FROM framedb_linked WHERE link = ?1 LIMIT ?2)",
+		deleteLinked: "DELETE FROM %[1]s WHERE link = ?1 AND k IN (SELECT k FROM %[1]s WHERE link = ?1 LIMIT ?2)",
 		tables:       sqliteTables(),
 	}
 }
@@ -75,6 +75,7 @@ func sqliteTables() map[string]string {
 	add("framedb_check", "(id INT PRIMARY KEY, last_key BLOB NOT NULL, credit INT NOT NULL, corrections INT NOT NULL)"+byKey)
 	add("framedb_bucket", "(id INT PRIMARY KEY, name BLOB NOT NULL, identity BLOB NOT NULL)"+byKey)
 	add("framedb_linked", "(link INT, k BLOB, size INT NOT NULL, modified INT NOT NULL, stamp BLOB NOT NULL, PRIMARY KEY (link, k))"+byKey)
+	add("framedb_linked_bytes", "(link INT, k BLOB, changed INT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (link, k))"+byKey)
 	add("framedb_links", "(link INT NOT NULL PRIMARY KEY, state BLOB NOT NULL) STRICT")
 	add("framedb_rebuild", "(id INT PRIMARY KEY)"+byKey)
 

@@ -236,7 +236,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     @overload
     def job(
         self,
-        folder: str | os.PathLike[str],
+        folder: str | os.PathLike[str] | Job,
         name: str,
         *,
         version: str | int = ...,
@@ -249,7 +249,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     @overload
     def job(
         self,
-        folder: str | os.PathLike[str],
+        folder: str | os.PathLike[str] | Job,
         name: str,
         *,
         version: str | int = ...,
@@ -262,7 +262,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
     def job(
         self,
-        folder: str | os.PathLike[str],
+        folder: str | os.PathLike[str] | Job,
         name: str,
         *,
         version: str | int = "1",
@@ -286,6 +286,9 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
         a bucket of its own at once, and its keys are relative to it. Your personal agent keeps its results, unless
         `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
+
+        A job in place of `folder` makes this one its next step: the objects are that job's results, and `item.source`
+        is the input with which the chain has begun.
 
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
         for 0. `size`, such as "640x360", scales them. Both belong to the version.
@@ -579,7 +582,7 @@ def consume(
 
 @overload
 def job(
-    folder: str | os.PathLike[str],
+    folder: str | os.PathLike[str] | Job,
     name: str,
     *,
     version: str | int = ...,
@@ -592,7 +595,7 @@ def job(
 
 @overload
 def job(
-    folder: str | os.PathLike[str],
+    folder: str | os.PathLike[str] | Job,
     name: str,
     *,
     version: str | int = ...,
@@ -605,7 +608,7 @@ def job(
 
 
 def job(
-    folder: str | os.PathLike[str],
+    folder: str | os.PathLike[str] | Job,
     name: str,
     *,
     version: str | int = "1",

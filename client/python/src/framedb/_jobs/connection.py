@@ -41,6 +41,7 @@ class Lease:
     data: bytes
     is_alone: bool
     is_revoked: bool = False
+    has_read_source: bool = False
 
 
 class Bell:

@@ -13,6 +13,8 @@ from .._errors import ConflictError, Error, UnavailableError
 from .._storage.objects import Objects, Progress
 from .._transport.client import Client
 from .._transport.http import Response
+from .chain import ReadMark, first_key
+from .wire import older_agent
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
@@ -67,6 +69,8 @@ class JobItem:
     meta: Mapping[str, str]
 
     _prefix = ""  # what a job on a directory takes from the keys
+    _source: _Source | None = None
+    _no_source = ""  # why the agent has sent none
 
     def __init__(self, client: Client, fields: Mapping[str, Any], data: bytes, prefix: str = "") -> None:
         self.key, self.size, self._prefix = fields["key"].removeprefix(prefix), fields["size"], prefix
@@ -80,6 +84,27 @@ class JobItem:
         self._resources: contextlib.ExitStack | None = None
         self._paths: dict[bool, str] = {}  # by whether the path is unguarded
         self._is_released = False
+
+        if "source" in fields:
+            self._source = _Source(client, fields["source"], first_key(prefix))
+        elif "no_source" in fields:
+            self._no_source = fields["no_source"]
+
+    @property
+    def source(self) -> JobItem:
+        """The first input of a chain of jobs. In the first step, that is the item itself.
+
+        The result depends on it if the function uses its bytes, its size or its checksum, or pickles the item.
+        """
+        if self._source:
+            return self._source
+        if first_key(self._stored_key) == self._stored_key:
+            return self
+        raise ConflictError(self._no_source, field="source") if self._no_source else older_agent("source")
+
+    @property
+    def _has_read_source(self) -> bool:
+        return self._source is not None and self._source.mark.is_set()
 
     @property
     def name(self) -> str:
@@ -205,6 +230,9 @@ class JobItem:
 
     def _read_error(self, verify: bool = False) -> Error | None:
         """Return why a read has failed. `verify` asks the agent too, because a child process may have read."""
+        if self._source and self._has_read_source and (error := self._source._read_error(verify)):
+            return error
+
         if verify and self._data is None and self._bucket().error is None:
             with contextlib.suppress(Error):
                 self._bucket().open(self._stored_key, checksum=self.checksum).close()
@@ -212,6 +240,8 @@ class JobItem:
 
     def _release(self) -> None:
         self._is_released = True
+        if self._source:
+            self._source._release()
         if self._resources:
             self._resources.close()
 
@@ -221,3 +251,22 @@ class JobItem:
 
     def __repr__(self) -> str:
         return f"<JobItem {self.key!r}, {self.size} bytes>"
+
+
+class _Source(JobItem):
+    """The first input of a chain. Each read needs its checksum, and so sets the mark."""
+
+    def __init__(self, client: Client, fields: Mapping[str, Any], prefix: str) -> None:
+        super().__init__(client, fields, b"", prefix)
+        self.mark = ReadMark()
+        self._watched = {name: self.__dict__.pop(name) for name in ("size", "checksum")}
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in ("size", "checksum"):
+            raise AttributeError(f"'JobItem' object has no attribute {name!r}")
+
+        self.mark.set()
+        return self._watched[name]
+
+    def __repr__(self) -> str:
+        return f"<JobItem {self.key!r}, {self._watched['size']} bytes>"

@@ -15,6 +15,7 @@ from .._errors import Error, invalid
 from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
+from .chain import warn_of_earlier_steps
 from .directory import Directory, check_exists, names_directory, suggesting_directory
 from .item import JobItem
 from .results import SCAN_WAIT, read_results, read_sample
@@ -35,13 +36,23 @@ _MAX_WORKERS = 1024  # each is a connection
 class JobCounts:
     """The objects of a job, over all its workers and runs.
 
-    `stored` counts the results of this call of `run`, without those of a connection that was lost.
+    `stored` counts the results of this call of `run`, without those of a connection that was lost. `reused`
+    counts the linked files that it has found to have other times and the same bytes. `earlier_left` and
+    `earlier_failed` count the objects that have not reached this job, because an earlier step has no result for them.
     """
 
     done: int = 0
     left: int = 0
     failed: int = 0
     stored: int = 0
+    reused: int = 0
+    earlier_left: int = 0
+    earlier_failed: int = 0
+
+    def __repr__(self) -> str:
+        usual = ("done", "left", "failed", "stored")
+        shown = [f"{name}={count!r}" for name, count in dataclasses.asdict(self).items() if count or name in usual]
+        return f"JobCounts({', '.join(shown)})"
 
 
 @dataclass(frozen=True)
@@ -88,6 +99,11 @@ class JobStatus:
     failures: Sequence[JobFailure] = ()
     unreachable: Sequence[str] = ()
     """The buckets of a set whose objects are missing from the counts."""
+    earlier_left: int = 0
+    """The objects that an earlier step of the job's chain has not processed yet."""
+    earlier_failed: int = 0
+    earlier_job: str = ""
+    """The first step that lacks results."""
 
 
 class JobFailedError(Error):
@@ -119,6 +135,11 @@ class WorkerBroken(JobFailedError):  # noqa: N818
 class Job:
     """The processing of a folder, returned by `framedb.job`. It can be pickled."""
 
+    name: str
+    bucket: str
+    folder: str
+    _client: Client
+
     directory = ""
     """The real path, for a job on a directory."""
     kind: Kind | None = None
@@ -126,13 +147,17 @@ class Job:
     def __init__(
         self,
         client: Client,
-        folder: str | os.PathLike[str],
+        folder: str | os.PathLike[str] | Job,
         name: str,
         version: str | int,
         include: str | Sequence[str],
         exclude: str | Sequence[str] = (),
         kind: Kind | None = None,
     ) -> None:
+        earlier = folder if isinstance(folder, Job) else None
+        if isinstance(folder, Job):
+            folder = f"{folder.bucket}/results/{folder.name}/{folder._prefix}"
+
         is_directory = names_directory(folder)
         if not is_directory and (not isinstance(folder, str) or not folder.partition("/")[0].strip(".")):
             remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
@@ -151,6 +176,8 @@ class Job:
             self.directory, self.bucket, self.folder = dataclasses.astuple(Directory.link(client, folder))
         else:
             self.bucket, _, self.folder = str(folder).partition("/")
+        if earlier:
+            self.directory, client = earlier.directory, earlier._client
         self._client, self._path = client, path("jobs", self.bucket, name)
 
     @overload
@@ -227,6 +254,7 @@ class Job:
         with self._explaining(reads_inputs=True):
             end = work(Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix), workers)
         counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
+        warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
         return counts
@@ -249,7 +277,10 @@ class Job:
         return self.folder if self.directory else ""
 
     def _status_command(self) -> str:
-        return f"framedb job status {printable(shlex.quote(self.directory or self.bucket))} {self.name}"
+        return f"{self._status_command_for_any()} {self.name}"
+
+    def _status_command_for_any(self) -> str:
+        return f"framedb job status {printable(shlex.quote(self.directory or self.bucket))}"
 
     def _explaining(self, reads_inputs: bool = False) -> contextlib.AbstractContextManager[None]:
         """Return the context of a request, which explains a directory that is gone or was taken for a bucket."""
@@ -374,12 +405,14 @@ class Job:
         query = {"folder": self.folder, **self._selection()}
         with self._explaining():
             target = f"{self._path}/results"
-            missing = yield from read_results(self._client, target, query, self._check_older_agent, self._prefix)
+            counts = yield from read_results(self._client, target, query, self._check_older_agent, self._prefix)
 
-        if warn and missing is None:
-            status = self.status()
-            missing = status.left + status.failed
-        if warn and missing:
+        if not warn:
+            return
+
+        counts = counts or self._request("GET", "")
+        warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
+        if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
             _log.warning(note, self.name, missing, self._status_command())
 

@@ -20,11 +20,12 @@ _PIECE = 256 << 10
 
 def read_results(
     client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str
-) -> Generator[tuple[str, str, str, bytes], None, int | None]:
+) -> Generator[tuple[str, str, str, bytes], None, Message | None]:
     """Yield the bucket, the input's key, the content type and the bytes of each result.
 
     `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
-    The keys lack `prefix`. Return how many inputs have no result, or None if the agent has not counted all.
+    The keys lack `prefix`. Return the counts of the inputs that have no result, or None if the agent has not counted
+    all.
     """
     after, backoff = "", Backoff(client.settings.retry_for)
 
@@ -38,7 +39,7 @@ def read_results(
                     whole = data if item.get("inline") else _read(JobItem(client, item, data))
                     yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), whole
                     after = f"{bucket}/{key}"
-                return None if began else progress.get("left")
+                return None if began or "left" not in progress else progress
             except _InterruptedError as e:
                 error = e.error
 
@@ -62,6 +63,8 @@ def read_sample(client: Client, target: str, fields: Message, prefix: str) -> li
 
     for item in items:
         weakref.finalize(item, item._stack().close)
+        if item._source:
+            weakref.finalize(item._source, item._source._stack().close)
     return items
 
 

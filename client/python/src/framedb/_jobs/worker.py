@@ -274,6 +274,7 @@ class _Worker:
         if self._answer_unread(lease, item):
             return
 
+        lease.has_read_source = item._has_read_source
         try:
             if is_file(value):
                 self._send_file(lease, value)
@@ -317,14 +318,18 @@ class _Worker:
         return part
 
     def _send_part(self, lease: Lease, content_type: str, data: bytes | memoryview, more: bool) -> None:
-        self._connection.answer({"op": "result", "id": lease.id, "content_type": content_type, "more": more}, data)
+        message: Message = {"op": "result", "id": lease.id, "content_type": content_type, "more": more}
+        if lease.has_read_source:
+            message["read_source"] = True
+        self._connection.answer(message, data)
 
     def _fail(self, lease: Lease, item: JobItem, error: BaseException, is_final: bool = False) -> None:
         """`is_final` means that the call has succeeded, and another one would be wasted."""
         self._signals.call(item._read_error, True)
         if not self._answer_unread(lease, item):
             cause = _cause(error)
-            self._connection.answer({"op": "fail", "id": lease.id, "final": is_final, **cause})
+            answer = {"op": "fail", "id": lease.id, "final": is_final, "read_source": item._has_read_source}
+            self._connection.answer({**answer, **cause})
             self._run.log_failure(item.key, cause)
 
     def _answer_unread(self, lease: Lease, item: JobItem) -> bool:
@@ -340,7 +345,7 @@ class _Worker:
             answer = {"op": "fail", "message": f"the object is damaged: restore, replace or delete it ({error})"}
         else:
             answer = {"op": "return", "message": _clip(f"an object of bucket {item.bucket} cannot be read: {error}")}
-        self._connection.answer({**answer, "id": lease.id})
+        self._connection.answer({**answer, "id": lease.id, "read_source": item._has_read_source})
         return True
 
 

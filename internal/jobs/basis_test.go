@@ -1,0 +1,144 @@
+package jobs_test
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/testkit/linktest"
+)
+
+func TestJobComparesTheBytesOfLinkedFiles(t *testing.T) {
+	runCases(t, map[string]func(*fixture){
+		"keeps the results of touched files":           touchedFilesAreReused,
+		"makes no call for a changed ctime":            ctimeAloneCostsNoCall,
+		"replaces the results of swapped files":        swappedFilesAreProcessed,
+		"gives a reader no result of a swapped file":   readerComparesSwappedFiles,
+		"drops a result whose file is swapped in work": swapDuringCallDropsResult,
+		"lets the stamp decide for a released result":  releasedResultFollowsStamp,
+	})
+}
+
+// finishWith is like finish, for all counts.
+func (w worker) finishWith(want wire.JobProgress, wantKeys ...string) {
+	w.t.Helper()
+	last, keys := w.run()
+
+	if last.Op != jobwire.OpEnd || *last.Progress != want || !slices.Equal(keys, wantKeys) {
+		w.t.Fatalf("got %s (%v) with %+v after %v, want %+v after %v", last.Op, last.Error, last.Progress, keys, want, wantKeys)
+	}
+}
+
+// scan spares the next run a provisional pass over the former listing.
+func (fx *fixture) scan() {
+	fx.t.Helper()
+	fx.call(http.MethodPost, "/v1/buckets/corpus/scan", "{}")
+}
+
+// large is too large to travel with its item.
+func large(text string) string { return strings.Repeat(text, bodies.MaxInline+1) }
+
+func touchedFilesAreReused(fx *fixture) {
+	origin := fx.linkDocs("a", "b", "c")
+	origin.Write("large", large("x"))
+	fx.connect("corpus/upper", docs).finish(4, 0, "docs/a", "docs/b", "docs/c", "docs/large")
+
+	// A new name is a new object.
+	origin.WriteAll(map[string]string{"a": "a", "b": "z", "large": large("x")})
+	origin.Rename("c", "d")
+	fx.connect("corpus/upper", docs).finishWith(wire.JobProgress{Done: 4, Reused: 2}, "docs/b", "docs/d")
+	fx.wantResults("corpus/upper", map[string]string{"docs/a": "A", "docs/b": "Z", "docs/d": "C", "docs/large": ""})
+
+	// Nobody reads them again.
+	origin.Unmount()
+	if got := fx.status("corpus/upper").JobProgress; got.Done != 4 || got.Left != 0 {
+		fx.t.Errorf("got %+v without the files, want all done", got)
+	}
+	origin.Mount()
+	fx.connect("corpus/upper", docs).finish(4, 0)
+
+	origin.Write("a", "y")
+	fx.connect("corpus/upper", docs).finish(4, 0, "docs/a")
+}
+
+func ctimeAloneCostsNoCall(fx *fixture) {
+	origin := fx.linkDocs()
+	origin.Write("large", large("x"))
+	chmod := func(mode os.FileMode) {
+		origin.ChangeCtime("large", func(path string) error { return os.Chmod(path, mode) })
+	}
+
+	w := fx.connect("corpus/upper", docs)
+	m := w.take()
+	chmod(0o664)
+	w.Answer(m.ID, "done")
+	w.finishWith(wire.JobProgress{Done: 1, Reused: 1})
+
+	fx.awaitNoWorkers("corpus/upper")
+	chmod(0o644)
+	fx.connect("corpus/upper", docs).finishWith(wire.JobProgress{Done: 1, Reused: 1})
+}
+
+// linkTwins links two files of one size and one time, as a tar gives them.
+func (fx *fixture) linkTwins(a, b string) *linktest.Origin {
+	origin := fx.linkDocs()
+	origin.WriteTwins(map[string]string{"a": a, "b": b})
+	return origin
+}
+
+func swappedFilesAreProcessed(fx *fixture) {
+	origin := fx.linkTwins("a", "b")
+	fx.connect("corpus/upper", docs).finish(2, 0, "docs/a", "docs/b")
+
+	for _, want := range []map[string]string{{"docs/a": "B", "docs/b": "A"}, {"docs/a": "A", "docs/b": "B"}} {
+		origin.Swap("a", "b")
+		fx.connect("corpus/upper", docs).finish(2, 0, "docs/a", "docs/b")
+		fx.wantResults("corpus/upper", want)
+	}
+}
+
+func readerComparesSwappedFiles(fx *fixture) {
+	origin := fx.linkTwins("a", "b")
+	origin.Write("c", "c")
+	fx.connect("corpus/upper", docs).finish(3, 0, "docs/a", "docs/b", "docs/c")
+
+	origin.Swap("a", "b")
+	origin.Write("c", "c")
+	fx.scan()
+	fx.wantResults("corpus/upper", map[string]string{"docs/c": "C"})
+}
+
+func swapDuringCallDropsResult(fx *fixture) {
+	origin := fx.linkTwins(large("a"), large("b"))
+	w := fx.connect("corpus/upper", jobwire.Hello{Folder: "docs/", JobSelection: wire.JobSelection{Include: []string{"a"}}})
+
+	m := w.take()
+	origin.Swap("a", "b")
+	w.Answer(m.ID, "A")
+
+	w.Answer(w.take().ID, "B")
+	w.await(jobwire.OpEnd)
+	fx.wantResults("corpus/upper", map[string]string{"docs/a": "B"})
+}
+
+func releasedResultFollowsStamp(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+
+	page := decode[objects.Page](fx, http.MethodGet, "/v1/framedbs/corpus/objects?prefix=docs/", "")
+	meta := wire.HeaderMetaPrefix
+	fx.put("corpus/results/upper/docs/a", "A", meta+"job-input", fmt.Sprint(page.Objects[0].Sum), meta+"job-version", "1", meta+"job-linked", "true")
+
+	origin.ChangeCtime("a", func(path string) error { return os.Chmod(path, 0o664) })
+	fx.connect("corpus/upper", docs).finish(1, 0)
+
+	origin.Write("a", "a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+}

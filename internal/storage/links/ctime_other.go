@@ -1,0 +1,7 @@
+//go:build !linux
+
+package links
+
+import "syscall"
+
+func ctimeOf(stat *syscall.Stat_t) int64 { return stat.Ctimespec.Nano() }
