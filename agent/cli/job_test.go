@@ -113,6 +113,7 @@ func TestJobCommands(t *testing.T) {
 		"PassTheObject":        testJobInput,
 		"ListJSONLines":        testJobLines,
 		"WriteCSV":             testJobCSV,
+		"ChainSteps":           testJobSteps,
 		"NameEachFailure":      testJobFailures,
 		"RefuseBadInput":       testJobRefusals,
 		"KillAtTheTimeout":     testJobTimeout,

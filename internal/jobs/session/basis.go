@@ -206,7 +206,7 @@ func (se *session) contentOfSource(source *schedule.Task, took time.Duration) (o
 }
 
 // readChecksum reads a linked file, unless that would take longer than its call did. Without a checksum the
-// stamp decides, and confirmInput finds any fault. So it fails only if a small file is worth another attempt.
+// stamp decides, and confirmInput finds any fault. So it fails only for a small file that is away or has changed.
 func (se *session) readChecksum(file *schedule.Task, took time.Duration) (objects.Sum, bodies.FileState, error) {
 	if !file.InDirectory || !isWorthChecksum(file.Size, took) {
 		return objects.Sum{}, bodies.FileState{}, nil
@@ -223,7 +223,7 @@ func (se *session) readChecksum(file *schedule.Task, took time.Duration) (object
 	switch {
 	case err == nil:
 		return content, after, nil
-	case file.Size <= smallFile && errors.Is(err, wire.ErrUnavailable):
+	case file.Size <= smallFile && (errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrPrecondition)):
 		return objects.Sum{}, after, aboutInput(err)
 	}
 	return objects.Sum{}, after, nil

@@ -71,11 +71,13 @@ func runModel(t *testing.T, d *agenttest.Deployment, engine wire.Engine, members
 		r.version.Store(r.nextVersion())
 
 		r.link()
+		r.writeTwins()
 		r.change(2 * keysPerBucket)
 		r.storm()
 		r.finish()
 		t.Logf("with deaths: %+v", r.function.total())
 		r.runWithoutDeaths()
+		r.runChain()
 		r.runQuickly()
 		r.cleanUp()
 	})
@@ -182,7 +184,8 @@ func (r *round) storm() {
 	faults := []func(){r.killAgent, r.killDatabase, r.killNode, r.newVersion, r.takeVersionBack, r.outage, r.loseMount}
 	r.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 	for _, fault := range faults {
-		r.change(25)
+		r.change(22)
+		r.disguise()
 		fault()
 		r.checkStoredResults(10)
 	}
@@ -266,7 +269,9 @@ func (r *round) checkStoredResults(count int) {
 		}
 
 		input, err := objects.ParseSum(header.Get(wire.HeaderMetaPrefix + "job-input"))
-		if header.Get(wire.HeaderMetaPrefix+"job-linked") != "" {
+		if checksum, _, hasChecksum := strings.Cut(header.Get(wire.HeaderMetaPrefix+"job-input-bytes"), " "); hasChecksum {
+			input, err = objects.ParseSum(checksum)
+		} else if header.Get(wire.HeaderMetaPrefix+"job-linked") != "" {
 			var isKnown bool
 			if input, isKnown = r.linked.sums[fileVersion{at.bucket, input}]; !isKnown {
 				continue // a scan has seen the file in the middle of a write
@@ -297,7 +302,8 @@ func (r *round) runToTheEnd(life int) wire.JobProgress {
 // finish runs the job with programs that are killed, and then with patient ones.
 func (r *round) finish() {
 	r.function.endOutage()
-	r.change(25)
+	r.change(22)
+	r.disguise()
 	r.check(r.runToTheEnd(shortLife), true)
 
 	r.request(http.MethodPost, "/v1/jobs/site/"+r.name+"/retry", []byte("{}"))
@@ -336,6 +342,7 @@ func (r *round) check(progress wire.JobProgress, mayBlameFine bool) {
 		delete(open, at)
 	}
 
+	progress.Reused, job.Reused = 0, 0
 	want := wire.JobProgress{Done: int64(len(items)), Failed: int64(len(job.Failures))}
 	if len(open) > 0 || progress != want || job.JobProgress != want {
 		r.t.Errorf("got %+v at the end and %+v in the status, want %+v; neither result nor failure have %v", progress, job.JobProgress, want, slices.Collect(maps.Keys(open)))

@@ -14,7 +14,7 @@ import (
 // runQuickly adds a crowd of small objects, so that programs get far ahead and their results share commits.
 // The first version mostly adds results, and the second replaces them.
 func (r *round) runQuickly() {
-	crowd := 200
+	crowd := 160
 	if soaktest.Length(r.t) > 0 {
 		crowd = 1500
 	}

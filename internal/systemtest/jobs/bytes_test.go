@@ -1,0 +1,57 @@
+package jobs
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/linktest"
+)
+
+// The released agent has the bucket and the files. The other node reads them through it, and keeps copies.
+func TestJobFollowsTheBytesOnTwoNodesAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Release(t)
+	current := agenttest.Binary()
+
+	origin := linktest.NewOrigin(t)
+	twins := map[string]string{"old/a": strings.Repeat("a", 200_000), "old/b": strings.Repeat("b", 200_000)}
+	origin.WriteTwins(twins)
+	origin.Write("new/c", "c")
+
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site", "FRAMEDB_ORIGINS="+origin.Path)
+	home, other := d.Agents[0], d.Add("other")
+	home.Binary = released
+	d.StartReady()
+
+	home.AwaitOutput("bucket create corpus --node n1", 0, "ready")
+	home.AwaitOutput("bucket link corpus/old/ "+origin.Join("old")+" --node n1", 0)
+	agenttest.Must(t, d.CatchUp())
+	wantOutput(home, released, "job run corpus/old/ before -- head -c1 {}", "before 2 0 0 2")
+
+	t.Log("both versions scan and store in one bucket")
+	other.Framedb("job results corpus before", 0, "old/a", "old/b")
+	other.Framedb("bucket link corpus/new/ "+origin.Join("new")+" --node other", 0, "shows 1 file")
+	origin.Write("old/small", "s")
+	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 1")
+	wantOutput(other, current, "job run corpus/new/ near -- cat", "near 1 0 0 1")
+	wantOutput(other, current, "job run corpus copy --after near --source -- cat {source}", "first upgrade, start or remove the agents on n1")
+
+	home.Kill()
+	home.Binary = current
+	home.StartReady()
+	other.AwaitOutput("job run corpus copy --after near --source -- cat {source}", 0)
+
+	t.Log("the first scan that sees ctimes costs the released results nothing")
+	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 0")
+
+	const run = "job run corpus/old/ first --content-type text/plain -- head -c1 {}"
+	wantOutput(other, current, run, "first 3 0 0 3")
+	origin.Swap("old/a", "old/b")
+	wantOutput(other, current, run, "first 3 0 0 2")
+	home.Framedb("job results corpus first", 0, `{"key":"old/a","value":"b"}`, `{"key":"old/b","value":"a"}`)
+
+	origin.WriteAll(map[string]string{"old/a": twins["old/b"], "old/b": twins["old/a"]})
+	wantOutput(other, current, run, "first 3 0 0 0 kept the results of 2 files")
+	wantOutput(other, current, "job run corpus/old/ before -- head -c1 {}", "before 3 0 0 2")
+}
