@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/rate"
 )
 
 // batchCase is an entry of testdata/batches.json, which Python's worker follows too.
@@ -95,6 +96,7 @@ func (c batchCase) run(t *testing.T) {
 
 	var warnings []string
 	run := &jobRun{job: &Job{client: &Client{log: slog.New(slog.DiscardHandler)}}, turns: semaphore.NewWeighted(maxJobWorkers)}
+	run.limiter = rate.NewLimiter(1, rate.DefaultMaxOutage)
 	run.size = &batchSize{size: c.Batch, limit: c.Batch, warn: func(text string) { warnings = append(warnings, text) }}
 	run.f = func(_ context.Context, items []*JobItem) ([]JobResult, error) {
 		if len(calls) == 0 {

@@ -47,6 +47,10 @@ type jobConn struct {
 	failedBatch failedBatch
 	// moving is closed when the worker should go back to its own agent, after its call.
 	moving chan struct{}
+	// working ends when no further call begins on this connection.
+	working context.Context
+	// places counts those that the worker has of the run's trial.
+	places int
 
 	writing sync.Mutex
 	out     *bufio.Writer // guarded by writing
@@ -98,6 +102,7 @@ func (jc *jobConn) serve(ctx context.Context) (last *jobwire.Message, err error)
 	open, closed := context.WithCancel(context.WithoutCancel(ctx))
 	working, stopWorking := context.WithCancel(ctx)
 	defer stopWorking()
+	jc.working = working
 
 	jc.send(jc.run.hello())
 	goroutines.Go(func() {
@@ -116,13 +121,14 @@ func (jc *jobConn) serve(ctx context.Context) (last *jobwire.Message, err error)
 	})
 
 	for {
-		call := jc.items.next(working, jc.run.size.get(), jc.moving)
+		call := jc.items.next(working, jc.run.size.get(), jc.moving, jc.giveBackPlaces)
 		if call == nil {
 			break
 		}
 		jc.process(call)
 	}
 
+	jc.giveBackPlaces()
 	jc.leave(open)
 	goroutines.Wait()
 	return last, err
@@ -203,6 +209,8 @@ func (jc *jobConn) read() (*jobwire.Message, error) {
 			}
 		case jobwire.OpProgress:
 			jc.run.report(m.Progress)
+		case jobwire.OpChanged:
+			jc.run.warnOfChange(m.Kept)
 		case jobwire.OpRecall:
 			isReturned = jc.items.remove(m.ID)
 		case jobwire.OpRevoke:

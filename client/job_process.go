@@ -43,6 +43,11 @@ func catchPanic(err *error) {
 
 // process calls the function, and answers each item or queues it again.
 func (jc *jobConn) process(call *jobCall) {
+	if err := jc.awaitPlaces(call); err != nil { // the call's context has ended
+		jc.giveUpAll(call, err)
+		return
+	}
+
 	start := &jobwire.Message{Op: jobwire.OpStart}
 	for _, item := range call.items {
 		defer item.release()
@@ -50,22 +55,35 @@ func (jc *jobConn) process(call *jobCall) {
 	}
 	defer call.cancel(nil)
 
+	release, err := jc.awaitPermit(call)
+	if err != nil {
+		jc.giveUpAll(call, err)
+		return
+	}
+	defer release()
+
 	endTurn, err := jc.takeTurn(call)
 	if err != nil {
-		for _, item := range call.items {
-			jc.giveUp(call, item, err)
-		}
+		jc.giveUpAll(call, err)
 		return
 	}
 	defer endTurn()
 	jc.send(start)
 
 	began := time.Now()
-	results, err := jc.call(call)
+	results, err := jc.callOrAbandon(call, start)
 	for _, result := range results {
 		if closer, isCloser := result.Reader.(io.Closer); isCloser {
 			defer closeResult(closer)
 		}
+	}
+
+	if err != nil {
+		jc.noteOutcome(call, err)
+	}
+	if call.isExcused {
+		jc.giveUpAll(call, err)
+		return
 	}
 
 	if err == errReordered {
@@ -86,8 +104,13 @@ func (jc *jobConn) process(call *jobCall) {
 	jc.run.size.noteSuccess(call.items, jc.failedBatch)
 	share := time.Since(began) / time.Duration(len(call.items))
 	for i, item := range call.items {
-		if err := jc.sendResult(call, item, results[i], jc.run.opts.Timeout-share); err != nil {
+		err := jc.sendResult(call, item, results[i], jc.run.opts.Timeout-share)
+		jc.noteOutcome(call, err)
+
+		if err != nil {
 			jc.giveUp(call, item, err)
+		} else {
+			jc.spendPlace(item, nil)
 		}
 	}
 }
@@ -101,7 +124,7 @@ func (jc *jobConn) takeTurn(call *jobCall) (end func(), err error) {
 	}
 
 	if !turns.TryAcquire(weight) {
-		jc.send(&jobwire.Message{Op: jobwire.OpStart}) // nothing runs meanwhile
+		jc.blameNothing()
 		if err := turns.Acquire(call.ctx, weight); err != nil {
 			return nil, err
 		}
@@ -132,6 +155,12 @@ func closeResult(closer io.Closer) (err error) {
 	return closer.Close()
 }
 
+func (jc *jobConn) giveUpAll(call *jobCall, err error) {
+	for _, item := range call.items {
+		jc.giveUp(call, item, err)
+	}
+}
+
 // giveUp answers an item that has no result. Only an error of its own is a failure.
 func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 	if excuse := item.excuse(); excuse != nil {
@@ -143,10 +172,12 @@ func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 	}
 
 	isLate := errors.Is(err, errJobTimeout)
-	if (call.ctx.Err() != nil && !isLate) || !jc.items.holds(item) {
+	if call.isExcused || (call.ctx.Err() != nil && !isLate) || !jc.items.holds(item) {
 		jc.send(&jobwire.Message{Op: jobwire.OpReturn, ID: item.id})
 		if jc.run.opts.Timeout > 0 && len(call.items) == 1 && !jc.items.holds(item) {
-			jc.run.logFailure(item, &jobwire.Message{Message: errJobTimeout.Error()})
+			failure := &jobwire.Message{Message: errJobTimeout.Error()}
+			jc.run.logFailure(item, failure)
+			jc.spendPlace(item, failure)
 		}
 		return
 	}
@@ -155,8 +186,10 @@ func (jc *jobConn) giveUp(call *jobCall, item *JobItem, err error) {
 	if panicked, isPanic := errors.AsType[*panicError](err); isPanic {
 		failure.Traceback = clipFailure(string(panicked.stack))
 	}
+	failure.OutageMS = jc.run.limiter.Outage().Milliseconds()
 	jc.send(failure)
 	jc.run.logFailure(item, failure)
+	jc.spendPlace(item, failure)
 }
 
 func clipFailure(text string) string {

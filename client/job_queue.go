@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/framedb/framedb/internal/jobs/rate"
 )
 
 // jobQueue has the items of one worker. The agent bounds it.
@@ -30,6 +32,10 @@ type jobCall struct {
 	items  []*JobItem
 	// held has the IDs that are not revoked. It is guarded by jobQueue.mu.
 	held map[uint64]bool
+
+	// permit is nil once the limiter knows the outcome. isExcused is true if that is a refusal, and no attempt.
+	permit    *rate.Permit
+	isExcused bool
 }
 
 func newJobQueue() *jobQueue { return &jobQueue{added: make(chan struct{}, 1)} }
@@ -46,7 +52,8 @@ func (q *jobQueue) add(item *JobItem, isAlone, hasMore bool) {
 }
 
 // next waits for up to size items. It returns nil once ctx has ended, or leaving is closed.
-func (q *jobQueue) next(ctx context.Context, size int, leaving <-chan struct{}) *jobCall {
+// It calls idle before it waits.
+func (q *jobQueue) next(ctx context.Context, size int, leaving <-chan struct{}, idle func()) *jobCall {
 	for ctx.Err() == nil {
 		select {
 		case <-leaving:
@@ -58,6 +65,7 @@ func (q *jobQueue) next(ctx context.Context, size int, leaving <-chan struct{}) 
 			return call
 		}
 
+		idle()
 		select {
 		case <-q.added:
 		case <-leaving:

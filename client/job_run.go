@@ -17,6 +17,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/rate"
 )
 
 // maxJobWorkers bounds JobOptions.Workers. Each is a connection.
@@ -42,10 +43,19 @@ type JobOptions struct {
 	// Timeout, if not zero, is how long one object may take. A batch has that much for each. After it, the
 	// function's context ends, and the attempt has failed.
 	Timeout time.Duration
+	// MaxOutage is how long all calls may fail or be refused before the run stops as broken. The default is two
+	// minutes. If it is given, it also covers an outage at the start.
+	MaxOutage time.Duration
+	// Limit, if not zero, makes a trial: the run processes at most this many objects, keeps their results, and
+	// returns with work left.
+	Limit int
+	// Fingerprint is any text that changes with the function, such as its prompt. If it has changed under the same
+	// Version, the run warns. By default, the function's own source serves, if the program finds that where it was built.
+	Fingerprint string
 	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
 	Progress func(wire.JobProgress)
 	// Warn, if not nil, gets what a person should know at once: the first failure with its stack, with Follow
-	// also each further one, a change of the batches' size, and that the agent deletes its data when it stops.
+	// also each further one, a change of the batches' size or of the function, the first refusal, and that the agent deletes its data when it stops.
 	// The client's Logger gets the same. Without either, slog's default logger gets the agent's warning. The calls
 	// of Warn do not overlap with each other or those of Progress, and must not block.
 	Warn func(text string)
@@ -105,15 +115,16 @@ func (e *JobFailedError) Is(target error) bool { return target == ErrWorkerBroke
 // Run calls f for each object that has no result, and stores what it returns. It returns when the
 // objects of its start are done, by this program or another. An error or a panic of f fails that object,
 // which is tried three times. While all calls fail, Run pauses and blames no object. If the agent is lost,
-// Run waits for it or for another one.
+// Run waits for it or for another one. A [RefusedError] is no attempt, and makes Run find the API's rate.
 //
 // When ctx ends, Run waits for f, keeps the finished results, blames no object and returns ctx's error.
+// For a call that has timed out, it waits only 5 s. If all workers hang in such calls, it stops after MaxOutage.
 // The summary is also valid beside an error.
 //
 // Errors: *JobFailedError, which may match ErrWorkerBroken; ErrConflict (the name is in use for another
 // folder, or the version is superseded); ErrNotFound (the folder has no objects); ErrInvalidArgument.
 func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, *JobItem) (JobResult, error)) (JobSummary, error) {
-	return j.RunBatches(ctx, opts, 1, func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
+	return j.run(ctx, opts, 1, fingerprintOf(opts.Fingerprint, f), func(ctx context.Context, items []*JobItem) ([]JobResult, error) {
 		result, err := f(ctx, items[0])
 		return []JobResult{result}, err
 	})
@@ -123,7 +134,16 @@ func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, 
 // If it fails for a batch, it gets those items again one by one. If all of them succeed then, the next 20
 // batches have half the size. If f reorders the slice, its results are dropped, and batches have one item.
 func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(context.Context, []*JobItem) ([]JobResult, error)) (JobSummary, error) {
+	return j.run(ctx, opts, size, fingerprintOf(opts.Fingerprint, f), f)
+}
+
+func (j *Job) run(
+	ctx context.Context, opts JobOptions, size int, fingerprint string, f func(context.Context, []*JobItem) ([]JobResult, error),
+) (JobSummary, error) {
 	run := &jobRun{job: j, opts: opts, batch: size, f: f, process: rand.Text(), turns: semaphore.NewWeighted(maxJobWorkers)}
+	run.fingerprint, run.trial = fingerprint, newJobTrial(opts.Limit)
+	run.limiter = rate.NewLimiter(max(opts.Workers, 1), run.maxOutage())
+	run.hangs = &jobHangs{workers: max(opts.Workers, 1), calls: map[*jobCall]bool{}}
 	run.size = &batchSize{size: size, limit: size, warn: run.warn}
 	if err := run.check(); err != nil {
 		return JobSummary{}, err
@@ -131,6 +151,7 @@ func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(
 
 	working, stop := context.WithCancel(ctx)
 	defer stop()
+	run.stop = stop
 
 	var workers sync.WaitGroup
 	for range max(opts.Workers, 1) {
@@ -141,6 +162,9 @@ func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(
 	}
 	workers.Wait()
 
+	if !run.hasEnded && run.trial != nil && run.trial.left == 0 {
+		return run.endTrial(ctx)
+	}
 	if !run.hasEnded {
 		return run.summary, callError(ctx, working.Err(), false)
 	}
@@ -157,6 +181,15 @@ type jobRun struct {
 	process string // tells the agent which workers belong together
 	size    *batchSize
 	turns   *semaphore.Weighted
+
+	fingerprint string
+	limiter     *rate.Limiter
+	trial       *jobTrial // nil without a limit
+	hangs       *jobHangs
+	stop        context.CancelFunc // makes all workers leave
+	// Each of these is true once its warning has been given.
+	wasRefused, hasChanged, hasHung atomic.Bool
+
 	// firstAgent is the first that has accepted a connection.
 	firstAgent atomic.Pointer[agent]
 	// isProven is true once f has succeeded, and hasFailed once it has not.
@@ -183,6 +216,10 @@ func (r *jobRun) check() error {
 		return wire.InField("folder", wire.Errorf(wire.CodeInvalidArgument, "a later step takes all results of the one before: leave it empty, or give Include"))
 	case r.opts.Timeout < 0:
 		return wire.InField("timeout", wire.Errorf(wire.CodeInvalidArgument, "%v is negative: give 0 for no limit", r.opts.Timeout))
+	case r.opts.MaxOutage < 0:
+		return wire.InField("max_outage", wire.Errorf(wire.CodeInvalidArgument, "%v is negative: give 0 for the default", r.opts.MaxOutage))
+	case r.opts.Limit < 0:
+		return wire.InField("limit", wire.Errorf(wire.CodeInvalidArgument, "%d is negative: give 0 for all objects", r.opts.Limit))
 	}
 	return r.job.request(http.MethodGet).err
 }
@@ -195,6 +232,10 @@ func (r *jobRun) hello() *jobwire.Message {
 	if o.Timeout > 0 {
 		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)
 	}
+	if o.MaxOutage > 0 {
+		hello.MaxOutageMS = max(o.MaxOutage.Milliseconds(), 1)
+	}
+	hello.Fingerprint = r.fingerprint
 	return &jobwire.Message{Op: jobwire.OpHello, Hello: hello}
 }
 

@@ -115,6 +115,11 @@ func TestJob(t *testing.T) {
 		"EndsACallAtItsTimeout":      testJobTimeout,
 		"BlamesNothingIfCanceled":    testJobCancel,
 		"SharesWhatItHasFetched":     testJobRecall,
+		"FindsTheRate":               testJobRate,
+		"EndsAtItsLimit":             testJobLimit,
+		"StopsIfAllWorkersHang":      testJobHang,
+		"SparesWorkersForOthers":     testJobSpare,
+		"WarnsOfAChangedFunction":    testJobFingerprint,
 		"ShowsAStreamAsInWork":       testJobStreamInWork,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -206,6 +206,7 @@ func endpoints() []endpoint {
 		{method: "GET", route: "/v1/jobs/:bucket/:name/sample", path: "/v1/jobs/corpus/embed/sample?n=1", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/work", path: "/v1/jobs/corpus/embed/work", status: 404},
 		{"POST", "/v1/jobs/:bucket/:name/retry", "/v1/jobs/corpus/embed/retry", `{"version":"1"}`, nil, 404},
+		{"POST", "/v1/jobs/:bucket/:name/redo", "/v1/jobs/corpus/embed/redo", `{"all":true}`, nil, 404},
 		{method: "POST", route: "/v1/jobs/:bucket/:name/prune", path: "/v1/jobs/corpus/embed/prune", status: 404},
 		{method: "GET", route: "/v1/framedbs/:framedb_id/backups", path: "/v1/framedbs/disk-1/backups?target=s3", status: 404},
 		{"POST", "/v1/framedbs/:framedb_id/backups", "/v1/framedbs/disk-1/backups", `{"target":"s3","name":"b","prefixes":["a/"],"keys":["b"],"skip_damaged":true}`, []string{"target"}, 404},

@@ -2244,6 +2244,8 @@ paths:
       operationId: getJob
       tags: [jobs]
       summary: Show a job with its objects in work and its first failures
+      parameters:
+      - {name: counts, in: query, description: 'false gives only the folder and the version, which costs no listing', schema: {type: boolean, default: true}}
       responses:
         '200': {description: the job, content: {application/json: {schema: {$ref: '#/components/schemas/Job'}}}}
         default: *failure
@@ -2363,6 +2365,26 @@ paths:
               additionalProperties: false
               properties:
                 version: {type: string, description: a version that the job has had; workers of any other stop}
+      responses:
+        '200': *changedJob
+        default: *failure
+  /v1/jobs/{bucket}/{name}/redo:
+    parameters: *job
+    post:
+      operationId: redoJob
+      tags: [jobs]
+      summary: Delete the results of some inputs, so that they are computed again
+      description: If a key is not one of the job's inputs, nothing is changed.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                keys: {type: array, items: {type: string}, description: the keys of the inputs}
+                all: {type: boolean, description: 'all inputs, in place of keys'}
       responses:
         '200': *changedJob
         default: *failure

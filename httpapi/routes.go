@@ -197,6 +197,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Reader.Get("/v1/jobs/:bucket/:name/sample", s.jobs.Sample).Narrow(s.jobs.BucketInPath),
 		web.Writer.Get("/v1/jobs/:bucket/:name/work", s.jobs.Work).Narrow(s.jobs.BucketInPath),
 		web.Writer.Post("/v1/jobs/:bucket/:name/retry", web.Strict(s.jobs.RetryJob)).Narrow(s.jobs.BucketInPath),
+		web.Writer.Post("/v1/jobs/:bucket/:name/redo", web.Strict(s.jobs.RedoJob)).Narrow(s.jobs.BucketInPath),
 		web.Writer.Post("/v1/jobs/:bucket/:name/prune", s.jobs.PruneJob).Narrow(s.jobs.BucketInPath),
 
 		web.Reader.Get("/v1/backup-targets", s.objects.ListBackupTargets),

@@ -69,6 +69,7 @@ var (
 	}
 	forWriters = []string{"GET /v1/consume",
 		"GET /v1/jobs/:bucket/:name/work", "DELETE /v1/jobs/:bucket/:name", "POST /v1/jobs/:bucket/:name/retry", "POST /v1/jobs/:bucket/:name/prune",
+		"POST /v1/jobs/:bucket/:name/redo",
 		"POST /v1/buckets/:name/scan", "POST /v1/ingest/:source", "PUT /v1/runs/:source",
 		"PUT /v1/frames/:source/:frame/:size", "POST /v1/frames/:source/decr", "POST /v1/frames/:source/retain",
 		"POST /v1/leases/:lease", "POST /v1/leases/:lease/renew", "POST /v1/leases/:lease/put-back", "POST /v1/leases/:lease/release",

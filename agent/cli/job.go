@@ -14,7 +14,7 @@ import (
 
 func (a *app) jobCommand() *cobra.Command {
 	return group("job", "Process the files of a directory or a bucket's folder, and keep a result for each",
-		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRemove(), a.jobMove())
+		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRedo(), a.jobRemove(), a.jobMove())
 }
 
 // completeJob completes the arguments BUCKET NAME.

@@ -117,6 +117,8 @@ func TestJobCommands(t *testing.T) {
 		"NameEachFailure":      testJobFailures,
 		"RefuseBadInput":       testJobRefusals,
 		"KillAtTheTimeout":     testJobTimeout,
+		"RepeatARefusedCall":   testJobRefusedCall,
+		"TryAndRedo":           testJobTrialAndRedo,
 		"BlameNoInterrupt":     testJobInterrupt,
 		"PruneGoBackAndRemove": testJobChanges,
 	} {

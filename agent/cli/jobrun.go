@@ -40,8 +40,11 @@ the agent's user can, or cannot reach it, as in most containers.
 
 Start it as often, and on as many nodes, as you like. It ends when the objects of its
 start are done, with the exit code 1 if some have failed. While the command fails for all
-objects, it pauses and counts none as failed; after two minutes it stops. Ctrl-C, SIGTERM and
---timeout end the commands and fail no object; the next run goes on from there.`
+objects, it pauses and counts none as failed; after --max-outage it stops. Ctrl-C, SIGTERM and
+--timeout end the commands and fail no object; the next run goes on from there.
+
+A command that an API has refused exits with 75, or fails with the status 429 or 503 or a line
+Retry-After on stderr, as curl -fsS does. That is no attempt, and the job finds the API's rate.`
 
 // jobRunFlags are the flags of job run.
 type jobRunFlags struct {
@@ -96,6 +99,8 @@ func (a *app) jobRun() *cobra.Command {
 	f.StringArrayVar(&fl.Exclude, "exclude", nil, "leave out the objects whose names match this pattern; may be repeated")
 	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
 	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
+	f.DurationVar(&fl.MaxOutage, "max-outage", 0, "stop when all commands have failed for this long; if given, it also applies at the start (default 2m)")
+	f.IntVar(&fl.Limit, "limit", 0, "process at most this many objects, as a trial, and keep their results")
 	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
 	f.StringVar(&fl.after, "after", "", "process the results of this job, in place of the files")
 	f.BoolVar(&fl.source, "source", false, "give an argument {source} the path of the first job's input")
@@ -113,6 +118,10 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 		return "", nil, fmt.Errorf("--workers %d: give 1 or more", fl.Workers)
 	case fl.Timeout < 0:
 		return "", nil, fmt.Errorf("--object-timeout %v: give a positive time, or 0 for no limit", fl.Timeout)
+	case fl.MaxOutage < 0:
+		return "", nil, fmt.Errorf("--max-outage %v: give a positive time, such as 1h", fl.MaxOutage)
+	case fl.Limit < 1 && cmd.Flags().Changed("limit"):
+		return "", nil, fmt.Errorf("--limit %d: give 1 or more", fl.Limit)
 	case fl.contentType != "" && !isContentType(fl.contentType):
 		return "", nil, fmt.Errorf("--content-type %.100q: give a type such as text/plain", fl.contentType)
 	}
@@ -144,6 +153,7 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 	}
 
 	command.Unguarded, command.PassesSource = fl.unguarded, fl.source
+	fl.Fingerprint = command.Fingerprint()
 	return bucket, command, nil
 }
 

@@ -131,7 +131,15 @@ type RetryJob struct {
 	Version string `json:"version,omitempty"`
 }
 
-// ChangedJob says what a retry, a prune or a removal has changed.
+// RedoJob is the body of POST /v1/jobs/{bucket}/{name}/redo.
+type RedoJob struct {
+	// Keys are those of the inputs whose results are deleted.
+	Keys []string `json:"keys,omitempty"`
+	// All deletes the results of all inputs. It excludes Keys.
+	All bool `json:"all,omitempty"`
+}
+
+// ChangedJob says what a retry, a redo, a prune or a removal has changed.
 type ChangedJob struct {
 	// Results counts the deleted results.
 	Results int64 `json:"results"`

@@ -37,7 +37,7 @@ var carried = []string{
 	"internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
-	"internal/jobs/jobwire",
+	"internal/jobs/jobwire", "internal/jobs/rate",
 	"internal/buffers", "internal/clocks", "internal/personal", "internal/reach", "internal/retry", "internal/textfile", "internal/units",
 }
 

@@ -54,6 +54,7 @@ func measureJob(b *bench) {
 		{"job: workers busy at 20 ms, one document in 100 at 2 s", measureBusyJob},
 		{"job: idle workers, batches of 32", measureIdleJob},
 		{"job: calls under way with workers=50, if an API refuses 2 %", measureAPIJob},
+		{"job: workers=50, if an API allows 5 calls a second", measureLimitedJob},
 		{"job: many objects", measureManyObjects},
 		{"job: a large object, the agent's processor time against one verification", measureLargeInput},
 		{"job: read on their own node, of three", measureJobLocality},

@@ -65,6 +65,8 @@ type worker struct {
 	joined uint64 // by coordinator.clock
 	paused string // why its agent cannot store results
 	told   *wire.JobProgress
+	// fingerprint is that of its function, until that has been compared with the job's.
+	fingerprint string
 
 	// troubledAt says when the worker has last failed to use each bucket, until it stores a result there.
 	troubledAt map[wire.FrameDBID]time.Time
@@ -217,16 +219,19 @@ func (c *coordinator) join(conn *notes.Conn, join *joinRequest) *worker {
 	}
 
 	w := &worker{id: schedule.WorkerID(c.clock), conn: conn, follow: join.Follow, joined: c.clock}
+	w.fingerprint = join.Definition.Fingerprint
 	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
 
 	joining := schedule.Worker{Node: join.Node, Process: join.Process, Batch: join.Batch, Proven: join.Proven}
+	joining.MaxOutage = time.Duration(join.MaxOutageMS) * time.Millisecond
 	for _, ref := range c.scheduler.Join(w.id, joining, join.Holding) {
 		conn.Send(notes.Note{Kind: notes.Revoke, Ref: ref})
 	}
 
 	c.tellLocked(w, c.summaryLocked().JobProgress)
+	c.compareFunctionLocked(w)
 	c.settleLocked()
 	return w
 }

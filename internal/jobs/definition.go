@@ -35,6 +35,8 @@ type definition struct {
 	// JobSelection is that of the last run. Of what is stored, only the status applies it.
 	wire.JobSelection
 	Version string `json:"version"`
+	// Fingerprint is that of the function with which the version has begun, or empty.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	// Former has the superseded versions, the oldest first.
 	Former []string `json:"former,omitempty"`
 	// Frames is nil for all versions of a job, or for none. FormerFrames has those of the superseded versions.
@@ -81,7 +83,8 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 	if err := d.setFrames(hello); err != nil {
 		return d, err
 	}
-	return d, checkVersion(d.Version)
+	d.Fingerprint = hello.Fingerprint
+	return d, cmp.Or(checkVersion(d.Version), checkFingerprint(d.Fingerprint))
 }
 
 // isSameWork reports whether the workers of both definitions do the same.
@@ -102,7 +105,7 @@ func (d definition) withVersion(version string) definition {
 		d.Former = append(slices.DeleteFunc(slices.Clone(d.Former), func(v string) bool { return v == version }), d.Version)
 		d.Former = d.Former[max(len(d.Former)-maxFormer, 0):]
 		d.takeFramesOf(version)
-		d.Version = version
+		d.Version, d.Fingerprint = version, ""
 	}
 	return d
 }
@@ -185,7 +188,10 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		case err == nil:
 			err = stored.refuses(id, &wanted)
 		}
-		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts) {
+		if err == nil {
+			next.Fingerprint, err = b.fingerprintAfter(ctx, &next, wanted.Fingerprint)
+		}
+		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts && stored.Fingerprint == next.Fingerprint) {
 			return next, err
 		}
 
@@ -256,5 +262,6 @@ func (b bucket) confirm(ctx context.Context, id ID, wanted definition) (definiti
 	}
 
 	wanted.Former, wanted.FormerFrames = stored.Former, stored.FormerFrames
+	wanted.Fingerprint = stored.Fingerprint
 	return wanted, stored.refuses(id, &wanted)
 }

@@ -42,6 +42,7 @@ type pass struct {
 	offered   int
 	countTook time.Duration
 	pending   []candidate // fresh or last, and not offered yet
+	mistimed  []pair      // the result expires at another time than its input
 }
 
 func (p *pass) run() (err error) {
@@ -132,6 +133,7 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 
 	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
+		p.noteExpiry(c, v)
 		if p.horizon.began == 0 {
 			p.horizon.extend(c.input)
 		}
@@ -159,6 +161,7 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 		return "", false, err
 	}
 
+	p.correctExpiries()
 	p.horizon.began = cmp.Or(p.horizon.began, p.began)
 
 	p.c.mu.Lock()
@@ -168,6 +171,10 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	}
 
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
+	p.fingerprint = p.definition.Fingerprint
+	for _, w := range p.c.workers {
+		p.c.compareFunctionLocked(w)
+	}
 	if p.owed > 0 {
 		p.cleanSince = 0 // the workers that wait for another bucket now wait for this one too
 	}

@@ -64,6 +64,8 @@ type scanner struct {
 	isCounted bool
 	counted   counts
 	tallied   schedule.Tally
+	// fingerprint is that of the bucket's definition at that count.
+	fingerprint string
 }
 
 func newScanner(c *coordinator, member *wire.PersistentInstance, members int) *scanner {

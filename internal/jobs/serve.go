@@ -60,6 +60,9 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	if err == nil && hello.Kind != "" {
 		err = s.cfg.Features.Require(feature.SQLite, "kind", "kind")
 	}
+	if err == nil && hello.MaxOutageMS > 0 {
+		err = s.cfg.Features.Require(feature.SQLite, "max_outage", "max_outage")
+	}
 	if err == nil && hello.Frames != nil {
 		err = s.cfg.Features.Require(feature.Links, "fps", "fps")
 	}

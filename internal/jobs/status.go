@@ -127,6 +127,18 @@ func (s *Service) Status(ctx context.Context, id ID, scope Scope) (wire.Job, err
 	return job, err
 }
 
+// Describe is like Status without the counts, so it lists nothing.
+func (s *Service) Describe(ctx context.Context, id ID) (wire.Job, error) {
+	stored, err := s.load(ctx, id)
+	if err != nil {
+		return wire.Job{}, err
+	}
+
+	job := wire.Job{Bucket: id.Bucket, Name: id.Name, Folder: stored.definition.Folder, Version: stored.definition.Version}
+	job.Counting = true
+	return job, nil
+}
+
 func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope) (wire.Job, error) {
 	// If the coordinator's agent does not answer, no worker is at work either.
 	ask := notes.Note{Kind: notes.Inspect, Job: stored.ID, Scope: scope, Selection: &stored.definition.JobSelection}

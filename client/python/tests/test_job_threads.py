@@ -118,7 +118,7 @@ def test_signal_lets_threads_finish_and_blames_nothing(folder: Folder, number: i
     folder.fill(2)
     worker = folder.start("""
         import framedb._jobs.threads
-        framedb._jobs.threads.STOP_GRACE = 1000
+        framedb._jobs.threads.TERM_GRACE = 1000
         def function(item):
             os.write(1, b"waiting\\n")
             return os.read(0, 1)

@@ -179,6 +179,14 @@ func (s *Service) listAll(ctx context.Context, c *gin.Context, jobsOf lister) wi
 // GetJob returns the state of a job.
 func (s *Service) GetJob(c *gin.Context) (web.Reply, error) {
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.Job, error) {
+		hasCounts, err := strconv.ParseBool(c.DefaultQuery("counts", "true"))
+		if err != nil {
+			return wire.Job{}, wire.InField("counts", wire.Errorf(wire.CodeInvalidArgument, "give true or false"))
+		}
+		if !hasCounts {
+			return s.jobs.Describe(ctx, id)
+		}
+
 		job, err := s.jobs.Status(ctx, id, scope)
 		s.addDirectory(&job, scope)
 		return job, err
@@ -220,6 +228,14 @@ func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error)
 	c.Set(web.Changed, true)
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
 		return s.jobs.Retry(ctx, id, scope, in.Version)
+	})
+}
+
+// RedoJob deletes some results, so that they are computed again.
+func (s *Service) RedoJob(c *gin.Context, in *wire.RedoJob) (web.Reply, error) {
+	c.Set(web.Changed, true)
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
+		return s.jobs.Redo(ctx, id, scope, *in)
 	})
 }
 

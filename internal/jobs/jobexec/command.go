@@ -207,7 +207,9 @@ func (p *process) awaitExit() error {
 	case p.ctx.Err() != nil: // a program may answer SIGTERM with a part of its output, and 0
 		return context.Cause(p.ctx)
 	case hasFailed && p.stderr.String() != "":
-		return fmt.Errorf("%w: %s", exit, &p.stderr)
+		return asRefusal(fmt.Errorf("%w: %s", exit, &p.stderr), exit, p.stderr.String())
+	case hasFailed:
+		return asRefusal(err, exit, "")
 	case errors.Is(err, exec.ErrWaitDelay): // only stderr was kept open
 		return nil
 	}

@@ -28,11 +28,15 @@ const FeatureKind = "kind"
 // FeatureParts means that the agent knows rows and parts, and gives partial results to a reader that asks for them.
 const FeatureParts = "parts"
 
+// FeatureOutage means that the agent knows max_outage_ms.
+const FeatureOutage = "outage"
+
 // FeaturePrefetch means that the agent knows no_prefetch.
 const FeaturePrefetch = "prefetch"
 
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch
+const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
+	"," + FeatureOutage
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {
@@ -46,6 +50,9 @@ func (h *Hello) Confirm(header http.Header) error {
 	}
 	if h.Kind != "" && !HasFeature(header, FeatureKind) {
 		return ErrOlderAgent("kind")
+	}
+	if h.MaxOutageMS > 0 && !HasFeature(header, FeatureOutage) {
+		return ErrOlderAgent("max_outage")
 	}
 	return nil
 }

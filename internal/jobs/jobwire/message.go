@@ -42,6 +42,7 @@ const (
 	OpRecall   Op = "recall"   // ID; another worker is idle, so return this item unless it has started
 	OpRevoke   Op = "revoke"   // ID; the worker has lost this item, and its answer will be ignored
 	OpProgress Op = "progress" // Progress
+	OpChanged  Op = "changed"  // Kept; the function has changed under the same version
 	OpEnd      Op = "end"      // Progress, Stored, Failures; Message if the worker is stopped as broken
 	OpError    Op = "error"    // Error
 )
@@ -64,6 +65,10 @@ type Message struct {
 
 	// BadInput says that the object's own bytes are at fault, because the worker's decoder has refused them.
 	BadInput bool `json:"bad_input,omitempty"`
+	// OutageMS, in a failure, is for how long the calls of the process have been refused, while none has succeeded.
+	OutageMS int64 `json:"outage_ms,omitempty"`
+	// Kept counts the results from before a change of the function.
+	Kept int64 `json:"kept,omitempty"`
 
 	// Partial, in the first message of a result, says that parts are missing. With Message, the object then fails.
 	Partial *Partial `json:"partial,omitempty"`
@@ -95,6 +100,10 @@ type Hello struct {
 	Follow bool `json:"follow,omitempty"`
 	// TimeoutMS is how long one item may take, or 0 for no limit. A batch has that much for each item.
 	TimeoutMS int64 `json:"timeout_ms,omitempty"`
+	// MaxOutageMS, if not 0, is how long all calls may fail before the process is stopped, also at its start.
+	MaxOutageMS int64 `json:"max_outage_ms,omitempty"`
+	// Fingerprint is "METHOD:HASH" of the function's source, or empty.
+	Fingerprint string `json:"fingerprint,omitempty"`
 	// Process is the same random text for the workers that share a function, such as the threads of one
 	// program. They pause and stop together.
 	Process string `json:"process,omitempty"`

@@ -46,6 +46,7 @@ const (
 	Recall   Kind = "recall"   // Ref
 	Revoke   Kind = "revoke"   // Ref
 	Progress Kind = "progress" // Progress
+	Changed  Kind = "changed"  // Kept
 	End      Kind = "end"      // Progress; Reason, Ref and Cause if the worker is broken
 	Error    Kind = "error"    // Error
 	Activity Kind = "activity" // Activity
@@ -79,6 +80,8 @@ type Note struct {
 	HasChanged bool `json:"has_changed,omitempty"`
 	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
 	Ahead int `json:"ahead,omitempty"`
+	// Kept counts the results from before a change of the worker's function.
+	Kept int64 `json:"kept,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *JobActivity     `json:"activity,omitempty"`
@@ -93,6 +96,8 @@ type JoinRequest struct {
 	Process    string          `json:"process,omitempty"`
 	Batch      int             `json:"batch"`
 	Follow     bool            `json:"follow,omitempty"`
+	// MaxOutageMS is that of the worker's hello.
+	MaxOutageMS int64 `json:"max_outage_ms,omitempty"`
 
 	// Resumed is true if the worker has had a coordinator before. It brings what that one knew.
 	Resumed bool            `json:"resumed,omitempty"`

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -18,9 +19,12 @@ import (
 //
 // A doubted process gets one object at a time, a probe, and its failures count against no object.
 // One that has never succeeded is not doubted, so that a bug shows at once. It stops after MaxStreak.
+// With maxOutage, it is doubted like any other.
 type process struct {
 	name    string
 	workers int
+	// maxOutage is that of Worker.
+	maxOutage time.Duration
 
 	// proven is true once it has finished an object.
 	proven bool
@@ -75,6 +79,14 @@ func (p *process) longestStreak() int {
 	return max(p.tolerance, min(MinStreak+p.workers-1, MaxStreak))
 }
 
+// isDueForDoubt reports whether the streak is long enough to be an outage.
+func (p *process) isDueForDoubt() bool {
+	if !p.proven {
+		return p.maxOutage > 0 && len(p.streak) >= MinStreak
+	}
+	return len(p.streak) >= p.longestStreak()
+}
+
 // isHeldBack reports whether the process gets no objects other than probes.
 func (p *process) isHeldBack() bool {
 	return p.doubt != nil || (!p.proven && len(p.streak) >= MaxStreak)
@@ -108,17 +120,17 @@ func (s *Scheduler) noteFailure(p *process, t *task, isNews bool) {
 	}
 
 	switch d := p.doubt; {
-	case d == nil && isNews && p.proven && len(p.streak) >= p.longestStreak():
+	case d == nil && isNews && p.isDueForDoubt():
 		s.clock++
-		p.doubt = &doubt{began: s.clock, since: s.now}
+		p.doubt = &doubt{began: s.clock, since: s.now.Add(-time.Duration(t.cause.OutageMS) * time.Millisecond)}
 		s.forgive(p)
 	case d != nil && d.probe == t:
 		d.probeAt = s.now.Add(min(time.Second<<min(d.probes, 10), maxProbePause))
 		d.probe = nil
 		d.probes++
 
-		if d.probes >= minProbes && s.now.Sub(d.since) >= Patience {
-			s.stop(p, fmt.Sprintf("every object has failed on this worker for %v. If the objects are at fault, the next run names them", Patience))
+		if patience := cmp.Or(p.maxOutage, Patience); d.probes >= minProbes && s.now.Sub(d.since) >= patience {
+			s.stop(p, fmt.Sprintf("every object has failed on this worker for %v. If the objects are at fault, the next run names them", patience))
 		}
 	}
 }
@@ -132,7 +144,7 @@ func (s *Scheduler) reviewProcesses() {
 			if len(p.streak) < MaxStreak && !s.hasUntried() && !s.hasWorkingProcess() {
 				p.doubt = nil
 			}
-		case !s.isRunning(p): // a slow call may still succeed
+		case p.doubt == nil && !s.isRunning(p): // a slow call may still succeed
 			s.stop(p, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
 		}
 	}

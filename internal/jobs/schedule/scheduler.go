@@ -226,6 +226,7 @@ func (s *Scheduler) Join(id WorkerID, joining Worker, holding []Task) (lost []Re
 	p := s.processOf(joining.Process)
 	p.workers++
 	p.proven = p.proven || joining.Proven
+	p.maxOutage = joining.MaxOutage
 
 	w := &worker{
 		id: id, node: joining.Node, process: p, batch: joining.Batch,

@@ -83,6 +83,8 @@ type Cause struct {
 	IsFinal bool `json:"is_final,omitempty"`
 	// IsLasting is true if the object's bytes are at fault, so that later runs leave them alone.
 	IsLasting bool `json:"is_lasting,omitempty"`
+	// OutageMS is for how long the calls of the process were refused before, which were no attempts.
+	OutageMS int64 `json:"outage_ms,omitempty"`
 }
 
 // State is what a stored failure means for later runs. Its values are stored.
@@ -119,6 +121,8 @@ type Worker struct {
 	Batch   int
 	// Proven is true if the process has finished an object before.
 	Proven bool
+	// MaxOutage, if not zero, replaces Patience, and also applies before the first success.
+	MaxOutage time.Duration
 }
 
 // Plan is what the caller must do, in the order of the fields.

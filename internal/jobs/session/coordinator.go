@@ -116,7 +116,7 @@ func (se *session) attach(conn *notes.Conn) bool {
 	}
 
 	join := notes.JoinRequest{
-		Node: se.Node, Batch: se.hello.Batch, Follow: se.hello.Follow,
+		Node: se.Node, Batch: se.hello.Batch, Follow: se.hello.Follow, MaxOutageMS: se.hello.MaxOutageMS,
 		Resumed: se.isJoined, Proven: se.isProven || se.hello.Proven, Process: se.hello.Process,
 	}
 	var running, answered []schedule.Ref
@@ -176,6 +176,8 @@ func (se *session) obey(n notes.Note) {
 		se.tellLocked(n.Progress)
 	case n.Kind == notes.Assign && !se.isEnding:
 		se.assignLocked(n.Tasks, n.IsShared)
+	case n.Kind == notes.Changed:
+		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpChanged, Kept: n.Kept}})
 	case n.Kind == notes.Recall && held != nil:
 		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
 	case n.Kind == notes.Revoke && held != nil:

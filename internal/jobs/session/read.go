@@ -174,6 +174,7 @@ func (se *session) giveUp(m *jobwire.Message) {
 
 	if n.Kind == notes.Fail {
 		se.job.Count(AttemptFailed)
+		n.Cause.OutageMS = min(max(m.OutageMS, 0), maxTimeout.Milliseconds())
 	}
 	se.settle(l, n)
 }

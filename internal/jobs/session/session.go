@@ -211,6 +211,8 @@ func (se *session) greet() error {
 		return wire.InField("batch", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give 1 to %d", m.Hello.Batch, jobwire.MaxBatch))
 	case m.Hello.TimeoutMS < 0 || m.Hello.TimeoutMS > maxTimeout.Milliseconds():
 		return wire.InField("timeout_ms", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give up to a year, or 0 for no limit", m.Hello.TimeoutMS))
+	case m.Hello.MaxOutageMS < 0 || m.Hello.MaxOutageMS > maxTimeout.Milliseconds():
+		return wire.InField("max_outage_ms", wire.Errorf(wire.CodeInvalidArgument, "%d is out of range: give up to a year, or 0 for the default", m.Hello.MaxOutageMS))
 	case len(m.Hello.Process) > maxProcessName:
 		return wire.InField("process", wire.Errorf(wire.CodeInvalidArgument, "it is too long: give up to %d bytes", maxProcessName))
 	}

@@ -79,6 +79,7 @@ func runModel(t *testing.T, d *agenttest.Deployment, engine wire.Engine, members
 		r.runWithoutDeaths()
 		r.runChain()
 		r.runQuickly()
+		r.runUnderRateLimit()
 		r.cleanUp()
 	})
 }

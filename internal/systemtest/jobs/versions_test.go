@@ -47,6 +47,7 @@ func TestJobRunWorksBesideTheRelease(t *testing.T) {
 
 	current := agenttest.Binary()
 	wantOutput(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "some 1 0 0 1")
+	checkCallsAtRelease(old)
 
 	old.Kill()
 	old.Binary = current

@@ -17,7 +17,7 @@ from ._frames.frame import FrameData, count_key, split_key
 from ._frames.run import Run
 from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
-from ._jobs.job import Job, Kind
+from ._jobs.job import DEFAULT_VERSION, Job, Kind
 from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
@@ -265,7 +265,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         folder: str | os.PathLike[str] | Job,
         name: str,
         *,
-        version: str | int = "1",
+        version: str | int = DEFAULT_VERSION,
         kind: Kind | None = None,
         include: str | Sequence[str] = (),
         exclude: str | Sequence[str] = (),
@@ -611,7 +611,7 @@ def job(
     folder: str | os.PathLike[str] | Job,
     name: str,
     *,
-    version: str | int = "1",
+    version: str | int = DEFAULT_VERSION,
     kind: Kind | None = None,
     include: str | Sequence[str] = (),
     exclude: str | Sequence[str] = (),

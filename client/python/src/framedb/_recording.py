@@ -17,6 +17,7 @@ from urllib.parse import urlencode
 from ._errors import ConflictError, Error, UnavailableError
 from ._frames.frame import FrameData
 from ._jobs.frame_jobs import RecordingJob
+from ._jobs.job import DEFAULT_VERSION
 from ._transport.client import Client, path
 from ._transport.http import Agent
 from ._values import parse_time
@@ -317,7 +318,7 @@ class Recording:
         *,
         fps: float,
         size: str | None = None,
-        version: str | int = "1",
+        version: str | int = DEFAULT_VERSION,
         keep: float | timedelta | None = None,
         bucket: str | None = None,
     ) -> RecordingJob:

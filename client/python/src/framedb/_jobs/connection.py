@@ -43,6 +43,11 @@ class Lease:
     is_revoked: bool = False
     has_read_source: bool = False
 
+    @property
+    def name(self) -> tuple[str, str]:
+        """The same for all leases of an object."""
+        return self.fields["bucket"], self.fields["key"]
+
 
 class Bell:
     """Wakes the connection's thread. A signal sends its number, and everything else a zero."""
@@ -99,8 +104,17 @@ class Connection:
     is a start on an idle socket without TLS, because two changes of the thread cost more than a quick function.
     """
 
-    def __init__(self, s: socket.socket, hello: Message, bell: Bell, signals: Signals, bar: Bar | None) -> None:
+    def __init__(
+        self,
+        s: socket.socket,
+        hello: Message,
+        bell: Bell,
+        signals: Signals,
+        bar: Bar | None,
+        warn_kept: Callable[[int], None] | None = None,
+    ) -> None:
         self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
+        self._warn_kept = warn_kept
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
         self._active_at = time.monotonic()
 
@@ -352,6 +366,8 @@ class Connection:
         for message, _ in messages:
             if self._bar and "progress" in message:
                 self._bar.update(message["progress"])
+            if message["op"] == "changed" and self._warn_kept:
+                self._warn_kept(message["kept"])
 
         with self._changed:
             for message, data in messages:

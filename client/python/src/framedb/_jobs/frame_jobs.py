@@ -68,7 +68,9 @@ class FrameJob(Job):
         required("numpy")
 
         work = FrameWork(self.name, self.version, self.fps, self.size or "", batch, self._fields.get("fill", False))
-        counts: JobCounts = Job.run(self, work.wrap(function), **options)
+        process = work.wrap(function)
+        vars(process)["__wrapped__"] = function  # for its fingerprint
+        counts: JobCounts = Job.run(self, process, **options)
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]
@@ -209,6 +211,10 @@ class RecordingJob:
     def retry(self, *, version: str | int | None = None) -> int:
         """Let all failed segments be tried again, as `Job.retry` does."""
         return sum(self._each(lambda job: job.retry(version=version)))
+
+    def redo(self, *, all: bool = False) -> int:
+        """Delete the results whose video is still there, as `Job.redo` does with `all=True`."""
+        return sum(self._each(lambda job: job.redo(all=all)))
 
     def prune(self) -> int:
         """Delete what `Job.prune` does, except the results that have outlived their video."""

@@ -11,12 +11,13 @@ from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterat
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar, get_args, overload
 
-from .._errors import Error, invalid
+from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
 from .chain import warn_of_earlier_steps
 from .directory import Directory, check_exists, names_directory, suggesting_directory
+from .fingerprint import fingerprint
 from .item import JobItem
 from .results import SCAN_WAIT, read_results, read_sample
 from .starter import BROKEN, tell_starter
@@ -30,6 +31,16 @@ _log = logging.getLogger("framedb")
 _MAX_SAMPLE = 10_000
 _MAX_TIMEOUT = 365 * 24 * 3600  # seconds
 _MAX_WORKERS = 1024  # each is a connection
+_MAX_LIMIT = 1_000_000_000
+
+
+class _DefaultVersion(str):
+    """A version that the program has not given."""
+
+    __slots__ = ()
+
+
+DEFAULT_VERSION: str = _DefaultVersion("1")
 
 
 @dataclass(frozen=True)
@@ -143,6 +154,7 @@ class Job:
     directory = ""
     """The real path, for a job on a directory."""
     kind: Kind | None = None
+    _has_version = False
 
     def __init__(
         self,
@@ -170,6 +182,7 @@ class Job:
             raise invalid("kind", f'{kind!r:.100} is not a kind of file: give "image", "video" or "audio"')
 
         self.name, self.version, self.kind = name, str(version), kind
+        self._has_version = not isinstance(version, _DefaultVersion)
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
 
         if is_directory:
@@ -190,6 +203,8 @@ class Job:
         follow: bool = ...,
         timeout: float | None = ...,
         prefetch: bool = ...,
+        limit: int | None = ...,
+        max_outage: float | None = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -202,6 +217,8 @@ class Job:
         follow: bool = ...,
         timeout: float | None = ...,
         prefetch: bool = ...,
+        limit: int | None = ...,
+        max_outage: float | None = ...,
     ) -> JobCounts: ...
 
     def run(
@@ -213,6 +230,8 @@ class Job:
         follow: bool = False,
         timeout: float | None = None,
         prefetch: bool = True,
+        limit: int | None = None,
+        max_outage: float | None = None,
     ) -> JobCounts:
         """Call a function for each object that has no result, and store what it returns.
 
@@ -227,9 +246,12 @@ class Job:
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
 
         With `prefetch=False`, no large object is fetched ahead, so `item.open()` transfers only what is read.
+        `limit` makes a trial: it processes at most that many objects, keeps their results, and returns with work left.
 
-        An exception fails its object, after three attempts. While all calls fail, the run pauses, and no object fails.
-        Ctrl-C and SIGTERM keep the finished results.
+        An exception fails its object, after three attempts. One with the status 429 or 503, or with Retry-After, is no
+        attempt, and the run slows down until those are rare. While all calls fail, the run pauses, and no object fails.
+        It stops after `max_outage` seconds of that, by default 120. If you give those, they also apply at the start.
+        Ctrl-C and SIGTERM keep the finished results. With `workers`, they also wait for the calls in progress.
 
         Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
@@ -246,18 +268,42 @@ class Job:
         if batch is not None:
             hello["batch"] = whole_number("batch", batch, 1, MAX_BATCH)
         if timeout is not None:
-            hello["timeout_ms"] = _milliseconds(timeout)
+            hello["timeout_ms"] = _milliseconds("timeout", timeout)
+        if max_outage is not None:
+            hello["max_outage_ms"] = _milliseconds("max_outage", max_outage)
+        if limit is not None:
+            limit = whole_number("limit", limit, 1, _MAX_LIMIT)
+        hello["fingerprint"] = fingerprint(function)
         if not prefetch:
             hello["no_prefetch"] = True
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
+        run = Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix, workers, limit)
         with self._explaining(reads_inputs=True):
-            end = work(Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix), workers)
+            end = work(run)
+        if run.trial and run.trial.left <= 0:
+            end = self._end_of_trial(end, list(run.trial.failures.values()))
+
         counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
         return counts
+
+    def _end_of_trial(self, end: Message, failures: list[Message]) -> Message:
+        """Complete the counts. The agent takes a trial's failures for left, because they have had only one attempt."""
+        progress = end.get("progress")
+        if progress and not progress.get("counting") and not failures:
+            return end
+
+        status = self._request("GET", "")
+        stored = {failure["key"]: failure for failure in status.get("failures") or ()}
+        own = [{**failure, "key": self._prefix + failure["key"]} for failure in failures]
+        own = [failure for failure in own if failure["key"] not in stored]
+
+        failed = min(len(own), status["left"])
+        progress = {**status, "left": status["left"] - failed, "failed": status["failed"] + failed}
+        return {**end, "progress": progress, "failures": [*own, *stored.values()][:10]}
 
     def sample(self, n: int = 10) -> list[JobItem]:
         """Return up to `n` of the job's objects for a trial. It stores nothing, and creates no job.
@@ -386,6 +432,23 @@ class Job:
         body = {} if version is None else {"version": str(version)}
         return int(self._request("POST", "/retry", body)["failures"])
 
+    def redo(self, keys: Iterable[str] | None = None, *, all: bool = False) -> int:
+        """Delete the results of these inputs, so that the next run computes them again. Return their number.
+
+        The keys are those of `results` and `table`. `all=True` takes all results, and an empty list none.
+        Raises NotFoundError, and changes nothing, if a key is not one of the job's inputs.
+        """
+        if (keys is None) != bool(all):
+            raise invalid("keys", "give either the keys of the inputs, or all=True")
+
+        body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
+        try:
+            return int(self._request("POST", "/redo", body)["results"])
+        except NotFoundError as e:
+            if e.field:
+                raise
+            raise older_agent("redo") from e  # it lacks the route
+
     def prune(self, *, force: bool = False) -> int:
         """Delete the results of deleted inputs and the outdated ones of failed inputs. Return their number.
 
@@ -404,6 +467,7 @@ class Job:
     def _read_results(self, warn: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
         query = {"folder": self.folder, **self._selection()}
         with self._explaining():
+            self._check_version()
             target = f"{self._path}/results"
             counts = yield from read_results(self._client, target, query, self._check_older_agent, self._prefix)
 
@@ -415,6 +479,16 @@ class Job:
         if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
             _log.warning(note, self.name, missing, self._status_command())
+
+    def _check_version(self) -> None:
+        if not self._has_version:
+            return
+
+        query = {"folder": self.folder, "counts": "false"}
+        current = self._client.request("GET", self._path, query=query, wait=SCAN_WAIT).json()["version"]
+        if current != self.version:
+            note = "job %s has the version %s, so these are not the results of %s: two models need two job names"
+            _log.warning(note, self.name, printable(current), printable(self.version))
 
     def _hello(self) -> Message:
         return {"folder": self.folder, "version": self.version, **self._selection()}
@@ -446,10 +520,23 @@ def _patterns(field: str, given: Any) -> tuple[str, ...]:
     return patterns
 
 
-def _milliseconds(timeout: Any) -> int:
-    if not isinstance(timeout, (int, float)) or not 0 < timeout <= _MAX_TIMEOUT:
-        raise invalid("timeout", f"{timeout!r:.100} is out of range: give seconds up to a year, or None for no limit")
-    return max(round(timeout * 1000), 1)
+def _keys(given: Any) -> list[str]:
+    """Also take one key, and a column of pyarrow."""
+    if hasattr(given, "to_pylist"):
+        given = given.to_pylist()
+
+    keys = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+    for key in keys:
+        if not isinstance(key, str):
+            raise invalid("keys", f"{key!r:.100} is not a key: give texts, such as those that results() yields")
+    return keys
+
+
+def _milliseconds(field: str, seconds: Any) -> int:
+    if not isinstance(seconds, (int, float)) or not 0 < seconds <= _MAX_TIMEOUT:
+        without = "no limit" if field == "timeout" else "the default"
+        raise invalid(field, f"{seconds!r:.100} is out of range: give seconds up to a year, or None for {without}")
+    return max(round(seconds * 1000), 1)
 
 
 def _from_json(kind: type[T], fields: Mapping[str, Any], **converted: Any) -> T:

@@ -33,7 +33,7 @@ def retry_after(error: BaseException) -> float | None:
 
 
 def _read(error: BaseException) -> float | None:
-    """The errors of urllib and aiohttp have the status and headers. Those of the others have a response."""
+    """Look at the error itself, as for urllib and aiohttp, and at its response, as for the others."""
     holders = (error, getattr(error, "response", None))
     for holder in holders:
         if (seconds := _header(getattr(holder, "headers", None))) is not None:

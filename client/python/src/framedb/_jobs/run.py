@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import math
 import os
 import threading
+import traceback
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -14,6 +16,8 @@ from .._transport.client import Client
 from .._transport.http import Agent
 from .bar import printable
 from .connection import Connection, Lease
+from .limiter import MAX_OUTAGE, Limiter
+from .trial import Trial
 from .wire import Message
 
 _log = logging.getLogger("framedb")
@@ -26,7 +30,15 @@ class Run:
     """One call of `Job.run`. Any thread may use it."""
 
     def __init__(
-        self, client: Client, target: str, name: str, hello: Message, function: Callable[[Any], Any], prefix: str = ""
+        self,
+        client: Client,
+        target: str,
+        name: str,
+        hello: Message,
+        function: Callable[[Any], Any],
+        prefix: str = "",
+        workers: int = 1,
+        limit: int | None = None,
     ) -> None:
         self.client, self.target, self.name, self.function = client, target, printable(name), function
         self.prefix = prefix  # of the keys, which the function does not see
@@ -38,6 +50,10 @@ class Run:
         self.first_agent: Agent | None = None  # the first that has accepted a connection
         self.has_succeeded = False
         self.stopping = threading.Event()  # no further call begins
+        self.workers = workers
+        self.limiter = Limiter(workers, hello.get("max_outage_ms", 1000 * MAX_OUTAGE) / 1000, self._log_refusal)
+        self.trial = Trial(limit, self.stopping.set) if limit else None
+        self._changed_function = threading.Lock()  # is taken once
         self._first_failure = threading.Lock()  # is taken once
         self._agent_warning = threading.Lock()  # is taken once
 
@@ -63,6 +79,21 @@ class Run:
         """Log the first warning of an agent, such as that it deletes the results when it stops."""
         if self._agent_warning.acquire(blocking=False):
             _log.warning("job %s: %s", self.name, printable(text))
+
+    def log_changed_function(self, kept: int) -> None:
+        """Log that the job has results from before a change of the function."""
+        if self._changed_function.acquire(blocking=False):
+            note = "job %s: the function has changed under the version %s, and the results so far are kept (%d): %s"
+            remedy = "to compute them again, give a new version= or call job.redo(all=True)"
+            _log.warning(note, self.name, printable(self._hello["version"]), kept, remedy)
+
+    def _log_refusal(self, error: BaseException) -> None:
+        note = "job %s: a call was refused, so it is repeated later, and the job slows down if that is frequent: %.500s"
+        _log.warning(note, self.name, printable("".join(traceback.format_exception_only(error)).strip()))
+
+    def longest_call(self) -> float:
+        """Return the seconds after which a call has exceeded its timeout."""
+        return float(self._hello.get("timeout_ms", math.inf) / 1000 * self._hello.get("batch", 1))
 
     def log_failure(self, key: str, cause: Message) -> None:
         """Log the first failure with its traceback. A run that follows has no end to tell of the others."""
@@ -151,11 +182,34 @@ class Turns:
                     self._suspects = [suspect for suspect in self._suspects if suspect is not connection]
                     self._changed.notify_all()
 
+    def running(self) -> list[Connection]:
+        """Return the connections whose calls are in progress, and have not timed out."""
+        with self._changed:
+            return [connection for connection, leases in self._calls.items() if not _are_revoked(leases)]
+
+    def hanging(self) -> dict[Connection, list[Lease]]:
+        """Return the calls that have timed out, and have not returned."""
+        with self._changed:
+            return {connection: leases for connection, leases in self._calls.items() if _are_revoked(leases)}
+
+    def must_spare(self, connection: Connection, workers: int) -> bool:
+        """Report whether an earlier call for this connection's object hangs, and so do half of all threads."""
+        with self._changed:
+            name = self._calls[connection][0].name
+            others = [leases for other, leases in self._calls.items() if other is not connection]
+
+        earlier = sum(len(leases) == 1 and leases[0].name == name for leases in others)
+        return earlier > 0 and 2 * max(earlier, sum(map(_are_revoked, others))) >= workers
+
     def _is_free_for(self, connection: Connection) -> bool:
         if not self._suspects:
             return True
 
         # A call that has timed out may never return.
-        running = [other for other, leases in self._calls.items() if not all(lease.is_revoked for lease in leases)]
+        running = self.running()
         waiting = [suspect for suspect in self._suspects if suspect in running or suspect not in self._calls]
         return not waiting or (waiting[0] is connection and not running)
+
+
+def _are_revoked(leases: list[Lease]) -> bool:
+    return all(lease.is_revoked for lease in leases)

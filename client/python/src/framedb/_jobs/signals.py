@@ -39,6 +39,7 @@ class Signals:
 
     def __init__(self, bell: socket.socket, can_time_out: bool) -> None:
         self.stop: BaseException | None = None  # what a signal has raised; the function may have swallowed it
+        self.stop_number = 0  # that signal
         self._bell, self._can_time_out = bell, can_time_out
         self._former: dict[int, Any] = {}
         self._has_bell = False
@@ -145,7 +146,7 @@ class Signals:
                 raise Terminated(number)
             handler(number, frame)
         except BaseException as e:
-            self.stop = e
+            self.stop, self.stop_number = e, number
             raise
 
     def _on_wake(self, number: int, frame: FrameType | None) -> None:

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import contextvars
+import logging
+import math
+import signal
 import threading
 import time
 
@@ -12,15 +15,24 @@ from .connection import Bell
 from .run import Run
 from .signals import Signals
 from .wire import Message
-from .worker import Runner
+from .worker import TIMED_OUT, Runner
+
+_log = logging.getLogger("framedb")
 
 STOP_GRACE = 5.0  # seconds for which calls may go on after a stop, since no signal can interrupt a thread
+TERM_GRACE = 25.0  # the same after SIGTERM, since Kubernetes sends SIGKILL after 30 s
 
 _TICK = 0.1  # seconds between two looks at the workers
+_MAX_NAMED = 10  # objects in the error of a worker that hangs
+_HANG_NOTICE = 5.0  # seconds for which all threads may hang before that is logged
 
 
-def work(run: Run, workers: int) -> Message:
-    """Work until the agent ends the job, and return its `end`, whose `stored` counts for all workers."""
+def work(run: Run) -> Message:
+    """Work until the agent ends the job, and return its `end`, whose `stored` counts for all workers.
+
+    A run that has reached its limit, or whose threads all hang, ends by itself.
+    """
+    workers, broken = run.workers, {}
     with (
         contextlib.closing(Bell()) as bell,
         Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
@@ -30,12 +42,19 @@ def work(run: Run, workers: int) -> Message:
         if workers == 1:
             runners[0].serve(bell, signals)
         else:
-            _Threads(run, runners).serve(signals)
+            broken = _Threads(run, runners).serve(signals)
 
-        end = next(end for runner in runners if (end := runner.end()))
+        end = next((end for runner in runners if (end := runner.end())), None) or _last_counts(runners) | broken
         if "progress" in end:
             bar.update(end["progress"])
         return {**end, "stored": sum(runner.stored() for runner in runners)}
+
+
+def _last_counts(runners: list[Runner]) -> Message:
+    """Return the agent's latest answer to a goodbye. Without one, the counts are unknown."""
+    answers = [runner.connection.last or {} for runner in runners if runner.connection]
+    counted = [answer for answer in answers if "progress" in answer]
+    return max(counted, key=lambda answer: answer["progress"]["done"], default={})
 
 
 class _Threads:
@@ -45,16 +64,17 @@ class _Threads:
         self._run, self._runners = run, runners
         self._errors: list[BaseException] = []
 
-    def serve(self, signals: Signals) -> None:
+    def serve(self, signals: Signals) -> Message:
+        """Return the `message` and the `failures` of a broken worker if all threads hang, and otherwise nothing."""
         try:
             for runner in self._runners:
                 arguments = (self._serve_one, runner)
                 threading.Thread(target=contextvars.copy_context().run, args=arguments, daemon=True).start()
-            signals.call(self._await_outcome)
+            broken = signals.call(self._await_outcome)
         finally:
             self._run.stopping.set()
             try:
-                signals.call(self._leave)
+                signals.call(self._leave, signals.stop_number)
             finally:
                 for runner in self._runners:
                     runner.close()
@@ -64,6 +84,7 @@ class _Threads:
         for runner in self._runners:
             if refusal := runner.refusal():
                 raise refusal
+        return broken
 
     def _serve_one(self, runner: Runner) -> None:
         try:
@@ -74,20 +95,54 @@ class _Threads:
         finally:
             self._run.stopping.set()  # what ends one worker applies to all
 
-    def _await_outcome(self) -> None:
-        while not self._run.stopping.wait(_TICK):
-            if any(runner.end() or runner.refusal() for runner in self._runners):
-                return
+    def _await_outcome(self) -> Message:
+        run, last_free, has_warned = self._run, time.monotonic(), False
 
-    def _leave(self) -> None:
+        while not run.stopping.wait(_TICK) and not any(runner.end() or runner.refusal() for runner in self._runners):
+            calls = run.turns.hanging()
+            keys = [lease.fields["key"].removeprefix(run.prefix) for leases in calls.values() for lease in leases]
+            if run.trial and len(keys) >= run.trial.left:
+                for key in keys:
+                    run.trial.spend(key, TIMED_OUT)
+
+            if len(calls) < run.workers:
+                last_free = time.monotonic()
+                continue
+
+            reason = f"all its {run.workers} threads hang in calls that have timed out"
+            if time.monotonic() - last_free >= run.limiter.max_outage:
+                failures = [{"key": run.prefix + key, **TIMED_OUT} for key in sorted(set(keys))]
+                remedy = "give the calls a timeout of their own, or exclude these objects"
+                return {"message": f"{reason}: {remedy}", "failures": failures[:_MAX_NAMED]}
+            if time.monotonic() - last_free >= _HANG_NOTICE and not has_warned:
+                has_warned = True
+                _log.warning("job %s: %s, and it stops unless one returns: %.500s", run.name, reason, sorted(set(keys)))
+        return {}
+
+    def _grace(self, number: int) -> float:
+        """Return the seconds that the calls in progress get after a stop, which may be this signal."""
+        if not number:
+            return STOP_GRACE
+
+        if count := len(self._run.turns.running()):
+            how = "Ctrl-C again aborts them" if number == signal.SIGINT else f"for at most {TERM_GRACE:.0f} s"
+            _log.warning(
+                "job %s starts no further call, and waits for the %d in progress (%s)", self._run.name, count, how
+            )
+        return min(math.inf if number == signal.SIGINT else TERM_GRACE, max(self._run.longest_call(), STOP_GRACE))
+
+    def _leave(self, number: int) -> None:
         """Let the calls end and their results be stored. If the process is killed meanwhile, nothing is blamed."""
         connections = [runner.connection for runner in self._runners if runner.connection]
         for connection in connections:
             connection.blame_nothing()
 
-        deadline = time.monotonic() + STOP_GRACE
+        deadline = time.monotonic() + self._grace(number)
         for connection in connections:
-            connection.await_end(deadline - time.monotonic())
+            while (
+                not connection.has_ended and time.monotonic() < deadline and connection not in self._run.turns.hanging()
+            ):
+                connection.await_end(_TICK)
 
         for connection in connections:
             connection.say_bye()

@@ -34,6 +34,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("fps")
     if hello.get("no_prefetch") and not has_feature(response, "prefetch"):
         raise older_agent("prefetch")
+    if "max_outage_ms" in hello and not has_feature(response, "outage"):
+        raise older_agent("max_outage")
 
 
 def older_agent(field: str) -> ConflictError:

@@ -21,6 +21,7 @@ from .._transport.http import Agent, NoResponseError
 from .bar import Bar, printable
 from .connection import Bell, Connection, Lease, upgrade
 from .item import JobItem
+from .limiter import Permit
 from .rows import Rows, collect
 from .run import ReorderedError, Run, check_order
 from .signals import Signals, Terminated, TimedOut
@@ -30,6 +31,8 @@ _log = logging.getLogger("framedb")
 
 _MAX_TEXT = 16 << 10  # characters of a message or a traceback; the agent keeps no more
 _HOME_INTERVAL = 2.0  # seconds between two looks for the agent of this node
+_TICK = 0.05  # seconds between two looks at a call that hangs
+TIMED_OUT = {"message": "it took longer than the timeout"}
 _CHANGED = ("precondition_failed", "not_found")
 
 
@@ -111,7 +114,9 @@ class Runner:
                 s.close()
                 return None
             self._stored = self.stored()
-            connection = self.connection = Connection(s, self._run.hello(), bell, signals, self._bar)
+            connection = self.connection = Connection(
+                s, self._run.hello(), bell, signals, self._bar, self._run.log_changed_function
+            )
 
         self._run.first_agent = self._run.first_agent or agent
         with contextlib.closing(connection):
@@ -152,6 +157,7 @@ class _Worker:
     def __init__(self, run: Run, connection: Connection, signals: Signals, is_at_home: bool) -> None:
         self._run, self._connection, self._signals = run, connection, signals
         self._failed_batch: _FailedBatch | None = None
+        self._places = 0  # of the run's trial
         self._next_home_check = math.inf if is_at_home else time.monotonic() + _HOME_INTERVAL
 
     def run(self) -> None:
@@ -160,13 +166,75 @@ class _Worker:
         try:
             while not connection.has_ended and not stopping.is_set() and not self._is_home_back():
                 if leases := connection.take(self._run.batch.size, self._has_other_business):
-                    with self._run.turns.take(connection, leases):
-                        if not stopping.is_set() and connection.start(leases):
-                            self._process(leases)
+                    self._take_turn(leases)
         finally:
+            self._give_back_places()
             connection.leave()
 
+    def _take_turn(self, taken: list[Lease]) -> None:
+        """Wait until the run allows a call, and make it."""
+        connection, limiter, stopping = self._connection, self._run.limiter, self._run.stopping
+
+        def is_unwanted() -> bool:
+            return stopping.is_set() or connection.has_ended or all(lease.is_revoked for lease in taken)
+
+        leases = self._within_limit(taken, is_unwanted) if self._run.trial else taken
+        if not leases:
+            return
+
+        names = [lease.name for lease in leases]
+        permit = limiter.try_acquire(names, is_unwanted)
+        if not permit:
+            connection.blame_nothing()
+            permit = self._signals.call(limiter.acquire, names, is_unwanted)
+        if not permit:
+            self._return(leases)
+            return
+
+        with permit, self._run.turns.take(connection, leases):
+            if not stopping.is_set() and connection.start(leases) and self._outwait_earlier_call(leases, is_unwanted):
+                self._process(leases, permit)
+
+    def _within_limit(self, leases: list[Lease], is_unwanted: Callable[[], bool]) -> list[Lease]:
+        """Return the items for which the trial has places, and give up the others."""
+        if not self._places and self._run.trial:
+            self._connection.blame_nothing()
+            self._places = self._signals.call(self._run.trial.take, len(leases), is_unwanted)
+
+        self._return(leases[self._places :])
+        return leases[: self._places]
+
+    def _give_back_places(self) -> None:
+        if self._places and self._run.trial:
+            self._run.trial.give_back(self._places)
+            self._places = 0
+
+    def _note_outcome(self, item: JobItem, cause: Message | None) -> None:
+        if cause:
+            self._run.log_failure(item.key, cause)
+        if self._places and self._run.trial:
+            self._places -= 1
+            self._run.trial.spend(item.key, cause)
+
+    def _outwait_earlier_call(self, leases: list[Lease], is_unwanted: Callable[[], bool]) -> bool:
+        """Let an attempt time out without a call, rather than lose a scarce thread to an object that hangs already."""
+        run, connection = self._run, self._connection
+        if not run.has_timeout or not run.turns.must_spare(connection, run.workers):
+            return True
+
+        while not is_unwanted():
+            if not run.turns.must_spare(connection, run.workers):
+                return connection.start(leases)
+            time.sleep(_TICK)
+        self._return(leases)
+        return False
+
+    def _return(self, leases: list[Lease]) -> None:
+        for lease in leases:
+            self._connection.answer({"op": "return", "id": lease.id})
+
     def _has_other_business(self) -> bool:
+        self._give_back_places()  # it is asked while the worker has nothing to do
         return self._run.stopping.is_set() or time.monotonic() >= self._next_home_check
 
     def _is_home_back(self) -> bool:
@@ -178,20 +246,25 @@ class _Worker:
         self._next_home_check = time.monotonic() + _HOME_INTERVAL
         return is_back
 
-    def _process(self, leases: list[Lease]) -> None:
+    def _process(self, leases: list[Lease], permit: Permit) -> None:
         items = [JobItem(self._run.client, lease.fields, lease.data, self._run.prefix) for lease in leases]
         try:
             values = self._call(self._apply, items, leases, leases=leases)
         except TimedOut:
-            for lease in leases:
-                self._connection.answer({"op": "return", "id": lease.id})
+            self._return(leases)
         except ReorderedError:
             self._run.batch.end_batches()
             self._connection.try_alone(leases)
         except BaseException as e:
             self._raise_if_deliberate(e)
-            self._handle_error(leases, items, e)
+            if permit.fail(e):
+                self._return(
+                    [lease for lease, item in zip(leases, items, strict=True) if not self._answer_unread(lease, item)]
+                )
+            else:
+                self._handle_error(leases, items, e)
         else:
+            permit.succeed()
             self._note_success(leases)
             for lease, item, value in zip(leases, items, values, strict=True):
                 self._handle_value(lease, item, value)
@@ -200,7 +273,7 @@ class _Worker:
                 item._release()
 
         if self._run.has_timeout and len(leases) == 1 and leases[0].is_revoked:
-            self._run.log_failure(items[0].key, {"message": "it took longer than the timeout"})
+            self._note_outcome(items[0], TIMED_OUT)
 
     def _note_success(self, leases: list[Lease]) -> None:
         failed = self._failed_batch
@@ -281,6 +354,8 @@ class _Worker:
             else:
                 self._send_bytes(lease, *encode(value))
             self._run.has_succeeded = True
+            if not lease.is_revoked:
+                self._note_outcome(item, None)
         except TimedOut:
             self._connection.answer({"op": "return", "id": lease.id})
         except BaseException as e:
@@ -329,8 +404,8 @@ class _Worker:
         if not self._answer_unread(lease, item):
             cause = _cause(error)
             answer = {"op": "fail", "id": lease.id, "final": is_final, "read_source": item._has_read_source}
-            self._connection.answer({**answer, **cause})
-            self._run.log_failure(item.key, cause)
+            self._connection.answer({**answer, **cause, "outage_ms": round(1000 * self._run.limiter.outage())})
+            self._note_outcome(item, cause)
 
     def _answer_unread(self, lease: Lease, item: JobItem) -> bool:
         """Answer for an item that could not be read, whatever the function has made of that. Report if it is one."""

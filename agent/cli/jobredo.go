@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+func (a *app) jobRedo() *cobra.Command {
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "redo BUCKET|DIRECTORY NAME [KEY...]",
+		Short: "Let a job compute some results again",
+		Long: "Let a job compute some results again.\n\n" +
+			"It deletes the results of the inputs with these keys, which are those of job results.\n" +
+			"Running workers compute them now, and otherwise the next run does.",
+		Example:           "  framedb job redo ./docs words cat.txt rates.txt\n  framedb job redo corpus words --all",
+		Args:              cobra.MinimumNArgs(2),
+		ValidArgsFunction: a.completeJob,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if all && len(args) > 2 {
+				return usage(cmd, errors.New("give either keys or --all"))
+			}
+			return a.runOnTarget(func(ctx context.Context, s *session, args []string) error { return s.redoJob(ctx, args, all) })(cmd, args)
+		},
+	}
+	cmd.Flags().BoolVar(&all, "all", false, "delete the results of all inputs")
+	return cmd
+}
+
+func (s *session) redoJob(ctx context.Context, args []string, all bool) error {
+	job, _, err := s.job(ctx, args[:2])
+	if err != nil {
+		return err
+	}
+
+	var keys []objects.Key
+	for _, key := range args[2:] {
+		keys = append(keys, objects.Key(key))
+	}
+
+	var changed wire.ChangedJob
+	if all {
+		changed, err = job.RedoAll(ctx)
+	} else {
+		changed, err = job.Redo(ctx, keys...)
+	}
+
+	return s.result(changed, err, func() {
+		fmt.Fprintf(s.out, "%s will be computed again, by running workers or by the next run\n", countOf(changed.Results, "result"))
+		if !all && keys == nil {
+			s.note("give the keys of the inputs, or --all")
+		}
+	})
+}
