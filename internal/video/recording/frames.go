@@ -151,8 +151,8 @@ func identityOf(f *ingest.Frame) string {
 const longestStill = 2 * time.Second
 
 // writeStills gives the frames in p their positions in a video.
-func (r *Reader) writeStills(ctx context.Context, w io.Writer, segments []Segment, p wire.Period) error {
-	out := video.NewStillWriter(w, segments[0].Codec)
+func (r *Reader) writeStills(ctx context.Context, w io.Writer, encoding string, segments []Segment, p wire.Period) error {
+	out := video.NewStillWriter(w, encoding)
 	var last time.Time
 	var position time.Duration
 	step := time.Second / 5

@@ -1,6 +1,7 @@
 package recording
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,9 +47,8 @@ func (r *Reader) read(ctx context.Context, s *Segment, f func(io.Reader) error) 
 func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wire.Period) error {
 	first := &segments[0]
 	for _, s := range segments {
-		if s.Kind != first.Kind || s.Codec != first.Codec {
-			return wire.Errorf(wire.CodeConflict, "the recording changes from %s %q to %s %q at %s, and one video cannot hold both: get the parts separately",
-				first.Kind, first.Codec, s.Kind, s.Codec, s.From.Format(time.RFC3339Nano))
+		if s.Kind != first.Kind || (s.Kind != wire.RecordedFrames && s.Codec != first.Codec) {
+			return errChange(first, &s)
 		}
 		if from, to := r.rotationOf(first), r.rotationOf(&s); from != to {
 			return wire.Errorf(wire.CodeConflict,
@@ -57,16 +57,16 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 		}
 	}
 	if first.Kind == wire.RecordedFrames {
-		at, err := r.firstFrameTime(ctx, segments, withEnd(p))
+		begin, err := r.checkStills(ctx, segments, withEnd(p))
 		if err != nil {
 			return err
 		}
 
-		start := r.starts(at)
+		start := r.starts(begin.From)
 		return pipe(
-			func(stills io.Writer) error { return r.writeStills(ctx, stills, segments, withEnd(p)) },
+			func(stills io.Writer) error { return r.writeStills(ctx, stills, begin.Codec, segments, withEnd(p)) },
 			func(stills io.Reader) error {
-				return video.EncodeMP4(ctx, r.FFmpeg, stills, first.Codec, start, w)
+				return video.EncodeMP4(ctx, r.FFmpeg, stills, begin.Codec, start, w)
 			})
 	}
 	spans := spansOf(segments, withEnd(p))
@@ -82,11 +82,49 @@ func (r *Reader) MP4(ctx context.Context, w io.Writer, segments []Segment, p wir
 		})
 }
 
-func (r *Reader) firstFrameTime(ctx context.Context, segments []Segment, p wire.Period) (time.Time, error) {
-	for f, err := range r.stored(ctx, segments, p) {
-		return f.Time, err
+func errChange(before, after *Segment) error {
+	return wire.Errorf(wire.CodeConflict, "the recording changes from %s %q to %s %q at %s, and one video cannot hold both: get the parts separately",
+		before.Kind, before.Codec, after.Kind, after.Codec, after.From.Format(time.RFC3339Nano))
+}
+
+// checkStills describes the first frame in p, and refuses a change of the encoding before any byte is sent.
+// A segment names only its first frame's encoding. The next one shows a change in it, so only the ends are read.
+func (r *Reader) checkStills(ctx context.Context, segments []Segment, p wire.Period) (first *Segment, err error) {
+	for i := range segments {
+		s := &segments[i]
+		if first != nil && s.Codec != first.Codec {
+			// The change may lie within the previous segment.
+			_, err := r.checkFrames(ctx, segments[i-1:i], p, first)
+			return nil, cmp.Or(err, errChange(first, s))
+		}
+
+		if first == nil || i == len(segments)-1 {
+			if first, err = r.checkFrames(ctx, segments[i:i+1], p, first); err != nil {
+				return nil, err
+			}
+		}
 	}
-	return time.Time{}, noFrame(&segments[0])
+
+	if first == nil {
+		return nil, noFrame(&segments[0])
+	}
+	return first, nil
+}
+
+// checkFrames compares the frames in p with first. If that is nil, it returns the first of them instead.
+func (r *Reader) checkFrames(ctx context.Context, segments []Segment, p wire.Period, first *Segment) (*Segment, error) {
+	for f, err := range r.stored(ctx, segments, p) {
+		if err != nil {
+			return nil, err
+		}
+
+		frame := &Segment{Period: wire.Period{From: f.Time}, Kind: wire.RecordedFrames, Codec: stillOf(&f).Encoding()}
+		first = cmp.Or(first, frame)
+		if frame.Codec != first.Codec {
+			return nil, errChange(first, frame)
+		}
+	}
+	return first, nil
 }
 
 func (r *Reader) starts(at time.Time) time.Time {

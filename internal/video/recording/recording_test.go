@@ -168,7 +168,7 @@ func TestRecordingsAreExportedAndTrimmed(t *testing.T) {
 		"what cannot be one video": testRefusals, "an empty period": testEmpty, "equal starts": testEqualStarts, "trimming": testTrim,
 		"stray timestamps": testStrays, "a clock that is set back": testClockSetBack, "the start and the tag": testStartAndTag, "a short loss": testShortLoss,
 		"frames beside their video": testScraps, "deletion": testDeletion, "a change of the camera's settings": testChangedSettings,
-		"upright": testUpright, "video that does not know its rotation": testAssumedRotation,
+		"a change of the format within a segment": testChangedFormat, "upright": testUpright, "video that does not know its rotation": testAssumedRotation,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -249,6 +249,37 @@ func testFrames(a *archive) {
 			a.Errorf("frame %d has the time %v, the meta %s and %d sizes", n, f.Time, f.Meta, len(f.Sizes))
 		}
 	}
+}
+
+func testChangedFormat(a *archive) {
+	jpegs, raw := pictures(a.T, wire.PixelsJPEG), pictures(a.T, wire.PixelsBGR24)
+	a.frames(jpegs, "jpeg", series(0, 5, 1)...)
+
+	var mixed bytes.Buffer
+	for n := 5; n < 15; n++ {
+		f, picture := wire.ConsumedFrame{ID: fmt.Sprint("gate-", n), Time: at(float64(n) / 5), Format: "jpeg"}, jpegs[n]
+		if n >= 10 {
+			f.Format, picture = "bgr24", raw[n]
+		}
+
+		f.Key = "gate?1?1__1__" + picture.Size
+		if err := AppendFrame(&mixed, &f, picture.Data); err != nil {
+			a.Fatal(err)
+		}
+	}
+	a.put(must(ScanFrames(bytes.NewReader(mixed.Bytes())))(a), mixed.Bytes())
+	a.frames(raw, "bgr24", series(15, 20, 1)...)
+
+	for _, p := range []wire.Period{period(0, 2.5), period(1.5, 2.5), period(1.5, 4), period(0, 4)} {
+		var sent bytes.Buffer
+		err := a.MP4(a.Context(), &sent, must(a.find(p))(a).Segments, p)
+		if !errors.Is(err, wire.ErrConflict) || !strings.Contains(err.Error(), "at 2026-01-31T11:00:00Z") || sent.Len() > 0 {
+			a.Errorf("%v: got %v after %d bytes, want a conflict that names the time of the change, before any byte", p, err, sent.Len())
+		}
+	}
+
+	numbers, _ := a.mp4(period(2, 4))
+	wantNumbers(a.T, "the MP4 after the change", numbers, series(10, 20, 1))
 }
 
 func testRefusals(a *archive) {
