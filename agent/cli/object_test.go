@@ -391,6 +391,12 @@ func TestObjectCommandsRejectBadInput(t *testing.T) {
 	if o := (cliFixture{api: f}).run(t, "object", "get", "corpus", file); o.code != exitUsage || !strings.Contains(o.stderr, "did you mean corpus/f?") {
 		t.Errorf("get with a space for the slash: exit %d: %s", o.code, o.stderr)
 	}
+	if o := (cliFixture{api: f}).run(t, "object", "put", file, "corpus/x"); o.code != exitUsage || !strings.Contains(o.stderr, "object put corpus/x "+file) {
+		t.Errorf("put with swapped arguments: got exit %d and %q, want the right order", o.code, o.stderr)
+	}
+	if o := (cliFixture{api: f}).run(t, "link", "corpus/x/", file); !strings.Contains(o.stderr, "did you mean bucket link?") {
+		t.Errorf("a command without its group: got %q, want the whole command", o.stderr)
+	}
 	if o := (cliFixture{api: f}).run(t, "object", "put", "corpus/x", file); !strings.Contains(o.stderr, "framedb bucket create") {
 		t.Errorf("put into a missing bucket: got %q, want the command that creates one", o.stderr)
 	}

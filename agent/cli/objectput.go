@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
@@ -81,6 +82,10 @@ const smallParallel = 64
 func (s source) isSmall() bool { return s.size >= 0 && s.size <= 64<<10 }
 
 func (s *session) putObjects(ctx context.Context, object, file string, o objectPut) error {
+	if areSwapped(object, file) {
+		return usagef(s.cmd, "there is no file %q. The object comes first: did you mean %s?", file, shell.Join("framedb", "object", "put", file, object))
+	}
+
 	to, err := objectdir.Parse(object)
 	if err != nil {
 		return usage(s.cmd, err)
@@ -121,6 +126,14 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	}
 	eachObject(ctx, t, o.parallel, sources, put)
 	return t.finish(ctx)
+}
+
+// areSwapped reports whether the arguments of object put are in the order of cp.
+func areSwapped(object, file string) bool {
+	_, notAFile := os.Stat(file)
+	_, notAnObject := objectdir.Parse(file)
+	_, objectErr := os.Stat(object)
+	return file != "-" && os.IsNotExist(notAFile) && notAnObject == nil && objectErr == nil
 }
 
 // sources expands the FILE argument into the files to store.

@@ -121,10 +121,26 @@ func showHelp(cmd *cobra.Command, args []string) error {
 	}
 	cmd.SuggestionsMinimumDistance = 2 // cobra sets its default too late
 	err := fmt.Errorf("there is no command %q", cmd.CommandPath()+" "+args[0])
-	if suggestions := cmd.SuggestionsFor(args[0]); len(suggestions) > 0 {
+	if suggestions := suggest(cmd, args[0]); len(suggestions) > 0 {
 		err = fmt.Errorf("%w; did you mean %s?", err, strings.Join(suggestions, " or "))
 	}
 	return usage(cmd, err)
+}
+
+// suggest prefers the commands of that name one level down, such as "bucket link" for "link".
+func suggest(cmd *cobra.Command, name string) (suggestions []string) {
+	for _, group := range cmd.Commands() {
+		for _, sub := range group.Commands() {
+			if sub.Name() == name && sub.IsAvailableCommand() {
+				suggestions = append(suggestions, group.Name()+" "+name)
+			}
+		}
+	}
+
+	if len(suggestions) > 0 {
+		return suggestions
+	}
+	return cmd.SuggestionsFor(name)
 }
 
 // Execute runs the command line of the process, prints what went wrong to
