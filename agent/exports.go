@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"fmt"
 	"log/slog"
 	"os"
 
@@ -46,10 +45,10 @@ func ForwardCommand() *cobra.Command { return commands.Forward() }
 // RecoverCommand is `framedb raft recover`.
 func RecoverCommand() *cobra.Command { return commands.Recover() }
 
-// AddCommands adds this package's commands to the tree of cli.NewRoot, and the data format to its --version.
+// AddCommands adds this package's commands to the tree of cli.NewRoot, and the data format and the commit to its version.
 func AddCommands(root *cobra.Command) {
 	if root.Version != "" {
-		root.Version += fmt.Sprintf(" (data format %d)", feature.DataFormat(feature.Latest))
+		describeBuild(root, build{Version: root.Version, Commit: commit, DataFormat: feature.DataFormat(feature.Latest)})
 	}
 	root.AddCommand(Command(), ForwardCommand(), DoctorCommand(), CertsCommand(), DeployCommand())
 	if raft, _, err := root.Find([]string{"raft"}); err == nil {

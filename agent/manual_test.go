@@ -30,6 +30,24 @@ func TestVersionNamesTheDataFormatOfTheManual(t *testing.T) {
 	}
 }
 
+func TestVersionNamesTheCommitAndTakesJSON(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"version":         "framedb version v1.2.3 (data format 8), commit 0123456789ab\n",
+		"version -o json": `{"version":"v1.2.3","commit":"0123456789abcdef","data_format":8}` + "\n",
+	} {
+		root := cli.NewRoot("v1.2.3")
+		describeBuild(root, build{Version: "v1.2.3", Commit: "0123456789abcdef", DataFormat: 8})
+
+		var out strings.Builder
+		root.SetOut(&out)
+		root.SetArgs(strings.Fields(args))
+		if err := root.Execute(); err != nil || out.String() != want {
+			t.Errorf("%s: got %q and %v, want %q", args, out.String(), err, want)
+		}
+	}
+}
+
 func TestHelpBeginsWithFilesAndEndsWithLowerLevels(t *testing.T) {
 	t.Parallel()
 	root := cli.NewRoot("")

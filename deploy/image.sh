@@ -17,6 +17,7 @@ GOFLAGS=$(<deploy/goflags)
 export GOFLAGS GOWORK=off CGO_ENABLED=0
 GOOS=linux deploy/build.sh "$1" "$out/framedb"
 chmod 755 "$out/framedb"
+{ cat LICENSE && deploy/licenses.sh; } >"$out/licenses.txt"
 
 # Each bucket's database is a mariadbd in the agent's pod. It needs its libraries, its messages and its system tables.
 mariadb=()
@@ -34,4 +35,5 @@ fi
 
 env -u GOOS -u GOARCH go -C deploy/e2e/lab/src/img run ./mkimage -ref "$2" -o "$out/framedb.tar" -arch "$(go env GOARCH)" \
   -user 65532:65532 -entrypoint '["/usr/bin/framedb"]' ${mariadb[@]+"${mariadb[@]}"} \
+  -file "src=$out/licenses.txt,dst=/usr/share/doc/framedb/licenses.txt" \
   -file "src=$out/framedb,dst=/usr/bin/framedb" -file "src=$out/ca-certificates.crt,dst=/etc/ssl/certs/ca-certificates.crt"

@@ -31,6 +31,11 @@ sed -i "s/^version = .*/version = \"${version#v}\"/" "$work/python/pyproject.tom
 python3 -m venv "$work/venv"
 wheel=("$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$files" "$work/python")
 FRAMEDB_CLIENT_ONLY=1 "${wheel[@]}"
+
+# The other wheels contain the program, and so the libraries in it.
+deploy/licenses.sh >"$files/third-party-licenses.txt"
+cp "$files/third-party-licenses.txt" "$work/python"
+sed -i 's/^license-files = .*/license-files = ["LICENSE", "third-party-licenses.txt"]/' "$work/python/pyproject.toml"
 for arch in amd64 arm64; do
   FRAMEDB_CLIENT_ONLY=0 FRAMEDB_WHEEL_BINARY=$work/$arch/framedb "${wheel[@]}"
 done

@@ -12,6 +12,17 @@ listen: 127.0.0.1:5000
 # The S3 endpoint, for pandas, DuckDB, rclone and the AWS CLI. It uses the same tokens.
 #s3_listen: 127.0.0.1:5003
 
+# Buckets keep their files and their databases here. Give them a disk of their own, which
+# the user framedb may write.
+#bodies_dir: /data/framedb
+
+# The directories that `framedb bucket link` may show. The user framedb must be able to read them.
+#origins: [/mnt/nas]
+
+# Where `framedb backup create` writes, such as a second disk. docs/backups.md also shows S3.
+#backup_targets:
+#- {name: second-disk, directory: /mnt/backups/framedb}
+
 # The service does not have your shell's PATH. Name an ffmpeg that is not the system's.
 #ffmpeg: /opt/ffmpeg/bin/ffmpeg
 

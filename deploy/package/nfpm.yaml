@@ -23,7 +23,11 @@ contents:
   - {src: deploy/package/framedb.service, dst: /lib/systemd/system/framedb.service, file_info: {mode: 0644}}
   - {src: deploy/package/agent.yaml, dst: /etc/framedb/agent.yaml, type: "config|noreplace", file_info: {mode: 0644}}
   - {src: deploy/package/copyright, dst: /usr/share/doc/framedb/copyright, file_info: {mode: 0644}}
-  - {src: "${CHANGELOG}", dst: /usr/share/doc/framedb/changelog.gz, expand: true, file_info: {mode: 0644}}
+  - {src: "${GENERATED}/changelog.gz", dst: /usr/share/doc/framedb/changelog.gz, expand: true, file_info: {mode: 0644}}
+  - {src: "${GENERATED}/third-party-licenses.txt.gz", dst: /usr/share/doc/framedb/third-party-licenses.txt.gz, expand: true, file_info: {mode: 0644}}
+  - {src: "${GENERATED}/bash", dst: /usr/share/bash-completion/completions/framedb, expand: true, file_info: {mode: 0644}}
+  - {src: "${GENERATED}/zsh", dst: /usr/share/zsh/vendor-completions/_framedb, expand: true, file_info: {mode: 0644}}
+  - {src: "${GENERATED}/fish", dst: /usr/share/fish/vendor_completions.d/framedb.fish, expand: true, file_info: {mode: 0644}}
   - {src: deploy/package/lintian-overrides, dst: /usr/share/lintian/overrides/framedb, file_info: {mode: 0644}}
 scripts:
   preinstall: deploy/package/preinstall.sh
