@@ -42,6 +42,17 @@ def test_socket_without_permission_is_named(agent: Agent) -> None:
         assert "start an agent" not in message.lower()
 
 
+def test_missing_agent_is_named_while_the_client_waits(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr("framedb._transport.client._SILENCE", 0)
+    with pytest.raises(framedb.UnavailableError, match="framedb agent --dev"):
+        framedb.connect(f"unix://{tmp_path}/none.sock", retry_for=0.3).status()
+
+    (message,) = caplog.messages
+    assert message.startswith(f"waiting for a FrameDB agent: no answer from unix://{tmp_path}/none.sock")
+
+
 def test_token_file_gives_the_token_or_a_message(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     curly = tmp_path / "token"
     curly.write_text("“0123456789abcdef”", encoding="utf-8")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import json
+import logging
 import os
 import random
 import threading
@@ -22,6 +23,9 @@ from .settings import Address, Settings, is_local_socket
 
 T = TypeVar("T")
 
+_log = logging.getLogger("framedb")
+
+_SILENCE = 1.0  # seconds for which a program waits for its first agent without a word
 _REFRESH_INTERVAL = 30.0  # seconds until the best agent is chosen again and failures are forgotten
 _PROBE_TIMEOUT = 1.0
 _RETRYABLE_CODES = ("no_leader", "outcome_unknown", "overloaded")
@@ -65,6 +69,7 @@ class Client:
         self._refresh_at = 0.0
         self._needs_no_token = False  # a unix socket has served this client without one; other addresses may not
         self._found = False  # an agent was there, so this client waits for one instead of reporting other addresses
+        self._has_explained_wait = False
         self._lock = threading.RLock()
         self._index = 0  # Raft index of this client's latest change; reads must include it
         self.status: dict[str, Any] = {}  # of the current agent, from when it was chosen
@@ -118,6 +123,7 @@ class Client:
         With `once` it is not called again when a change may have happened. Raises Error.
         """
         backoff, uncertain = Backoff(self.settings.retry_for), False
+        started = time.monotonic()
         while True:
             retry_after = 0.0
             try:
@@ -136,6 +142,14 @@ class Client:
                 uncertain = uncertain or e.code == "outcome_unknown"
             if (uncertain and once) or not backoff.wait(retry_after):
                 raise final_error(error, uncertain)
+            if isinstance(error, NoResponseError) and not error.sent and time.monotonic() - started > _SILENCE:
+                self._say_that_no_agent_answers(error)
+
+    def _say_that_no_agent_answers(self, error: NoResponseError) -> None:
+        """Explain the wait for a first agent, once."""
+        if not self._found and not self._has_explained_wait:
+            self._has_explained_wait = True
+            _log.warning("waiting for a FrameDB agent: %s", error.message)
 
     def current(self) -> Agent:
         """Return the agent to ask. Raises NoResponseError when none answers."""
@@ -317,6 +331,7 @@ def final_error(error: Error, uncertain: bool) -> Error:
     if isinstance(error, NoResponseError):
         return UnavailableError(
             f"cannot reach FrameDB: {error.message}",
-            remedy="start an agent, or give the address of one in FRAMEDB_ADDR; that of your own is `personal`",
+            remedy="start an agent with `framedb agent --dev --data-dir DIR`, or give the address of one in "
+            "FRAMEDB_ADDR; that of your own is `personal`",
         )
     return error
