@@ -1,4 +1,7 @@
-// Package client is the Go client for FrameDB.
+// Package client is the Go client for FrameDB, which keeps videos, images and text on the node
+// that processes them. A program uses it to run a function over files without repeating a call
+// ([Client.Job]), to store and read objects ([Client.Objects]), and to write and consume the
+// frames of cameras ([FrameDB.PutFrame], [FrameDB.Consume]).
 //
 // [Client] is the control plane. It manages and watches clusters, instances, mappings and
 // nodes through the v1 API of any agent. [FrameDB] is the data path. It finds a source's
@@ -39,8 +42,15 @@
 //
 // # Objects
 //
-// [Client.Objects] stores data that has no reference count, such as models and recordings,
-// in a persistent instance or a cluster.
+// [Client.Objects] stores data that has no reference count, such as documents, models and
+// recordings. It takes the ID of a bucket, of another persistent instance, or of a cluster.
+//
+// # Jobs
+//
+// [Job.Run] calls a function for each object of a folder that has no result yet, and stores
+// what it returns. Programs that run the same job share the work, and resume it after a crash.
+// [Client.LinkDirectory] and [Client.JobOn] give a job on a directory, and the address
+// [PersonalAddr] starts the user's own agent for it.
 //
 // # Agents
 //

@@ -1,11 +1,13 @@
-"""The FrameDB client: frames from cameras and other sources, delivered on the node that stores them.
+"""Run a model over images, videos and text without repeating a call, and read live cameras without a copy.
 
     import framedb
+
+    job = framedb.job("./photos", "labels", kind="image")
+    job.run(lambda photo: model(photo.image()))
 
     for frame in framedb.consume("camera-*", group="detector"):  # always the newest
         look(frame.numpy())
 
-`framedb.job()` processes a stored folder.
 `framedb.connect()` gives the rest: `put` and `get`, objects, clusters and mappings.
 """
 
