@@ -147,7 +147,7 @@ test-models: setup python-agent ## Run the examples with real models; it downloa
 	@python3 client/python/check.py models
 
 .PHONY: test-install
-test-install: setup ## Run the README's jobs and the tutorial outside the checkout: with `go install` and pip from git, and with the .deb and the wheel
+test-install: setup ## Run the README's jobs and the tutorial outside the checkout: with `go install` and pip from git, with the .deb, and with the wheel on a minimal Debian (sudo)
 	@deploy/dev/test-install.sh
 
 .PHONY: test-deploy
@@ -213,7 +213,8 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	@python3 client/python/check.py lint
 
 .PHONY: docs
-docs: ## Generate docs/commands.md and docs/routes.md
+docs: ## Generate docs/commands.md, docs/routes.md and docs/python-reference.md
+	python3 client/python/reference.py
 	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
 
 .PHONY: screenshots

@@ -232,7 +232,7 @@ def lint():
         ["ruff", "check", *ruff, "--ignore", "T20", script],  # it prints
         ["ruff", "format", *ruff, "--check", ".", script, deployed],
         mypy,
-        [*mypy, script, "build_binary.py"],
+        [*mypy, script, "build_binary.py", "reference.py"],
     )
     return max(subprocess.run([python, "-m", *c], cwd=HERE).returncode for c in commands)
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs the last commit in the three ways that need no checkout, and runs the main job with each:
-# the README's jobs on linked folders, and the tutorial with its camera.
-# It unpacks the .deb into a temporary directory, so it needs no root and starts no service.
+# Installs the last commit in the four ways that need no checkout, and runs the main job with each:
+# the README's jobs on directories, and the tutorial with its camera.
+# It unpacks the .deb into a temporary directory, and starts no service. Only the minimal Debian needs root.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 unset PYTHONPATH
@@ -38,3 +38,8 @@ dpkg-deb --extract "$work"/framedb_*.deb "$work/deb"
 "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work" ./client/python
 wheels=("$work"/framedb-*.whl)
 main_job "$work/deb/usr/bin/framedb" "${wheels[0]}[images,video]"
+
+echo "The wheel with the command, for an ordinary user of a minimal Debian:"
+FRAMEDB_CLIENT_ONLY=0 FRAMEDB_WHEEL_BINARY=$work/framedb \
+  "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$work/linux" ./client/python
+deploy/dev/test-newcomer.sh "$work"/linux/framedb-*.whl

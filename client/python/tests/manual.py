@@ -239,9 +239,22 @@ def check(shell: Shell, page: str) -> None:
     assert not mismatches, "\n".join([*mismatches, shell.output_of_jobs()])
 
 
+def check_readme(shell: Shell) -> None:
+    """Run the README, whose reader has photos and videos, and has named no agent."""
+    import readme
+
+    readme.make_files(shell.home / "work")
+    shell.run("unset FRAMEDB_ADDR")
+    check(shell, readme.README.read_text())
+    readme.check_results(shell.home / "work")
+
+
 def main(page: str, command: str = "true") -> None:
     with shell_with_agent() as shell:
-        check(shell, Path(page).read_text())
+        if Path(page).resolve() == ROOT.resolve() / "README.md":
+            check_readme(shell)
+        else:
+            check(shell, Path(page).read_text())
         code, output = shell.run(command)
         assert code == 0, output
     print(f"{page} prints what it shows")

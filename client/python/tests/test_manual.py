@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 from agents import ROOT
-from manual import Shell, Step, check, shell_with_agent
+from manual import Shell, Step, check, check_readme, shell_with_agent
 
 LATER_PAGES = [
     "docs/consumers.md",
@@ -32,7 +32,13 @@ LATER_PAGES = [
 ]
 
 
-@pytest.mark.parametrize("page", ["README.md", *(pytest.param(page, marks=pytest.mark.slow) for page in LATER_PAGES)])
+def test_readme_prints_what_it_shows() -> None:
+    with shell_with_agent() as shell:
+        check_readme(shell)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("page", LATER_PAGES)
 def test_page_prints_what_it_shows(page: str) -> None:
     with shell_with_agent() as shell:
         check(shell, (ROOT / page).read_text())

@@ -1,0 +1,82 @@
+"""Gives the README what its reader has, and checks what its programs write.
+
+    python3 readme.py HOME
+
+That runs the README's jobs in a home directory, without any agent but the one that they start. A second run with
+the same directory must repeat no call. deploy/dev/test-newcomer.sh uses it.
+"""
+
+from __future__ import annotations
+
+import csv
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import av
+from manual import Shell, check
+from PIL import Image
+
+README = Path(__file__).parents[3] / "README.md"
+PHOTOS, SECONDS = 3, 3
+# The sections from here on need an agent, or a camera.
+END_OF_JOBS = "\n## The store\n"
+
+
+def scene(left: int) -> Image.Image:
+    image = Image.new("RGB", (160, 96))
+    image.paste("white", (left, 16, left + 32, 64))
+    return image
+
+
+def make_files(work: Path) -> None:
+    """Make the reader's folders, with a sidecar and litter, and put the stand-in for the model beside them."""
+    (work / "photos").mkdir(parents=True)
+    for number in range(PHOTOS):
+        scene(16 * number).save(work / "photos" / f"IMG_{number}.JPG")
+    (work / "photos" / "IMG_0.xmp").write_text("<x:xmpmeta/>")
+    (work / "photos" / "Thumbs.db").write_bytes(b"\xd0\xcf\x11\xe0")
+
+    (work / "videos").mkdir()
+    with av.open(str(work / "videos" / "cat.mp4"), "w") as video:
+        stream = video.add_stream("mpeg4", rate=2, width=160, height=96)
+        for number in range(2 * SECONDS):
+            video.mux(stream.encode(av.VideoFrame.from_image(scene(16 * number))))
+        video.mux(stream.encode())
+
+    shutil.copy(Path(__file__).with_name("stand_in") / "transformers.py", work)
+
+
+def check_results(work: Path) -> None:
+    """Fail unless each photo and each second has its box, and has cost one call."""
+    with (work / "objects.csv").open(encoding="utf-8-sig", newline="") as file:
+        photos = [(row["key"], row["label"]) for row in csv.DictReader(file)]
+    assert photos == [(f"IMG_{number}.JPG", "cat") for number in range(PHOTOS)], photos
+
+    with (work / "frames.csv").open(encoding="utf-8-sig", newline="") as file:
+        frames = [(row["key"], float(row["position"])) for row in csv.DictReader(file)]
+    assert frames == [("cat.mp4", second) for second in range(SECONDS)], frames
+
+    calls = len((work / "calls").read_text().splitlines())
+    assert calls == PHOTOS + SECONDS, f"got {calls} calls, want one for each photo and each second"
+
+
+def main(home: Path) -> None:
+    work = home / "work"
+    if not work.exists():
+        make_files(work)
+
+    jobs, _, _ = README.read_text(encoding="utf-8").partition(END_OF_JOBS)
+    shell = Shell(home, os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}, {})
+    try:
+        check(shell, jobs)
+    finally:
+        shell.close()
+
+    check_results(work)
+    print("the README's jobs have the right results, and have made each call once")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))
