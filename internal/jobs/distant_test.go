@@ -38,6 +38,7 @@ func TestJobOnDistantObjects(t *testing.T) {
 		"shares its fetch with a plain get":            distantJobSharesFetchWithGet,
 		"gets only the ranges without prefetch":        distantJobReadsRanges,
 		"stores nothing for bytes that have changed":   distantJobComparesStamps,
+		"gives no range of another version":            distantJobRefusesOtherVersion,
 		"blames no object for a refused key":           distantJobWaitsForItsKey,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -239,6 +240,16 @@ func distantJobReadsRanges(l *lake) {
 
 	l.wantRequests(map[string]int{"GET bytes=0-2047": 1, "HEAD": 1})
 	l.wantResults("corpus/words", map[string]string{"docs/a": "head"})
+}
+
+func distantJobRefusesOtherVersion(l *lake) {
+	l.linkObjects(map[string]string{"a": padded("old", largeSize)})
+	m := l.connect("corpus/words", jobwire.Hello{Folder: "docs/", NoPrefetch: true}).take()
+
+	l.s3.Write("lake", "in/a", []byte(padded("new", largeSize)))
+	if status, text := l.getItem(m, "Range", "bytes=0-2047"); status != http.StatusPreconditionFailed {
+		l.t.Errorf("got %d %.200q, want 412", status, text)
+	}
 }
 
 // Each object keeps its size. Two change just before their first download, and two during their call.

@@ -4,7 +4,7 @@ import "time"
 
 const (
 	// maxDistantAhead bounds the items that a worker holds because its inputs are distant.
-	maxDistantAhead = 256
+	maxDistantAhead = 512
 	// distantGrowth is how many such items each result justifies. A few quick calls prove little.
 	distantGrowth = 8
 )

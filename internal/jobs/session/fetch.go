@@ -18,7 +18,7 @@ const (
 	// It also bounds those of the running batch.
 	maxAheadBytes = 256 << 20
 	// maxFetches is how many distant objects are fetched at once into the cache, and how many into memory.
-	maxFetches = 64
+	maxFetches = 128
 )
 
 // distantInput is what a lease knows of an object that is read over the network.

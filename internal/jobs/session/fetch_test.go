@@ -92,7 +92,7 @@ func TestPrefetchIsParallelOnlyForDistantObjects(t *testing.T) {
 	for isDistant, atOnce := range map[bool]int64{false: 1, true: maxFetches} {
 		synctest.Test(t, func(t *testing.T) {
 			inputs := &fetchedInputs{isDistant: isDistant, room: 1 << 40}
-			fetching(t, inputs, jobwire.Hello{}, slices.Repeat([]int64{1 << 20}, 100)...)
+			fetching(t, inputs, jobwire.Hello{}, slices.Repeat([]int64{1 << 20}, 2*maxFetches)...)
 
 			inputs.want(t, atOnce, "at first")
 			inputs.outcomes <- nil
@@ -132,7 +132,7 @@ func TestNoPrefetchStillReadsSmallObjects(t *testing.T) {
 func TestDistantReadsWaitForAnOutageOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		inputs := &fetchedInputs{isDistant: true}
-		fetching(t, inputs, jobwire.Hello{}, slices.Repeat([]int64{10}, 200)...)
+		fetching(t, inputs, jobwire.Hello{}, slices.Repeat([]int64{10}, 3*maxFetches)...)
 		inputs.want(t, maxFetches, "at first")
 
 		inputs.outcomes <- wire.ErrUnavailable

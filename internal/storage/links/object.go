@@ -102,6 +102,8 @@ func (o *object) explainChange(ctx context.Context) error {
 		return err
 	case err == nil && now.Sum == o.info.Sum && o.link.isHere():
 		return unavailable("%s shows %q, but does not have its bytes", o.link.Origin, o.link.nameOf(o.info.Key))
+	case heldIn(ctx, o.info.Key) != nil: // the lookup has left the reader's If-Match to this read
+		return errOtherVersion(o.info.Key)
 	}
 	return errReplaced(o.info.Key)
 }
