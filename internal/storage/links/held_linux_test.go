@@ -20,6 +20,7 @@ func TestReadAheadOnANetworkMount(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
 		"passes the descriptor that it has read": readAheadPassesItsDescriptor,
 		"passes no file that has changed":        readAheadComparesTheStamp,
+		"passes no file that has lost its name":  readAheadComparesTheInode,
 	})
 }
 
@@ -28,7 +29,7 @@ var aheadText = strings.Repeat("a", 200<<10)
 // readAhead links a file, holds it as a worker does, and prefetches it.
 func (fx *fixture) readAhead() (req buckets.LocalRequest, release func()) {
 	fx.Buckets.Links().TakeMountsForRemote()
-	fx.origin.Write("a", aheadText)
+	fx.origin.WriteTwins(map[string]string{"a": aheadText, "twin": strings.ToUpper(aheadText)})
 	fx.link()
 	if !fx.Buckets.Links().IsDistant("corpus", "photos/a") {
 		fx.t.Error("got a near file, want a distant one")
@@ -71,6 +72,20 @@ func readAheadPassesItsDescriptor(fx *fixture) {
 			fx.t.Errorf("got %d descriptors, %d bytes and %v; want one with the whole original", got, len(data), err)
 		}
 		found.File.Close()
+	}
+}
+
+func readAheadComparesTheInode(fx *fixture) {
+	req, release := fx.readAhead()
+	defer release()
+	fx.origin.Swap("a", "twin")
+
+	found, err := fx.Buckets.Local(fx.t.Context(), req)
+	must(fx.t, err)
+	defer found.File.Close()
+
+	if data, err := io.ReadAll(found.File); string(data) != strings.ToUpper(aheadText) {
+		fx.t.Errorf("got %.10q and %v, want the file that has the name now", data, err)
 	}
 }
 

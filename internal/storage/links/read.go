@@ -167,7 +167,8 @@ func (l *link) openOriginal(ctx context.Context, t tree, info objects.Info) (*os
 
 	d := t.(*directory)
 	if opened := heldIn(ctx, info.Key).take(); opened != nil {
-		if _, err := d.checkUnchanged(opened, f); err == nil {
+		// Another file with the same stamp may have got the name since.
+		if was, err := d.checkUnchanged(opened, f); err == nil && stateOf(was).Inode == f.state.Inode {
 			return opened, nil
 		}
 		opened.Close()
