@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
@@ -58,6 +59,8 @@ func (fx *fixture) answerFromSource(m *jobwire.Message) jobwire.Message {
 	status, text := fx.request(http.MethodGet, objectPath("corpus/"+source.Key), "", "If-Match", `"`+source.Checksum+`"`, wire.HeaderLinked, "true")
 
 	switch {
+	case status == http.StatusOK && source.Linked && source.Content != objects.SumOf(text).String():
+		return jobwire.Message{Op: jobwire.OpFail, ID: m.ID, Message: "the source lacks its true checksum", Final: true}
 	case status != http.StatusOK:
 		return jobwire.Message{Op: jobwire.OpReturn, ID: m.ID, Changed: true}
 	case strings.Contains(string(text), "bad"):

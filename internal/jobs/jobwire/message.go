@@ -142,6 +142,8 @@ type Item struct {
 	User        map[string]string `json:"user,omitempty"`
 	// Linked is true for a linked file, whose Checksum is a stamp.
 	Linked bool `json:"linked,omitempty"`
+	// Content is the true checksum of a linked file, if the agent knows it. Unlike the stamp, it follows the bytes.
+	Content string `json:"content,omitempty"`
 	// Inline is true if the message's data is the object. Otherwise the worker reads it with If-Match.
 	Inline bool `json:"inline,omitempty"`
 	// Alone forbids to put the item into a batch, because a batch with it has died or hung.

@@ -96,10 +96,14 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 }
 
 func itemOf(t *schedule.Task) *jobwire.Item {
-	return &jobwire.Item{
+	item := &jobwire.Item{
 		Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
 		Linked: t.IsLinked, Alone: t.Alone,
 	}
+	if t.Content != (objects.Sum{}) {
+		item.Content = t.Content.String()
+	}
+	return item
 }
 
 // dropFinished returns the items for which no other coordinator's worker has stored a result.
