@@ -47,6 +47,10 @@ def work(run: Run) -> Message:
         end = next((end for runner in runners if (end := runner.end())), None) or _last_counts(runners) | broken
         if "progress" in end:
             bar.update(end["progress"])
+
+            # A worker that connects after another has finished begins a new run, which has compared nothing.
+            ends = (runner.end() or end for runner in runners)
+            end["progress"]["reused"] = max(other.get("progress", {}).get("reused", 0) for other in ends)
         return {**end, "stored": sum(runner.stored() for runner in runners)}
 
 
