@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 // apiThreads is the value of workers= for a model behind an API.
@@ -40,7 +42,7 @@ type apiResult struct {
 }
 
 // runAPIJob runs a job on n documents. allowed is the API's calls a second, or 0 for random refusals.
-func (j jobBench) runAPIJob(name string, n, allowed int) (result apiResult) {
+func (j jobBench) runAPIJob(name wire.JobName, n, allowed int) (result apiResult) {
 	order := struct {
 		jobOrder
 		Threads int `json:"threads"`
