@@ -12,7 +12,6 @@ import (
 	"github.com/prometheus/procfs"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -42,8 +41,8 @@ func measurePersonal(b *bench) {
 	}
 }
 
-// newHome gives the programs an empty data directory, and returns a function that stops its agent.
-func (p *pictureBench) newHome() (home personal.Home, stop func() error) {
+// newHome gives the programs an empty data directory. It returns the path of its agent's program, and a function that stops that.
+func (p *pictureBench) newHome() (agent string, stop func() error) {
 	data, binary := p.tempDir(), must(filepath.Abs(p.binary))
 	check(os.Symlink(binary, filepath.Join(data, "framedb")))
 
@@ -52,7 +51,7 @@ func (p *pictureBench) newHome() (home personal.Home, stop func() error) {
 
 	p.env = env
 	p.cleanup(stop)
-	return personal.Home(filepath.Join(data, "data", "framedb")), stop
+	return filepath.Join(data, "data", "framedb", "bin", "framedb"), stop
 }
 
 // secondsToFirstCall counts from the start of the interpreter.
@@ -71,7 +70,7 @@ func measureFirstCall(b *bench, name string) {
 	}
 
 	// Python compiles a package at its first import.
-	home, stop := p.newHome()
+	agent, stop := p.newHome()
 	for _, order := range []pictureOrder{p.peer("make", 0), p.peer("daft", 0), job("1")} {
 		p.run(order)
 	}
@@ -79,7 +78,7 @@ func measureFirstCall(b *bench, name string) {
 	var inNewHome, later, afterStop, daft []float64
 	for range b.starts {
 		check(stop())
-		home, stop = p.newHome()
+		agent, stop = p.newHome()
 
 		daft = append(daft, p.secondsToFirstCall(p.peer("daft", 0)))
 		inNewHome = append(inNewHome, p.secondsToFirstCall(job("1")))
@@ -96,7 +95,7 @@ func measureFirstCall(b *bench, name string) {
 
 	retry.Sleep(b.ctx, b.idle)
 	for _, process := range must(procfs.AllProcs()) {
-		if program, _ := process.Executable(); program == home.Program() {
+		if program, _ := process.Executable(); program == agent {
 			now, _ := memoryMiB(process.PID)
 			b.report("personal: memory of the idle agent", now, "MiB", goal{upper: 80})
 		}
