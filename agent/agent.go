@@ -86,6 +86,7 @@ type agent struct {
 
 	space     *spaceMonitor
 	backups   *backups
+	unsaved   *unsavedResults
 	ingest    ingestAdapter
 	frames    *framecache.Server // nil without shared memory
 	local     localReader

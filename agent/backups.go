@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/backup"
 )
@@ -34,6 +36,7 @@ type backups struct {
 	now     func() time.Time
 	doubts  func() []clocks.Doubt
 	links   func(wire.FrameDBID) []string
+	paths   *backupPaths // nil unless the agent is personal
 }
 
 var (
@@ -73,9 +76,14 @@ func (a *agent) openBackups(context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.backups, err = newBackups(a.cfg.BackupTargets, backup.Config{Metrics: metrics, Logger: a.log}, a.objects.Store)
+
+	cfg := backup.Config{Metrics: metrics, Logger: a.log, AllowsPacks: func() bool { return a.features().Allows(feature.SQLite) }}
+	a.backups, err = newBackups(a.cfg.BackupTargets, cfg, a.objects.Store)
 	if err != nil {
 		return err
+	}
+	if a.cfg.Personal {
+		a.backups.paths = a.loadBackupPaths(cfg)
 	}
 	a.backups.doubts = a.clocks.Doubts
 	a.backups.links = func(id wire.FrameDBID) []string { return a.store.View().LinkFolders(id) }
@@ -84,16 +92,25 @@ func (a *agent) openBackups(context.Context) error {
 }
 
 func (b *backups) Targets() []wire.BackupTarget {
+	if b.paths != nil {
+		return b.paths.targets()
+	}
+
 	all := make([]wire.BackupTarget, len(b.targets))
 	for i, t := range b.targets {
 		all[i] = wire.BackupTarget{
 			Name: wire.BackupTargetName(t.Name), Endpoint: t.Endpoint, Bucket: t.Bucket, Prefix: t.Prefix, Region: t.Region, Insecure: t.Insecure,
+			Directory: t.Directory,
 		}
 	}
 	return all
 }
 
 func (b *backups) Repository(target wire.BackupTargetName) (*backup.Repository, error) {
+	if b.paths != nil {
+		return b.paths.repository(string(target))
+	}
+
 	repo, found := b.repos[target]
 	if found {
 		return repo, nil
@@ -105,6 +122,9 @@ func (b *backups) Repository(target wire.BackupTargetName) (*backup.Repository, 
 	available := "none; add one to backup_targets in the agent's configuration"
 	if len(names) > 0 {
 		available = strings.Join(names, ", ")
+	}
+	if filepath.IsAbs(string(target)) {
+		available += ". Only a personal agent takes a path: any other needs it as the directory of an entry of backup_targets"
 	}
 	return nil, wire.InField("target", wire.Errorf(wire.CodeNotFound, "%.100q is not a backup target of this agent; configured targets: %s", target, available))
 }
@@ -163,6 +183,10 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 	if err != nil {
 		return "", time.Time{}, err
 	}
+	repo, err := b.Repository(wire.BackupTargetName(plan.Target))
+	if err != nil {
+		return "", time.Time{}, err
+	}
 
 	// A fast clock hides objects as expired, so this backup must not displace an older one.
 	if slices.ContainsFunc(b.doubts(), func(d clocks.Doubt) bool { return d.Database == "" || d.Database == string(id) }) {
@@ -171,7 +195,7 @@ func (b *backups) Run(ctx context.Context, id wire.FrameDBID, plan wire.BackupPl
 
 	report, err := backup.Run(ctx, backup.Job{
 		Name: scheduledJob, Instant: schedule.Last(b.now()), FrameDB: id, Store: b.store(id),
-		Repository: b.repos[wire.BackupTargetName(plan.Target)], Keep: plan.Keep, SkipDamaged: true, Links: b.links(id),
+		Repository: repo, Keep: plan.Keep, SkipDamaged: true, Links: b.links(id),
 	})
 	if err == nil && report.SkippedDamaged > 0 {
 		err := fmt.Errorf("backup %s lacks %s: see framedb backup list %s",

@@ -2413,7 +2413,7 @@ paths:
       tags: [backups]
       summary: List an instance's backups, oldest first
       description: The instance need not exist any more. For a set of buckets, the backups of its present members follow one another. S3 errors name a field such as `target.bucket`.
-      parameters: [&backupTarget {name: target, in: query, required: true, description: name of a backup target, schema: {type: string}}]
+      parameters: [&backupTarget {name: target, in: query, required: true, description: "name of a backup target; for a personal agent, the absolute path of a directory", schema: {type: string}}]
       responses:
         '200': {description: backups, content: {application/json: {schema: {type: array, items: {$ref: '#/components/schemas/Backup'}}}}}
         default: *failure
@@ -3822,7 +3822,7 @@ components:
       description: scheduled backups; in an update, an empty schedule and target disable them
       properties:
         schedule: {type: string, description: 'a cron line of five fields in UTC, or @every 6h, @daily and the like'}
-        target: {type: string, description: "a backup target of the agents' configuration"}
+        target: {type: string, description: "a backup target of the agents' configuration; for a personal agent, the absolute path of a directory"}
         keep: {type: integer, minimum: 0, description: how many complete backups stay; 0 keeps all}
     Job:
       type: object
@@ -4346,6 +4346,7 @@ components:
         prefix: {type: string}
         region: {type: string}
         insecure: {type: boolean}
+        directory: {type: string, description: "a path on the agent's machine; endpoint and bucket are then empty"}
     Backup:
       type: object
       required: [name, framedb_id, objects, bytes]

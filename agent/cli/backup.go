@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -10,13 +12,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/backup"
 )
 
 func (a *app) backupCommand() *cobra.Command {
-	cmd := group("backup", "Back up instances to S3-compatible storage, and restore them",
-		a.backupCreate(), a.backupList(), a.backupRestore(), a.backupVerify(), a.backupDelete())
-	cmd.Long = `Back up instances, in memory or persistent, to S3-compatible storage, and restore
-them into any instance.
+	cmd := group("backup", "Back up instances to a directory or to S3, and restore them",
+		a.backupInit(), a.backupCreate(), a.backupList(), a.backupRestore(), a.backupVerify(), a.backupDelete())
+	cmd.Long = `Back up instances, in memory or persistent, to a directory or to S3-compatible storage,
+and restore them into any instance. ID may also be a directory that jobs run on.
 
 An agent does the work; its configuration names the targets. Repeat an interrupted
 command to resume it. For a schedule, use framedb bucket update --backup, or
@@ -24,28 +27,95 @@ framedb storage update --backup for another persistent instance.`
 	return cmd
 }
 
-// withTarget sets up a command whose first argument is an instance. It adds --target
-// and passes the chosen target to run.
+// withTarget sets up a command whose first argument is an instance, or a directory that jobs run on. It
+// adds --target and passes the chosen target to run.
 func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session, wire.BackupTargetName, []string) error) *cobra.Command {
-	target := cmd.Flags().String("target", "", "a backup target from the agents' configuration (default: the only one)")
+	given := cmd.Flags().String("target", "", "a backup target from the agents' configuration, or a path for a personal agent (default: the only one)")
 	must(cmd.RegisterFlagCompletionFunc("target", a.completeFrom(-1, targetNames, nil)))
 	cmd.ValidArgsFunction = a.completeFrom(1, instanceNames, nil)
-	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
-		if *target != "" {
-			return run(ctx, s, wire.BackupTargetName(*target), args)
-		}
-		all, err := targetNames(ctx, s.client, "")
-		switch {
-		case err != nil:
+
+	withBucket := func(ctx context.Context, s *session, args []string) error {
+		target, err := s.backupTarget(ctx, *given)
+		if err != nil {
 			return err
-		case len(all) == 0:
-			return wire.InField("target", wire.Errorf(wire.CodeNotFound, "the agent has no backup targets: add one to backup_targets in its configuration"))
-		case len(all) > 1:
-			return usagef(s.cmd, "give --target, one of %s", strings.Join(all, ", "))
 		}
-		return run(ctx, s, wire.BackupTargetName(all[0]), args)
-	})
+
+		// After the loss of all data, a directory has backups but no bucket.
+		find := s.target
+		if namesDirectory(args[0]) && (cmd.Name() == "list" || cmd.Name() == "restore") {
+			find = s.linkedTarget
+		}
+		found, err := find(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return run(ctx, s, target, append([]string{string(found.Bucket)}, args[1:]...))
+	}
+
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if namesDirectory(argument(args, 0, "")) {
+			return a.namedOrPersonal().run(withBucket)(cmd, args)
+		}
+		return a.run(withBucket)(cmd, args)
+	}
 	return cmd
+}
+
+// backupTarget returns the value of --target, or its default.
+func (s *session) backupTarget(ctx context.Context, given string) (wire.BackupTargetName, error) {
+	if given != "" {
+		target, err := absoluteTarget(given)
+		return wire.BackupTargetName(target), err
+	}
+
+	all, err := targetNames(ctx, s.client, "")
+	switch {
+	case err != nil:
+		return "", err
+	case len(all) == 0 && s.usesPersonal():
+		return "", usagef(s.cmd, "give --target DIRECTORY. A new one needs framedb backup init DIRECTORY first")
+	case len(all) == 0:
+		return "", wire.InField("target", wire.Errorf(wire.CodeNotFound, "the agent has no backup targets: add one to backup_targets in its configuration"))
+	case len(all) > 1:
+		return "", usagef(s.cmd, "give --target, one of %s", strings.Join(all, ", "))
+	}
+	return wire.BackupTargetName(all[0]), nil
+}
+
+// absoluteTarget makes a path absolute, and leaves the name of a target as it is.
+func absoluteTarget(target string) (string, error) {
+	if !namesDirectory(target) && !strings.Contains(target, "/") {
+		return target, nil
+	}
+
+	path, err := expandHome(target)
+	if err != nil {
+		return "", err
+	}
+	return filepath.Abs(path)
+}
+
+func (a *app) backupInit() *cobra.Command {
+	return &cobra.Command{
+		Use:   "init DIRECTORY",
+		Short: "Prepare a directory on this machine as a backup target",
+		Long: `Prepare a directory as a backup target: create the folder framedb-backups in it, with
+a marker. An agent writes nothing to a directory without that marker, because its
+disk may not be mounted. So mount the disk first.
+
+Run it on the agent's machine. It needs no agent, and can be repeated.`,
+		Example: "  framedb backup init /mnt/backup",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path, err := expandHome(args[0])
+			if err == nil {
+				err = backup.InitDirectory(path)
+			}
+			if err == nil {
+				fmt.Fprintln(cmd.OutOrStdout(), printable(path), "is ready for backups")
+			}
+			return err
+		},
+	}
 }
 
 // selectionFlags adds the flags that select objects.
@@ -57,7 +127,7 @@ func selectionFlags(cmd *cobra.Command, prefixes, keys *[]string) {
 func (s *session) targetTable(all []wire.BackupTarget) {
 	t := newTable(s.out, "TARGET", "ENDPOINT", "BUCKET", "PREFIX")
 	for _, b := range all {
-		t.row(b.Name, b.Endpoint, b.Bucket, b.Prefix)
+		t.row(b.Name, cmp.Or(b.Endpoint, b.Directory), b.Bucket, b.Prefix)
 	}
 	t.flush()
 }

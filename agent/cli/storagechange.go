@@ -84,6 +84,9 @@ func (fl *storageFlags) update(cmd *cobra.Command) (u wire.UpdateStorage, err er
 	case fl.noBackup:
 		u.Backup = &wire.BackupPlan{}
 	case given("backup") || given("backup-target") || given("backup-keep"):
+		if fl.backup.Target, err = absoluteTarget(fl.backup.Target); err != nil {
+			return u, err
+		}
 		u.Backup = &fl.backup
 	}
 	if given("kubernetes") {

@@ -25,7 +25,7 @@ func ManualBackup(at time.Time) BackupName {
 }
 
 // BackupTargetName names a backup destination in the agents' configuration: 1 to 63
-// lower-case letters, digits and '-'.
+// lower-case letters, digits and '-'. A personal agent takes the absolute path of a directory instead.
 type BackupTargetName string
 
 // BackupTarget describes a configured backup destination. It contains neither secrets nor
@@ -37,6 +37,8 @@ type BackupTarget struct {
 	Prefix   string           `json:"prefix,omitempty"`
 	Region   string           `json:"region,omitempty"`
 	Insecure bool             `json:"insecure,omitempty"` // plain HTTP
+	// Directory is set for a target on the agent's own machine. Endpoint and Bucket are then empty.
+	Directory string `json:"directory,omitempty"`
 }
 
 // CreateBackup is the body of POST /v1/framedbs/{framedb_id}/backups.

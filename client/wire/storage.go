@@ -120,7 +120,8 @@ type BackupPlan struct {
 	// Schedule is a cron line of five fields in UTC, or "@every 6h", "@daily"
 	// and the like.
 	Schedule string `json:"schedule"`
-	// Target is the name of a backup target in the agents' configuration.
+	// Target is the name of a backup target in the agents' configuration. A personal agent takes the
+	// absolute path of a directory.
 	Target string `json:"target"`
 	// Keep is the number of complete backups to keep. 0 keeps all.
 	Keep int `json:"keep,omitempty"`
@@ -414,12 +415,22 @@ func (p *BackupPlan) validate() error {
 		return nil
 	case p.Schedule == "" || len(p.Schedule) > 200:
 		return InField("backup.schedule", Errorf(CodeInvalidArgument, "give a cron line of five fields, or \"@every 6h\" or the like"))
-	case !isLabelValue(p.Target) || len(p.Target) > MaxNodeTag:
+	case !isBackupTarget(p.Target):
 		return InField("backup.target", Errorf(CodeInvalidArgument, "%q is no name of a backup target of the agents' configuration", p.Target))
 	case p.Keep < 0 || p.Keep > 100_000:
 		return InField("backup.keep", Errorf(CodeInvalidArgument, "%d is out of range: give 0 to keep all, or at most 100000", p.Keep))
 	}
 	return nil
+}
+
+// isBackupTarget accepts a name or an absolute path. Only a personal agent proposes a path.
+func isBackupTarget(target string) bool {
+	const maxPath = 4096
+
+	if strings.HasPrefix(target, "/") {
+		return len(target) <= maxPath
+	}
+	return isLabelValue(target) && len(target) <= MaxNodeTag
 }
 
 // ValidatePassword returns an ErrInvalidArgument with Field "password" if p is too long or

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"strings"
 
@@ -12,6 +13,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
 // The keys whose values are lists of locations in S3.
@@ -105,7 +108,12 @@ func checkTargets(key string, targets []backup.Target) []error {
 	var wrong []error
 	seen := map[string]bool{}
 	for i, t := range targets {
-		if err := checkTarget(t, seen[t.Name]); err != nil {
+		check := checkTarget
+		if key == backupTargetsKey && t.Directory != "" {
+			check = checkDirectoryTarget
+		}
+
+		if err := check(t, seen[t.Name]); err != nil {
 			wrong = append(wrong, inTarget(key, i, err))
 		}
 		seen[t.Name] = true
@@ -113,18 +121,68 @@ func checkTargets(key string, targets []backup.Target) []error {
 	return wrong
 }
 
+func errDuplicate(t backup.Target) error {
+	return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is already the name of another target", t.Name))
+}
+
+func checkDirectoryTarget(t backup.Target, isDuplicate bool) error {
+	if isDuplicate {
+		return errDuplicate(t)
+	}
+	if err := s3client.ValidateName(t.Name); err != nil {
+		return err
+	}
+
+	_, err := backup.New(t, backup.Config{}) // a directory has nothing to close
+	return err
+}
+
+// checkBackupDirectories refuses a directory whose backups a link could show, or that is lost with the data.
+func (c *Config) checkBackupDirectories() (wrong []error) {
+	for i, t := range c.BackupTargets {
+		if !filepath.IsAbs(t.Directory) {
+			continue
+		}
+		if err := CheckBackupDirectory(c, t.Directory, OriginsOf(c).Directories); err != nil {
+			wrong = append(wrong, InTarget(i, err))
+		}
+	}
+	return wrong
+}
+
+// CheckBackupDirectory returns an ErrInvalidArgument with Field "directory" if dir overlaps one of the
+// origins, or lies in the agent's own data.
+func CheckBackupDirectory(c *Config, dir string, origins []string) error {
+	refuse := func(format string, args ...any) error {
+		return wire.InField("directory", wire.Errorf(wire.CodeInvalidArgument, format, args...))
+	}
+
+	for _, origin := range origins {
+		if links.LiesIn(dir, origin) || links.LiesIn(origin, dir) {
+			return refuse("%s overlaps %s, whose files links show, and where FrameDB never writes: give a directory beside it", dir, origin)
+		}
+	}
+	for _, own := range []string{c.DataDir, c.BodiesDir} {
+		if own != "" && links.LiesIn(dir, own) {
+			return refuse("%s lies in %s, and would be lost with the data that it is to save: give a directory on another disk", dir, own)
+		}
+	}
+	return nil
+}
+
+// checkTarget accepts only a location in S3.
 func checkTarget(t backup.Target, isDuplicate bool) error {
-	repo, err := backup.New(t, backup.Config{})
+	client, err := s3client.New(t, 1)
 	if err != nil {
 		return err
 	}
-	repo.Close()
+	client.Close()
 	return checkNameAndKeys(t, isDuplicate)
 }
 
 func checkNameAndKeys(t backup.Target, isDuplicate bool) error {
 	if isDuplicate {
-		return wire.InField("name", wire.Errorf(wire.CodeInvalidArgument, "%q is already the name of another target", t.Name))
+		return errDuplicate(t)
 	}
 	for _, f := range []struct{ key, path string }{
 		{"access_key_file", t.AccessKeyFile}, {"secret_key_file", t.SecretKeyFile}, {"session_token_file", t.SessionTokenFile},

@@ -211,7 +211,7 @@ type Config struct {
 	// limit and GOMEMLIMIT.
 	SharedMemoryBytes int64 `koanf:"shared_memory_bytes"`
 
-	// BackupTargets are S3-compatible locations for backups, and can only be set in the file.
+	// BackupTargets are directories or S3-compatible locations, and can only be set in the file.
 	// All agents need the same targets, because an instance's owner makes its scheduled
 	// backups.
 	BackupTargets []backup.Target `koanf:"backup_targets"`

@@ -140,5 +140,10 @@ func OriginsOf(c *Config) links.OriginsConfig {
 
 	const serviceAccount = "/var/run/secrets"
 	origins.Reserved = append(SecretFiles(c), c.DataDir, c.BodiesDir, c.Kubeconfig, serviceAccount)
+	for _, t := range c.BackupTargets {
+		if t.Directory != "" {
+			origins.Reserved = append(origins.Reserved, filepath.Join(t.Directory, backup.OwnFolder))
+		}
+	}
 	return origins
 }

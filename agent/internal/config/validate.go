@@ -88,6 +88,7 @@ func (c *Config) Validate() error {
 	wrong = append(wrong, c.checkTLS()...)
 	wrong = append(wrong, c.checkOrigins()...)
 	wrong = append(wrong, checkTargets(backupTargetsKey, c.BackupTargets)...)
+	wrong = append(wrong, c.checkBackupDirectories()...)
 	return errors.Join(append(wrong, checkTargets(storesKey, c.Stores)...)...)
 }
 

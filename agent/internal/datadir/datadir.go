@@ -36,6 +36,7 @@ import (
 //	storage/     the data and other files of persistent instances
 //	bodies/      the files of buckets, unless bodies_dir says otherwise
 //	receipts/    which folders of buckets the agent has claimed
+//	backups      the directories that a personal agent has used as backup targets
 //	cache/       copies of objects, which may be deleted at any time
 type Dir struct {
 	path string
@@ -54,6 +55,7 @@ const (
 	StorageDir   = "storage"
 	BodiesDir    = "bodies"
 	ReceiptsDir  = "receipts"
+	BackupsFile  = "backups"
 	CacheDir     = "cache"
 	SpoolDir     = "spool"
 	RecordingDir = "recorder"

@@ -244,6 +244,10 @@ func (s *Service) checkPlan(plan *wire.BackupPlan) error {
 			return err
 		}
 	}
+	if strings.HasPrefix(plan.Target, "/") && !s.cfg.IsPersonal { // an agent of data format 7 would not apply it
+		return wire.InField("backup.target", wire.Errorf(wire.CodeInvalidArgument,
+			"only a personal agent takes a path: add the directory to the setting backup_targets, and give its name"))
+	}
 	if plan.Target == "" || s.cfg.Backups == nil {
 		return nil
 	}

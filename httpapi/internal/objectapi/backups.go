@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // backupProbe is the key that checkReachable looks up to test an instance before anything
@@ -77,7 +78,7 @@ func backupError(err error) error {
 	e := web.Respell(err, map[string]string{
 		"endpoint": "target.endpoint", "bucket": "target.bucket", "region": "target.region", "ca_file": "target.ca_file",
 		"access_key_file": "target.access_key_file", "secret_key_file": "target.secret_key_file",
-		"session_token_file": "target.session_token_file",
+		"session_token_file": "target.session_token_file", "directory": "target.directory",
 	})
 	if e.Code == wire.CodeNotFound && e.Field == "" {
 		missing := *e
@@ -215,6 +216,11 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 	}
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
 	opts.Links = s.cfg.View().LinkFolders(to)
+	if p, found := s.cfg.View().Persistent(to); found && p.Bodies != nil && s.cfg.Buckets != nil {
+		opts.Batches = func(ctx context.Context, f func(bodies.Catalog) error) error {
+			return s.cfg.Buckets.Catalog(ctx, to, f)
+		}
+	}
 	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
 		opts.Progress = progress
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)

@@ -46,7 +46,7 @@ type Report struct {
 	Repeated bool
 }
 
-// Backup copies objects of an instance to S3. It stores one complete version of each
+// Backup copies objects of an instance to the target. It stores one complete version of each
 // object, but is not a snapshot of the whole instance. The backup appears in List only
 // when it is complete. After an error or a crash, call Backup again: it reuses what was
 // uploaded.
@@ -81,17 +81,31 @@ func (r *Repository) Backup(ctx context.Context, id wire.FrameDBID, store *objec
 	}
 	for range maxAttempts {
 		m := &backupRun{repo: r, location: loc, id: id, store: store, opts: opts, run: newRun()}
-		if report, err = m.make(ctx); !errors.Is(err, errInvalidated) && !errors.Is(err, errServerChanged) {
+		if report, err = m.make(ctx); r.hasFreedSpace(ctx, id, err) {
+			continue
+		}
+		if !errors.Is(err, errInvalidated) && !errors.Is(err, errServerChanged) {
 			break
 		}
 		r.log.Warn("restarting backup", "framedb", id, "backup", opts.Name, "why", err)
 	}
 	if err == nil {
+		r.completed.Add(1)
 		r.metrics.recordSuccess(report.Summary)
 		r.log.Info("backup complete", "framedb", id, "backup", opts.Name, "objects", report.Objects, "bytes", report.Bytes,
 			"sent", report.Sent, "skipped", report.Skipped)
 	}
 	return report, err
+}
+
+// hasFreedSpace sweeps a directory that a backup has found full. Otherwise only a success would sweep it.
+func (r *Repository) hasFreedSpace(ctx context.Context, id wire.FrameDBID, failure error) bool {
+	if wire.CodeOf(failure) != wire.CodeDiskFull || wire.AsError(failure).Field != "directory" {
+		return false
+	}
+
+	swept, _ := r.Sweep(ctx, id) // the backup's error says more
+	return swept.Dropped > 0
 }
 
 func exists(id wire.FrameDBID, name Name) error {
@@ -119,6 +133,9 @@ type backupRun struct {
 	// server is the objects.Page.Server of the listing. Only the listing goroutine uses it.
 	server string
 
+	// latest is the head of the backup before, or nil.
+	latest  *head
+	damaged damagedList
 	index   *index
 	body    bodyWriter
 	tracker tracker
@@ -151,7 +168,10 @@ func (br *backupRun) make(ctx context.Context) (Report, error) {
 // all transfers all objects and the body of the manifest.
 func (br *backupRun) all(ctx context.Context, g *guard) error {
 	run, stop := g.start(ctx)
-	err := each(run, br.opts.Parallel, func(send func(item) error) error { return br.feed(run, send) }, br.transfer)
+	err := each(run, br.opts.Parallel, func(send func([]item) error) error { return br.feed(run, send) }, br.transferGroup)
+	if err == nil {
+		err = br.carryOver(run)
+	}
 	if err == nil {
 		err = br.checkServer(run)
 	}
@@ -177,6 +197,8 @@ func (br *backupRun) prepare(ctx context.Context) (*guard, error) {
 		return nil, err
 	}
 	if latest := latestOf(heads); latest != nil {
+		br.latest = latest
+
 		// A failure only means that large objects are read again.
 		if err := br.location.entries(ctx, *latest, br.index.learn); err != nil && ctx.Err() == nil {
 			br.repo.log.Warn("cannot read the latest backup's manifest; large objects will be read again", "framedb", br.id, "backup", latest.Name, "error", err)
@@ -191,7 +213,7 @@ func (br *backupRun) prepare(ctx context.Context) (*guard, error) {
 	}
 
 	if br.opts.Progress != nil {
-		err = br.list(ctx, func(it item) error {
+		err = br.list(ctx, false, func(it item) error {
 			br.tracker.progress.TotalObjects++
 			br.tracker.progress.TotalBytes += it.info.Size
 			return nil
@@ -206,7 +228,7 @@ const headTimeout = 5 * time.Minute
 // finish commits the backup by writing its head.
 func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error) {
 	h := head{Run: br.run, Body: br.body.pieces, Summary: Summary{
-		Format: Format, Name: br.opts.Name, FrameDB: br.id, Job: br.opts.job, Instant: br.opts.instant, Selection: br.opts.Selection,
+		Format: br.body.format(), Name: br.opts.Name, FrameDB: br.id, Job: br.opts.job, Instant: br.opts.instant, Selection: br.opts.Selection,
 		Created: start.UTC().Round(time.Millisecond), Finished: time.Now().UTC().Round(time.Millisecond),
 		Objects: br.body.objects, Bytes: br.body.bytes,
 	}}
@@ -220,7 +242,7 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, headTimeout)
 	defer cancel()
-	if _, err := br.location.s3.put(ctx, br.location.headKey(h.Name), text, true); err != nil {
+	if _, err := br.location.medium.put(ctx, br.location.headKey(h.Name), text, true); err != nil {
 		if wire.CodeOf(err) != wire.CodePrecondition {
 			return Report{}, err
 		}
@@ -236,8 +258,8 @@ func (br *backupRun) finish(ctx context.Context, start time.Time) (Report, error
 	}
 
 	// The heartbeat protects the pieces until a sweep can read the head.
-	br.location.s3.awaitStored(ctx, br.location.headKey(h.Name))
-	if err := br.location.s3.Delete(ctx, br.location.runDir()+br.run.String()); err != nil {
+	br.location.medium.awaitStored(ctx, br.location.headKey(h.Name))
+	if err := br.location.medium.Delete(ctx, br.location.runDir()+br.run.String()); err != nil {
 		br.repo.log.Warn("cannot remove the heartbeat of a finished backup; a sweep will remove it", "error", err)
 	}
 	return Report{Summary: h.Summary, Sent: br.tracker.snapshot().Transferred, Gone: br.gone.Load(), Links: len(br.opts.Links)}, nil

@@ -1,4 +1,4 @@
-// Package backup copies the objects of any instance to S3-compatible storage, and restores
+// Package backup copies the objects of any instance to S3-compatible storage or a directory, and restores
 // them into any instance.
 //
 //	repo, err := backup.New(target, backup.Config{})

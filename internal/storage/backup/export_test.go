@@ -14,4 +14,8 @@ func (r *Repository) SweepAfter(ctx context.Context, id wire.FrameDBID, abandone
 }
 
 // LimitLag sets how long a missing piece is waited for.
-func (r *Repository) LimitLag(limit time.Duration) { r.s3.lag = lag.NewWaiter(limit) }
+func (r *Repository) LimitLag(limit time.Duration) {
+	if s3, isS3 := r.medium.(*bucket); isS3 {
+		s3.lag = lag.NewWaiter(limit)
+	}
+}

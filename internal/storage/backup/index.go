@@ -30,7 +30,7 @@ func (l location) load(ctx context.Context) (*index, error) {
 	if err != nil {
 		return nil, err
 	}
-	for o, err := range l.s3.list(ctx, l.data()) {
+	for o, err := range l.medium.list(ctx, l.data()) {
 		if err != nil {
 			return nil, err
 		}
@@ -117,13 +117,13 @@ func (l location) markDir() string { return l.dir + "marks/" }
 // marks reads all marks. It leaves out what is damaged in them: a sweep marks an unused piece again.
 func (l location) marks(ctx context.Context) ([]mark, error) {
 	var all []mark
-	for o, err := range l.s3.list(ctx, l.markDir()) {
+	for o, err := range l.medium.list(ctx, l.markDir()) {
 		if err != nil {
 			return nil, err
 		}
 		m := mark{key: l.markDir() + o.key}
 		var data []byte
-		data, m.modified, err = l.s3.get(ctx, m.key, nil, maxHead)
+		data, m.modified, err = l.medium.get(ctx, m.key, nil, maxHead)
 		if wire.CodeOf(err) == wire.CodeNotFound {
 			continue // another sweep has removed it
 		}
@@ -166,11 +166,11 @@ func (l location) putMark(ctx context.Context, pieces []piece) error {
 	}
 
 	key := l.markDir() + newRun().String()
-	if _, err := l.s3.put(ctx, key, lines.Bytes(), false); err != nil {
+	if _, err := l.medium.put(ctx, key, lines.Bytes(), false); err != nil {
 		return err
 	}
 
-	l.s3.awaitStored(ctx, key)
+	l.medium.awaitStored(ctx, key)
 	return nil
 }
 
@@ -189,7 +189,7 @@ func decodeMark(data []byte) (pieces []piece, err error) {
 // runs returns the time of the last heartbeat of each run.
 func (l location) runs(ctx context.Context) (map[runID]time.Time, error) {
 	runs := map[runID]time.Time{}
-	for o, err := range l.s3.list(ctx, l.runDir()) {
+	for o, err := range l.medium.list(ctx, l.runDir()) {
 		if err != nil {
 			return nil, err
 		}
@@ -211,6 +211,6 @@ func (l location) touch(ctx context.Context, run runID, name Name) error {
 	if err != nil {
 		return err
 	}
-	_, err = l.s3.put(ctx, l.runDir()+run.String(), text, false)
+	_, err = l.medium.put(ctx, l.runDir()+run.String(), text, false)
 	return err
 }

@@ -67,7 +67,7 @@ func (l location) heads(ctx context.Context, id wire.FrameDBID) ([]head, error) 
 
 // headsAndMissing is like heads. It also returns the names that S3 has listed, but then not found.
 func (l location) headsAndMissing(ctx context.Context, id wire.FrameDBID) (heads []head, missing []Name, _ error) {
-	for o, err := range l.s3.list(ctx, l.headKey("")) {
+	for o, err := range l.medium.list(ctx, l.headKey("")) {
 		if err != nil {
 			return nil, nil, err
 		}
@@ -112,7 +112,7 @@ func (r *Repository) Delete(ctx context.Context, id wire.FrameDBID, name Name) e
 	if code := wire.CodeOf(err); err != nil && code != wire.CodeCorrupt && code != wire.CodeConflict {
 		return err
 	}
-	if err := loc.s3.Delete(ctx, loc.headKey(name)); err != nil {
+	if err := loc.medium.Delete(ctx, loc.headKey(name)); err != nil {
 		return err
 	}
 	r.log.Info("backup deleted", "framedb", id, "backup", name)

@@ -14,8 +14,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// Format is the version of the stored format. Earlier versions stay readable.
-const Format = 1
+// The versions of the stored format. A backup gets the lowest that can describe it.
+const (
+	plainFormat  = 1
+	packedFormat = 2
+
+	// Format is the latest version. Earlier versions stay readable.
+	Format = packedFormat
+)
 
 // Summary describes a backup without its list of objects.
 type Summary struct {
@@ -77,7 +83,11 @@ type Entry struct {
 	objects.Info
 	// Pieces hold the object's bytes, in order. An empty object has none.
 	Pieces []piece `json:"pieces,omitempty"`
+	// Offset is set if the only piece is a pack. The object's bytes begin there.
+	Offset *int64 `json:"offset,omitempty"`
 }
+
+func (e Entry) isPacked() bool { return e.Offset != nil }
 
 // encode returns the head as JSON, followed by a line with its checksum.
 func (h head) encode() ([]byte, error) {
@@ -146,22 +156,41 @@ type bodyWriter struct {
 	pieces  []piece
 	objects int64
 	bytes   int64
+	// hasPacks says that the manifest needs packedFormat.
+	hasPacks bool
 }
 
-func (w *bodyWriter) add(ctx context.Context, e Entry) error {
-	line, err := json.Marshal(e)
-	if err != nil {
-		return err
+// add keeps the entries together, so that a restore reads their pack once.
+func (w *bodyWriter) add(ctx context.Context, entries ...Entry) error {
+	var lines bytes.Buffer
+	encoder := json.NewEncoder(&lines)
+	for i := range entries {
+		if err := encoder.Encode(&entries[i]); err != nil {
+			return err
+		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.lines.Write(append(line, '\n'))
-	w.objects++
-	w.bytes += e.Size
+
+	w.lines.Write(lines.Bytes())
+	for i := range entries {
+		w.objects++
+		w.bytes += entries[i].Size
+		w.hasPacks = w.hasPacks || entries[i].isPacked()
+	}
 	if w.lines.Len() < bodyPart {
 		return nil
 	}
 	return w.flushLocked(ctx)
+}
+
+// format must not be called before all entries are added.
+func (w *bodyWriter) format() int {
+	if w.hasPacks {
+		return packedFormat
+	}
+	return plainFormat
 }
 
 func (w *bodyWriter) flush(ctx context.Context) error {
@@ -175,8 +204,8 @@ func (w *bodyWriter) flushLocked(ctx context.Context) error {
 		return nil
 	}
 	var gz bytes.Buffer
-	z := gzip.NewWriter(&gz)
-	z.Write(w.lines.Bytes()) // writing to memory cannot fail
+	z, _ := gzip.NewWriterLevel(&gz, gzip.BestSpeed) // the level is valid
+	z.Write(w.lines.Bytes())                         // writing to memory cannot fail
 	z.Close()
 	p, err := w.store(ctx, gz.Bytes())
 	if err != nil {
@@ -265,6 +294,12 @@ func (e Entry) check() error {
 			return wire.Errorf(wire.CodeCorrupt, "object %q has a piece of %d bytes", e.Key, p.Size)
 		}
 		n += p.Size
+	}
+	if e.isPacked() {
+		if len(e.Pieces) != 1 || e.Size <= 0 || *e.Offset < 0 || *e.Offset > n-e.Size {
+			return wire.Errorf(wire.CodeCorrupt, "object %q does not lie within one pack", e.Key)
+		}
+		return nil
 	}
 	if n != e.Size {
 		return wire.Errorf(wire.CodeCorrupt, "object %q has %d bytes, but its pieces total %d", e.Key, e.Size, n)

@@ -79,7 +79,7 @@ func (l location) data() string { return l.dir + "data/" }
 func (l location) putPiece(ctx context.Context, run runID, c content, data []byte) (piece, error) {
 	p := piece{content: c, Run: run}
 	var err error
-	p.ETag, err = l.s3.put(ctx, l.data()+p.key(), data, false)
+	p.ETag, err = l.medium.put(ctx, l.data()+p.key(), data, false)
 	return p, err
 }
 
@@ -100,12 +100,12 @@ func (l location) readVerified(ctx context.Context, p piece, buf []byte) ([]byte
 		data, err := l.read(ctx, l.data()+p.key(), buf, maxPiece)
 		switch {
 		case wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "":
-			return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is missing in S3: %s", l.data()+p.key())
+			return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is missing in the target: %s", l.data()+p.key())
 		case err != nil:
 			return nil, err
 		case contentOf(data) == p.content:
 			return data, nil
 		}
 	}
-	return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is damaged in S3: %s", l.data()+p.key())
+	return nil, wire.Errorf(wire.CodeCorrupt, "a piece of the backup is damaged in the target: %s", l.data()+p.key())
 }

@@ -5,17 +5,18 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/storage/lag"
-	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
 // Config holds the optional dependencies of a Repository.
 type Config struct {
 	Metrics *Metrics     // nil disables metrics
 	Logger  *slog.Logger // nil disables logging
+	// AllowsPacks reports whether all agents can read backups with packs. With nil, no backup has any.
+	AllowsPacks func() bool
 }
 
 // Repository holds the backups of any number of instances at one Target. It is safe for
@@ -26,25 +27,25 @@ type Config struct {
 // ErrUnavailable (no response, untrusted certificate, clock skew), ErrDiskFull,
 // ErrOverloaded or ErrTimeout. Field names the field of Target to check, if any.
 type Repository struct {
-	s3      *bucket
+	medium  medium
 	root    string // "" or ends with '/'
 	log     *slog.Logger
 	metrics *Metrics
 	bufs    sync.Pool // of *[]byte of PieceSize
+
+	allowsPacks func() bool
+	completed   atomic.Int64
 }
 
 // New returns a repository without connecting to it. The caller must close it.
 //
-// Errors: those of Target.Validate.
+// Errors: ErrInvalidArgument, with Field set to the JSON name of the invalid field.
 func New(t Target, cfg Config) (*Repository, error) {
-	client, err := s3client.New(t, requestTries)
+	medium, root, err := mediumOf(t)
 	if err != nil {
 		return nil, err
 	}
-	r := &Repository{
-		s3: &bucket{Client: client, lag: lag.NewWaiter(lag.Limit)}, root: client.Root,
-		log: cfg.Logger, metrics: cfg.Metrics,
-	}
+	r := &Repository{medium: medium, root: root, log: cfg.Logger, metrics: cfg.Metrics, allowsPacks: cfg.AllowsPacks}
 	if r.log == nil {
 		r.log = slog.New(slog.DiscardHandler)
 	}
@@ -54,24 +55,27 @@ func New(t Target, cfg Config) (*Repository, error) {
 }
 
 // Close closes idle connections.
-func (r *Repository) Close() { r.s3.Close() }
+func (r *Repository) Close() { r.medium.Close() }
+
+// Completed counts the backups that this value has made.
+func (r *Repository) Completed() int64 { return r.completed.Load() }
 
 // Check tests the target by writing, reading, listing and removing an object.
 func (r *Repository) Check(ctx context.Context) error {
 	key, data := r.root+".check-"+newRun().String(), []byte("framedb")
-	if _, err := r.s3.put(ctx, key, data, false); err != nil {
+	if _, err := r.medium.put(ctx, key, data, false); err != nil {
 		return err
 	}
-	got, _, err := r.s3.getStored(ctx, key, nil, int64(len(data)))
+	got, _, err := r.medium.getStored(ctx, key, nil, int64(len(data)))
 	if err == nil && !bytes.Equal(got, data) {
-		err = wire.Errorf(wire.CodeCorrupt, "S3 returned wrong data for a test object: %q", got)
+		err = wire.Errorf(wire.CodeCorrupt, "the target returned wrong data for a test object: %q", got)
 	}
-	for _, lerr := range r.s3.list(ctx, key) {
+	for _, lerr := range r.medium.list(ctx, key) {
 		if err == nil {
 			err = lerr
 		}
 	}
-	if rerr := r.s3.Delete(ctx, key); err == nil {
+	if rerr := r.medium.Delete(ctx, key); err == nil {
 		err = rerr
 	}
 	return err
@@ -87,33 +91,35 @@ func (r *Repository) Check(ctx context.Context) error {
 //
 // Each operation has a location of its own.
 type location struct {
-	s3  *bucket
-	dir string // ends with '/'
-	log *slog.Logger
-	rot *rot
+	medium medium
+	dir    string // ends with '/'
+	log    *slog.Logger
+	rot    *rot
 }
 
 func (r *Repository) locationOf(id wire.FrameDBID) (location, error) {
 	if err := id.Validate(); err != nil {
 		return location{}, wire.InField("framedb_id", err)
 	}
-	return location{s3: r.s3, dir: r.root + string(id) + "/", log: r.log.With("framedb", id), rot: newRot()}, nil
+	return location{medium: r.medium, dir: r.root + string(id) + "/", log: r.log.With("framedb", id), rot: newRot()}, nil
 }
 
-// now returns the S3 server's time. Ages are measured with it, so the agents' clocks do
+const clockName = "clock"
+
+// now returns the target's time. Ages are measured with it, so the agents' clocks do
 // not matter.
 func (l location) now(ctx context.Context) (time.Time, error) {
-	key := l.dir + "clock"
-	if _, err := l.s3.put(ctx, key, nil, false); err != nil {
+	key := l.dir + clockName
+	if _, err := l.medium.put(ctx, key, nil, false); err != nil {
 		return time.Time{}, err
 	}
-	_, now, err := l.s3.getStored(ctx, key, nil, 0)
+	_, now, err := l.medium.getStored(ctx, key, nil, 0)
 	return now, err
 }
 
 // FrameDBs lists the instances that have data in the repository.
 func (r *Repository) FrameDBs(ctx context.Context) ([]wire.FrameDBID, error) {
-	names, err := r.s3.folders(ctx, r.root)
+	names, err := r.medium.folders(ctx, r.root)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // RestoreOptions configures a restore.
@@ -27,6 +28,9 @@ type RestoreOptions struct {
 	IgnoreExpiry bool
 	// Links are those of the destination. Objects in their folders cannot be restored.
 	Links Links
+	// Batches, if not nil, calls f with the catalog of the destination, which must be a bucket. It
+	// lets the objects of a pack share their statements.
+	Batches func(ctx context.Context, f func(bodies.Catalog) error) error
 	// Parallel and Progress are as in Options.
 	Parallel int
 	Progress func(Progress)
@@ -75,9 +79,9 @@ func (r *Repository) Restore(ctx context.Context, id wire.FrameDBID, name Name, 
 	if err := x.measure(ctx); err != nil {
 		return Restored{}, loc.withRotMarked(ctx, err)
 	}
-	err = each(ctx, opts.Parallel, func(send func(Entry) error) error {
-		return loc.entries(ctx, h, x.selected(send))
-	}, x.transfer)
+	err = each(ctx, opts.Parallel, func(send func([]Entry) error) error {
+		return loc.groups(ctx, h, opts.Selection.has, send)
+	}, x.transferGroup)
 	err = loc.withRotMarked(ctx, x.conclude(err))
 	r.log.Info("restored", "framedb", id, "backup", name, "objects", x.result.Objects, "bytes", x.result.Bytes,
 		"same", x.result.Same, "kept", x.result.Kept, "expired", x.result.Expired, "lost", x.result.Lost, "error", err)
@@ -141,7 +145,8 @@ const (
 	outcomeExpired
 )
 
-func (r *restoreRun) transfer(ctx context.Context, e Entry) error {
+// transfer restores one object. pack is nil unless the entry is packed.
+func (r *restoreRun) transfer(ctx context.Context, e Entry, pack *packReader) error {
 	if folder := r.opts.Links.folderOf(e.Key); folder != "" {
 		r.lose(e.Key, errInLink(folder))
 		r.tracker.add(Progress{Objects: 1, Bytes: e.Size})
@@ -155,7 +160,7 @@ func (r *restoreRun) transfer(ctx context.Context, e Entry) error {
 			r.tracker.add(Progress{Bytes: -read})
 			read = 0
 		}
-		o, err = r.restoreObject(ctx, e, &read)
+		o, err = r.restoreObject(ctx, e, pack, &read)
 		return err
 	})
 
@@ -245,7 +250,7 @@ func (r *restoreRun) count(e Entry, o outcome) {
 }
 
 // restoreObject restores one object if necessary.
-func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (outcome, error) {
+func (r *restoreRun) restoreObject(ctx context.Context, e Entry, pack *packReader, read *int64) (outcome, error) {
 	if r.opts.IgnoreExpiry {
 		e.Expires = time.Time{}
 	}
@@ -257,6 +262,8 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	switch {
 	case err == nil && matchesBackup(existing, e.Info) && !r.needsRepair(ctx, e):
 		return outcomeSame, nil
+	case err == nil && !r.opts.Overwrite && bodies.IsBare(existing) && existing.Sum == e.Sum:
+		cond = objects.Condition{IfMatch: []objects.Sum{e.Sum}}
 	case err == nil && !r.opts.Overwrite:
 		return outcomeKept, nil
 	case wire.CodeOf(err) == wire.CodeCorrupt && !r.opts.Overwrite:
@@ -268,6 +275,14 @@ func (r *restoreRun) restoreObject(ctx context.Context, e Entry, read *int64) (o
 	}
 	body := &pieceReader{ctx: ctx, run: r, pieces: e.Pieces, read: read}
 	defer body.close()
+	if pack != nil {
+		if body.rest, err = pack.bytesOf(ctx, e); err != nil {
+			return 0, err
+		}
+		body.pieces = nil
+		body.count()
+	}
+
 	_, err = r.store.Put(ctx, e.Key, body, objects.PutOptions{
 		Size: &e.Size, Checksum: &e.Sum, ContentType: e.ContentType, User: e.User, Expires: e.Expires,
 		Condition: cond,
@@ -359,11 +374,16 @@ func (p *pieceReader) next() (err error) {
 		return err
 	}
 	p.pieces = p.pieces[1:]
+	p.count()
+	return nil
+}
+
+// count reports the bytes that have just arrived.
+func (p *pieceReader) count() {
 	n := int64(len(p.rest))
 	*p.read += n
 	p.run.repo.metrics.addBytes("restore", n)
 	p.run.tracker.add(Progress{Bytes: n, Transferred: n})
-	return nil
 }
 
 func (p *pieceReader) close() {

@@ -76,7 +76,7 @@ func (r *rot) countRequest(hasFailed bool) int {
 // the 500s. So it returns an ErrCorrupt if the key fails twice, while the server lists backups each time.
 func (l location) read(ctx context.Context, key string, buf []byte, limit int64) (data []byte, err error) {
 	for range 2 {
-		data, _, err = l.s3.get(ctx, key, buf, limit)
+		data, _, err = l.medium.get(ctx, key, buf, limit)
 		if err == nil {
 			l.rot.countRequest(false)
 		}
@@ -94,7 +94,7 @@ func (l location) read(ctx context.Context, key string, buf []byte, limit int64)
 		return nil, err
 	}
 	return nil, unreadableError{
-		wire.Errorf(wire.CodeCorrupt, "S3 cannot read %s, although it answers other requests: %s", key, wire.AsError(err).Message),
+		wire.Errorf(wire.CodeCorrupt, "the target cannot read %s, although it answers other requests: %s", key, wire.AsError(err).Message),
 	}
 }
 
@@ -104,7 +104,7 @@ func isServerFault(err error) bool {
 
 // answers reports whether the server lists the backups.
 func (l location) answers(ctx context.Context) bool {
-	for _, err := range l.s3.list(ctx, l.headKey("")) {
+	for _, err := range l.medium.list(ctx, l.headKey("")) {
 		return err == nil
 	}
 	return ctx.Err() == nil
@@ -157,7 +157,7 @@ func (l location) getPieceOrTwin(ctx context.Context, p piece, buf []byte) ([]by
 	}
 
 	prefix := p.content.keyPrefix()
-	for o, err := range l.s3.list(ctx, l.data()+prefix) {
+	for o, err := range l.medium.list(ctx, l.data()+prefix) {
 		if err != nil {
 			return nil, err
 		}

@@ -69,7 +69,7 @@ func (r *Repository) sweep(ctx context.Context, id wire.FrameDBID, abandoned, gr
 	// Remove marks after their pieces, so that an interrupted sweep can be resumed.
 	done = view.withoutMarksOf(kept, done)
 	err = each(ctx, DefaultParallel, func(send func(string) error) error { return sendAll(done, send) },
-		func(ctx context.Context, key string) error { return loc.s3.Delete(ctx, loc.dir+key) })
+		func(ctx context.Context, key string) error { return loc.medium.Delete(ctx, loc.dir+key) })
 	if err != nil {
 		return s, err
 	}
@@ -88,7 +88,7 @@ func (l location) drop(ctx context.Context, pieces []piece) (kept map[piece]erro
 	kept = map[piece]error{}
 
 	dropOne := func(ctx context.Context, pc piece) error {
-		err := l.s3.Delete(ctx, l.data()+pc.key())
+		err := l.medium.Delete(ctx, l.data()+pc.key())
 		if err == nil {
 			l.rot.countRequest(false)
 			return nil
@@ -140,7 +140,7 @@ type sweepState struct {
 	dir    string
 }
 
-const damagedBackupRemedy = "If S3 cannot be repaired, first restore what you need of that backup or make a new one, " +
+const damagedBackupRemedy = "If the target cannot be repaired, first restore what you need of that backup or make a new one, " +
 	"and only then delete it"
 
 func (l location) readSweepState(ctx context.Context, id wire.FrameDBID) (v sweepState, err error) {
@@ -148,7 +148,7 @@ func (l location) readSweepState(ctx context.Context, id wire.FrameDBID) (v swee
 	if v.now, err = l.now(ctx); err != nil {
 		return v, err
 	}
-	for o, err := range l.s3.list(ctx, l.data()) {
+	for o, err := range l.medium.list(ctx, l.data()) {
 		if err != nil {
 			return v, err
 		}
@@ -210,7 +210,7 @@ func (l location) confirmDeleted(ctx context.Context, names ...Name) error {
 		return nil
 	}
 
-	for o, err := range l.s3.list(ctx, l.headKey("")) {
+	for o, err := range l.medium.list(ctx, l.headKey("")) {
 		if err != nil {
 			return err
 		}

@@ -8,16 +8,18 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/prefetch"
 )
 
 // item is an object that is to be backed up.
 type item struct {
 	info  objects.Info // from a listing or from Stat
 	named bool         // selected by key, so it must exist
+	data  []byte       // the verified bytes, if the listing has brought them
 }
 
-// list calls f for each selected object, possibly more than once.
-func (br *backupRun) list(ctx context.Context, f func(item) error) error {
+// list calls f for each selected object, possibly more than once. withData asks for the bytes of small ones.
+func (br *backupRun) list(ctx context.Context, withData bool, f func(item) error) error {
 	for _, k := range br.opts.Selection.Keys {
 		info, err := br.store.Stat(ctx, k)
 		if wire.CodeOf(err) == wire.CodeCorrupt && br.opts.SkipDamaged {
@@ -30,17 +32,23 @@ func (br *backupRun) list(ctx context.Context, f func(item) error) error {
 		}
 	}
 	for _, prefix := range br.opts.Selection.Prefixes {
-		if err := br.listPrefix(ctx, prefix, f); err != nil {
+		if err := br.listPrefix(ctx, prefix, withData, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (br *backupRun) listPrefix(ctx context.Context, prefix string, f func(item) error) error {
+func (br *backupRun) listPrefix(ctx context.Context, prefix string, withData bool, f func(item) error) error {
 	opts := objects.ListOptions{Prefix: prefix}
 	for {
-		page, err := br.page(ctx, opts)
+		var batch prefetch.Batch
+		listing := ctx
+		if withData {
+			listing = prefetch.With(ctx, &batch)
+		}
+
+		page, err := br.page(listing, opts)
 		if err != nil {
 			return err
 		}
@@ -48,7 +56,7 @@ func (br *backupRun) listPrefix(ctx context.Context, prefix string, f func(item)
 			if info.Linked {
 				continue
 			}
-			if err := f(item{info: info}); err != nil {
+			if err := f(item{info: info, data: batch.Data[info.Key]}); err != nil {
 				return err
 			}
 		}
@@ -56,6 +64,9 @@ func (br *backupRun) listPrefix(ctx context.Context, prefix string, f func(item)
 			return nil
 		}
 		opts = br.opts.Links.nextPage(prefix, page)
+		if withData {
+			opts.Limit = limitAfter(page)
+		}
 	}
 }
 
@@ -90,17 +101,28 @@ func (br *backupRun) checkServer(ctx context.Context) error {
 	return err
 }
 
-// feed sends each object once, even if a Redis listing returns it twice.
-func (br *backupRun) feed(ctx context.Context, send func(item) error) error {
+// feed sends each object once, even if a Redis listing returns it twice. The objects of a pack go together.
+func (br *backupRun) feed(ctx context.Context, send func([]item) error) error {
 	seen := map[objects.Sum]struct{}{} // hashes of keys: 16 bytes instead of up to 255
-	return br.list(ctx, func(it item) error {
-		id := objects.SumOf([]byte(it.info.Key))
-		if _, isDuplicate := seen[id]; isDuplicate {
-			return nil
+	packs := packer{send: send}
+	allowsPacks := br.repo.allowsPacks != nil && br.repo.allowsPacks()
+
+	err := br.list(ctx, allowsPacks, func(it item) error {
+		if isRedis := br.server != ""; isRedis {
+			id := objects.SumOf([]byte(it.info.Key))
+			if _, isDuplicate := seen[id]; isDuplicate {
+				return nil
+			}
+			seen[id] = struct{}{}
+		} else if allowsPacks && it.fitsPack() {
+			return packs.add(it)
 		}
-		seen[id] = struct{}{}
-		return send(it)
+		return send([]item{it})
 	})
+	if err != nil {
+		return err
+	}
+	return packs.flush()
 }
 
 // transfer adds one object to the backup, or counts it as gone or skipped.
@@ -126,17 +148,24 @@ func (br *backupRun) transfer(ctx context.Context, it item) error {
 		br.gone.Add(1)
 	case code == wire.CodeInvalidArgument && ours && !it.named: // a foreign key that is not a valid object key
 		br.skipped.add(key, err)
+	case code == wire.CodeCorrupt && ours && br.mayCarryOver(it):
+		br.damaged.add(it.info, err)
+		return nil
 	case code == wire.CodeCorrupt && (br.opts.SkipDamaged || lacksMetadata(it.info)):
 		br.skipped.add(key, err)
 	case br.opts.SkipDamaged && ours && br.failsAlone(ctx, it, err):
 		br.skipped.add(key, wire.Errorf(wire.CodeCorrupt, "it cannot be read: %v", err))
 	case code == wire.CodeCorrupt:
-		return fmt.Errorf("%w. To back up all other objects, give --skip-damaged", objectError(key, err))
+		return errDamaged(key, err)
 	default:
 		return objectError(key, err)
 	}
 	br.tracker.add(Progress{Objects: 1, Bytes: it.info.Size})
 	return nil
+}
+
+func errDamaged(key objects.Key, cause error) error {
+	return fmt.Errorf("%w. To back up all other objects, give --skip-damaged", objectError(key, cause))
 }
 
 // failsAlone reports whether an object keeps failing while its instance answers, as a file does that
@@ -170,7 +199,7 @@ func (br *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, err
 	}
 	if pieces, ok := br.index.object(content{info.Sum, info.Size}); ok {
 		br.count(info.Size, false)
-		return Entry{info, pieces}, nil
+		return Entry{Info: info, Pieces: pieces}, nil
 	}
 	pieces, done, err := br.send(ctx, r)
 	if err != nil {
@@ -181,7 +210,7 @@ func (br *backupRun) entry(ctx context.Context, listed objects.Info) (Entry, err
 		}
 		return Entry{}, err
 	}
-	return Entry{info, pieces}, nil
+	return Entry{Info: info, Pieces: pieces}, nil
 }
 
 // reuse returns an object's entry without reading it, if S3 has all its pieces. It
@@ -197,14 +226,14 @@ func (br *backupRun) reuse(ctx context.Context, listed objects.Info) (e Entry, o
 	if listed.Damaged { // an earlier backup has the intact bytes, so this one can repair the object too
 		listed.Damaged = false
 		br.count(listed.Size, false)
-		return Entry{listed, pieces}, true, nil
+		return Entry{Info: listed, Pieces: pieces}, true, nil
 	}
 	info, err := br.store.Stat(ctx, listed.Key)
 	if err != nil || info.Foreign || info.Sum != listed.Sum || info.Size != listed.Size {
 		return Entry{}, false, err
 	}
 	br.count(info.Size, false)
-	return Entry{info, pieces}, true, nil
+	return Entry{Info: info, Pieces: pieces}, true, nil
 }
 
 // lacksMetadata tells an object with damaged metadata from one with damaged bytes.

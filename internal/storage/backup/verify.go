@@ -43,7 +43,7 @@ func (r *Repository) Verify(ctx context.Context, id wire.FrameDBID, name Name, o
 	v := &verifyRun{repo: r, location: loc}
 	v.tracker.report = opts.Progress
 	v.tracker.progress.TotalObjects, v.tracker.progress.TotalBytes = h.Objects, h.Bytes
-	err = each(ctx, opts.Parallel, func(send func(Entry) error) error { return loc.entries(ctx, h, send) }, v.verifyObject)
+	err = each(ctx, opts.Parallel, func(send func([]Entry) error) error { return loc.groups(ctx, h, nil, send) }, v.verifyGroup)
 
 	if isServerFault(err) && loc.rot.sawOutage.Load() {
 		v.result.Damaged, v.result.FirstDamaged = 0, nil // they may be the outage's first failures
@@ -66,9 +66,24 @@ type verifyRun struct {
 	result Verified // guarded by mu until all transfers have ended
 }
 
-// verifyObject reads one object; damage does not end the verification.
-func (v *verifyRun) verifyObject(ctx context.Context, e Entry) error {
-	err := v.read(ctx, e)
+func (v *verifyRun) verifyGroup(ctx context.Context, group []Entry) error {
+	if !group[0].isPacked() {
+		return v.count(group[0], v.read(ctx, group[0]))
+	}
+
+	pack := &packReader{location: v.location, get: v.location.getPiece}
+	for _, e := range group {
+		data, err := pack.bytesOf(ctx, e)
+		v.repo.metrics.addBytes("verify", int64(len(data)))
+		if err := v.count(e, err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// count adds the outcome of reading one object; damage does not end the verification.
+func (v *verifyRun) count(e Entry, err error) error {
 	if err != nil && wire.CodeOf(err) != wire.CodeCorrupt {
 		return objectError(e.Key, err)
 	}

@@ -92,6 +92,14 @@ func realPath(path string) string {
 	return filepath.Join(realPath(filepath.Dir(path)), filepath.Base(path))
 }
 
+// LiesIn reports whether a path is a directory or lies below it, as they are written or after their
+// symbolic links are resolved.
+func LiesIn(path, dir string) bool {
+	path, _ = filepath.Abs(path)
+	dir, _ = filepath.Abs(dir)
+	return contains(dir, path) || contains(realPath(dir), realPath(path))
+}
+
 // contains reports whether inner is outer, or lies below it. Both are clean and absolute.
 func contains(outer, inner string) bool {
 	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")

@@ -81,14 +81,18 @@ func (d database) List(ctx context.Context, opts objects.ListOptions) (objects.P
 	if !d.catalog.service.Has(d.catalog.bucket, opts.Prefix) {
 		return d.Database.List(ctx, opts)
 	}
-	return d.listMerged(ctx, opts)
+	return d.listWithRows(ctx, opts)
 }
 
 func (d database) ListSorted(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	if !d.catalog.service.Has(d.catalog.bucket, opts.Prefix) {
 		return d.Database.ListSorted(ctx, opts)
 	}
+	return d.listWithRows(ctx, opts)
+}
 
+// listWithRows also reads the rows of the small objects, if ctx asks for them.
+func (d database) listWithRows(ctx context.Context, opts objects.ListOptions) (objects.Page, error) {
 	page, err := d.listMerged(ctx, opts)
 	if err != nil {
 		return page, err

@@ -1,4 +1,4 @@
-// Package prefetch lets the agent ask a sorted listing for the bytes of its small objects too. The
+// Package prefetch lets the agent ask a listing for the bytes of its small objects too. The
 // backend reads them in one round trip, where a get of each would take one for every object.
 package prefetch
 
@@ -16,7 +16,7 @@ const (
 	MaxBytes = 2 << 20
 )
 
-// Batch receives the bytes for one call of Store.ListSorted. It is not safe for concurrent use.
+// Batch receives the bytes for one call of Store.ListSorted, or of Store.List on a database. It is not safe for concurrent use.
 type Batch struct {
 	// Data has the objects whose bytes match the listed size and checksum. The caller gets each other
 	// object by itself, and so learns whether it is large, foreign, linked, damaged, replaced or deleted.

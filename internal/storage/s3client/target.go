@@ -25,6 +25,8 @@ import (
 type Target struct {
 	// Name identifies the target: 1 to 63 lower-case letters, digits and '-'.
 	Name string `json:"name"`
+	// Directory takes the place of all fields below. Only a backup target may have it.
+	Directory string `json:"directory,omitempty"`
 	// Endpoint is host or host:port of the S3 server.
 	Endpoint string `json:"endpoint"`
 	// Bucket must exist, and must not expire or archive objects.
@@ -63,9 +65,13 @@ var (
 //
 // Errors: ErrInvalidArgument, with Field set to the JSON name of the invalid field.
 func (t Target) Validate() error {
+	if err := ValidateName(t.Name); err != nil {
+		return err
+	}
+
 	switch {
-	case !targetName.MatchString(t.Name):
-		return invalid("name", "give 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit")
+	case t.Directory != "":
+		return invalid("directory", "only a backup target can be a directory: give endpoint and bucket")
 	case t.checkEndpoint() != "":
 		return invalid("endpoint", "%s", t.checkEndpoint())
 	case t.Bucket == "":
@@ -85,6 +91,14 @@ func (t Target) Validate() error {
 		return invalid("bucket", "%q is not a valid bucket name: %v", t.Bucket, err)
 	}
 	return checkPrefix(t.Prefix)
+}
+
+// ValidateName is the part of Target.Validate that checks the name.
+func ValidateName(name string) error {
+	if !targetName.MatchString(name) {
+		return invalid("name", "give 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit")
+	}
+	return nil
 }
 
 func (t Target) checkEndpoint() string {

@@ -20,7 +20,10 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (objects.P
 		})
 	}
 	page, err := b.page(ctx, opts.Prefix, listing.Start(opts), opts.Limit)
-	return listing.Group(page, opts), err
+	page = listing.Group(page, opts)
+
+	b.prefetch(ctx, page.Objects)
+	return page, err
 }
 
 // ListSorted implements objects.Sorter.

@@ -1,0 +1,148 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/raftstore/state"
+)
+
+const (
+	// manyResults is the number of results from which a bucket without a backup gets a notice.
+	manyResults = 1000
+	// unsavedInterval is the pause between two counts of a bucket's results.
+	unsavedInterval = 10 * time.Second
+	// verdictLife is how long the targets are not asked again, unless this agent makes a backup.
+	verdictLife = 10 * time.Minute
+	// verdictTimeout limits the requests for one bucket.
+	verdictTimeout = time.Minute
+)
+
+// unsavedResults reports this node's buckets that have many results, but neither a backup nor a schedule.
+type unsavedResults struct {
+	node     wire.NodeName
+	view     func() *state.View
+	catalogs bodies.Catalogs
+	backups  *backups
+
+	mu       sync.Mutex
+	verdicts map[wire.FrameDBID]backupVerdict // guarded by mu; replaced, never changed
+}
+
+// backupVerdict is what the targets have said about a bucket with many results.
+type backupVerdict struct {
+	isUnsaved bool
+	at        time.Time
+	completed int64 // the backups that this agent had made by then
+}
+
+func (u *unsavedResults) run(ctx context.Context) {
+	for retry.Sleep(ctx, retry.NextTick(unsavedInterval)) {
+		u.look(ctx, time.Now())
+	}
+}
+
+// needsBackups leaves out an external database, whose copies FrameDB cannot count.
+func (u *unsavedResults) needsBackups(p *wire.PersistentInstance) bool {
+	return p.Bodies != nil && p.External == nil && p.Backup == nil && p.Status.Owner == u.node && findings.Answers(p)
+}
+
+func (u *unsavedResults) look(ctx context.Context, now time.Time) {
+	before, completed := u.snapshot(), u.completed()
+
+	verdicts := map[wire.FrameDBID]backupVerdict{}
+	for _, p := range u.view().PersistentInstances() {
+		if !u.needsBackups(p) {
+			continue
+		}
+
+		limited, cancel := context.WithTimeout(ctx, verdictTimeout)
+		if old, found := before[p.ID]; found && old.completed == completed && now.Sub(old.at) < verdictLife {
+			verdicts[p.ID] = old
+		} else if u.hasManyResults(limited, p.ID) {
+			verdicts[p.ID] = backupVerdict{isUnsaved: !u.mayHaveBackup(limited, p.ID), at: now, completed: completed}
+		}
+		cancel()
+	}
+
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.verdicts = verdicts
+}
+
+func (u *unsavedResults) snapshot() map[wire.FrameDBID]backupVerdict {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+
+	return u.verdicts
+}
+
+func (u *unsavedResults) completed() (n int64) {
+	for _, target := range u.backups.Targets() {
+		if repo, err := u.backups.Repository(target.Name); err == nil {
+			n += repo.Completed()
+		}
+	}
+	return n
+}
+
+func (u *unsavedResults) hasManyResults(ctx context.Context, id wire.FrameDBID) bool {
+	var results []bodies.Entry
+	err := u.catalogs(ctx, id, func(catalog bodies.Catalog) (err error) {
+		results, err = catalog.List(ctx, jobwire.Root, "", manyResults)
+		return err
+	})
+	return err == nil && len(results) == manyResults
+}
+
+// mayHaveBackup is also true if a target cannot be asked, such as a disk that is unplugged.
+func (u *unsavedResults) mayHaveBackup(ctx context.Context, id wire.FrameDBID) bool {
+	for _, target := range u.backups.Targets() {
+		repo, err := u.backups.Repository(target.Name)
+		if err != nil {
+			continue
+		}
+		if all, err := repo.List(ctx, id); err != nil || len(all) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+func (u *unsavedResults) findings() (list []wire.Finding) {
+	verdicts := u.snapshot()
+	for _, p := range u.view().PersistentInstances() {
+		if verdicts[p.ID].isUnsaved && u.needsBackups(p) {
+			list = append(list, u.finding(p.ID))
+		}
+	}
+	return list
+}
+
+func (u *unsavedResults) finding(id wire.FrameDBID) wire.Finding {
+	f := wire.Finding{Grade: wire.GradeWarning, Check: findings.Backups, Notice: true, Storage: id,
+		What: fmt.Sprintf("bucket %s has %d or more results and no backup, so one bad disk would lose them", id, manyResults)}
+
+	if u.backups.paths != nil {
+		f.Remedy = "Prepare a directory on another disk with framedb backup init DIRECTORY, and back the bucket up there."
+		f.Command = shell.Join("framedb", "backup", "create", string(id), "--target", "DIRECTORY", "--addr", client.PersonalAddr)
+		return f
+	}
+
+	target := "TARGET"
+	f.Remedy = "Add a directory on another disk, or a location in S3, to the setting backup_targets. Restart the agent, and schedule backups."
+	if all := u.backups.Targets(); len(all) > 0 {
+		target, f.Remedy = string(all[0].Name), "Schedule backups."
+	}
+	f.Command = shell.Join("framedb", "bucket", "update", string(id), "--backup", "@daily", "--backup-target", target, "--backup-keep", "7")
+	return f
+}

@@ -1,0 +1,9 @@
+package bodies
+
+import "github.com/framedb/framedb/client/objects"
+
+// BareEntry is the name of the only user entry of an object whose metadata a rebuild could not read.
+const BareEntry = "framedb-metadata-lost"
+
+// IsBare reports whether a rebuild has saved only the bytes of an object.
+func IsBare(info objects.Info) bool { return info.User[BareEntry] != "" }
