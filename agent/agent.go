@@ -85,6 +85,7 @@ type agent struct {
 	sqliteFiles   sqlitedb.Files
 
 	space     *spaceMonitor
+	disks     *otherDisks
 	backups   *backups
 	unsaved   *unsavedResults
 	ingest    ingestAdapter
@@ -176,6 +177,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.watchSpace,
 		a.watchCache,
 		a.openBackups,
+		a.watchOtherDisks,
 		a.monitorBuckets,
 		a.openFrameCache,
 		a.openIngest,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/internal/feature"
@@ -17,14 +18,14 @@ const featureLevelPause = time.Second
 // followFeatureLevel records this agent's feature level in the store once all agents have it.
 func (a *agent) followFeatureLevel(ctx context.Context) error {
 	if a.recordFeatureLevel(ctx) {
-		return nil
+		return a.keepFormat()
 	}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("feature level", func() error {
 		for retry.Sleep(ctx, featureLevelPause) {
 			if a.recordFeatureLevel(ctx) {
-				break
+				return a.keepFormat()
 			}
 		}
 		return nil
@@ -35,6 +36,18 @@ func (a *agent) followFeatureLevel(ctx context.Context) error {
 	})
 
 	return nil
+}
+
+// keepFormat notes the recorded level in the data directory, where an older agent sees it before it
+// opens anything. It fails if this agent is the older one, as when it joins a newer deployment.
+func (a *agent) keepFormat() error {
+	level := feature.Level(a.store.View().FeatureLevel())
+	format := feature.DataFormat(feature.Latest) + int(level-feature.Latest)
+
+	if err := a.dir.KeepFormat(format); err != nil {
+		a.log.Warn("the data format cannot be noted, so an older agent would not refuse this data", "err", err)
+	}
+	return datadir.RefuseFormat(a.cfg.DataDir, format)
 }
 
 // recordFeatureLevel makes one attempt, and reports whether the level is recorded now.

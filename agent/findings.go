@@ -42,6 +42,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.mover.Findings()...)
 	list = append(list, a.versionFindings()...)
 	list = append(list, a.unsaved.findings()...)
+	list = append(list, a.disks.findings()...)
 	list = append(list, maxMemoryFindings(a.store.View(), a.node)...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)

@@ -27,6 +27,7 @@ func (h healthMetrics) Collect(ch chan<- prometheus.Metric) {
 		out.set("framedb_disk_free_bytes", "Available space on the data directory's file system.", float64(free))
 		out.set("framedb_disk_size_bytes", "Size of the data directory's file system.", float64(size))
 	}
+	h.disks.collect(out)
 	h.collectAgents(out)
 	h.collectFrameDBs(out)
 	h.collectInputs(out)

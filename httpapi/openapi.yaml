@@ -1029,7 +1029,7 @@ paths:
                     description: The last rebuild of the folder that has ended. A request without rebuild gets it too, once the bucket is ready.
                     required: [objects, bytes, left_out, strays, stray_bytes]
                     properties:
-                      objects: {type: integer, description: objects in the new database; those up to 128 KiB are gone}
+                      objects: {type: integer, description: objects in the new database}
                       bytes: {type: integer}
                       left_out: {type: integer, description: 'files that are missing, have the wrong size, or have no usable record'}
                       first_left_out:
@@ -1038,6 +1038,18 @@ paths:
                       strays: {type: integer, description: files that belong to no object; they are kept}
                       stray_bytes: {type: integer}
                       former_database: {type: string, description: the folder in which the former database is kept}
+                      salvage:
+                        type: object
+                        description: What was read from the former database, which alone has the objects up to 128 KiB. Without this field, they are all gone.
+                        required: [finished, objects, lost, bare]
+                        properties:
+                          finished: {type: string, format: date-time}
+                          objects: {type: integer, description: objects that were copied}
+                          lost: {type: integer, description: objects whose bytes cannot be read}
+                          first_lost: {type: array, items: {type: string}, description: 'up to 1,000 of their keys'}
+                          bare: {type: integer, description: 'copied objects that have lost their content type, metadata and expiry'}
+                          first_bare: {type: array, items: {type: string}, description: 'up to 1,000 of their keys'}
+                          incomplete: {type: string, description: 'why further objects may be lost, whose keys are unknown'}
         default: *failure
   /v1/buckets/{name}/check:
     parameters:

@@ -10,7 +10,9 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/storage/startfault"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -50,7 +52,7 @@ func (w *worker) locate(ctx context.Context, row *wire.PersistentInstance) (fold
 		return folder, nil
 	}
 
-	folder = Folder{IfLost: dir.RemedyForLostDatabase(), Rebuild: dir.RebuildCommand()}
+	folder = Folder{IfLost: dir.RemedyForLostDatabase(), Rebuild: findings.RepairCommand(row.ID)}
 	missing := dir.Probe()
 	if missing != nil && (hadDatabase(row) || row.Status.Adoption != "") {
 		folder.Missing = wire.AsError(missing).Message
@@ -112,10 +114,18 @@ func (p *planner) whyFolderIsMissing() string {
 
 // withRebuildHint adds the remedy to the reason why a database does not start or is not the bucket's.
 func (p *planner) withRebuildHint(failure string) string {
-	if p.Folder.Rebuild == "" || p.Folder.Missing != "" || p.Past.diskRefused || !hadDatabase(&p.Row) {
+	if p.Folder.Rebuild == "" || p.Folder.Missing != "" || p.Past.diskRefused || p.Past.hasCure || !hadDatabase(&p.Row) {
 		return failure
 	}
-	return fmt.Sprintf("%s. If the database is damaged, and you have no copy of it, run %s", failure, p.Folder.Rebuild)
+	return fmt.Sprintf("%s. If the database is damaged, and you have no copy of it, run %s. %s", failure, p.Folder.Rebuild, findings.WhatRepairKeeps)
+}
+
+// withOwnerCure adds the remedy to a failure if a file of the database belongs to another user.
+func (w *worker) withOwnerCure(in *Input, err error) error {
+	if err == nil || startfault.HasCure(err) || !in.Bound || in.Seen.Data.Place == "" {
+		return err
+	}
+	return startfault.WithCure(err, startfault.OwnerCure(in.Seen.Data.Place))
 }
 
 func isRefusalOfDisk(err error) bool {

@@ -65,6 +65,8 @@ type Past struct {
 	Failure string
 	// diskRefused says that the cause of Failure is a disk that is full, read-only or another user's.
 	diskRefused bool
+	// hasCure says that Failure names a remedy which loses nothing.
+	hasCure bool
 	// AppliedAt is the time of the last attempt, and Pause the backoff after it.
 	AppliedAt time.Time
 	Pause     time.Duration

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 
@@ -97,9 +98,14 @@ func (w *worker) startRebuild(row wire.PersistentInstance, at sqlstore.Server) *
 	running := &rebuildJob{created: row.CreateIndex, done: make(chan struct{})}
 	ctx, dir := w.ctx, w.cfg.Buckets.Dir(&row) // copied, because the next round overwrites w.ctx
 
+	var opener buckets.FormerOpener
+	if folders, keepsFolders := w.cfg.Driver.(deploy.FolderDriver); keepsFolders {
+		opener, _ = folders.InFolder(row.Bodies.Identity).(buckets.FormerOpener)
+	}
+
 	w.cfg.Jobs.Go(func() {
 		defer close(running.done)
-		if p := job.Catch(func() { running.err = dir.CompleteRebuild(ctx, &row, at, running.records.Store) }); p != nil {
+		if p := job.Catch(func() { running.err = dir.CompleteRebuild(ctx, &row, at, opener, running.records.Store) }); p != nil {
 			running.err = fmt.Errorf("its rebuild crashed: %w", p)
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/storage/startfault"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -190,6 +191,7 @@ func (w *worker) do(ctx context.Context, in *Input, secret state.Secret, a Actio
 		return w.apply(ctx, in, secret)
 	case Prepare:
 		err := w.prepare(ctx, in, w.login(&in.Row, secret, &in.Seen.Storage))
+		err = w.withOwnerCure(in, err)
 		past.failed(err)
 		if err == nil {
 			past.Prepared = in.Row.Generation
@@ -214,6 +216,7 @@ func (w *worker) apply(ctx context.Context, in *Input, secret state.Secret) erro
 	err := w.driver.ApplyStorage(ctx, w.cfg.ID, in.Row.StorageSpec, deploy.StoragePassword{
 		Password: secret.Password, Former: secret.Former, Changing: secret.Changing,
 	})
+	err = w.withOwnerCure(in, err)
 	past.failed(err)
 	if err != nil {
 		return err
@@ -227,7 +230,7 @@ func (w *worker) apply(ctx context.Context, in *Input, secret state.Secret) erro
 
 // failed records the error of a step. Nil clears it.
 func (p *Past) failed(err error) {
-	p.Failure, p.diskRefused = "", false
+	p.Failure, p.diskRefused, p.hasCure = "", false, startfault.HasCure(err)
 	if err != nil {
 		p.Failure, p.diskRefused = wire.AsError(err).Message, isRefusalOfDisk(err)
 	}

@@ -14,7 +14,7 @@ import (
 
 func (a *app) bucketCommand() *cobra.Command {
 	return group("bucket", "Link existing files, and create, check and remove buckets, which keep objects",
-		a.bucketLink(), a.bucketScan(), a.bucketUnlink(), a.bucketCreate(), a.bucketUpdate(), a.bucketAdopt(), a.bucketCheck())
+		a.bucketLink(), a.bucketScan(), a.bucketUnlink(), a.bucketCreate(), a.bucketUpdate(), a.bucketAdopt(), a.bucketCheck(), a.bucketRepair())
 }
 
 func listBuckets(ctx context.Context, s *session, _ []string) error {

@@ -27,7 +27,9 @@ that is live on another node is refused.
 The command then names each object whose file is missing, and fails if there is one.
 
 --rebuild keeps the former database, and makes a new one from the record that each
-file has. Objects up to 128 KiB have no file: framedb backup restore adds them.
+file has, and from the rows that can still be read. Objects up to 128 KiB have no
+file: framedb backup restore adds those that are lost. framedb bucket repair does both.
+On a terminal, it asks before it rebuilds a healthy bucket.
 
 If --wait expires, the adoption continues and the exit code is 5.`,
 		Example: "  framedb bucket adopt corpus\n  framedb bucket adopt corpus --node n4\n  framedb bucket adopt corpus --rebuild",
@@ -56,6 +58,12 @@ If --wait expires, the adoption continues and the exit code is 5.`,
 }
 
 func (s *session) adoptBucket(ctx context.Context, name wire.FrameDBID, adopt wire.AdoptBucket, wait time.Duration) error {
+	if adopt.Rebuild {
+		if err := s.confirmRebuild(ctx, name); err != nil {
+			return err
+		}
+	}
+
 	adopted, err := s.client.AdoptBucket(ctx, name, adopt, 0)
 	if err != nil {
 		return err

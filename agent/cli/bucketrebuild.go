@@ -10,8 +10,35 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
+// confirmRebuild asks only if the bucket is known to be healthy.
+func (s *session) confirmRebuild(ctx context.Context, name wire.FrameDBID) error {
+	p, err := s.client.PersistentInstance(ctx, name)
+	if err != nil {
+		return nil // the adoption finds its folder, or says what is wrong
+	}
+	if isHealthy, err := s.isHealthy(ctx, &p); err != nil || !isHealthy {
+		return err
+	}
+
+	return s.confirm(ctx, fmt.Sprintf("Bucket %s is ready, and no damage is known. A rebuild stops it until all rows are copied. Rebuild it?", name))
+}
+
 // awaitRebuild waits for a rebuild that has begun, and prints its report. It fails if files were left out.
 func (s *session) awaitRebuild(ctx context.Context, adopted wire.AdoptedBucket, wait time.Duration) error {
+	adopted, err := s.awaitRebuilt(ctx, adopted, wait)
+	if err != nil {
+		return err
+	}
+
+	name, report := adopted.Bucket.ID, adopted.LastRebuild
+	if err := s.print(adopted, func() { s.rebuildReport(&adopted.Bucket, report) }); err != nil || report.LeftOut == 0 {
+		return err
+	}
+	return wire.Errorf(wire.CodeCorrupt, "bucket %s is ready, but lacks the objects of %s: restore a backup", name, plural(int(report.LeftOut), "file"))
+}
+
+// awaitRebuilt waits for a rebuild that has begun, and returns the bucket with its report.
+func (s *session) awaitRebuilt(ctx context.Context, adopted wire.AdoptedBucket, wait time.Duration) (wire.AdoptedBucket, error) {
 	name, bodies := adopted.Bucket.ID, adopted.Bucket.Bodies
 	s.note("rebuilding the database of %s on node %s", adopted.Folder, bodies.Node)
 
@@ -24,31 +51,26 @@ func (s *session) awaitRebuild(ctx context.Context, adopted wire.AdoptedBucket, 
 		s.note("framedb bucket list shows its progress. The report will be in %s", filepath.Join(adopted.Folder, "rebuild.json"))
 	}
 	if err != nil {
-		return err
+		return adopted, err
 	}
 
 	// This request changes nothing, because the bucket is on that node.
 	adopted, err = s.client.AdoptBucket(ctx, name, wire.AdoptBucket{Node: bodies.Node, Identity: bodies.Identity}, 0)
-	if err != nil {
-		return err
+	if err == nil && adopted.LastRebuild == nil {
+		err = wire.Errorf(wire.CodeConflict, "bucket %s is ready, but another command has ended its rebuild", name)
 	}
-	report := adopted.LastRebuild
-	if report == nil {
-		return wire.Errorf(wire.CodeConflict, "bucket %s is ready, but another command has ended its rebuild", name)
-	}
-
-	if err := s.print(adopted, func() { s.rebuildReport(&adopted.Bucket, report) }); err != nil || report.LeftOut == 0 {
-		return err
-	}
-	return wire.Errorf(wire.CodeCorrupt, "bucket %s is ready, but lacks the objects of %s: restore a backup", name, plural(int(report.LeftOut), "file"))
+	return adopted, err
 }
 
-func (s *session) rebuildReport(b *wire.Bucket, r *wire.BucketRebuild) {
-	name := b.ID
-	line := func(format string, args ...any) {
+// bucketLine returns a function that prints one line about a bucket.
+func (s *session) bucketLine(name wire.FrameDBID) func(format string, args ...any) {
+	return func(format string, args ...any) {
 		fmt.Fprintf(s.out, "%s: %s\n", name, printable(fmt.Sprintf(format, args...)))
 	}
+}
 
+// printRebuilt prints what a rebuild has found.
+func printRebuilt(line func(string, ...any), name wire.FrameDBID, r *wire.BucketRebuild) {
 	line("ready with %s, %s", plural(int(r.Objects), "object"), formatBytes(r.Bytes))
 	for _, file := range r.FirstLeftOut {
 		line("left out: %s", joinSet(": ", file.Key, file.Path, file.Why))
@@ -63,9 +85,34 @@ func (s *session) rebuildReport(b *wire.Bucket, r *wire.BucketRebuild) {
 		line("the former database is kept in %s", r.FormerDatabase)
 	}
 
-	line("objects and results up to 128 KiB are gone, and so are the definitions of jobs")
+	v := r.Salvage
+	if v != nil && v.Objects+v.Lost > 0 {
+		line("%s copied from it; %d could not be read", plural(int(v.Objects), "small object"), v.Lost)
+	}
+	if v != nil && v.Bare > 0 {
+		line("%d of the copies have lost their content type, metadata and expiry", v.Bare)
+	}
+	if v != nil && v.Incomplete != "" {
+		line("%s", v.Incomplete)
+	}
+}
+
+func (s *session) rebuildReport(b *wire.Bucket, r *wire.BucketRebuild) {
+	name, line := b.ID, s.bucketLine(b.ID)
+	printRebuilt(line, name, r)
+
+	v := r.Salvage
+	switch {
+	case v == nil || (v.Incomplete != "" && v.Objects == 0):
+		line("objects and results up to 128 KiB are gone, and so are the definitions of jobs")
+	case v.Incomplete != "":
+		line("further objects and results up to 128 KiB may be gone")
+	}
+
 	line("a put, a delete or a refused put of the last moments may have come out otherwise")
-	line("framedb backup restore %s BACKUP adds the rest; framedb backup list %[1]s shows the backups", name)
+	if v == nil || v.Incomplete != "" || v.Lost+v.Bare > 0 {
+		line("framedb backup restore %s BACKUP adds the rest; framedb backup list %[1]s shows the backups", name)
+	}
 	if b.Backup != nil {
 		line("take a backup from before the rebuild; the schedule deletes none until you give it --backup-keep again")
 	}

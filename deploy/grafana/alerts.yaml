@@ -73,6 +73,12 @@ groups:
     annotations:
       summary: '{{ $value }} objects of the bucket {{ $labels.bucket }} are damaged.'
       runbook: docs/runbook.md#framedbobjectsdamaged
+  - alert: FrameDBDatabaseDamaged
+    expr: max by (job, bucket) (framedb_bucket_database_damaged) > 0
+    labels: {severity: critical}
+    annotations:
+      summary: 'The database of the bucket {{ $labels.bucket }} has a damaged page.'
+      runbook: docs/runbook.md#framedbdatabasedamaged
   - alert: FrameDBFramesLost
     expr: time() - framedb_cluster_data_lost_timestamp_seconds < 900 unless framedb_cluster_data_loss_planned == 1
     labels: {severity: critical}
@@ -93,6 +99,13 @@ groups:
     annotations:
       summary: 'The disk at {{ $labels.instance }} is full.'
       runbook: docs/runbook.md#framedbdiskfull
+  - alert: FrameDBOtherDiskLow
+    expr: framedb_other_disk_free_bytes / framedb_other_disk_size_bytes < 0.1
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: 'Less than 10 % of the disk of {{ $labels.path }} is free at {{ $labels.instance }}.'
+      runbook: docs/runbook.md#framedbotherdisklow
   - alert: FrameDBCertificateExpiring
     expr: framedb_tls_certificate_expires_seconds - time() < 7 * 86400 or framedb_redis_tls_certificate_expires_seconds - time() < 7 * 86400
     for: 5m
@@ -152,3 +165,10 @@ groups:
     annotations:
       summary: 'The part {{ $labels.part }} of the agent at {{ $labels.instance }} has crashed.'
       runbook: docs/runbook.md#framedbpanic
+  - alert: FrameDBDegraded
+    expr: framedb_problems > 0
+    for: 20m
+    labels: {severity: warning}
+    annotations:
+      summary: 'The agent at {{ $labels.instance }} knows of {{ $value }} problems.'
+      runbook: docs/runbook.md#framedbdegraded

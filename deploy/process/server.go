@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/sockets"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/startfault"
 )
 
 type kind string
@@ -275,7 +276,10 @@ func (d *Driver) awaitResponse(ctx context.Context, s server, id identity) error
 		}
 		if !alive {
 			os.Remove(s.pidFile())
-			return wire.Errorf(wire.CodeUnavailable, "%s at %s %s after its start: %s", s.kind, address(s.Endpoint), ifEmpty(reason, "ended"), s.lastLoggedError())
+
+			cause, cure := s.loggedCause()
+			err := wire.Errorf(wire.CodeUnavailable, "%s at %s %s after its start: %s", s.kind, address(s.Endpoint), ifEmpty(reason, "ended"), cause)
+			return startfault.WithCure(err, cure)
 		}
 		if d.responded(ctx, s, id) {
 			return nil

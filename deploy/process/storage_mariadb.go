@@ -16,6 +16,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/startfault"
 )
 
 // mariadb replaces TiDB on a single machine. Acknowledged writes survive kill -9 and power
@@ -243,21 +244,27 @@ func lastErrorOf(output string) string {
 	return lines[len(lines)-1]
 }
 
-// lastLoggedError returns the last error in the server's log, for an error message.
-func (s server) lastLoggedError() string {
-	lastError := lastErrorOf
-	switch s.kind {
-	case tidbServer:
-		lastError = lastErrorOfTiDB
-	case mariadbServer:
+// startLogBytes is how much of a database's log is searched for the cause of a failed start. MariaDB writes
+// tens of KiB for each damaged page.
+const startLogBytes = 1 << 20
+
+// loggedCause returns the error in the server's log that has ended its start, and its cure if one is known.
+func (s server) loggedCause() (cause, cure string) {
+	if s.kind != tidbServer && s.kind != mariadbServer {
+		return lastLine(s.log()), ""
+	}
+
+	output, err := tail(s.log(), startLogBytes)
+	switch {
+	case err != nil:
+		return "see " + s.log(), ""
+	case s.kind == tidbServer:
+		cause = lastErrorOfTiDB(output[max(0, len(output)-16<<10):])
 	default:
-		return lastLine(s.log())
+		cause = startfault.FirstError(output)
+		cure = startfault.Cure(cause, filepath.Join(s.dir, dataName))
 	}
-	output, err := tail(s.log(), 16<<10)
-	if err != nil {
-		return "see " + s.log()
-	}
-	return fmt.Sprintf("%q (%s)", lastError(output), s.log())
+	return fmt.Sprintf("%q (%s)", cause, s.log()), cure
 }
 
 func tail(path string, n int64) (string, error) {

@@ -82,3 +82,38 @@ func TestStoresAreCheckedLikeBackupTargets(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupDirectoriesAreChecked(t *testing.T) {
+	t.Parallel()
+	dir, photos := t.TempDir(), t.TempDir()
+	alias := filepath.Join(t.TempDir(), "alias")
+	if err := os.Symlink(photos, alias); err != nil {
+		t.Fatal(err)
+	}
+	target := func(directory string) string {
+		return "origins: [" + photos + "]\nbackup_targets:\n- {name: disk, directory: " + directory + "}\n"
+	}
+
+	c, err := load(t, []string{"--data-dir", dir}, nil, target("/mnt/not-mounted"))
+	if want := (backup.Target{Name: "disk", Directory: "/mnt/not-mounted"}); err != nil || c.BackupTargets[0] != want {
+		t.Fatalf("got %+v and %v, want %+v", c.BackupTargets, err, want)
+	}
+	if _, err := load(t, nil, nil, c.YAML()); err != nil {
+		t.Errorf("what is printed gives %v:\n%s", err, c.YAML())
+	}
+
+	for file, field := range map[string]string{
+		target("relative"):                          "backup_targets[0].directory",
+		target("/mnt/a, bucket: b"):                 "backup_targets[0].directory",
+		target(photos + "/backups"):                 "backup_targets[0].directory",
+		target(alias + "/backups"):                  "backup_targets[0].directory",
+		target(filepath.Dir(photos)):                "backup_targets[0].directory",
+		target(dir + "/backups"):                    "backup_targets[0].directory",
+		"backup_targets: [{directory: /mnt/a}]":     "backup_targets[0].name",
+		"stores: [{name: disk, directory: /mnt/a}]": "stores[0].directory",
+	} {
+		if _, err := load(t, []string{"--data-dir", dir}, nil, file); err == nil || wire.AsError(err).Field != field {
+			t.Errorf("%q: got %v, want an error in %s", file, err, field)
+		}
+	}
+}

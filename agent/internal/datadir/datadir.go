@@ -25,6 +25,7 @@ import (
 //	agent.lock   locked while an agent runs, and written to probe the disk
 //	node-name    the identity, written at the first start
 //	as-typed     marks a directory whose configuration was always read literally
+//	data-format  the data format that all agents have reached, from 8 on
 //	clock        empty; its time is when the agent last trusted its clock
 //	password     the Redis password, unless password_file names another
 //	agent.sock   the unix socket, unless socket says otherwise
@@ -48,6 +49,7 @@ const (
 	LockFile     = "agent.lock"
 	NameFile     = "node-name"
 	AsTypedFile  = "as-typed"
+	FormatFile   = "data-format"
 	ClockFile    = "clock"
 	PasswordFile = "password"
 	RaftDir      = "raft"
@@ -64,10 +66,13 @@ const (
 
 // Open creates the directory if necessary and locks it.
 //
-// Errors: ErrConflict (another agent or user has it), ErrDiskFull, ErrInvalidArgument
+// Errors: ErrConflict (another agent or user has it, or a newer version has written it), ErrDiskFull, ErrInvalidArgument
 // (it cannot be made or written to).
 func Open(path string) (*Dir, error) {
 	if err := CheckOwner(path, os.Geteuid()); err != nil {
+		return nil, err
+	}
+	if err := checkFormat(path); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, 0o750); err != nil {

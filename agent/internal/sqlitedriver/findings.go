@@ -11,7 +11,11 @@ import (
 func (d *Driver) Findings(instances []*wire.PersistentInstance) (list []wire.Finding) {
 	for _, p := range instances {
 		if p.Status.Engine == wire.EngineSQLite && p.Bodies != nil && p.Bodies.Node == d.cfg.Node {
-			list = append(list, d.folderOf(p.ID, p.Bodies.Identity).findings()...)
+			f := d.folderOf(p.ID, p.Bodies.Identity)
+			if d.cfg.Files.Damage(f.file()) != nil {
+				list = append(list, findings.DamagedDatabase(p))
+			}
+			list = append(list, f.findings()...)
 		}
 	}
 	return list
@@ -23,13 +27,6 @@ func (f *folder) findings() (list []wire.Finding) {
 		list = append(list, wire.Finding{
 			Grade: wire.GradeWrong, Check: findings.FrameDBs, Node: node, Storage: f.id, What: what, Remedy: remedy, Command: command,
 		})
-	}
-
-	if f.d.cfg.Files.Damage(f.file()) != nil {
-		add(fmt.Sprintf("the database of bucket %s is damaged, so some of its objects cannot be read", f.id),
-			fmt.Sprintf("Get or back up what can be read. Then stop the agent and put back a copy of %s. Without a copy, "+
-				"run framedb bucket adopt %s --node %s --rebuild, which loses the objects and results up to 128 KiB, and restore a backup.", f.path, f.id, node),
-			"framedb backup list "+string(f.id))
 	}
 
 	// A status must not wait for a database that is starting or stopping.

@@ -62,6 +62,11 @@ func (s *Service) CreateBuckets(c *gin.Context, in wire.CreateBucket) (result wi
 func (s *Service) proposeBuckets(c *gin.Context, in *wire.CreateBucket, missing []wire.CreateStorage) (rows []wire.PersistentInstance, err error) {
 	commands := make([]state.CreateStorage, len(missing))
 	for i := range missing {
+		if s.cfg.Buckets != nil && missing[i].Bodies.Node == s.cfg.Node && !isNameTaken(s.cfg.Store.View(), missing[i].ID) {
+			if err := s.cfg.Buckets.CheckDisk(); err != nil {
+				return nil, err
+			}
+		}
 		if _, commands[i], err = s.planStorage(c.Request.Context(), missing[i]); err != nil {
 			return nil, err
 		}

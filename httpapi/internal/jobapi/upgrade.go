@@ -37,13 +37,25 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 	}
 
 	defer web.WatchBusyPeer(c.Request)()
-	return s.upgrade(c, jobwire.Protocol, func(conn net.Conn, in *bufio.Reader) {
+	return s.upgrade(c, jobwire.Protocol, s.warningFor(id.Bucket), func(conn net.Conn, in *bufio.Reader) {
 		ctx, cancel := context.WithCancel(s.cfg.Stopping)
 		defer cancel()
 		defer context.AfterFunc(web.Revoked(c), cancel)()
 
 		s.jobs.Serve(ctx, jobs.Worker{Job: id, Conn: conn, In: in, Scope: scopeOf(c), AllowsBucket: scope.Instance, Admit: admit})
 	})
+}
+
+// warningFor returns the line that a worker shows to its user, or "".
+func (s *Service) warningFor(bucket wire.FrameDBID) string {
+	for _, p := range s.cfg.View().PersistentInstances() {
+		isMeant := p.Bodies != nil && (p.ID == bucket || p.Bodies.Set == bucket)
+		if isMeant && s.cfg.Buckets != nil && s.cfg.Buckets.IsRestoreDue(p) {
+			return "bucket " + string(p.ID) + " has lost results in a rebuild, and this job computes them again. " +
+				"If a backup has them, stop the job and run framedb bucket repair " + string(p.ID)
+		}
+	}
+	return s.cfg.Warning
 }
 
 // Link serves the agent of a worker. That proves that it has the password of the bucket's database.
@@ -58,7 +70,7 @@ func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only agents use this route: workers use /v1/jobs/BUCKET/NAME/work")
 	}
 
-	return s.upgrade(c, linkProtocol, func(conn net.Conn, in *bufio.Reader) {
+	return s.upgrade(c, linkProtocol, "", func(conn net.Conn, in *bufio.Reader) {
 		s.jobs.ServeNotes(bucket, struct {
 			io.Reader
 			io.WriteCloser
@@ -67,7 +79,7 @@ func (s *Service) Link(c *gin.Context) (web.Reply, error) {
 }
 
 // upgrade hands the connection to serve, which must close it.
-func (s *Service) upgrade(c *gin.Context, protocol string, serve func(net.Conn, *bufio.Reader)) (web.Reply, error) {
+func (s *Service) upgrade(c *gin.Context, protocol, warning string, serve func(net.Conn, *bufio.Reader)) (web.Reply, error) {
 	if !strings.EqualFold(c.GetHeader("Upgrade"), protocol) || c.Request.ProtoMajor != 1 {
 		return web.Reply{}, wire.Errorf(wire.CodeInvalidArgument, "this route needs HTTP/1.1 and the header Upgrade: %s; a proxy must pass that on", protocol)
 	}
@@ -86,8 +98,8 @@ func (s *Service) upgrade(c *gin.Context, protocol string, serve func(net.Conn, 
 
 	conn.SetDeadline(time.Time{})
 	head := "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: " + protocol + "\r\n"
-	if s.cfg.Warning != "" {
-		head += jobwire.HeaderWarning + ": " + s.cfg.Warning + "\r\n"
+	if warning != "" {
+		head += jobwire.HeaderWarning + ": " + warning + "\r\n"
 	}
 	if _, err := io.WriteString(conn, head+jobwire.HeaderFeatures+": "+jobwire.Features+"\r\n\r\n"); err != nil {
 		conn.Close()

@@ -216,7 +216,9 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 	}
 	opts := backup.RestoreOptions{Selection: selectionOf(in.Prefixes, in.Keys), Overwrite: in.Overwrite, IgnoreExpiry: in.IgnoreExpiry}
 	opts.Links = s.cfg.View().LinkFolders(to)
-	if p, found := s.cfg.View().Persistent(to); found && p.Bodies != nil && s.cfg.Buckets != nil {
+	row, found := s.cfg.View().Persistent(to)
+	isBucket := found && row.Bodies != nil && s.cfg.Buckets != nil
+	if isBucket {
 		opts.Batches = func(ctx context.Context, f func(bodies.Catalog) error) error {
 			return s.cfg.Buckets.Catalog(ctx, to, f)
 		}
@@ -224,6 +226,9 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
 		opts.Progress = progress
 		done, err := at.repo.Restore(ctx, at.id, at.name, store, opts)
+		if err == nil && isBucket {
+			s.cfg.Buckets.NoteRestore(row)
+		}
 		return wire.RestoreReport{
 			Objects: done.Objects, Bytes: done.Bytes, Same: done.Same, Kept: done.Kept, FirstKept: texts(done.FirstKept), Expired: done.Expired,
 			Lost: done.Lost, FirstLost: skippedRows(done.FirstLost),

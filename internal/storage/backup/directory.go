@@ -49,7 +49,7 @@ func (d directory) with(ctx context.Context, f func(*os.Root) error) error {
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 		return d.errorf(wire.CodeUnavailable, "%s is not mounted, or is not a backup target yet: it lacks the file %s. "+
-			"Mount its disk. Only if that is mounted and new, run %s on the agent's machine",
+			"Mount its disk. Only if that is mounted and new, prepare it on the agent's machine: %s",
 			path.Join(OwnFolder, markerFile), shell.Join("framedb", "backup", "init", d.path))
 	}
 

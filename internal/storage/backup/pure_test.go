@@ -144,6 +144,9 @@ func goldenEntries() []Entry {
 func TestEntryCheck(t *testing.T) {
 	for _, bad := range []Entry{
 		{Info: objects.Info{Size: 1}},
+		{Info: objects.Info{Size: 1}, Offset: new(int64(0))},
+		{Info: objects.Info{Size: 2}, Offset: new(int64(2)), Pieces: []piece{{content: content{Size: 3}}}},
+		{Info: objects.Info{Size: 2}, Offset: new(int64(-1)), Pieces: []piece{{content: content{Size: 3}}}},
 		{Info: objects.Info{Size: 1}, Pieces: []piece{{content: content{Size: 2}}}},
 		{Info: objects.Info{Size: 0}, Pieces: []piece{{content: content{Size: 0}}}},
 		{Info: objects.Info{Size: 0}, Pieces: []piece{{content: content{Size: 2}}, {content: content{Size: -2}}}},
@@ -170,7 +173,7 @@ func FuzzDecodeHead(f *testing.F) {
 	f.Add(data)
 	f.Add([]byte("{}\n99aa06d3014798d86001c324468d497f\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if h, err := decodeHead(data); err == nil && h.Format != 1 {
+		if h, err := decodeHead(data); err == nil && (h.Format < 1 || h.Format > Format) {
 			t.Errorf("%+v", h)
 		}
 	})

@@ -15,8 +15,8 @@ type Batches interface {
 	List(ctx context.Context, prefix, from string, limit int) ([]Entry, error)
 	// FindAll returns those of the objects that exist. It takes up to objects.MaxPage keys.
 	FindAll(ctx context.Context, keys []objects.Key) (map[objects.Key]Entry, error)
-	// ReadRows returns the bytes of those of the objects that are in the database. The caller must
-	// verify them.
+	// ReadRows returns the bytes of those of the objects that are in the database, and not on a damaged
+	// page. The caller must verify them.
 	ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error)
 	// Swap is like objects.Store.Put, on the condition that the key still has a version.
 	//

@@ -97,6 +97,8 @@ type Bucket struct {
 	Judge *unreadable.Judge
 	// Overlay may be nil.
 	Overlay Overlay
+	// Pages may be nil.
+	Pages Pages
 }
 
 // Same reports whether connections that were opened for b also serve other. Either may be nil.

@@ -23,7 +23,7 @@ type Checker interface {
 	// Damaged returns the first keys of the objects that are marked. It reads no other object's row.
 	Damaged(ctx context.Context, limit int) ([]objects.Key, error)
 
-	// CheckDatabase reads all pages of an embedded database. It does nothing on a server.
+	// CheckDatabase reads the pages of all tables. It does nothing on TiDB.
 	//
 	// Errors: ErrCorrupt if one is damaged.
 	CheckDatabase(ctx context.Context) error

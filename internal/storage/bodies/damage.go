@@ -2,6 +2,12 @@ package bodies
 
 import "github.com/framedb/framedb/client/objects"
 
+// Pages remembers that the database of a bucket has a damaged page. Its methods must not block.
+type Pages interface {
+	NoteDamage()
+	HasDamage() bool
+}
+
 // BareEntry is the name of the only user entry of an object whose metadata a rebuild could not read.
 const BareEntry = "framedb-metadata-lost"
 

@@ -3,6 +3,7 @@ package buckets
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -23,10 +24,14 @@ const (
 //
 // Errors: those of bodies.Catalogs, ErrCorrupt for a damaged database. What else the check finds is in the report.
 func (s *Service) Check(ctx context.Context, p *wire.PersistentInstance, progress func(wire.BackupProgress)) (report wire.BucketCheck, err error) {
+	start := time.Now()
 	err = s.Catalog(ctx, p.ID, func(catalog bodies.Catalog) (err error) {
 		report, err = Check(ctx, catalog, s.Dir(p), progress)
 		return err
 	})
+	if err == nil {
+		s.forgetDamagedDatabase(p, start)
+	}
 
 	report.Bucket, report.Links = p.ID, s.cfg.View().LinkFolders(p.ID)
 	return report, err

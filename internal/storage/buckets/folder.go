@@ -2,8 +2,6 @@ package buckets
 
 import (
 	"context"
-	"errors"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,14 +37,7 @@ func (s *Service) TakesDatabases() bool {
 		return false
 	}
 
-	existing := s.cfg.Dir
-	for existing != filepath.Dir(existing) {
-		if _, err := os.Stat(existing); !errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		existing = filepath.Dir(existing)
-	}
-	return !netfs.IsRemote(existing)
+	return !netfs.IsRemote(existingAncestor(s.cfg.Dir))
 }
 
 // LimitDatabase tells the database in a bucket's folder how much it may write, so that not even its

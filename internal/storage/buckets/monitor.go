@@ -38,6 +38,7 @@ type Monitor struct {
 	log     *slog.Logger
 
 	damagedObjects *prometheus.GaugeVec
+	damagedPages   *prometheus.GaugeVec
 	checkedBytes   *prometheus.CounterVec
 
 	mu       sync.Mutex
@@ -54,6 +55,8 @@ func NewMonitor(service *Service, metrics prometheus.Registerer, log *slog.Logge
 		service: service, log: log,
 		damagedObjects: factory.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "framedb_bucket_damaged_objects", Help: "Objects that are marked as damaged in a bucket of this agent, up to 1,000."}, []string{"bucket"}),
+		damagedPages: factory.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "framedb_bucket_database_damaged", Help: "1 if this agent has met a damaged page in the database of a bucket."}, []string{"bucket"}),
 		checkedBytes: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "framedb_bucket_checked_bytes_total", Help: "Bytes of the objects that the slow check found intact, damaged or unreachable."}, []string{"bucket", "result"}),
 	}
@@ -82,6 +85,12 @@ func (m *Monitor) Run(ctx context.Context) {
 	slow.Go(func() {
 		for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
 			m.service.recheckReads(ctx)
+		}
+	})
+
+	slow.Go(func() {
+		for retry.Sleep(ctx, retry.NextTick(lookInterval)) {
+			m.service.recheckDatabases(ctx)
 		}
 	})
 
@@ -152,10 +161,12 @@ func (m *Monitor) Look(ctx context.Context) {
 	for id := range before {
 		if _, stillOwned := damaged[id]; !stillOwned {
 			m.damagedObjects.DeleteLabelValues(string(id))
+			m.damagedPages.DeleteLabelValues(string(id))
 			m.checkedBytes.DeletePartialMatch(prometheus.Labels{"bucket": string(id)})
 		}
 	}
 
+	m.measureDatabases()
 	orphans = m.service.findOrphans(ctx, orphans)
 	m.service.locks.releaseIf(func(folder string) bool { return !m.service.serves(m.service.cfg.View(), folder) })
 	refusals := m.service.findRefusals(ctx)
@@ -164,6 +175,20 @@ func (m *Monitor) Look(ctx context.Context) {
 	defer m.mu.Unlock()
 	m.damaged, m.orphans = damaged, orphans
 	m.refusals = refusals
+}
+
+// measureDatabases has a series for each bucket of this node, and for any other only while it is damaged.
+func (m *Monitor) measureDatabases() {
+	for _, p := range m.service.cfg.View().PersistentInstances() {
+		switch {
+		case m.service.hasDamagedDatabase(p):
+			m.damagedPages.WithLabelValues(string(p.ID)).Set(1)
+		case p.Bodies != nil && p.Status.Owner == m.service.cfg.Node && p.Status.Phase != wire.PhaseRemoving:
+			m.damagedPages.WithLabelValues(string(p.ID)).Set(0)
+		default:
+			m.damagedPages.DeleteLabelValues(string(p.ID))
+		}
+	}
 }
 
 func (m *Monitor) marked(ctx context.Context, p *wire.PersistentInstance) (keys []objects.Key, err error) {
@@ -198,6 +223,7 @@ func (m *Monitor) Findings() (list []wire.Finding) {
 	}
 
 	list = append(list, m.service.readFindings()...)
+	list = append(list, m.service.databaseFindings()...)
 
 	// A folder may have been adopted since, and nobody must take a live one for unused.
 	view := m.service.cfg.View()

@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,10 @@ func (d *Dir) CheckRebuild() error {
 		return err
 	}
 
+	if cure := d.ownerCure(); cure != "" {
+		return wire.InField("rebuild", wire.Errorf(wire.CodeConflict, "it would lose the rows of a file that is intact. %s", cure))
+	}
+
 	isComplete, err := d.HasAllRecords()
 	if err != nil || isComplete {
 		return err
@@ -32,13 +37,19 @@ func (d *Dir) CheckRebuild() error {
 			"and needs the database for that. Put the database back, or restore a backup into a new bucket", d.path))
 }
 
-// Rebuild fills an empty database from the records in a bucket's folder. It reads no body, deletes
+// FormerOpener is a driver that can open a database which it has set aside in dir.
+type FormerOpener interface {
+	OpenFormer(ctx context.Context, dir string) (sqlstore.Former, error)
+}
+
+// Rebuild fills an empty database from the records in a bucket's folder, and from the rows of the database
+// that openFormer returns. That may be nil. Rebuild reads no body, deletes
 // nothing, and can be repeated if it is interrupted. The database is served only after its last step.
 // done gets the report before that step, which it prevents by an error. progress gets the number of
-// records that have been read.
+// records and rows that have been read.
 //
 // Errors: those of CheckRebuild and sqlstore.OpenRebuilder, and done's.
-func Rebuild(ctx context.Context, p *wire.PersistentInstance, dir *Dir, at sqlstore.Server,
+func Rebuild(ctx context.Context, p *wire.PersistentInstance, dir *Dir, at sqlstore.Server, openFormer func() (sqlstore.Former, error),
 	progress func(records int64), done func(wire.BucketRebuild) error) error {
 	if err := dir.CheckRebuild(); err != nil {
 		return err
@@ -51,7 +62,7 @@ func Rebuild(ctx context.Context, p *wire.PersistentInstance, dir *Dir, at sqlst
 	}
 	defer database.Close()
 
-	r := &rebuild{dir: dir, database: database, progress: progress}
+	r := &rebuild{dir: dir, database: database, openFormer: openFormer, progress: progress}
 	if err := r.run(ctx); err != nil {
 		return err
 	}
@@ -63,10 +74,11 @@ func Rebuild(ctx context.Context, p *wire.PersistentInstance, dir *Dir, at sqlst
 
 // rebuild is the state of one call of Rebuild.
 type rebuild struct {
-	dir      *Dir
-	database *sqlstore.Rebuilder
-	progress func(records int64)
-	report   wire.BucketRebuild
+	dir        *Dir
+	database   *sqlstore.Rebuilder
+	openFormer func() (sqlstore.Former, error)
+	progress   func(records int64)
+	report     wire.BucketRebuild
 
 	read       int64
 	batch      []sqlstore.Record
@@ -77,6 +89,9 @@ func (r *rebuild) run(ctx context.Context) error {
 	err := r.eachName(ctx, filepath.Join(r.dir.path, recordsFolder), recordSuffix, r.addRecords)
 	if err == nil {
 		err = r.flush(ctx)
+	}
+	if err == nil {
+		err = r.salvage(ctx)
 	}
 	if err == nil {
 		err = r.eachName(ctx, r.dir.path, "", r.keepStrays)
@@ -92,6 +107,25 @@ func (r *rebuild) run(ctx context.Context) error {
 
 	totals, err := r.database.Count(ctx)
 	r.report.Objects, r.report.Bytes = totals.Objects, totals.Bytes
+	return err
+}
+
+// salvage adds the small objects of the former database. If that cannot be opened, the report says why.
+func (r *rebuild) salvage(ctx context.Context) error {
+	if r.openFormer == nil {
+		return nil
+	}
+
+	former, err := r.openFormer()
+	if err != nil {
+		r.report.Salvage = &wire.BucketSalvage{Incomplete: "the former database cannot be read: " + err.Error()}
+		return ctx.Err()
+	}
+	defer former.Close()
+
+	report, err := r.database.Salvage(ctx, former.Server, func(rows int64) { r.progress(r.read + rows) })
+	report.Incomplete = cmp.Or(former.Doubt, report.Incomplete)
+	r.report.Salvage = &report
 	return err
 }
 

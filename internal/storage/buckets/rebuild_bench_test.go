@@ -106,7 +106,7 @@ func measureRebuild(b *testing.B, server *mysqltest.Server, dir *buckets.Dir, co
 
 	at := buckettest.ServerOf(b, buckettest.NewDatabase(b, server))
 	start, agent, database := time.Now(), processorTime(b, os.Getpid()), processorTime(b, server.PID())
-	noError(b, buckets.Rebuild(b.Context(), rowOn("n1"), dir, at, sample, func(report wire.BucketRebuild) error {
+	noError(b, buckets.Rebuild(b.Context(), rowOn("n1"), dir, at, nil, sample, func(report wire.BucketRebuild) error {
 		if sample(0); report.Objects != int64(count) {
 			return fmt.Errorf("got %+v, want %d objects", report, count)
 		}

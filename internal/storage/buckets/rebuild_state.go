@@ -3,8 +3,10 @@ package buckets
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/atomicfile"
@@ -20,6 +22,8 @@ const rebuildFile = "rebuild.json"
 type rebuildState struct {
 	// IsComplete says that at most the stamp of the new database is missing.
 	IsComplete bool `json:"complete"`
+	// IsRestored says that a backup has been restored since.
+	IsRestored bool `json:"restored,omitempty"`
 	wire.BucketRebuild
 }
 
@@ -64,12 +68,14 @@ func (d *Dir) BeginRebuild(formerDatabase string) error {
 	if before := d.readRebuild(); formerDatabase == "" && !before.IsComplete {
 		formerDatabase = before.FormerDatabase
 	}
+
+	d.setDamaged(false)
 	return d.writeRebuild(rebuildState{BucketRebuild: wire.BucketRebuild{FormerDatabase: formerDatabase}})
 }
 
 // CompleteRebuild follows BeginRebuild. It is like Rebuild, but keeps the report for LastRebuild, and
-// succeeds if an earlier call has finished.
-func (d *Dir) CompleteRebuild(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server, progress func(records int64)) error {
+// succeeds if an earlier call has finished. opener may be nil.
+func (d *Dir) CompleteRebuild(ctx context.Context, p *wire.PersistentInstance, at sqlstore.Server, opener FormerOpener, progress func(records int64)) error {
 	before := d.readRebuild()
 
 	var isStamped bool
@@ -81,8 +87,45 @@ func (d *Dir) CompleteRebuild(ctx context.Context, p *wire.PersistentInstance, a
 		return err
 	}
 
-	return Rebuild(ctx, p, d, at, progress, func(report wire.BucketRebuild) error {
-		report.FormerDatabase = before.FormerDatabase
+	openFormer := func() (sqlstore.Former, error) {
+		if before.FormerDatabase == "" || opener == nil {
+			return sqlstore.Former{}, errors.New("there is none on this node")
+		}
+		return opener.OpenFormer(ctx, before.FormerDatabase)
+	}
+
+	return Rebuild(ctx, p, d, at, openFormer, progress, func(report wire.BucketRebuild) error {
+		report.FormerDatabase, report.Salvage.Finished = before.FormerDatabase, time.Now().UTC()
 		return d.writeRebuild(rebuildState{IsComplete: true, BucketRebuild: report})
 	})
+}
+
+// restoreDueFor is how long after a rebuild its jobs warn, unless a backup is restored.
+const restoreDueFor = 24 * time.Hour
+
+// IsRestoreDue reports whether a recent rebuild on this node has lost objects, and no backup was restored since.
+func (s *Service) IsRestoreDue(p *wire.PersistentInstance) bool {
+	dir := s.Dir(p)
+	if dir == nil {
+		return false
+	}
+
+	state := dir.readRebuild()
+	salvage := state.Salvage
+	if salvage == nil || state.IsRestored || time.Since(salvage.Finished) > restoreDueFor {
+		return false
+	}
+	return salvage.Lost+salvage.Bare > 0 || salvage.Incomplete != ""
+}
+
+// NoteRestore ends IsRestoreDue. After a failure, the warning only stays longer.
+func (s *Service) NoteRestore(p *wire.PersistentInstance) {
+	if !s.IsRestoreDue(p) {
+		return
+	}
+
+	dir := s.Dir(p)
+	state := dir.readRebuild()
+	state.IsRestored = true
+	_ = dir.writeRebuild(state)
 }

@@ -174,7 +174,7 @@ func testInterruptedRebuild(r recorded) {
 	interrupt := func(wire.BucketRebuild) error { return context.Canceled }
 
 	for _, ctx := range []context.Context{afterABatch, r.Context()} {
-		err := buckets.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), func(int64) { cancel() }, interrupt)
+		err := buckets.Rebuild(ctx, rowOn("n1"), r.Dir, buckettest.ServerOf(r, dsn), nil, func(int64) { cancel() }, interrupt)
 		if err == nil {
 			r.Fatal("got no error from an interrupted rebuild")
 		}

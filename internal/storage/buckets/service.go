@@ -74,7 +74,8 @@ type Service struct {
 
 	verifications, fetches *flights
 
-	unrecorded unrecorded
+	unrecorded       unrecorded
+	damagedDatabases damagedDatabases
 	ownership
 	// refused has the IDs of the buckets whose stores have failed to take a body.
 	refused sync.Map
@@ -165,7 +166,7 @@ func (s *Service) Bucket(p *wire.PersistentInstance) (*bodies.Bucket, error) {
 	}
 
 	bucket := &bodies.Bucket{ID: p.ID, Identity: p.Bodies.Identity, Node: p.Bodies.Node, Limit: Limit(p), Overlay: s.links.Overlay(p.ID)}
-	bucket.Judge = &s.judge
+	bucket.Judge, bucket.Pages = &s.judge, pages{s, p.ID}
 
 	switch node := p.Bodies.Node; node {
 	case "":

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -83,4 +85,47 @@ func (s *Service) probeWrite(ctx context.Context, id wire.FrameDBID) error {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	return folder.probeWrite(ctx)
+}
+
+// existingAncestor returns path, or the nearest directory above it that exists.
+func existingAncestor(path string) string {
+	for path != filepath.Dir(path) {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		path = filepath.Dir(path)
+	}
+	return path
+}
+
+// CheckWritable returns an ErrConflict if the agent cannot make the folder of a bucket.
+func (s *Service) CheckWritable() error {
+	dir := existingAncestor(s.cfg.Dir)
+	if why, remedy := WhyUnwritable(dir); why != "" {
+		return wire.Errorf(wire.CodeConflict, "node %s cannot create a bucket in its bodies_dir: %s %s. %s", s.cfg.Node, dir, why, remedy)
+	}
+	return nil
+}
+
+// CheckDisk is like CheckWritable. It also fails if the folders of all buckets that this node has had are
+// missing. Their disk is then probably not mounted, and would hide a new bucket when it returns.
+func (s *Service) CheckDisk() error {
+	var missing []string
+	for _, p := range s.cfg.View().PersistentInstances() {
+		dir := s.Dir(p)
+		if dir == nil || p.Status.ObservedGeneration == 0 || p.Status.Phase == wire.PhaseRemoving {
+			continue
+		}
+		if _, err := os.Stat(dir.path); !errors.Is(err, fs.ErrNotExist) {
+			return s.CheckWritable()
+		}
+		missing = append(missing, string(p.ID))
+	}
+
+	if len(missing) == 0 {
+		return s.CheckWritable()
+	}
+	return wire.Errorf(wire.CodeConflict, "%s on node %s lacks the folders of all its buckets (%s), so its disk is probably not mounted: mount it. "+
+		"If that disk is lost, first run framedb bucket remove %s --keep-data, and likewise for the others",
+		s.cfg.Dir, s.cfg.Node, strings.Join(missing, ", "), missing[0])
 }

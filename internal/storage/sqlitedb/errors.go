@@ -26,7 +26,7 @@ func errBatchFailed(cause error) error {
 }
 
 func errDamaged(path string, cause error) error {
-	return wire.Errorf(wire.CodeCorrupt, "the database %s is damaged: %v. framedb status names the remedy", path, cause)
+	return sqlstore.PageError("the database %s is damaged: %v", path, cause)
 }
 
 // codeOf returns SQLite's extended code of an error, and its primary one. Both are 0 for other errors.

@@ -20,6 +20,9 @@ const touchInterval = time.Minute
 
 // putInBucket stores a small object as a row, and any other as a body.
 func (u *upload) putInBucket(ctx context.Context) (objects.Info, error) {
+	if err := u.b.sparePages(ctx, u.key); err != nil {
+		return objects.Info{}, err
+	}
 	if u.src.Announced() <= bodies.MaxInline {
 		if err := u.fill(bodies.MaxInline + 1); err != nil {
 			return objects.Info{}, err

@@ -59,29 +59,7 @@ func (c catalog) selectEntries(ctx context.Context, condition string, args []any
 }
 
 func (c catalog) ReadRows(ctx context.Context, keys []objects.Key) (map[objects.Key][]byte, error) {
-	if len(keys) == 0 {
-		return nil, nil
-	}
-
-	found := make(map[objects.Key][]byte, len(keys))
-	args := keyArguments[string](keys)
-	err := c.b.withRetries(ctx, "read", func(ctx context.Context) error {
-		rows, err := c.b.db.QueryContext(ctx, "SELECT `key`, data FROM data_table WHERE `key` "+inList(args), args...)
-		if err != nil {
-			return err
-		}
-		defer rows.Close()
-
-		for rows.Next() {
-			var key string
-			var data []byte
-			if err := rows.Scan(&key, &data); err != nil {
-				return err
-			}
-			found[objects.Key(key)] = data
-		}
-		return rows.Err()
-	})
+	found, _, err := c.b.readValues(ctx, c.b.rowTable(), keys)
 	return found, err
 }
 

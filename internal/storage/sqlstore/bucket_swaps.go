@@ -27,7 +27,7 @@ func (c catalog) SwapAll(ctx context.Context, swaps []bodies.SmallSwap) error {
 	for _, row := range rows {
 		size += row.meta.size + rowOverhead
 	}
-	if size > int64(b.limits.Row) {
+	if size > int64(b.limits.Row) || b.mustSparePages() {
 		return errNotTogether
 	}
 	if err := b.reserve(ctx, roomForRows, size, 0); err != nil {

@@ -168,6 +168,9 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Cond
 		_, err = classify(err)
 		return err
 	}
+	if err := b.sparePages(ctx, key); err != nil {
+		return err
+	}
 	waits := b.keepWaiting(ctx)
 	ctx, cancel := b.commitContext(ctx)
 	defer cancel()

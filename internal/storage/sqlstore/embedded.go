@@ -96,10 +96,3 @@ func (e *Embedded) takeRoom(n int64) bool {
 	e.room -= n
 	return true
 }
-
-func (c catalog) CheckDatabase(ctx context.Context) error {
-	if c.b.embedded == nil {
-		return nil
-	}
-	return c.b.withRetries(ctx, "check", c.b.embedded.file.Check)
-}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 
 	"github.com/go-sql-driver/mysql"
@@ -77,6 +78,9 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 	if err.Number == 1105 && (strings.Contains(err.Message, "disk full") || strings.Contains(err.Message, "disk_full")) {
 		return final, withCode(wire.CodeDiskFull, "the database's disk is full", err)
 	}
+	if isAboutDamage(err) {
+		return final, PageError("the database is damaged: %v", err)
+	}
 	switch err.Number {
 	case 1213, 1205, // deadlock, lock wait timeout; on Galera also a failed certification or wsrep_sync_wait
 		8002, 8005, 8022, 9007, // TiDB: write conflicts, and a transaction to retry
@@ -107,6 +111,18 @@ func classifyNumber(err *mysql.MySQLError) (fault, error) {
 	}
 	return final, withCode(wire.CodeInternal, "the database refused", err)
 }
+
+func isAboutDamage(err *mysql.MySQLError) bool {
+	switch err.Number {
+	case 1034, 1194, 1195, 1712, 1877, 1932: // an index or a table is corrupt, or its file cannot be opened
+		return true
+	case 1030: // any error of the engine: a corrupt index, table or page, or a file that it has given up
+		return engineDamage.MatchString(err.Message)
+	}
+	return false
+}
+
+var engineDamage = regexp.MustCompile(`\berror (126|127|180|192|194)\b`)
 
 // unknownDatabase is the number of the error for a connection to a database that the server lacks.
 const unknownDatabase = 1049

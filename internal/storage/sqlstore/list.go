@@ -84,12 +84,16 @@ func (b *Backend) page(ctx context.Context, prefix, after string, limit int) (ob
 	var page objects.Page
 	err := b.withRetries(ctx, "list", func(ctx context.Context) error {
 		rows, err := b.listRows(ctx, rowSpan, limit)
-		if err != nil {
+		lacksRows := b.survives(err)
+		if err != nil && !lacksRows {
 			return err
 		}
 		metas, now, err := b.listMeta(ctx, metaSpan, limit)
 		if err != nil {
 			return err
+		}
+		if lacksRows {
+			rows = rowsOf(metas)
 		}
 		m := merge{order: b.order, prefix: prefix, last: after, limit: limit, now: now}
 		m.run(rows, metas)

@@ -35,6 +35,9 @@ func (b *Backend) statRow(ctx context.Context, key objects.Key) (lookupResult, e
 		f.meta, err = committedMeta(text)
 		return err
 	})
+	if b.survives(err) {
+		return b.lookUpWithoutRow(ctx, key, err)
+	}
 	return f, b.noteDamage(ctx, key, version{}, err)
 }
 
@@ -78,6 +81,9 @@ func (b *Backend) readRow(ctx context.Context, key objects.Key) (f lookupResult,
 		}
 		return rows.Close()
 	})
+	if b.survives(err) {
+		return b.lookUpWithoutRow(ctx, key, err)
+	}
 	if err == nil && f.meta.expires > 0 { // the server's time is needed only to check expiry
 		err = b.withRetries(ctx, "read the clock", func(ctx context.Context) error {
 			return b.stmt.now.QueryRowContext(ctx).Scan(&f.now)

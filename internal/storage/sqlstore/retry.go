@@ -69,6 +69,7 @@ func (b *Backend) retry(ctx context.Context, waits waitFunc, op string, f func(c
 		isSilent := b.gotNoAnswer(err, time.Since(began)) && time.Since(start) >= min(b.waitLimit, dialTimeout)
 		hasTriedEnough := try >= maxTries || isSilent
 		kind, result := classify(err)
+		b.notePage(result)
 		if kind == final || (hasTriedEnough && !(errors.Is(result, wire.ErrUnavailable) && waits())) {
 			return result
 		}

@@ -58,7 +58,7 @@ func TestSQLiteDamageIsNamedAndRebuilt(t *testing.T) {
 
 	s.agent.StartReady()
 	s.agent.AwaitOutput("bucket check corpus", 5, "is damaged", "a page is wrong")
-	s.agent.AwaitOutput("status", 0, "the database of bucket corpus is damaged", "framedb bucket adopt corpus --node n1 --rebuild")
+	s.agent.AwaitOutput("status", 0, "the database of bucket corpus is damaged", "framedb bucket repair corpus")
 
 	s.follow("A lost database")
 	s.wantWhole()

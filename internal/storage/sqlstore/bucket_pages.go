@@ -1,0 +1,179 @@
+package sqlstore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+)
+
+// A damaged page fails each statement that reaches it. In a bucket, the metadata alone says which objects
+// exist, so a page of data_table costs only the objects whose bytes it has.
+
+// ErrDamagedPage accompanies ErrCorrupt if the database cannot read one of its own pages.
+var ErrDamagedPage = errors.New("framedb status names the remedy")
+
+// PageError returns the error for a damaged page.
+func PageError(format string, args ...any) error {
+	return fmt.Errorf("%w. %w", wire.Errorf(wire.CodeCorrupt, format, args...), ErrDamagedPage)
+}
+
+func isDamagedPage(err error) bool {
+	if err == nil {
+		return false
+	}
+
+	_, result := classify(err)
+	return errors.Is(result, ErrDamagedPage)
+}
+
+// notePage tells the agent of a damaged page. It ignores other errors.
+func (b *Backend) notePage(err error) {
+	if b.bucket != nil && b.bucket.Pages != nil && isDamagedPage(err) {
+		b.bucket.Pages.NoteDamage()
+	}
+}
+
+// survives reports whether a read can go on without the rows of data_table.
+func (b *Backend) survives(err error) bool {
+	b.notePage(err)
+	return b.bucket != nil && isDamagedPage(err)
+}
+
+// lookUpWithoutRow finds a missing object, or one with a body, after the lookup of its row has failed with cause.
+func (b *Backend) lookUpWithoutRow(ctx context.Context, key objects.Key, cause error) (lookupResult, error) {
+	metas, now, err := b.selectMeta(ctx, b.db, "k = ?", []any{[]byte(key)})
+	switch {
+	case err != nil:
+		return lookupResult{}, cause
+	case len(metas) == 0:
+		return lookupResult{}, nil
+	case metas[0].hasBody(), metas[0].expired(now):
+		return lookupResult{meta: metas[0].meta, now: now}, nil
+	}
+	return lookupResult{}, fmt.Errorf("object %q cannot be read: %w", key, cause)
+}
+
+// rowsOf returns the keys that data_table should have.
+func rowsOf(metas []listed) (keys []string) {
+	for _, m := range metas {
+		if m.chunks == 0 {
+			keys = append(keys, m.key)
+		}
+	}
+	return keys
+}
+
+// mustSparePages reports whether a write may reach a damaged page. After such a write, MariaDB refuses
+// the whole table until it is restarted.
+func (b *Backend) mustSparePages() bool {
+	return b.embedded == nil && b.bucket != nil && b.bucket.Pages != nil && b.bucket.Pages.HasDamage()
+}
+
+// sparePages refuses to write a key that cannot be read.
+func (b *Backend) sparePages(ctx context.Context, key objects.Key) error {
+	if !b.mustSparePages() {
+		return nil
+	}
+
+	return b.withRetries(ctx, "look", func(ctx context.Context) error {
+		_, err := b.stmt.stat.ExecContext(ctx, []byte(key), string(key))
+		return err
+	})
+}
+
+// valueTable is one of the two tables of a key space.
+type valueTable struct {
+	name, key, value string
+	hasText          bool // the keys are bound as text
+}
+
+func (b *Backend) rowTable() valueTable { return valueTable{b.tables.rows, "`key`", "data", true} }
+
+func (b *Backend) metaTable() valueTable { return valueTable{b.tables.metadata, "k", "meta", false} }
+
+// readValues returns the values of those keys that exist and can be read, and the keys that cannot be read.
+func (b *Backend) readValues(ctx context.Context, t valueTable, keys []objects.Key) (found map[objects.Key][]byte, damaged []objects.Key, err error) {
+	found = make(map[objects.Key][]byte, len(keys))
+	if len(keys) == 0 {
+		return found, nil, nil
+	}
+	if err := b.addValues(ctx, t, keys, found); !isDamagedPage(err) {
+		return found, nil, err
+	}
+
+	for _, key := range keys {
+		if err := b.addValues(ctx, t, []objects.Key{key}, found); isDamagedPage(err) {
+			damaged = append(damaged, key)
+		} else if err != nil {
+			return nil, nil, err
+		}
+	}
+	return found, damaged, nil
+}
+
+func (b *Backend) addValues(ctx context.Context, t valueTable, keys []objects.Key, found map[objects.Key][]byte) error {
+	args := keyArguments[[]byte](keys)
+	if t.hasText {
+		args = keyArguments[string](keys)
+	}
+	query := fmt.Sprintf("SELECT %s, %s FROM %s WHERE %[1]s %[4]s", t.key, t.value, t.name, inList(args))
+
+	return b.withRetries(ctx, "read", func(ctx context.Context) error {
+		rows, err := b.db.QueryContext(ctx, query, args...)
+		if err != nil {
+			return err
+		}
+		defer rows.Close()
+
+		for rows.Next() {
+			var key string
+			var value []byte
+			if err := rows.Scan(&key, &value); err != nil {
+				return err
+			}
+			found[objects.Key(key)] = value
+		}
+		return rows.Err()
+	})
+}
+
+func (c catalog) CheckDatabase(ctx context.Context) error {
+	b := c.b
+	if b.embedded != nil {
+		return b.withRetries(ctx, "check", b.embedded.file.Check)
+	}
+	if engineOf(b.limits.Engine) == wire.EngineTiDB { // it has no pages
+		return nil
+	}
+
+	// CHECK TABLE would make MariaDB refuse a damaged table as a whole.
+	trees := []string{visibleTables.metadata + " FORCE INDEX (by_expiry)", "framedb_uploads FORCE INDEX (by_age)"}
+	for _, create := range slices.Concat([]string{createRoom}, allTables()) {
+		trees = append(trees, tableOf(create)+" FORCE INDEX (PRIMARY)")
+	}
+
+	for _, tree := range trees {
+		err := b.withRetries(ctx, "check", func(ctx context.Context) error { return drain(b.db.QueryContext(ctx, "SELECT 1 FROM "+tree)) })
+		if err != nil && !noSuchTable(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// drain reads all rows. Unlike a COUNT, they arrive before the connection's timeout however many there are.
+func drain(rows *sql.Rows, err error) error {
+	if err != nil {
+		return err
+	}
+	defer rows.Close()
+
+	for rows.Next() {
+	}
+	return rows.Err()
+}

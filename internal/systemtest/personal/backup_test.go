@@ -1,0 +1,65 @@
+package personal
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+	"github.com/framedb/framedb/internal/testkit/buckettest"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/remedytest"
+)
+
+func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
+	t.Parallel()
+	const copyText = "job run ./docs copy --content-type text/plain -- cat"
+
+	u := newUser(t, "data")
+	for i := range 5 {
+		// The middle of such a result has a page of its own.
+		u.write(fmt.Sprintf("docs/%d.txt", i), fmt.Sprintf("%s text %d %[1]s", strings.Repeat("x", 5000), i))
+	}
+	u.run(copyText, 0, summary+"copy 5 0 0 5")
+	want := u.run("job results ./docs copy", 0)
+
+	follow := func(text, start string, code int, words ...string) {
+		t.Helper()
+		u.run(strings.Join(remedytest.Args(t, text, start), " "), code, words...)
+	}
+
+	// damage flips a bit in a result, and returns the advice.
+	damage := func() (status string) {
+		t.Helper()
+		u.run("agent stop", 0)
+		folders, _ := filepath.Glob(filepath.Join(string(u.home), "bodies", "docs-*"))
+		buckettest.DamagePages(t, folders[0], "data_table", "text 2 ")
+
+		polltest.Eventually(t, func() error {
+			_, err := u.try("job results ./docs copy", 1, "is damaged", "text 1 ", "text 3 ")
+			return err
+		})
+		return u.run("--addr personal status --check", 6, "is damaged")
+	}
+
+	// Without a backup, the job computes what is gone, and nothing else.
+	follow(damage(), "framedb bucket repair", 1, "gone: results/copy/d/2.txt", "Run its jobs again")
+	u.run(copyText, 0, "has lost results in a rebuild", summary+"copy 5 0 0 1")
+
+	agenttest.Must(t, os.Mkdir(u.path("usb"), 0o700))
+	u.run("backup create ./docs --target ./docs/backups", 2, "overlaps")
+	follow(u.run("backup create ./docs --target ./usb", 2, "is not mounted"), "framedb backup init", 0)
+	u.run("backup create ./docs --target ./usb --name first", 0)
+
+	follow(damage(), "framedb bucket repair", 0, "restored from the backup first", "nothing is gone")
+	u.run("job results ./docs copy", 0, want)
+	u.run("--addr personal status --check", 0)
+
+	u.run("agent stop", 0)
+	agenttest.Must(t, os.RemoveAll(string(u.home)))
+	u.run("backup restore ./docs first --target ./usb", 0)
+	u.run(copyText, 0, summary+"copy 5 0 0 0")
+	u.run("job results ./docs copy", 0, want)
+}
