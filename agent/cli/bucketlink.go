@@ -108,7 +108,11 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 		return s.print(created.Links, func() { fmt.Fprintln(s.out, printable(nameOfLink(created.Links[0]))+" is being scanned") })
 	}
 
+	var scanned []wire.LinkStatus
+	defer func() { s.warnOfSameFiles(scanned) }()
+
 	return s.scanLinks(ctx, bucket, wire.ScanLinks{Folder: created.Links[0].Folder, IfNew: true}, func(link wire.LinkStatus) string {
+		scanned = append(scanned, link)
 		pronoun := "them"
 		if link.Scan.Files == 1 {
 			pronoun = "it"
@@ -117,6 +121,26 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 		return fmt.Sprintf("%s shows %s of %s. FrameDB only reads %s, and does not back %[4]s up",
 			nameOfLink(link), countOf(link.Scan.Files, "file"), cmp.Or(string(link.Node), link.Origin), pronoun)
 	})
+}
+
+// warnOfSameFiles says so if all members of a set show as many files and bytes, as they do for one NAS.
+func (s *session) warnOfSameFiles(links []wire.LinkStatus) {
+	if len(links) < 2 || links[0].Scan.Files == 0 {
+		return
+	}
+
+	first := links[0]
+	differs := func(link wire.LinkStatus) bool {
+		return link.Scan.Files != first.Scan.Files || link.Scan.Bytes != first.Scan.Bytes
+	}
+	if slices.ContainsFunc(links, differs) {
+		return
+	}
+
+	spec := first.LinkSpec
+	spec.Node, spec.Shared = "", true
+	s.note("warning: all %d servers seem to show the same files, and a job on the set would process each %[1]d times. "+
+		"If the directory is on a NAS, unlink it, and link it to a single bucket: %s", len(links), printable(findings.LinkCommand("BUCKET", spec)))
 }
 
 // warnOfDroppedPatterns says so if new links show files that those in their place have excluded.

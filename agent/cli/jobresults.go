@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -102,6 +103,9 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 }
 
 func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {
+	var damaged int
+	var firstDamage error
+
 	for result, err := range job.SelectedResults(ctx, selection) {
 		if err != nil {
 			return err
@@ -112,7 +116,13 @@ func (s *session) printResultLines(ctx context.Context, job *client.Job, target 
 			line.Bucket = result.Bucket
 		}
 		if line.Value, err = valueOfResult(ctx, result); err != nil {
-			return fmt.Errorf("the result for %q: %w", result.Key, err)
+			err = fmt.Errorf("the result for %q: %w", result.Key, err)
+			if wire.CodeOf(err) != wire.CodeCorrupt {
+				return err
+			}
+
+			damaged, firstDamage = damaged+1, cmp.Or(firstDamage, err)
+			continue
 		}
 		if line.Value == nil || isJSONLines(result.ContentType) {
 			line.Object = fmt.Sprintf("%s/%s", result.Bucket, result.StoredKey())
@@ -122,6 +132,10 @@ func (s *session) printResultLines(ctx context.Context, job *client.Job, target 
 		if err := writeJSONLine(s.out, line); err != nil {
 			return err
 		}
+	}
+
+	if damaged > 0 {
+		return fmt.Errorf("%s cannot be read, and all others are printed. The first is %w", plural(damaged, "result"), firstDamage)
 	}
 	return nil
 }

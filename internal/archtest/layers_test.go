@@ -54,7 +54,7 @@ func basicsAnd(folders ...string) []string { return slices.Concat(basics, folder
 var layers = []layer{
 	{"client/wire", nil, "everyone imports it"},
 	{"client", carried, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/atomicfile", "internal/storage/sqlstore", "internal/storage/tikv"},
+	{"deploy", []string{"client", "internal/atomicfile", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
 		"drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
@@ -100,7 +100,7 @@ var layers = []layer{
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
 			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/jobs/resultcsv",
-			"internal/frames", "internal/fleet"),
+			"internal/storage/backup", "internal/storage/bodies", "internal/frames", "internal/fleet"),
 		"it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},
 	{"agent", slices.Concat(subjects, basicsAnd("actors", "client", "cluster", "deploy", "httpapi", agentParts, "raftstore")),

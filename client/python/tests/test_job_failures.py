@@ -178,6 +178,20 @@ def test_unreachable_item_pauses_the_job_and_says_so_once(db: framedb.FrameDB, f
     assert "\x1b" not in caplog.text
 
 
+def test_results_fail_for_a_damaged_one_after_all_others(folder: Folder) -> None:
+    folder.put({"a": LARGE, "b": LARGE})
+    folder.job.run(lambda item: item.read())
+    result = f"results/{folder.job.name}/{folder.name}/a"
+    with folder.objects.local(result, unguarded=True) as path:
+        Path(path).resolve().unlink()
+
+    results = folder.job.results()
+    assert next(results) == (f"{folder.name}/b", LARGE)
+    with pytest.raises(framedb.Error, match="cannot be read"):
+        next(results)
+    folder.objects.delete(result)
+
+
 @pytest.mark.slow
 def test_item_that_alone_does_not_open_fails_by_name(folder: Folder) -> None:
     folder.put({"bad": LARGE, "good": LARGE})

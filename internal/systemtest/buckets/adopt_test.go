@@ -180,7 +180,7 @@ func TestRemovalOfAFailedAdoptionDeletesNothing(t *testing.T) {
 	a.Env = []string{"FRAMEDB_MARIADBD=/bin/false"}
 	a.StartReady()
 	a.Framedb("bucket adopt corpus --wait 0", 5)
-	a.AwaitOutput("bucket list", 0, "creating", "--rebuild")
+	a.AwaitOutput("bucket list", 0, "creating", "framedb bucket repair corpus")
 	a.Framedb("bucket remove corpus", 0)
 
 	a.MustStop()

@@ -56,14 +56,12 @@ func TestBucketNamesWhatFails(t *testing.T) {
 	})
 
 	t.Log("a restore names rotten pieces")
-	for _, name := range []string{"a", "b"} {
-		sum := objects.SumOf([]byte("text of " + name)).String()
-		s3.Write("backups", s3.Keys("backups", sum[2:])[0], []byte("text of ?"))
-	}
+	pack := objects.SumOf([]byte("text of atext of btext of c")).String()
+	s3.Write("backups", s3.Keys("backups", pack[2:])[0], []byte("text of ?text of ?text of c"))
 	a.Framedb("bucket create copy --store s3", 0)
 	a.Framedb("backup verify corpus one", 1, "damaged: own/a", "damaged: own/b")
 	a.Framedb("backup restore corpus one --to copy", 1, "1 object restored", "2 lost", "lost: own/a", "lost: own/b")
-	a.Framedb("backup create corpus --name two", 0, "18 B uploaded")
+	a.Framedb("backup create corpus --name two", 0, "27 B uploaded")
 	a.Framedb("backup restore corpus two --to copy", 0, "2 objects restored")
 
 	t.Log("a store takes no bodies")

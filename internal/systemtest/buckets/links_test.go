@@ -84,6 +84,8 @@ func TestLinkServesOtherNodes(t *testing.T) {
 	home.Framedb("bucket create site --each-node", 0)
 	home.AwaitOutput("bucket list", 0, "site-other/docs/", "unavailable: "+origin.Join("site")+" is not below an origin of node other")
 	home.Framedb("bucket unlink site/docs/", 0, "unlinked site-n1/docs/", "unlinked site-other/docs/")
+	home.Framedb("bucket link site/same/ "+origin.Join("nas"), 0, "would process each 2 times", "framedb bucket link BUCKET/same/ "+origin.Join("nas")+" --shared")
+	home.Framedb("bucket unlink site/same/", 0)
 
 	t.Log("a missing mount, across a restart")
 	origin.Unmount()

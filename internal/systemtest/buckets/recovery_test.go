@@ -83,7 +83,7 @@ func TestRecoveryInANewDeploymentAndOnANewServer(t *testing.T) {
 		retired := s.agent
 		s.agent = s.server(d.Add("n2"), s.t.TempDir())
 		d.StartReady()
-		s.follow("A server to retire", "n1:"+shownBodies, retired.BodiesDir())
+		s.follow("A bucket to move", "n1:"+shownBodies, retired.BodiesDir())
 		s.wantWhole()
 
 		s.agent.AwaitOutput("status", 0, "on node n1 has", "is a copy of bucket corpus, which is on node n2")

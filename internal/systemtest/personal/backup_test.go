@@ -41,7 +41,7 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 			_, err := u.try("job results ./docs copy", 1, "is damaged", "text 1 ", "text 3 ")
 			return err
 		})
-		return u.run("--addr personal status --check", 6, "is damaged")
+		return u.run("status --check --addr personal", 6, "is damaged")
 	}
 
 	// Without a backup, the job computes what is gone, and nothing else.
@@ -55,7 +55,7 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 
 	follow(damage(), "framedb bucket repair", 0, "restored from the backup first", "nothing is gone")
 	u.run("job results ./docs copy", 0, want)
-	u.run("--addr personal status --check", 0)
+	u.run("status --check --addr personal", 0)
 
 	u.run("agent stop", 0)
 	agenttest.Must(t, os.RemoveAll(string(u.home)))

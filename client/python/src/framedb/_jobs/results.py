@@ -25,9 +25,10 @@ def read_results(
 
     `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
     The keys lack `prefix`. Return the counts of the inputs that have no result, or None if the agent has not counted
-    all.
+    all. A damaged result raises its error only after all others.
     """
     after, backoff = "", Backoff(client.settings.retry_for)
+    damage: Error | None = None
 
     while True:
         began, progress = after, dict[str, int]()
@@ -36,9 +37,18 @@ def read_results(
             try:
                 for item, data in items:  # a JobItem for each small result would take a tenth of a table's time
                     bucket, key = item["bucket"], item["key"]
-                    whole = data if item.get("inline") else _read(JobItem(client, item, data))
-                    yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), whole
+                    try:
+                        whole = data if item.get("inline") else _read(JobItem(client, item, data))
+                    except Error as e:
+                        if e.code != "corrupt":
+                            raise
+                        damage = damage or e
+                    else:
+                        yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), whole
                     after = f"{bucket}/{key}"
+
+                if damage:
+                    raise damage
                 return None if began or "left" not in progress else progress
             except _InterruptedError as e:
                 error = e.error
