@@ -129,8 +129,17 @@ func (s *session) rebuildIfDamaged(ctx context.Context, name wire.FrameDBID, wai
 	if p.Backup != nil && p.Backup.Keep > 0 {
 		s.note("the schedule of %s deletes no backup until you give it --backup-keep again", name)
 	}
-	adopted, err = s.awaitRebuilt(ctx, adopted, wait)
-	return adopted.LastRebuild, err
+	if adopted, err = s.awaitRebuilt(ctx, adopted, wait); err != nil {
+		return nil, err
+	}
+
+	// The new database lists no linked file before a scan, so none of their results would count.
+	if len(p.Links) > 0 {
+		if _, err := s.client.ScanLinks(ctx, name, wire.ScanLinks{}, func(wire.BackupProgress) {}); err != nil {
+			s.note("warning: the results of linked files count again after a scan, which has failed: %s", printable(err.Error()))
+		}
+	}
+	return adopted.LastRebuild, nil
 }
 
 // repair restores what a rebuild has lost.

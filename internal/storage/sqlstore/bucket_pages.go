@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -15,11 +14,11 @@ import (
 // exist, so a page of data_table costs only the objects whose bytes it has.
 
 // ErrDamagedPage accompanies ErrCorrupt if the database cannot read one of its own pages.
-var ErrDamagedPage = errors.New("framedb status names the remedy")
+var ErrDamagedPage = errors.New("for the remedy, see framedb status")
 
 // PageError returns the error for a damaged page.
 func PageError(format string, args ...any) error {
-	return fmt.Errorf("%w. %w", wire.Errorf(wire.CodeCorrupt, format, args...), ErrDamagedPage)
+	return fmt.Errorf("%w; %w", wire.Errorf(wire.CodeCorrupt, format, args...), ErrDamagedPage)
 }
 
 func isDamagedPage(err error) bool {
@@ -153,7 +152,7 @@ func (c catalog) CheckDatabase(ctx context.Context) error {
 
 	// CHECK TABLE would make MariaDB refuse a damaged table as a whole.
 	trees := []string{visibleTables.metadata + " FORCE INDEX (by_expiry)", "framedb_uploads FORCE INDEX (by_age)"}
-	for _, create := range slices.Concat([]string{createRoom}, allTables()) {
+	for _, create := range allTables() {
 		trees = append(trees, tableOf(create)+" FORCE INDEX (PRIMARY)")
 	}
 

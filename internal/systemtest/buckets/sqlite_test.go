@@ -60,7 +60,7 @@ func TestSQLiteDamageIsNamedAndRebuilt(t *testing.T) {
 	s.agent.AwaitOutput("bucket check corpus", 5, "is damaged", "a page is wrong")
 	s.agent.AwaitOutput("status", 0, "the database of bucket corpus is damaged", "framedb bucket repair corpus")
 
-	s.follow("A lost database")
+	s.agent.FollowOutput("status", 0, "framedb bucket repair")
 	s.wantWhole()
 	s.agent.AwaitStatus(0)
 	s.shell("test -f " + s.folder() + "/.set-aside-sqlite-*/" + s.identity + ".db")
