@@ -100,9 +100,9 @@ func (r *restoreRun) transferGroup(ctx context.Context, group []Entry) error {
 
 	pack := &packReader{location: r.location, get: r.location.getPieceOrTwin}
 	isDone := map[objects.Key]bool{}
-	if r.opts.Batches != nil {
+	if r.opts.withCatalog != nil {
 		// After an error, each object goes by itself, and so learns whether the error is its own.
-		_ = r.opts.Batches(ctx, func(catalog bodies.Catalog) error { return r.restoreTogether(ctx, catalog, group, pack, isDone) })
+		_ = r.opts.withCatalog(ctx, func(catalog bodies.Catalog) error { return r.restoreTogether(ctx, catalog, group, pack, isDone) })
 	}
 
 	for _, e := range group {

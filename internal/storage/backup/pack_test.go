@@ -40,7 +40,7 @@ func putResults(t testing.TB, b *buckettest.Bucket, n int) {
 }
 
 func inBatches(b *buckettest.Bucket) backup.RestoreOptions {
-	return backup.RestoreOptions{Batches: func(_ context.Context, f func(bodies.Catalog) error) error { return f(b.Catalog) }}
+	return backup.IntoBucket(backup.RestoreOptions{}, func(_ context.Context, f func(bodies.Catalog) error) error { return f(b.Catalog) })
 }
 
 // describeAll returns the checksum and the metadata of each object.

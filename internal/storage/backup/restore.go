@@ -28,12 +28,18 @@ type RestoreOptions struct {
 	IgnoreExpiry bool
 	// Links are those of the destination. Objects in their folders cannot be restored.
 	Links Links
-	// Batches, if not nil, calls f with the catalog of the destination, which must be a bucket. It
-	// lets the objects of a pack share their statements.
-	Batches func(ctx context.Context, f func(bodies.Catalog) error) error
 	// Parallel and Progress are as in Options.
 	Parallel int
 	Progress func(Progress)
+
+	withCatalog func(context.Context, func(bodies.Catalog) error) error // set by IntoBucket
+}
+
+// IntoBucket returns options with which the objects of a pack share their statements. withCatalog calls
+// its argument with the catalog of the destination. This is no field, because a public package exposes those.
+func IntoBucket(opts RestoreOptions, withCatalog func(context.Context, func(bodies.Catalog) error) error) RestoreOptions {
+	opts.withCatalog = withCatalog
+	return opts
 }
 
 // Restored is the result of a restore.
