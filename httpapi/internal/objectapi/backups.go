@@ -219,9 +219,9 @@ func (s *Service) RestoreBackup(c *gin.Context, in *wire.RestoreBackup) (web.Rep
 	row, found := s.cfg.View().Persistent(to)
 	isBucket := found && row.Bodies != nil && s.cfg.Buckets != nil
 	if isBucket {
-		opts.Batches = func(ctx context.Context, f func(bodies.Catalog) error) error {
+		opts = backup.IntoBucket(opts, func(ctx context.Context, f func(bodies.Catalog) error) error {
 			return s.cfg.Buckets.Catalog(ctx, to, f)
-		}
+		})
 	}
 	return streamJob(s, c, at.name, func(ctx context.Context, progress func(backup.Progress)) (wire.RestoreReport, error) {
 		opts.Progress = progress

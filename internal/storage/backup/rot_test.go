@@ -329,7 +329,7 @@ func TestBackupsGoOnBesideADamagedMarkOrHead(t *testing.T) {
 func TestSweepDoesNotAdviseToDeleteTheBackupOfALaterVersion(t *testing.T) {
 	t.Parallel()
 	s := newShelf(t)
-	text := []byte("{\"format\": 2}\n")
+	text := fmt.Appendf(nil, "{\"format\": %d}\n", backup.Format+1)
 	s.s3.Write(bucket, s.s3.Keys(bucket, "/backups/one")[0], fmt.Appendf(text, "%v\n", objects.SumOf(text)))
 
 	_, err := s.repo.Sweep(t.Context(), source)

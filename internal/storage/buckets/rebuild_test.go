@@ -23,7 +23,7 @@ import (
 
 func rebuildInto(t testing.TB, dsn string, dir *buckets.Dir) (report wire.BucketRebuild, err error) {
 	t.Helper()
-	err = buckets.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), func(int64) {}, func(got wire.BucketRebuild) error {
+	err = buckets.Rebuild(t.Context(), rowOn("n1"), dir, buckettest.ServerOf(t, dsn), nil, func(int64) {}, func(got wire.BucketRebuild) error {
 		report = got
 		return nil
 	})
