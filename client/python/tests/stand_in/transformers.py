@@ -1,13 +1,15 @@
 """A stand-in for the package that the README's programs import. `make test-models` uses the real one."""
 
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
 
-def pipeline(task, model):
+def pipeline(task: str, model: str) -> Callable[[Any], list[Any]]:
     """Return a detector that takes all that is not black for a cat. The file `calls` gets a line for each call."""
     assert (task, model) == ("object-detection", "facebook/detr-resnet-50")
 
-    def detect(image):
+    def detect(image: Any) -> list[Any]:
         with Path("calls").open("a") as calls:
             calls.write("called\n")
 
