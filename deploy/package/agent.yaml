@@ -19,9 +19,10 @@ listen: 127.0.0.1:5000
 # The directories that `framedb bucket link` may show. The user framedb must be able to read them.
 #origins: [/mnt/nas]
 
-# Where `framedb backup create` writes, such as a second disk. docs/backups.md also shows S3.
+# Where `framedb backup create` writes, such as a second disk. Prepare it with
+# `framedb backup init /mnt/backup`. docs/backups.md also shows S3.
 #backup_targets:
-#- {name: second-disk, directory: /mnt/backups/framedb}
+#- {name: second-disk, directory: /mnt/backup}
 
 # The service does not have your shell's PATH. Name an ffmpeg that is not the system's.
 #ffmpeg: /opt/ffmpeg/bin/ffmpeg

@@ -85,14 +85,14 @@ func (o *object) checksum(ctx context.Context) (objects.Sum, error) {
 // AddContents reads listed files, and sets their Content. Later listings have it too, until a scan finds
 // another stamp or ctime. It leaves out a file that has changed again, or that alone cannot be read.
 //
-// Errors: ErrUnavailable, those of the bucket, and ctx's. Some files may have their Content then.
+// Errors: ErrUnavailable, and ctx's. Some files may have their Content then.
 func (s *Service) AddContents(ctx context.Context, bucket wire.FrameDBID, listed []*bodies.Entry) error {
 	for _, l := range s.linksOf(bucket, "") {
 		files := slices.DeleteFunc(slices.Clone(listed), func(f *bodies.Entry) bool { return !overlaps(&l.Link, string(f.Key)) })
 
 		readErr := l.readContents(ctx, files)
-		if err := l.storeContents(ctx, files); err != nil {
-			return err
+		if err := l.storeContents(ctx, files); err != nil && ctx.Err() == nil { // a full disk only costs another read
+			s.cfg.Logger.Warn("the checksums of linked files are not stored", "framedb_id", bucket, "err", err)
 		}
 		if readErr != nil {
 			return readErr

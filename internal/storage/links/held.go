@@ -59,9 +59,10 @@ func heldIn(ctx context.Context, key objects.Key) *Held {
 	return nil
 }
 
-// find is like stat, unless the context has a version that the listing shows.
+// find is like stat, unless the context has a version that the listing shows. A mount is always asked,
+// because the listed ctime could name the cached copy of another file with that stamp.
 func (l *link) find(ctx context.Context, key objects.Key) (Stat, error) {
-	if h := heldIn(ctx, key); h != nil {
+	if h := heldIn(ctx, key); h != nil && !l.isMounted() {
 		if info := h.listedIn(ctx, l); info != nil {
 			return *info, nil
 		}
