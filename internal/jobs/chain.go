@@ -112,15 +112,19 @@ func (s selection) resultsAndLack(ctx context.Context, lastRun wire.JobSelection
 	selected.definition = s.definition.selecting(lastRun)
 
 	return func(yield func(*bodies.Entry, error) bool) {
-		err := s.walk(ctx, func(c candidate) error {
-			v := s.definition.judge(c, noRun)
-			switch {
-			case v == verdictDone && !yield(c.withSource(), nil):
-				return errEnough
-			case v != verdictDone && selected.selects(c.input) && !s.definition.isFor(c.result, c.input):
-				s.earlier.count(s, v)
+		partialOf := s.partialFinder(ctx)
+		err := s.walk(ctx, func(c candidate) (err error) {
+			if v := s.definition.judge(c, noRun); v != verdictDone {
+				if selected.selects(c.input) && !s.definition.isFor(c.result, c.input) {
+					s.earlier.count(s, v)
+				}
+				c.result, err = partialOf(c.input)
 			}
-			return nil
+
+			if c.result != nil && !yield(c.withSource(), nil) {
+				return errEnough
+			}
+			return err
 		})
 
 		if err != nil && err != errEnough {

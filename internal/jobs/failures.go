@@ -197,7 +197,7 @@ func (s selection) readFailures(ctx context.Context, page []bodies.Entry) ([]*st
 		}
 	}
 
-	found, err := s.bucket.findAll(ctx, related)
+	found, err := s.findWithPartials(ctx, related)
 	if err != nil {
 		return nil, err
 	}

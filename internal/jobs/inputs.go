@@ -58,9 +58,15 @@ func (s selection) matches(input *bodies.Entry, match func(wire.JobSelection, st
 // inputs yields the job's inputs.
 func (s selection) inputs(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
+		isCompanion := s.companionFinder(ctx)
+
 		for input, err := range s.folder(ctx) {
 			if err != nil || s.selects(input) {
-				if !yield(input, err) {
+				isLeftOut := false
+				if err == nil {
+					isLeftOut, err = isCompanion(input)
+				}
+				if !isLeftOut && !yield(input, err) {
 					return
 				}
 			} else if s.otherCase != nil && s.matches(input, isOtherCase) {
@@ -118,6 +124,7 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 		}
 
 		inner.earlier, inner.comparison = s.earlier, s.comparison
+		inner.withPartial = s.definition.Rows
 		if s.earlier != nil {
 			inner.resultsAndLack(ctx, parent.JobSelection)(yield)
 		} else {

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/keysource"
+	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -112,42 +115,46 @@ func (s selection) pruneParts(ctx context.Context, force bool) error {
 		return nil
 	}
 
-	// Saved answers are named by a hash, so only a walk over the inputs can tell whose they are.
-	isDone := map[string]bool{} // by the owners of parts, once their inputs have been seen
-	hasParts := map[string]bool{}
-	for _, folder := range partsFolders(d.Name) {
-		for entry, err := range s.bucket.objects(ctx, folder, "", nil) {
-			if err != nil {
-				return err
-			}
-			hasParts[ownerOfParts(d.Name, entry.Key)] = true
-		}
-	}
-	if len(hasParts) == 0 {
-		return nil
-	}
-
-	err := s.pairs(ctx, func(p pair) error {
-		if owner := savedPrefix(d.Name, p.input.Key); hasParts[owner] {
-			isDone[owner] = d.isCurrent(p.result, p.input)
-		}
-		return nil
-	})
+	owners, err := s.ownersOfParts(ctx)
 	if err != nil {
 		return err
 	}
 
 	return s.bucket.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool {
-		owner := ownerOfParts(d.Name, entry.Key)
-		done, hasInput := isDone[owner]
+		owner, isKnown := owners[ownerOfParts(d.Name, entry.Key)]
 
 		switch {
-		case !hasParts[owner] || !s.scope.Allows(entry.Key):
+		case !isKnown || !s.scope.Allows(entry.Key):
 			return false
-		case hasInput:
-			return done || entry.User[metaVersion] != d.Version
+		case owner.input != nil:
+			return d.isCurrent(owner.result, owner.input) || entry.User[metaVersion] != d.Version
 		}
 		return !d.isPartialOfRecording(entry) && (force || entry.User[metaLinked] == "")
+	})
+}
+
+// ownersOfParts returns the inputs that have parts, by their savedPrefix. Those that are gone have an empty pair.
+// Saved answers are named by a hash, so only a walk over the inputs can tell whose they are.
+func (s selection) ownersOfParts(ctx context.Context) (map[string]pair, error) {
+	name, owners := s.definition.Name, map[string]pair{}
+	for _, folder := range partsFolders(name) {
+		for entry, err := range s.bucket.objects(ctx, folder, "", nil) {
+			if err != nil {
+				return nil, err
+			}
+			owners[ownerOfParts(name, entry.Key)] = pair{}
+		}
+	}
+	if len(owners) == 0 {
+		return nil, nil
+	}
+
+	return owners, s.pairs(ctx, func(p pair) error {
+		prefix := savedPrefix(name, p.input.Key)
+		if _, hasParts := owners[prefix]; hasParts {
+			owners[prefix] = p
+		}
+		return nil
 	})
 }
 
@@ -174,8 +181,65 @@ func (s selection) partialFinder(ctx context.Context) func(input *bodies.Entry) 
 		if err != nil || !d.isFor(partial, input) {
 			return nil, err
 		}
+		if s.depth > 0 {
+			return asInput(*partial), nil
+		}
 		return partial, nil
 	}
+}
+
+// asInput returns a partial result as the input of a later step. It has the key of the whole result, so that the
+// step finds its answers again once that exists.
+func asInput(partial bodies.Entry) *bodies.Entry {
+	name, input, _ := jobwire.SplitPartial(string(partial.Key))
+	partial.Key = objects.Key(jobwire.ResultsFolder(name) + input)
+
+	user := map[string]string{jobwire.MetaPartial: "true"}
+	maps.Copy(user, partial.User)
+	partial.User = user
+	return &partial
+}
+
+// storedKey returns where the bytes of a task are.
+func storedKey(t *schedule.Task) objects.Key {
+	if name, input, isResult := jobwire.SplitResult(string(t.Key)); isResult && t.User[jobwire.MetaPartial] != "" {
+		return partialKey(name, objects.Key(input))
+	}
+	return t.Key
+}
+
+// findPartialInputs returns the partial results that stand for those of the keys which are results, as asInput does.
+func (b bucket) findPartialInputs(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
+	var partials []objects.Key
+	for _, key := range keys {
+		if name, input, isResult := jobwire.SplitResult(string(key)); isResult {
+			partials = append(partials, partialKey(name, objects.Key(input)))
+		}
+	}
+	if partials == nil {
+		return nil, nil
+	}
+
+	found, err := b.findAll(ctx, partials)
+	inputs := map[objects.Key]bodies.Entry{}
+	for _, partial := range found {
+		input := asInput(partial)
+		inputs[input.Key] = *input
+	}
+	return inputs, err
+}
+
+// findWithPartials is like findAll. For a job on rows, the partial results of the step before count as its inputs.
+func (s selection) findWithPartials(ctx context.Context, keys []objects.Key) (map[objects.Key]bodies.Entry, error) {
+	found, err := s.bucket.findAll(ctx, keys)
+	if err != nil || !s.definition.Rows || !s.definition.isLaterStep() {
+		return found, err
+	}
+
+	inputs := slices.DeleteFunc(slices.Clone(keys), func(key objects.Key) bool { return !strings.HasPrefix(string(key), s.definition.Folder) })
+	partials, err := s.bucket.findPartialInputs(ctx, inputs)
+	maps.Copy(found, partials)
+	return found, err
 }
 
 // withPartials merges whole and partial results in the order of their inputs. An input that has both gets the whole one.

@@ -21,6 +21,7 @@ func TestJobWithParts(t *testing.T) {
 		"DiscardsPartsThatNobodyWillUse":     testDiscardedParts,
 		"OffersThePreviousResultOfItsRows":   testPreviousResult,
 		"RefusesWorkersWithoutTheSameOption": testRefusedParts,
+		"LeavesOutTheCompanionsOfVideos":     testCompanions,
 	})
 }
 
@@ -185,4 +186,13 @@ func testRefusedParts(fx *fixture) {
 	w := fx.connect("corpus/whole", docs)
 	w.save(w.take().ID, "saved")
 	w.refused("op", "field parts")
+}
+
+func testCompanions(fx *fixture) {
+	fx.putDocs("GL01.LRV", "GX01.MP4", "GX01.THM", "a/alone.thm", "b.en.srt", "b.mov", "sub/b.srt")
+	frames := jobwire.Hello{Folder: "docs/", Frames: &jobwire.Frames{FPS: 1}}
+	fx.connect("corpus/all", frames).finish(4, 0, "docs/GX01.MP4", "docs/a/alone.thm", "docs/b.mov", "docs/sub/b.srt")
+
+	frames.Include = []string{"*.LRV"}
+	fx.connect("corpus/previews", frames).finish(1, 0, "docs/GL01.LRV")
 }

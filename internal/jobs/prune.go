@@ -99,13 +99,17 @@ func trace(ctx context.Context, result *bodies.Entry, inputs []*cursor) (lineage
 	return found, nil
 }
 
-// findAgain is like find. The cursor's page may be old, so it looks a missing object up once more.
+// findAgain is like find. The cursor's page may be old, so it looks a missing object up once more. A partial result
+// stands for a missing whole one.
 func (c *cursor) findAgain(ctx context.Context, key string) (*bodies.Entry, error) {
 	if entry, err := c.find(ctx, key); entry != nil || err != nil {
 		return entry, err
 	}
 
 	found, err := c.bucket.findAll(ctx, []objects.Key{objects.Key(key)})
+	if err == nil && len(found) == 0 {
+		found, err = c.bucket.findPartialInputs(ctx, []objects.Key{objects.Key(key)})
+	}
 	if entry, exists := found[objects.Key(key)]; exists {
 		return &entry, nil
 	}

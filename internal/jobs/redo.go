@@ -100,7 +100,7 @@ func (s *Service) findInputs(ctx context.Context, job *storedJob, scope Scope, k
 	for _, member := range job.members {
 		sel := s.selectionOf(job, member, scope)
 		for page := range slices.Chunk(wanted, pageSize) {
-			found, err := sel.bucket.findAll(ctx, page)
+			found, err := sel.findWithPartials(ctx, page)
 			if err != nil {
 				return nil, err
 			}

@@ -73,12 +73,12 @@ func (w workerInputs) Room() int64 {
 }
 
 func (w workerInputs) Prefetch(ctx context.Context, t *schedule.Task) {
-	w.service.cfg.Prefetch(ctx, t.Bucket, t.Key, t.Sum)
+	w.service.cfg.Prefetch(ctx, t.Bucket, storedKey(t), t.Sum)
 }
 
 func (w workerInputs) HasChanged(ctx context.Context, t *schedule.Task) bool {
-	found, err := w.service.bucket(t.Bucket).findAll(ctx, []objects.Key{t.Key})
-	input, exists := found[t.Key]
+	found, err := w.service.bucket(t.Bucket).findAll(ctx, []objects.Key{storedKey(t)})
+	input, exists := found[storedKey(t)]
 	return err == nil && (!exists || sumOf(&input) != t.Sum)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/ingest/images"
+	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/video"
 )
 
@@ -79,9 +80,6 @@ const (
 	// videoExtensions mark the files that go to ffmpeg although their first bytes are unknown. They
 	// include playlists, for which it gives the better error.
 	videoExtensions = ".264 .265 .asf .avi .dav .dv .ffconcat .flv .h264 .h265 .hevc .ivf .m2ts .m2v .m3u .m3u8 .m4v .mkv .mov .mp4 .mpd .mpeg .mpg .mts .mxf .nut .ogv .ts .webm .wmv .y4m"
-	// companionExtensions mark what cameras write beside a video: thumbnails, previews, subtitles,
-	// sound and metadata.
-	companionExtensions = ".aae .gpx .lrf .lrv .scr .srt .thm .vtt .wav .xml .xmp"
 )
 
 func hasExtension(path, list string) bool {
@@ -139,7 +137,7 @@ func (s *session) listInputs(ctx context.Context, args []string, o *Options) ([]
 	}
 
 	// The files of other shards are opened only if one of them may be the video of a companion.
-	if o.Shard.Of > 0 && !slices.ContainsFunc(all, func(in ingestInput) bool { return hasExtension(in.path, companionExtensions) }) {
+	if o.Shard.Of > 0 && !slices.ContainsFunc(all, func(in ingestInput) bool { return objectdir.MayBeCompanion(in.path) }) {
 		all = o.Shard.filter(all)
 	}
 	for i, in := range all {
@@ -313,20 +311,15 @@ func (s *session) holdsInputs(ctx context.Context, dir ingestInput) bool {
 
 // withoutCompanions leaves out the files that belong to a video among the inputs.
 func (s *session) withoutCompanions(all []ingestInput) []ingestInput {
-	stem := func(path string) string { return strings.ToLower(strings.TrimSuffix(path, filepath.Ext(path))) }
-	videos := map[string]string{} // by the stems that their companions may have
+	videos := objectdir.Videos{}
 	for _, in := range all {
-		if in.isVideo() && !hasExtension(in.path, companionExtensions) {
-			own := stem(in.path)
-			videos[own], videos[own+"m01"] = in.path, in.path // the latter is Sony's
-			if dir, name := filepath.Split(own); strings.HasPrefix(name, "gh") || strings.HasPrefix(name, "gx") {
-				videos[dir+"gl"+name[2:]] = in.path // a GoPro's preview
-			}
+		if in.isVideo() {
+			videos.Add(filepath.ToSlash(in.path))
 		}
 	}
 	return slices.DeleteFunc(all, func(in ingestInput) bool {
-		owner := cmp.Or(videos[stem(in.path)], videos[stem(stem(in.path))]) // as in a.en.srt
-		if owner == "" || in.leftOut != nil || !hasExtension(in.path, companionExtensions) {
+		owner := videos.OwnerOf(filepath.ToSlash(in.path))
+		if owner == "" || in.leftOut != nil {
 			return false
 		}
 		s.note("skipping %s: it belongs to the video %s", in.path, filepath.Base(owner))

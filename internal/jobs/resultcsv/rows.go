@@ -37,7 +37,7 @@ type splitter struct {
 
 func (s *splitter) split(contentType string, body io.Reader, f func(row) error) error {
 	form, parameters, _ := mime.ParseMediaType(contentType) // without a form, the result is bytes
-	if form == forms.Rows || form == forms.Frames {
+	if form == forms.Rows || form == forms.Frames || form == forms.Answers {
 		return s.splitLines(form, body, f)
 	}
 
@@ -76,6 +76,13 @@ func (s *splitter) splitLines(form string, body io.Reader, f func(row) error) er
 			return unfitError{err}
 		}
 
+		if form == forms.Answers {
+			if err := s.splitAnswer(value, f); err != nil {
+				return err
+			}
+			continue
+		}
+
 		r := s.rowOf(value)
 		if form == forms.Frames {
 			r = flattened(r)
@@ -89,6 +96,19 @@ func (s *splitter) splitLines(form string, body io.Reader, f func(row) error) er
 		return errTooLarge
 	}
 	return lines.Err()
+}
+
+// splitAnswer gives the answer for a row its number. A null gives no row.
+func (s *splitter) splitAnswer(line json.RawMessage, f func(row) error) error {
+	number, value, err := forms.FromAnswer(line)
+	if err != nil {
+		return unfitError{err}
+	}
+
+	if value[0] == 'n' {
+		return nil
+	}
+	return f(joined(row{{Name: "row", Value: number}}, s.rowOf(value)))
 }
 
 // valueOf returns a result as valid JSON without spaces.
