@@ -62,6 +62,7 @@ func measureJob(b *bench) {
 		{"job: small pictures to a table", measurePictures},
 		{"job: small pictures, calls repeated after a kill half way", measureKilledPictures},
 		{"job: a video", measureVideoJob},
+		{"job: the rows of one file", measureRowJob},
 	} {
 		if !b.skips(part.name) {
 			check(b.try(func(b *bench) { part.measure(b, part.name) }))

@@ -20,6 +20,7 @@ LATER_PAGES = [
     "docs/personal.md",
     "docs/python.md",
     "docs/recording.md",
+    "docs/row-jobs.md",
     "docs/runs.md",
     "docs/s3.md",
     "docs/stages.md",

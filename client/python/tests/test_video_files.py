@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+import itertools
+import json
 import pickle
 import struct
 import subprocess
 from collections import defaultdict
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pytest
-from agents import Agent, program
+from agents import ROOT, Agent, program
+from test_image_files import HEIC
 from videos import B_FRAMES, H265, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
 from framedb._jobs.frames import JobFrame, read_frames
 from framedb._video import decoder
+from framedb._video.losses import DamagedVideoError, Loss
 
 HDR = "-pix_fmt yuv420p10le -color_primaries bt2020 -colorspace bt2020nc -color_trc "
 ENCODED = {
@@ -59,10 +64,21 @@ def odd(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def frames_of(path: Path, fps: float = 0, size: str = "") -> list[JobFrame]:
+def item_of(path: Path) -> framedb.JobItem:
     data = path.read_bytes()
     fields = {"key": path.name, "size": len(data), "bucket": "b", "checksum": "", "inline": True}
-    return list(read_frames(framedb.JobItem(None, fields, data), fps, size))  # type: ignore[arg-type]
+    return framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
+
+
+def frames_of(path: Path, fps: float = 0, size: str = "") -> list[JobFrame]:
+    return list(read_frames(item_of(path), fps, size))
+
+
+def frames_and_losses(path: Path, fps: float) -> tuple[list[JobFrame], Sequence[Loss]]:
+    frames: list[JobFrame] = []
+    with pytest.raises(DamagedVideoError) as damaged:
+        frames.extend(read_frames(item_of(path), fps, ""))
+    return frames, damaged.value.losses
 
 
 @pytest.mark.slow
@@ -89,7 +105,7 @@ def test_video_gives_the_first_frame_of_each_interval(odd: Path, fps: float) -> 
     for path in odd.iterdir():
         first: dict[int, Any] = {}
         for frame in frames_of(path):
-            first.setdefault(int(frame.position * fps + 0.001), frame)
+            first.setdefault(int(frame.position * fps + 0.001 * max(fps, 1)), frame)
 
         got = frames_of(path, fps)
         assert [frame.position for frame in got] == [frame.position for frame in first.values()], path.name
@@ -149,3 +165,66 @@ def test_video_that_is_none_fails(odd: Path, tmp_path: Path) -> None:
     for path in tmp_path.iterdir():
         with pytest.raises(framedb.Error, match=r"no video track|neither a video|cut off|damaged|playlist"):
             frames_of(path)
+
+
+@pytest.mark.parametrize(
+    ("name", "options"),
+    [("v.mp4", ""), ("v.mp4", OPEN_GOP), ("v.mkv", B_FRAMES), ("v.ts", ""), ("v.ts", B_FRAMES)],
+    ids=["mp4", "open-mp4", "b-mkv", "ts", "b-ts"],
+)
+def test_damage_costs_only_its_own_frames(tmp_path: Path, name: str, options: str) -> None:
+    path = make(tmp_path / name, f"-movflags +faststart {options}", NOISE, frames=150)
+    whole, good = path.read_bytes(), {frame.position: frame.data for frame in frames_of(path)}
+
+    middle = len(whole) * 5 // 12 // 188 * 188
+    path.write_bytes(
+        whole[:middle] + bytes(len(whole) // 30 // 188 * 188) + whole[middle + len(whole) // 30 // 188 * 188 :]
+    )
+    for fps in 0, 5:
+        frames, (loss,) = frames_and_losses(path, fps)
+        assert all(frame.data == good[frame.position] for frame in frames)
+        assert 1.9 <= loss.start < loss.end <= 4
+        assert [frame.position for frame in frames if frame.restarted] == [pytest.approx(loss.end)]
+        assert [frame.number for frame in frames] == list(range(len(frames)))
+
+        wanted = [p for p in list(good)[:: 5 if fps else 1] if not loss.start - 0.2 < p < loss.end]
+        assert set(wanted) <= {frame.position for frame in frames}
+
+    path.write_bytes(whole[: len(whole) * 5 // 6])
+    frames, (loss,) = frames_and_losses(path, 0)
+    assert (loss.end, len(frames) >= 110) == (None, True)
+    assert all(frame.data == good[frame.position] for frame in frames)
+
+
+def test_alpha_channel_of_vp9_is_no_damage(tmp_path: Path) -> None:
+    source = "nullsrc=s=64x64:r=25:d=0.4,format=yuva420p,geq=lum=128:a=random(0)*255,setpts='PTS+floor(N/3)*5'"
+    options = "-fps_mode passthrough -c:v libvpx-vp9 -deadline realtime -cpu-used 8 -crf 4 -b:v 0"
+    ffmpeg("-f", "lavfi", "-i", source, *options.split(), tmp_path / "v.webm")
+    assert len(frames_of(tmp_path / "v.webm")) == 10
+
+
+def test_heic_is_read_by_the_decoder_of_images(tmp_path: Path) -> None:
+    (path := tmp_path / "photo.heic").write_bytes(HEIC)
+    (frame,) = frames_of(path, 1)
+    assert np.array_equal(frame.numpy(), item_of(path).numpy())
+
+
+def test_raw_mjpeg_is_a_video(tmp_path: Path) -> None:
+    path = make(tmp_path / "v.mjpeg", "-c:v mjpeg -strict unofficial", frames=10)
+    assert [number(frame.numpy()) for frame in frames_of(path)] == list(range(10))
+    assert len(frames_of(path.rename(tmp_path / "photo.jpg"))) == 1
+
+
+def test_rate_selects_the_frames_of_the_shared_cases() -> None:
+    for case in json.loads((ROOT / "client/testdata/frame_rates.json").read_text())["cases"]:
+        rate, ticks = decoder.Rate(case["fps"]), case["ticks_per_second"]
+        slots = [rate.slot_of(round(n * ticks / case["rate"]) / ticks) for n in range(case["frames"])]
+
+        wanted = itertools.accumulate(itertools.cycle(case["steps"]), initial=0)
+        assert sorted(map(slots.index, set(slots))) == list(itertools.takewhile(case["frames"].__gt__, wanted)), case
+
+
+def test_matroska_gives_all_frames_at_its_own_rate(tmp_path: Path) -> None:
+    ffmpeg("-f", "lavfi", "-i", "color=s=16x16:r=30:d=1", "-c:v", "libx264", tmp_path / "v.mkv")
+    for fps, step in (30, 1), (15, 2):
+        assert [round(30 * frame.position) for frame in frames_of(tmp_path / "v.mkv", fps)] == list(range(0, 30, step))

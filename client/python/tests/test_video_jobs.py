@@ -26,9 +26,16 @@ from test_examples import has_joined, remove_groups
 from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
+from framedb._jobs import part_health
 from framedb._jobs import wire as job_wire
+from framedb._jobs.run import Run
 
 WRAP = 1 << 33
+
+
+@pytest.fixture(autouse=True)
+def no_rests(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(part_health, "RESTS", (0.0, 0.0))
 
 
 def numbers(frame: Any) -> dict[str, Any]:
@@ -79,6 +86,48 @@ def test_video_job_names_what_fails(db: framedb.FrameDB, folder: Folder, tmp_pat
     assert "at most 65536" in causes.pop("large")
     assert "the frame at 1.000 s: result cannot be stored: it has the type str" in causes.pop("text")
     assert folder.results() == {"good": [{"position": 1, "meta": {}}]}
+
+
+def test_frame_that_fails_fails_alone(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    folder.put({"v.mp4": make(tmp_path / "v.mp4").read_bytes()})
+    job, calls = db.job(folder.path, folder.name, fps=2), []
+
+    def function(frame: framedb.JobFrame) -> dict[str, Any]:
+        calls.append((frame.number, frame.restarted))
+        return {"n": 1 // (frame.number != bad) * frame.number}
+
+    bad = 1
+    with pytest.raises(framedb.JobFailedError, match=r"v\.mp4: the frame at 0\.520 s: ZeroDivisionError"):
+        job.run(function)
+    assert calls == [(0, True), *[(1, False)] * 3, (2, True), (3, False)]
+    assert job.table(partial=True)["n"].to_pylist() == [0, 2, 3]
+
+    bad, calls = -1, []
+    job.run(function)
+    assert (calls, job.table()["n"].to_pylist()) == ([(1, True)], [0, 1, 2, 3])
+
+
+def test_frames_of_one_video_run_together_if_they_need_no_order(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path
+) -> None:
+    folder.put({"v.mp4": make(tmp_path / "v.mp4", frames=12).read_bytes()})
+    job, together = db.job(folder.path, folder.name, fps=0), threading.Barrier(4, timeout=120)
+
+    job.run(lambda frame: {"place": together.wait(), **numbers(frame)}, workers=4, ordered=False)
+    assert job.table()["n"].to_pylist() == list(range(12))
+
+
+def test_video_job_saves_nothing_for_an_agent_that_knows_no_parts(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    hello = Run.hello
+    monkeypatch.setattr(Run, "hello", lambda run: {**hello(run), "parts": False})
+    folder.put(dict.fromkeys(["bad", "good"], make(tmp_path / "v.mp4").read_bytes()))
+
+    job = db.job(folder.path, folder.name, fps=1)
+    with pytest.raises(framedb.JobFailedError, match=r"bad: the frame at 1\.000 s"):
+        job.run(lambda frame: {"n": 1 // (frame.key.endswith("good") or not frame.position)})
+    assert [Path(key).name for key, _ in job.results(partial=True)] == ["good"]
 
 
 def test_video_job_keeps_its_rate_with_its_version(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
@@ -144,6 +193,42 @@ def record(folder: Folder, camera: str, video: Path, start: int, rotate: int | N
     return keys
 
 
+def test_recording_job_counts_its_intervals_from_1970(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    start = int(time.time()) // 3 * 3 - 599
+    record(folder, folder.name, make(tmp_path / "v.mp4", frames=150), start)
+
+    job = db.recording(folder.name).job(folder.name, fps=1 / 3)
+    assert job.run(numbers).done == 6
+    assert job.table()["n"].to_pylist() == [50, 125]
+
+
+def test_recording_job_fills_all_but_the_damaged_images(db: framedb.FrameDB, folder: Folder) -> None:
+    start, name, damaged = int(time.time()) - 600, folder.name, (37, 137)
+    Image.new("RGB", (16, 8), "red").save(photo := io.BytesIO(), "jpeg")
+
+    for first in 0, 100:
+        data = b""
+        for n in range(first, first + 100):
+            image = photo.getvalue()[: -300 if n in damaged else None]
+            head = {"id": str(n), "time": iso(start + n / 10), "sizes": [{"size": "16x8", "bytes": len(image)}]}
+            text = json.dumps({**head, "format": "jpeg"}).encode()
+            data += len(text).to_bytes(4, "big") + len(image).to_bytes(4, "big") + text + image
+
+        begin = start + first // 10
+        key = f"recordings/{name}/{datetime.fromtimestamp(begin, timezone.utc):%Y-%m-%d/%H/%M-%S}.000.frames"
+        folder.objects.put(key, data, meta={"start": iso(begin), "end": iso(begin + 10), "frames": 100})
+
+    job, calls = db.recording(name).job(name, fps=0), []
+    for _ in range(2):
+        with pytest.raises(framedb.JobFailedError, match=r"damaged near 3\.7 s .* up to 3\.8 s"):
+            job.run(lambda frame: calls.append(frame.time) or {"label": "seen"}, fill=True)
+
+    with db.recording(f"{name}.{name}").results(start, start + 20) as found:
+        assert [round(10 * (result.time - start)) for result in found] == [n for n in range(200) if n not in damaged]
+    assert [round(10 * (end - start)) for _, end in found.gaps] == [38, 138]
+    assert (len(calls), len(job.table()), len(job.table(partial=True))) == (198, 0, 198)
+
+
 def test_recording_job_gives_each_frame_once_and_upright(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
     start, camera = int(time.time()) - 600, f"{folder.name}-a"
     video = make(tmp_path / "v.mp4", OPEN_GOP + ":repeat-headers=1 -g 30", "transpose=cclock", frames=120)
@@ -205,7 +290,7 @@ def test_recording_job_goes_through_each_bucket(
 def test_recording_job_is_found_by_time_and_outlives_its_video(
     agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path
 ) -> None:
-    start, camera, name = int(time.time()) - 600, f"{folder.name}-gate", folder.name
+    start, camera, name = int(time.time()) // 2 * 2 - 600, f"{folder.name}-gate", folder.name
     keys = record(folder, camera, make(tmp_path / "v.mp4", B_FRAMES + " -g 50", frames=150), start)
 
     def people(frame: framedb.JobFrame) -> Any:

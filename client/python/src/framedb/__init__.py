@@ -31,6 +31,8 @@ from ._jobs.frame_jobs import FrameJob, RecordingJob
 from ._jobs.frames import JobFrame
 from ._jobs.item import JobItem
 from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
+from ._jobs.row import JobRow
+from ._jobs.row_jobs import RowJob
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
 from ._released_names import register_released_names as _register_released_names
 from ._storage.bucket_check import BucketCheck
@@ -64,6 +66,7 @@ __all__ = [
     "JobFailure",
     "JobFrame",
     "JobItem",
+    "JobRow",
     "JobStatus",
     "JobWork",
     "LeftOut",
@@ -82,6 +85,7 @@ __all__ = [
     "RecordedResults",
     "Recording",
     "RecordingJob",
+    "RowJob",
     "Run",
     "RunFailedError",
     "StoredFrame",

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cache
 from types import TracebackType
-from typing import Any, overload
+from typing import Any, Literal, overload
 
 from ._errors import Error, NotFoundError, invalid
 from ._frames.consumer import Consumer
@@ -18,6 +18,7 @@ from ._frames.run import Run
 from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
 from ._jobs.job import DEFAULT_VERSION, Job, Kind
+from ._jobs.row_jobs import RowJob
 from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
@@ -244,7 +245,21 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
         fps: None = None,
+        rows: Literal[False] = False,
     ) -> Job: ...
+
+    @overload
+    def job(
+        self,
+        folder: str | os.PathLike[str] | Job,
+        name: str,
+        *,
+        version: str | int = ...,
+        kind: Kind | None = ...,
+        include: str | Sequence[str] = ...,
+        exclude: str | Sequence[str] = ...,
+        rows: Literal[True],
+    ) -> RowJob: ...
 
     @overload
     def job(
@@ -271,6 +286,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         exclude: str | Sequence[str] = (),
         fps: float | None = None,
         size: str | None = None,
+        rows: bool = False,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
 
@@ -292,14 +308,17 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
         for 0. `size`, such as "640x360", scales them. Both belong to the version.
+        With `rows`, they are tables in JSONL, CSV, TSV or Parquet, or an earlier job's results, and it gets their rows.
         """
         if fps is None and size is not None:
             raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
+        if rows and fps is not None:
+            raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
         client = self._client_for_directories() if names_directory(folder) else self._client
         if fps is not None:
             return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size)
-        return Job(client, folder, name, version, include, exclude, kind)
+        return (RowJob if rows else Job)(client, folder, name, version, include, exclude, kind)
 
     def _client_for_directories(self) -> Client:
         if not self._client.settings.defaults:
@@ -590,7 +609,21 @@ def job(
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
     fps: None = None,
+    rows: Literal[False] = False,
 ) -> Job: ...
+
+
+@overload
+def job(
+    folder: str | os.PathLike[str] | Job,
+    name: str,
+    *,
+    version: str | int = ...,
+    kind: Kind | None = ...,
+    include: str | Sequence[str] = ...,
+    exclude: str | Sequence[str] = ...,
+    rows: Literal[True],
+) -> RowJob: ...
 
 
 @overload
@@ -617,8 +650,10 @@ def job(
     exclude: str | Sequence[str] = (),
     fps: float | None = None,
     size: str | None = None,
+    rows: bool = False,
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
+    options["rows"] = rows
     found: Job = connect().job(folder, name, kind=kind, **options)
     return found

@@ -18,6 +18,7 @@ from typing import Any, TypeAlias
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .._values import parse_time
+from .answers import decode_answer
 from .names import are_fields, is_series, names_of, to_parameter, warn_of_lost_names
 from .npz import INDEX, Bytes, early_array, from_npy, from_zip, plain_index, to_npy, to_zip
 
@@ -31,6 +32,7 @@ NPZ = "application/x-npz"
 PARQUET = "application/vnd.apache.parquet"  # its parameter `library` names the kind of table
 ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
 FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with its place and its `meta`
+ANSWERS = "application/vnd.framedb.answers+jsonl"  # a line for each row; see answers.py
 SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
 _PILLOW = "; library=pillow"  # after the type of a picture
 
@@ -96,6 +98,12 @@ def _encode(value: Any) -> tuple[str, bytes]:
         return JSON5 + names, _to_json5(plain).encode()
 
 
+def split_result(value: Any) -> tuple[Any, dict[Place, Any], dict[Place, bytes]]:
+    """Return what JSON can hold of a value, and its arrays and bytes by their places. Raises InvalidArgumentError."""
+    parts = _Parts()
+    return parts.split(value, ()), parts.arrays, parts.bytes
+
+
 def encode_row(row: Any, number: int) -> bytes:
     """Return the line for a dict that a generator has yielded. Raises InvalidArgumentError."""
     plain = with_lists(row, (number,))
@@ -134,16 +142,18 @@ def as_meta(value: Any) -> dict[str, Any]:
     raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
 
 
-def check_batch(returned: Any, count: int) -> list[Any]:
-    """Return the values that a function has returned for a batch of frames. Raises InvalidArgumentError."""
-    remedy = "with batch=, return a list with a dict or None for each frame, in their order"
+def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
+    """Return the values that a function has returned for a batch of frames or rows. Raises InvalidArgumentError."""
+    remedy = f"with batch=, return a list with a dict or None for each {noun}, in their order"
     if not isinstance(returned, Iterable) or isinstance(returned, (str, bytes, Mapping, Set)):
         message = f"the function has returned a value of the type {type(returned).__name__}"
         raise InvalidArgumentError(message, remedy=remedy)
 
     values = list(returned)
     if len(values) != count:
-        raise InvalidArgumentError(f"the function has returned {len(values)} results for {count} frames", remedy=remedy)
+        raise InvalidArgumentError(
+            f"the function has returned {len(values)} results for {count} {noun}s", remedy=remedy
+        )
     return values
 
 
@@ -376,6 +386,8 @@ def decode(content_type: str, data: bytes, for_table: bool = False, fields: froz
         return [json.loads(line) for line in io.BytesIO(data)]
     if form == FRAMES:
         return [_from_frame_line(line) for line in io.BytesIO(data)]
+    if form == ANSWERS:
+        return [decode_answer(line) for line in io.BytesIO(data)]
     if form == PARQUET:
         return _from_parquet(data, content_type.partition("library=")[2])
     if content_type.endswith(_PILLOW) and not for_table:

@@ -8,7 +8,7 @@ import logging
 import os
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any
 
 _log = logging.getLogger("framedb")
@@ -63,6 +63,7 @@ class Bar:
         self._drawn_at = -_INTERVAL
         self._pause = ""  # the reason that has been said
         self._has_noted_case = False
+        self.note: Callable[[], str] = str  # gives what follows the counts of the objects
 
     def update(self, progress: Mapping[str, Any]) -> None:
         """Take the counts of the whole job."""
@@ -94,7 +95,7 @@ class Bar:
             self._show(self._line(rate))
         elif now - self._logged_at >= _LOG_INTERVAL:
             self._logged_at = now
-            self._write(describe(self._name, self._progress, rate) + "\n")
+            self._write(describe(self._name, self._progress, rate) + self.note() + "\n")
 
     def close(self) -> None:
         """Leave the last counts on the screen."""
@@ -126,7 +127,7 @@ class Bar:
         columns = 0
         with contextlib.suppress(OSError, ValueError, AttributeError):
             columns = os.get_terminal_size(self._out.fileno()).columns
-        return describe(self._name, self._progress, rate)[: (columns or 80) - 1]
+        return (describe(self._name, self._progress, rate) + self.note())[: (columns or 80) - 1]
 
     def _write(self, text: str) -> None:
         if self._out is not None:

@@ -117,6 +117,9 @@ class Connection:
         self._warn_kept = warn_kept
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
         self._active_at = time.monotonic()
+        self.on_tick: Callable[[], None] | None = None  # is called in the connection's thread, and must not wait
+        self.has_heard_stop = False
+        self._left = 0  # objects of the job
 
         self._changed = threading.Condition()  # guards all below
         self.has_ended = False
@@ -197,6 +200,25 @@ class Connection:
             self._queue(encoded)
             if message.get("more"):
                 self._bell.ring()
+
+    def save(self, lease_id: int, answers: bytes) -> None:
+        """Send answers for an item's parts. Any thread may call this. It does not wait; `await_room` does."""
+        tell_starter(PROGRESS)
+        with self._changed:
+            for start in range(0, len(answers), MAX_DATA):
+                message = {"op": "save", "id": lease_id, "more": start + MAX_DATA < len(answers)}
+                self._queue(encode(message, answers[start : start + MAX_DATA]))
+            self._bell.ring()
+
+    def await_room(self) -> None:
+        """Wait while the backlog is full."""
+        if self._backlog >= MAX_BACKLOG:
+            with self._changed:
+                self._wait(lambda: self._backlog < MAX_BACKLOG)
+
+    def has_other_work(self) -> bool:
+        """Report whether the job has more than one object left."""
+        return self._left > 1
 
     def blame_nothing(self) -> None:
         """Send the answers, and tell the agent that nothing runs. It does not wait."""
@@ -313,6 +335,8 @@ class Connection:
                     self._receive(parser)
             if self._bar:
                 self._bar.draw()
+            if on_tick := self.on_tick:
+                on_tick()
 
     def _next_to_send(self, sent_starts: int) -> tuple[memoryview, int]:
         """Return the next bytes, and the number of starts that will have been sent with them.
@@ -350,6 +374,7 @@ class Connection:
         """Withdraw the blame at a signal, because the process may be killed before the function notices it."""
         numbers = self._bell.reader.recv(4096)
         if any(number in numbers for number in STOP_SIGNALS):
+            self.has_heard_stop = True
             with self._changed:
                 self._blame_nothing()
             self._signals.ensure_stop()
@@ -377,6 +402,8 @@ class Connection:
     def _handle(self, message: Message, data: bytes) -> None:
         op = message["op"]
         self.has_worked |= op in ("item", "progress")
+        if op == "progress":
+            self._left = message["progress"].get("left", 0)
 
         if op == "item":
             fields = message["item"]

@@ -17,14 +17,14 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .._errors import ConflictError, Error, NotFoundError, UnavailableError, invalid
 from .._optional import required
 from .._transport.client import Client, path
-from .._values import whole_number
 from .._video.cameras import _lifetime
 from .._video.period import When, period_query
 from .job import Job, JobCounts, JobFailedError, JobStatus, WorkerBroken
-from .wire import MAX_BATCH, Message, older_agent
+from .wire import Message, older_agent
 
 if TYPE_CHECKING:
     from .frames import JobFrame
+    from .parts import PartKind
 
 T = TypeVar("T")
 
@@ -41,6 +41,8 @@ class FrameJob(Job):
     frame's `position` or `time`, and the function's dict as `meta`. `table` has a row for each.
     """
 
+    _has_parts = _is_ordered = True
+
     def __init__(self, *arguments: Any, fps: float, size: str | None) -> None:
         super().__init__(*arguments)
         if isinstance(fps, bool) or not isinstance(fps, (int, float)) or not 0 <= fps <= _MAX_FPS:
@@ -51,26 +53,25 @@ class FrameJob(Job):
         self.fps, self.size = fps, size
         self._fields: Message = {}  # of one call on a recording
 
-    def run(self, function: Callable[[Any], Any], *, batch: int | None = None, **options: Any) -> JobCounts:
+    def run(self, function: Callable[[Any], Any], *, ordered: bool = True, **options: Any) -> JobCounts:
         """Call a function for the first frame of each 1/fps of each object that has no result.
 
         It gets a `JobFrame`, and returns a dict or None. With `batch`, it gets a list of up to that many frames of one
-        object, and returns a list of the same length. An exception fails the frame's object, and so does damage.
-        The other options and the errors are those of `Job.run`.
-        """
-        from .video import FrameWork
+        object, and returns a list of the same length. An object's calls follow each other, as a tracker needs.
+        With `ordered=False`, `workers` of them run at the same time.
 
+        A frame that fails, fails alone, and damage costs the frames up to the next keyframe. The object then counts as
+        failed, and `partial=True` reads its other frames. Finished frames are saved every few seconds.
+        The other options and the errors are those of `Job.run`, but `timeout` and `limit` count frames.
+        """
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes a frame")
-        if batch is not None:
-            batch = whole_number("batch", batch, 1, MAX_BATCH)
         required("av")
         required("numpy")
 
-        work = FrameWork(self.name, self.version, self.fps, self.size or "", batch, self._fields.get("fill", False))
-        process = work.wrap(function)
-        vars(process)["__wrapped__"] = function  # for its fingerprint
-        counts: JobCounts = Job.run(self, process, **options)
+        job = copy.copy(self)
+        job._is_ordered = bool(ordered)
+        counts: JobCounts = Job.run(job, function, **options)
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]
@@ -90,6 +91,12 @@ class FrameJob(Job):
                 frame.restarted = True
             frames += first
         return frames
+
+    def _part_kind(self) -> PartKind:
+        from .video import FrameParts
+
+        fill = self._fields.get("fill", False)
+        return FrameParts(self.name, self.version, self.fps, self.size or "", fill, self._is_ordered)
 
     def _hello(self) -> Message:
         return {**super()._hello(), "frames": {"fps": self.fps, "size": self.size or ""}, **self._fields}
@@ -172,18 +179,22 @@ class RecordingJob:
         """Return up to `n` frames for a trial. It stores nothing."""
         return [frame for frames in self._each(lambda job: job.sample(n), start, end) for frame in frames][:n]
 
-    def results(self, *, start: When = None, end: When = None) -> Iterator[tuple[str, Any]]:
+    def results(self, *, start: When = None, end: When = None, partial: bool = False) -> Iterator[tuple[str, Any]]:
         """Yield the key of each segment that has a result, and its lines. Those whose video is gone come too."""
         from .._encoding.forms import decode_result
 
-        for _, key, content_type, data in self._read_results(start, end, warn=False):
+        for _, key, content_type, data in self._read_results(start, end, warn=False, partial=partial):
             yield key, decode_result(key, content_type, data)
 
-    def table(self, columns: Sequence[str] | None = None, *, start: When = None, end: When = None) -> Any:
+    def table(
+        self, columns: Sequence[str] | None = None, *, start: When = None, end: When = None, partial: bool = False
+    ) -> Any:
         """Return a `pyarrow.Table` with a row for each result: `key`, `origin`, `time`, `version` and its fields."""
         from .table import join
 
-        return join((("", *result[1:]) for result in self._read_results(start, end, warn=True)), "", columns)
+        return join(
+            (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial)), "", columns
+        )
 
     def export(
         self,
@@ -192,12 +203,13 @@ class RecordingJob:
         *,
         start: When = None,
         end: When = None,
+        partial: bool = False,
     ) -> int:
         """Write the rows of `table` to a file, as `Job.export` does."""
         from .export import export
         from .result_rows import ResultRows
 
-        results = (("", *result[1:]) for result in self._read_results(start, end, warn=True))
+        results = (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial))
         return export(ResultRows(results, "", columns), path)
 
     def status(self) -> JobStatus:
@@ -224,9 +236,9 @@ class RecordingJob:
         """Delete the job with its results for all cameras, and return their number."""
         return sum(self._each(Job.remove))
 
-    def _read_results(self, start: When, end: When, warn: bool) -> Iterator[tuple[str, str, str, bytes]]:
+    def _read_results(self, start: When, end: When, warn: bool, partial: bool) -> Iterator[tuple[str, str, str, bytes]]:
         def begin(job: _BucketJob) -> Iterator[tuple[str, str, str, bytes]]:
-            results = job._read_results(warn)
+            results = job._read_results(warn, partial)
             return itertools.chain(list(itertools.islice(results, 1)), results)
 
         return itertools.chain.from_iterable(self._each(begin, start, end))

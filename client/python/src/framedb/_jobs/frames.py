@@ -13,13 +13,15 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .._encoding.formats import PICTURES, dimensions, identify
-from .._errors import Error, NotFoundError
+from .._encoding.imagefiles import AVIF, HEIC, RAW, kind_of
+from .._errors import Error, InvalidArgumentError, NotFoundError
 from .._frames.frame import FrameData
 from .._optional import required
 from .._storage.objects import ObjectInfo, Objects
 from .._transport.client import path
 from .._values import parse_time
-from .._video.decoder import pictures, slot_of
+from .._video.decoder import Rate, pictures
+from .._video.losses import DamagedVideoError, Loss
 from .._video.packets import Packets, SegmentPackets, open_video, ticks_after
 from .._video.pixels import Converter
 from .item import JobItem
@@ -31,6 +33,7 @@ _SEGMENT = re.compile(r"recordings/([^/]+)/\d{4}-\d\d-\d\d/\d\d/\d\d-\d\d\.\d{3}
 _LENGTHS = struct.Struct(">II")  # of a recorded frame's head and data
 _HEAD = 64 << 10  # bytes that tell a picture from a video
 _LONGEST_SEGMENT = 600  # seconds
+_MJPEG = (".mjpeg", ".mjpg")  # any other file with several JPEGs is a photo with its previews
 
 
 class JobFrame(FrameData):
@@ -44,6 +47,8 @@ class JobFrame(FrameData):
     """When a recording's frame was taken, in seconds since 1970. None for a file."""
     position: float
     """Seconds after the object's first frame."""
+    number: int
+    """Counts the frames of the object that the job selects, from 0."""
     restarted: bool
     """True if the frame does not follow the last one that this worker has had."""
     meta: Any
@@ -53,6 +58,7 @@ class JobFrame(FrameData):
         self.key = self.source = self.origin = key
         self.format, self.width, self.height, self.size = "bgr24", width, height, f"{width}x{height}"
         self.time, self.position, self.restarted, self.meta = None, 0.0, False, None
+        self.number = 0
         self._convert: Callable[[], Any] | None = convert
 
     @cached_property
@@ -94,31 +100,69 @@ class Segment:
 
 
 def read_frames(item: JobItem, fps: float, size: str) -> Generator[JobFrame, None, None]:
-    """Yield the first frame of each 1/fps, or all. Raises Error for an object that is damaged or no video."""
+    """Yield the first frame of each 1/fps, or all. The first one after a loss is `restarted`.
+
+    Raises DamagedVideoError after the last frame if some are lost, and Error for an object that is no video.
+    """
     segment, sides = Segment.of(item), dimensions(size) if size else None
+    losses: list[Loss] = []
+    passed = 0  # of the losses
 
     with item._open_file() as file:
         if segment is None:
-            yield from _of_file(item, file, fps, sides)
-            return
+            frames = _of_file(item, file, Rate(fps), sides, losses)
+        else:
+            read = _of_video_segment if segment.is_video else _of_recorded_frames
+            frames = read(item, segment, file, _rate_of(item, segment, fps), sides, losses)
 
-        frames = _of_video_segment if segment.is_video else _of_recorded_frames
-        for frame in frames(item, segment, file, fps, sides):
-            frame.source = frame.origin = segment.camera
-            frame.time = segment.start + frame.position
+        for number, frame in enumerate(frames):
+            while passed < len(losses) and losses[passed].is_over_at(frame.position):
+                frame.restarted, passed = True, passed + 1
+
+            frame.number = number
+            if segment:
+                frame.source = frame.origin = segment.camera
+                frame.time = segment.start + frame.position
             yield frame
 
+    if losses:
+        raise DamagedVideoError(losses)
 
-def _of_file(item: JobItem, file: BinaryIO, fps: float, sides: tuple[int, int] | None) -> Iterator[JobFrame]:
+
+def _rate_of(item: JobItem, segment: Segment, fps: float) -> Rate:
+    """Return the rate for a segment. Its intervals count from 1970, so its first one may have had a frame before."""
+    rate, step = Rate(fps, segment.start), (segment.end - segment.start) / max(int(item.meta["frames"]), 1)
+    if not fps:
+        return rate
+    if segment.is_video:
+        return Rate(fps, segment.start, rate.slot_of(-step))
+
+    # Other sources may pause for any time.
+    with item._reading():
+        before = _segment_before(item, segment, ".frames")
+    if before is None:
+        return rate
+
+    start, end = parse_time(before.meta["start"]), parse_time(before.meta["end"])
+    last = end - (end - start) / max(int(before.meta["frames"]), 1)
+    return Rate(fps, segment.start, rate.slot_of(last - segment.start))
+
+
+def _of_file(
+    item: JobItem, file: BinaryIO, rate: Rate, sides: tuple[int, int] | None, losses: list[Loss]
+) -> Iterator[JobFrame]:
     head = file.read(_HEAD)
     file.seek(0)
     format = identify(head, "", 0, 0)[0]
-    is_animation = format == "gif" or (format == "png" and b"acTL" in head.partition(b"IDAT")[0])
+    is_apng = format == "png" and b"acTL" in head.partition(b"IDAT")[0]
+    is_animation = format == "gif" or is_apng or head[4:12] == b"ftypavis"
+    is_mjpeg = format == "jpeg" and item.name.lower().endswith(_MJPEG)
+    is_picture = format in PICTURES or kind_of(head) in (HEIC, AVIF, RAW)  # FFmpeg gives a tile or a preview of these
 
-    if format not in PICTURES or is_animation:
-        with open_video(file) as container:
+    if is_mjpeg or is_animation or not is_picture:
+        with open_video(file, "mjpeg" if is_mjpeg else None) as container:
             if not container.format.name.endswith(("_pipe", "image2")):  # those are pictures, such as TIFF
-                yield from _of_packets(item, Packets(container, file, item.size), fps, sides)
+                yield from _of_packets(item, Packets(container, file, item.size), rate, sides, losses)
                 return
     yield _of_picture(item, item.numpy(), sides)
 
@@ -135,10 +179,10 @@ def _of_picture(item: JobItem, pixels: Any, sides: tuple[int, int] | None) -> Jo
 
 
 def _of_packets(
-    item: JobItem, packets: Packets, fps: float, sides: tuple[int, int] | None, rotate: int = 0
+    item: JobItem, packets: Packets, rate: Rate, sides: tuple[int, int] | None, losses: list[Loss], rotate: int = 0
 ) -> Iterator[JobFrame]:
     converter = None
-    for position, picture in pictures(packets, fps):
+    for position, picture in pictures(packets, rate, losses):
         converter = converter or Converter(picture, sides, rotate, packets.stream.codec_context.color_trc)
         frame = JobFrame(item.key, converter.width, converter.height, partial(converter.convert, picture))
         frame.position = round(position, 6)
@@ -146,15 +190,15 @@ def _of_packets(
 
 
 def _of_video_segment(
-    item: JobItem, segment: Segment, file: BinaryIO, fps: float, sides: tuple[int, int] | None
+    item: JobItem, segment: Segment, file: BinaryIO, rate: Rate, sides: tuple[int, int] | None, losses: list[Loss]
 ) -> Iterator[JobFrame]:
     rotate = int(item.meta["rotate"]) if "rotate" in item.meta else _present_rotation(item, segment.camera)
 
     with open_video(file, "mpegts") as container:
         packets = SegmentPackets(container, file, item.size, item.meta)
-        if not fps and packets.is_open():
+        if not rate.fps and packets.is_open():
             packets.lead = _last_group_before(item, segment, packets.first_stamp)
-        yield from _of_packets(item, packets, fps, sides, rotate)
+        yield from _of_packets(item, packets, rate, sides, losses, rotate)
 
 
 def _present_rotation(item: JobItem, camera: str) -> int:
@@ -171,10 +215,11 @@ def _last_group_before(item: JobItem, segment: Segment, first_stamp: int) -> lis
     objects = Objects(item._client, item.bucket)
     group: list[Any] = []
     with contextlib.suppress(NotFoundError), item._reading():
-        if (before := _segment_before(item, segment)) is None:
+        before = _segment_before(item, segment, ".ts")
+        if before is None or abs(parse_time(before.meta["end"]) - segment.start) >= 1:
             return []
 
-        with objects.open(before) as file, open_video(file, "mpegts") as container:
+        with objects.open(before.key) as file, open_video(file, "mpegts") as container:
             for packet in container.demux(video=0):
                 if packet.is_keyframe:
                     group.clear()
@@ -184,8 +229,8 @@ def _last_group_before(item: JobItem, segment: Segment, first_stamp: int) -> lis
     return group
 
 
-def _segment_before(item: JobItem, segment: Segment) -> str | None:
-    """Return the key of the segment that the same connection has recorded before this one."""
+def _segment_before(item: JobItem, segment: Segment, ending: str) -> ObjectInfo | None:
+    """Return the segment of a kind that the same connection has recorded before this one."""
     earliest = datetime.fromtimestamp(segment.start - _LONGEST_SEGMENT, timezone.utc)
     prefix = f"recordings/{segment.camera}/"
     query = {"prefix": prefix, "after": prefix + earliest.strftime("%Y-%m-%d/%H/%M")}
@@ -194,17 +239,16 @@ def _segment_before(item: JobItem, segment: Segment) -> str | None:
     for info in map(ObjectInfo.of, item._client.pages(path("framedbs", item.bucket, "objects"), query, "objects")):
         if info.key >= item.key:
             break
-        if info.key.endswith(".ts") and info.meta.get("connection") == item.meta.get("connection"):
+        is_segment = info.key.endswith(ending) and {"start", "end", "frames"} <= info.meta.keys()
+        if is_segment and info.meta.get("connection") == item.meta.get("connection"):
             before = info
-
-    is_adjacent = before is not None and abs(parse_time(before.meta["end"]) - segment.start) < 1
-    return before.key if before and is_adjacent else None
+    return before
 
 
 def _of_recorded_frames(
-    item: JobItem, segment: Segment, file: BinaryIO, fps: float, sides: tuple[int, int] | None
+    item: JobItem, segment: Segment, file: BinaryIO, rate: Rate, sides: tuple[int, int] | None, losses: list[Loss]
 ) -> Iterator[JobFrame]:
-    seen, slot = set(), None
+    seen, slot = set(), rate.taken
     while lengths := file.read(_LENGTHS.size):
         head_size, data_size = _LENGTHS.unpack(lengths)
         head, data = json.loads(file.read(head_size)), file.read(data_size)
@@ -212,14 +256,22 @@ def _of_recorded_frames(
 
         # A frame is recorded twice if the agent died before it could acknowledge it.
         identity = head.get("id"), head["time"]
-        if identity in seen or (fps and slot_of(position, fps) == slot):
+        is_lost = bool(losses) and losses[-1].end is None
+        if identity in seen or (rate.fps and rate.slot_of(position) == slot):
             continue
         seen.add(identity)
-        slot = slot_of(position, fps)
 
         stored = FrameData(
             f"{segment.camera}??__0__{head['sizes'][0]['size']}", memoryview(data), head.get("format", "")
         )
-        frame = _of_picture(item, stored.numpy(), sides)
-        frame.position, frame.meta = round(position, 6), head.get("meta")
+        try:
+            frame = _of_picture(item, stored.numpy(), sides)
+        except InvalidArgumentError as e:
+            if not is_lost:
+                losses.append(Loss(position, None, e.message))
+            continue
+
+        if is_lost:
+            losses[-1].end = position
+        slot, frame.position, frame.meta = rate.slot_of(position), round(position, 6), head.get("meta")
         yield frame

@@ -98,7 +98,7 @@ class JobItem:
         """
         if self._source:
             return self._source
-        if first_key(self._stored_key) == self._stored_key:
+        if first_key(self._prefix + self.key) == self._prefix + self.key:
             return self
         raise ConflictError(self._no_source, field="source") if self._no_source else older_agent("source")
 
@@ -113,7 +113,11 @@ class JobItem:
 
     @property
     def _stored_key(self) -> str:
-        return self._prefix + self.key
+        key = self._prefix + self.key
+        if "job-partial" in self.meta and key.startswith("results/"):  # it stands for an earlier step's whole result
+            _, name, rest = key.split("/", 2)
+            return f"results/{name}.partial/{rest}"
+        return key
 
     def read(self) -> bytes:
         """Return all bytes. For a large object, `open` and `path` need less memory."""

@@ -9,7 +9,7 @@ import os
 import shlex
 from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Literal, TypeVar, get_args, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
 
 from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
@@ -22,6 +22,9 @@ from .item import JobItem
 from .results import SCAN_WAIT, read_results, read_sample
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
+
+if TYPE_CHECKING:
+    from .parts import PartKind
 
 T = TypeVar("T")
 Kind = Literal["image", "video", "audio"]
@@ -154,7 +157,7 @@ class Job:
     directory = ""
     """The real path, for a job on a directory."""
     kind: Kind | None = None
-    _has_version = False
+    _has_version = _has_parts = False
 
     def __init__(
         self,
@@ -280,7 +283,7 @@ class Job:
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
         run = Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix, workers, limit)
         with self._explaining(reads_inputs=True):
-            end = work(run)
+            end = work(run, self._part_kind())
         if run.trial and run.trial.left <= 0:
             end = self._end_of_trial(end, list(run.trial.failures.values()))
 
@@ -337,6 +340,11 @@ class Job:
             check_exists(self.directory)
         return contextlib.nullcontext()
 
+    def _about_next_run(self) -> str:
+        if self._has_parts:
+            return "partial=True reads their good parts. The next run tries only the parts that have failed."
+        return "The next run tries them again."
+
     def _failed(self, counts: JobCounts, end: Message) -> JobFailedError:
         failures = _failures(end, self._prefix)
         causes = [f"  {printable(failure.key)}: {printable(failure.message)}" for failure in failures]
@@ -350,7 +358,7 @@ class Job:
             lines = [f"job {self.name}: {counts.failed} of {total} objects failed:", *causes]
             if counts.failed > len(failures):
                 lines.append(f"  and {counts.failed - len(failures)} more")
-            lines.append(f"The next run tries them again. For the causes: {self._status_command()}")
+            lines.append(f"{self._about_next_run()} For the causes: {self._status_command()}")
             trace = ""
 
         kind = WorkerBroken if reason else JobFailedError
@@ -359,12 +367,12 @@ class Job:
         return error
 
     @overload
-    def results(self, *, with_bucket: Literal[False] = False) -> Iterator[tuple[str, Any]]: ...
+    def results(self, *, with_bucket: Literal[False] = False, partial: bool = False) -> Iterator[tuple[str, Any]]: ...
 
     @overload
-    def results(self, *, with_bucket: Literal[True]) -> Iterator[tuple[str, str, Any]]: ...
+    def results(self, *, with_bucket: Literal[True], partial: bool = False) -> Iterator[tuple[str, str, Any]]: ...
 
-    def results(self, *, with_bucket: bool = False) -> Iterator[tuple[Any, ...]]:
+    def results(self, *, with_bucket: bool = False, partial: bool = False) -> Iterator[tuple[Any, ...]]:
         """Yield the key of each input that has a result, and what the function has returned for it.
 
         Only results of the present inputs that this handle selects, and of the job's present version count. They
@@ -372,14 +380,15 @@ class Job:
         the job has never run.
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
+        With rows or frames, `partial` also gives the good ones of the objects in which others have failed or are left.
         """
         from .._encoding.forms import decode_result
 
-        for bucket, key, content_type, data in self._read_results():
+        for bucket, key, content_type, data in self._read_results(partial=partial):
             result = decode_result(key, content_type, data)
             yield (bucket, key, result) if with_bucket else (key, result)
 
-    def table(self, columns: Sequence[str] | None = None) -> Any:
+    def table(self, columns: Sequence[str] | None = None, *, partial: bool = False) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
         A dict gives one row, with a column for each field. Arrays become lists. A table and a generator give all their
@@ -387,7 +396,7 @@ class Job:
         Any other result is in the column `value`. A result's own field `key` is named `result_key`.
         `columns` selects fields. Numbers widen, and empty results take the type of the others.
 
-        A job with `fps` has a row for each frame, with its `position` in seconds.
+        A job with `fps` has a row for each frame, with its `position` in seconds. `partial` is as in `results`.
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
@@ -395,9 +404,11 @@ class Job:
         """
         from .table import join
 
-        return join(self._read_results(warn=True), self.bucket, columns, files=bool(self.directory))
+        return join(self._read_results(warn=True, partial=partial), self.bucket, columns, files=bool(self.directory))
 
-    def export(self, path: str | os.PathLike[str], columns: Sequence[str] | None = None) -> int:
+    def export(
+        self, path: str | os.PathLike[str], columns: Sequence[str] | None = None, *, partial: bool = False
+    ) -> int:
         """Write the results to a file that ends with .csv, .parquet or .jsonl, and return the number of rows.
 
         The rows are those of `table`, except that a list of dicts gives a row for each. In CSV, other nested values
@@ -410,7 +421,9 @@ class Job:
         from .export import export
         from .result_rows import ResultRows
 
-        return export(ResultRows(self._read_results(warn=True), self.bucket, columns, bool(self.directory)), path)
+        return export(
+            ResultRows(self._read_results(warn=True, partial=partial), self.bucket, columns, bool(self.directory)), path
+        )
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -464,8 +477,8 @@ class Job:
         """Delete the job with all its results, and return their number. The inputs stay."""
         return int(self._request("DELETE", "")["results"])
 
-    def _read_results(self, warn: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
-        query = {"folder": self.folder, **self._selection()}
+    def _read_results(self, warn: bool = False, partial: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
+        query = {"folder": self.folder, **self._selection()} | ({"partial": "true"} if partial else {})
         with self._explaining():
             self._check_version()
             target = f"{self._path}/results"
@@ -478,6 +491,8 @@ class Job:
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
         if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
+            if self._has_parts:
+                note += "; it has their good parts" if partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
 
     def _check_version(self) -> None:
@@ -489,6 +504,10 @@ class Job:
         if current != self.version:
             note = "job %s has the version %s, so these are not the results of %s: two models need two job names"
             _log.warning(note, self.name, printable(current), printable(self.version))
+
+    def _part_kind(self) -> PartKind | None:
+        """Return the rows or frames for one call of `run`, if the function gets those."""
+        return None
 
     def _hello(self) -> Message:
         return {"folder": self.folder, "version": self.version, **self._selection()}

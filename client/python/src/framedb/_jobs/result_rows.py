@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
-from .._encoding.forms import FRAMES, JSON, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
+from .._encoding.forms import ANSWERS, FRAMES, JSON, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
 from .._encoding.names import with_names
 from .._errors import invalid
 
@@ -67,6 +67,12 @@ class ResultRows:
             elif form in (ROWS, FRAMES):
                 for line in io.BytesIO(data):
                     yield origin, _joined(origin, self._row_of_line(key, form, line, text_times)), len(line)
+            elif form == ANSWERS:
+                for line in io.BytesIO(data):
+                    (answer,) = decode_result(key, form, line)
+                    if answer["value"] is not None:
+                        row = _joined({"row": answer["row"]}, self._row_of(answer["value"]))
+                        yield origin, _joined(origin, row), len(line)
             elif form != SKIPPED:
                 value = decode_result(key, content_type, data, True, fields)
                 if type(value) is dict:

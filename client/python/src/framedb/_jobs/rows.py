@@ -24,13 +24,24 @@ class Rows:
         """Why a row cannot be stored. `read` raises it, so that it counts as with any other result."""
         self._file: IO[bytes] = io.BytesIO()
         self._size = 0
-        self._is_complete = False
+        self._is_complete = self._has_moved = False
 
-    def add(self, line: bytes) -> None:
-        """Append a line, which ends with a line break."""
+    def add(self, line: bytes) -> int:
+        """Append a line, which ends with a line break, and return its offset."""
         if self._size <= _MAX_MEMORY < self._size + len(line):
             self._move_to_disk()
+        if self._has_moved:
+            self._file.seek(self._size)
+            self._has_moved = False
+
         self._size += self._file.write(line)
+        return self._size - len(line)
+
+    def line_at(self, offset: int) -> bytes:
+        """Return a line that has been added."""
+        self._has_moved = True
+        self._file.seek(offset)
+        return self._file.readline()
 
     def _move_to_disk(self) -> None:
         try:

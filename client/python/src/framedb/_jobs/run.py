@@ -9,14 +9,16 @@ import os
 import threading
 import traceback
 from collections.abc import Callable, Iterator
-from typing import Any
+from typing import Any, TypeAlias
 
 from .._errors import Error
 from .._transport.client import Client
 from .._transport.http import Agent
 from .bar import printable
 from .connection import Connection, Lease
+from .item import JobItem
 from .limiter import MAX_OUTAGE, Limiter
+from .signals import Signals
 from .trial import Trial
 from .wire import Message
 
@@ -24,6 +26,9 @@ _log = logging.getLogger("framedb")
 
 _TICK = 0.2  # seconds between two looks at the calls that have timed out
 _GOOD_BATCHES = 20  # after which a halved batch is doubled
+
+ProcessParts: TypeAlias = Callable[[Connection, Signals, Lease, Callable[[Lease, JobItem], bool]], None]
+"""Answers an item that has parts. The last argument answers for it if it could not be read."""
 
 
 class Run:
@@ -53,13 +58,38 @@ class Run:
         self.workers = workers
         self.limiter = Limiter(workers, hello.get("max_outage_ms", 1000 * MAX_OUTAGE) / 1000, self._log_refusal)
         self.trial = Trial(limit, self.stopping.set) if limit else None
+        self.timeout: float = hello.get("timeout_ms", math.inf) / 1000
+        self.is_patient = "max_outage_ms" in hello  # also at the start
+        self.version: str = hello.get("version", "")
+        self.is_on_recordings = hello.get("folder") == "recordings/"
+        self.process_parts: ProcessParts | None = None
+        self.broken: Message = {}  # what the end of the run says if this process has stopped itself
+        self._pause = threading.Lock()  # is taken once
         self._changed_function = threading.Lock()  # is taken once
         self._first_failure = threading.Lock()  # is taken once
         self._agent_warning = threading.Lock()  # is taken once
 
     def hello(self) -> Message:
         """Return the first message for a connection."""
-        return {**self._hello, "proven": self.has_succeeded}
+        hello = {**self._hello, "proven": self.has_succeeded}
+        if self.process_parts:  # the agent would apply these two to whole objects
+            hello |= {"parts": True, "batch": 1, "timeout_ms": 0}
+        return hello
+
+    def is_at_limit(self) -> bool:
+        return self.trial is not None and self.trial.left <= 0
+
+    def stop_as_broken(self, reason: str, key: str, cause: Message) -> None:
+        """End the run with WorkerBroken, after a last failure."""
+        self.broken = self.broken or {"message": reason, "failures": [{"key": self.prefix + key, **cause}]}
+        self.stopping.set()
+
+    def log_pause(self) -> None:
+        """Log the first time that the calls for parts are spaced."""
+        if self._pause.acquire(blocking=False):
+            _log.warning(
+                "job %s: one call after the other has failed, so it makes single ones until one works", self.name
+            )
 
     def is_at_home(self, agent: Agent) -> bool:
         """Report whether no better agent can come back. Through another node's, objects are copies."""

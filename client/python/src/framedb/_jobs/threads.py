@@ -11,11 +11,14 @@ import threading
 import time
 
 from .bar import Bar
+from .causes import TIMED_OUT
 from .connection import Bell
+from .part_worker import processing_parts
+from .parts import PartKind
 from .run import Run
 from .signals import Signals
 from .wire import Message
-from .worker import TIMED_OUT, Runner
+from .worker import Runner
 
 _log = logging.getLogger("framedb")
 
@@ -27,7 +30,7 @@ _MAX_NAMED = 10  # objects in the error of a worker that hangs
 _HANG_NOTICE = 5.0  # seconds for which all threads may hang before that is logged
 
 
-def work(run: Run) -> Message:
+def work(run: Run, parts: PartKind | None = None) -> Message:
     """Work until the agent ends the job, and return its `end`, whose `stored` counts for all workers.
 
     A run that has reached its limit, or whose threads all hang, ends by itself.
@@ -37,6 +40,7 @@ def work(run: Run) -> Message:
         contextlib.closing(Bell()) as bell,
         Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
         contextlib.closing(Bar(run.name)) as bar,
+        processing_parts(run, parts, bar) if parts else contextlib.nullcontext(),
     ):
         runners = [Runner(run, bar if number == 0 else None) for number in range(workers)]
         if workers == 1:
@@ -51,7 +55,7 @@ def work(run: Run) -> Message:
             # A worker that connects after another has finished begins a new run, which has compared nothing.
             ends = (runner.end() or end for runner in runners)
             end["progress"]["reused"] = max(other.get("progress", {}).get("reused", 0) for other in ends)
-        return {**end, "stored": sum(runner.stored() for runner in runners)}
+        return {**end, **run.broken, "stored": sum(runner.stored() for runner in runners)}
 
 
 def _last_counts(runners: list[Runner]) -> Message:

@@ -36,6 +36,12 @@ class Trial:
             self._free += count
             self._changed.notify(count)
 
+    def note_failure(self, key: str, cause: Message | None) -> None:
+        """Record why parts of an object have failed, if any have. Their places are spent already."""
+        with self._changed:
+            if cause:
+                self.failures[key] = {"key": key, **cause}
+
     def spend(self, key: str, cause: Message | None) -> None:
         """Use up a place for a result, or for a failure with its cause. The last one stops the run."""
         with self._changed:

@@ -30,6 +30,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("exclude")
     if hello.get("kind") and not has_feature(response, "kind"):
         raise older_agent("kind")
+    if hello.get("rows") and not has_feature(response, "parts"):
+        raise older_agent("rows")
     if "frames" in hello and not has_feature(response, "frames"):
         raise older_agent("fps")
     if hello.get("no_prefetch") and not has_feature(response, "prefetch"):

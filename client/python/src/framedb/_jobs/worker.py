@@ -9,7 +9,6 @@ import os
 import socket
 import threading
 import time
-import traceback
 from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Set
 from dataclasses import dataclass
 from typing import Any
@@ -19,20 +18,19 @@ from .._errors import Error, InvalidArgumentError, UnavailableError, error_from_
 from .._transport.client import Backoff, final_error, is_transient
 from .._transport.http import Agent, NoResponseError
 from .bar import Bar, printable
+from .causes import TIMED_OUT, cause_of, clip
 from .connection import Bell, Connection, Lease, upgrade
 from .item import JobItem
 from .limiter import Permit
 from .rows import Rows, collect
-from .run import ReorderedError, Run, check_order
+from .run import ProcessParts, ReorderedError, Run, check_order
 from .signals import Signals, Terminated, TimedOut
 from .wire import MAX_DATA, Message
 
 _log = logging.getLogger("framedb")
 
-_MAX_TEXT = 16 << 10  # characters of a message or a traceback; the agent keeps no more
 _HOME_INTERVAL = 2.0  # seconds between two looks for the agent of this node
 _TICK = 0.05  # seconds between two looks at a call that hangs
-TIMED_OUT = {"message": "it took longer than the timeout"}
 _CHANGED = ("precondition_failed", "not_found")
 
 
@@ -165,11 +163,21 @@ class _Worker:
         connection, stopping = self._connection, self._run.stopping
         try:
             while not connection.has_ended and not stopping.is_set() and not self._is_home_back():
-                if leases := connection.take(self._run.batch.size, self._has_other_business):
+                if self._run.process_parts:
+                    self._take_parts(self._run.process_parts)
+                elif leases := connection.take(self._run.batch.size, self._has_other_business):
                     self._take_turn(leases)
         finally:
             self._give_back_places()
             connection.leave()
+
+    def _take_parts(self, process: ProcessParts) -> None:
+        """Process the next object of a job on rows or frames. Its parts wait for the limiter and the trial."""
+        connection = self._connection
+        if leases := connection.take(1, self._has_other_business):
+            with self._run.turns.take(connection, leases):
+                if not self._run.stopping.is_set() and connection.start(leases):
+                    process(connection, self._signals, leases[0], self._answer_unread)
 
     def _take_turn(self, taken: list[Lease]) -> None:
         """Wait until the run allows a call, and make it."""
@@ -339,7 +347,7 @@ class _Worker:
             return
 
         _log.info("a batch has failed, so its items are tried one by one: %r", error)
-        self._failed_batch = _FailedBatch(len(leases), _cause(error)["message"], {lease.id for lease in leases})
+        self._failed_batch = _FailedBatch(len(leases), cause_of(error)["message"], {lease.id for lease in leases})
         pairs = zip(leases, items, strict=True)
         self._connection.try_alone([lease for lease, item in pairs if not self._answer_unread(lease, item)])
 
@@ -402,7 +410,7 @@ class _Worker:
         """`is_final` means that the call has succeeded, and another one would be wasted."""
         self._signals.call(item._read_error, True)
         if not self._answer_unread(lease, item):
-            cause = _cause(error)
+            cause = cause_of(error)
             answer = {"op": "fail", "id": lease.id, "final": is_final, "read_source": item._has_read_source}
             self._connection.answer({**answer, **cause, "outage_ms": round(1000 * self._run.limiter.outage())})
             self._note_outcome(item, cause)
@@ -419,30 +427,6 @@ class _Worker:
         elif error.code == "corrupt":
             answer = {"op": "fail", "message": f"the object is damaged: restore, replace or delete it ({error})"}
         else:
-            answer = {"op": "return", "message": _clip(f"an object of bucket {item.bucket} cannot be read: {error}")}
+            answer = {"op": "return", "message": clip(f"an object of bucket {item.bucket} cannot be read: {error}")}
         self._connection.answer({**answer, "id": lease.id, "read_source": item._has_read_source})
         return True
-
-
-def _cause(error: BaseException) -> Message:
-    """Return the message of an exception, and its traceback from the user's function on."""
-    frames = error.__traceback__
-    while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("framedb."):
-        frames = frames.tb_next
-
-    try:
-        text = str(error)
-    except Exception:
-        text = ""
-    is_ours = isinstance(error, Error) and frames is None
-    message = text if is_ours else f"{type(error).__name__}: {text}".removesuffix(": ")
-    if frame := getattr(error, "_framedb_frame", ""):
-        message = f"the frame at {frame}: {message}"
-    lines = traceback.format_exception(type(error), error, frames)
-    return {"message": _clip(message), "traceback": _clip("".join(lines))}
-
-
-def _clip(text: str) -> str:
-    if len(text) <= _MAX_TEXT:
-        return text
-    return f"{text[: _MAX_TEXT // 2]} … {text[-_MAX_TEXT // 2 :]}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
 from typing import Any, BinaryIO
 
 from .._errors import Error
@@ -16,6 +17,7 @@ _DECLARES_DURATION = ("mov", "matroska", "avi", "flv", "asf", "mxf")
 _HAS_NO_GAPS = ("matroska", "flv", "nut", "ivf")  # only short heads lie between the packets of these formats
 _LONGEST_HEAD = 512
 _SUSPECTS = 4  # packets; the parser and the reordering delay the gap that a loss leaves
+_MAX_ERRORS = 100  # of the demuxer in a row, after which the rest of a file counts as lost
 _PLAYLISTS = ("hls", "concat", "dash", "imf", "sdp")
 _ENDINGS = {"gif": b";", "apng": b"IEND\xaeB`\x82"}
 
@@ -28,14 +30,15 @@ _IDR = re.compile(b"\0\0\1[\x25\x45\x65]")  # the start of a picture of H.264 th
 _LEAVE_OUT = 'leave it out by its name or its ending, as with exclude="*.txt"'
 
 
-def damaged(reason: str, position: float | None = None) -> Error:
-    """Return the error for a video in which frames are missing or wrong."""
-    where = "" if position is None else f" near {max(position, 0):.1f} s"
-    return Error(f"the video is damaged{where} ({reason})", code="invalid_argument")
+@dataclass(frozen=True)
+class Damage:
+    """Stands among the packets where some are broken or missing."""
 
-
-def _cut_off(reason: str) -> Error:
-    return Error(f"the video is cut off: {reason}", code="invalid_argument")
+    reason: str
+    suspects: int = 0
+    """How many of the packets before it may be broken too."""
+    is_end: bool = False
+    """The file is cut off here."""
 
 
 def open_video(file: BinaryIO, format: str | None = None) -> Any:
@@ -57,7 +60,7 @@ def open_video(file: BinaryIO, format: str | None = None) -> Any:
 
 
 class Packets:
-    """Yields the packets of the track that players show. It raises Error where the file is damaged or cut off."""
+    """Yields the packets of the track that players show. A `Damage` stands where it is damaged or cut off."""
 
     zero: int | None = None
     """The stamp of the position 0, or None if that is the first picture's."""
@@ -73,6 +76,10 @@ class Packets:
         self.has_stamps = not (self._format == "avi" and codec.has_b_frames)  # otherwise PyAV guesses them
         self.length_size = _length_size(codec.name, codec.extradata or b"")
 
+        # The alpha channel of VP8 and VP9 lies between the packets.
+        has_alpha = any(name.lower() == "alpha_mode" for name in self.stream.metadata)
+        self._has_no_gaps = self._format in _HAS_NO_GAPS and not has_alpha
+
         self._start = (container.start_time or 0) / 1e6  # in seconds, as is the next
         self._reached = self._start  # by any track
         self._offset = 0  # where the latest packet of any track ends
@@ -80,16 +87,20 @@ class Packets:
         self._suspects = 0  # how many more of those follow closely on bytes that the demuxer has lost
 
     def __iter__(self) -> Iterator[Any]:
-        try:
-            for packet in self._container.demux():
-                if packet.size:
-                    self._note(packet)
-                if packet.size and packet.stream.index == self.stream.index:
-                    self._check(packet)
-                    yield packet
-        except required("av").FFmpegError as e:
-            raise damaged(e.strerror, self._reached - self._start) from None
-        self._check_end()
+        errors = 0
+        while errors < _MAX_ERRORS:
+            try:
+                for packet in self._container.demux():
+                    if packet.size:
+                        errors = 0
+                        yield from self._checked(packet)
+                break
+            except required("av").FFmpegError as e:
+                errors += 1
+                yield Damage(e.strerror)
+
+        if reason := self._why_cut_off():
+            yield Damage(reason, suspects=int(self._format == "mpegts"), is_end=True)
 
     def _note(self, packet: Any) -> None:
         stamp = packet.dts if packet.pts is None else packet.pts
@@ -97,35 +108,44 @@ class Packets:
             base = packet.time_base
             self._reached = max(self._reached, (stamp + (packet.duration or 0)) * base.numerator / base.denominator)
 
-        if self._format in _HAS_NO_GAPS and packet.pos is not None:
+        if self._has_no_gaps and packet.pos is not None:
             if self._offset and packet.pos - self._offset > _LONGEST_HEAD:
                 self._suspects = _SUSPECTS
             self._offset = max(self._offset, packet.pos) + packet.size  # several packets may have one position
 
-    def _check(self, packet: Any) -> None:
+    def _checked(self, packet: Any) -> Iterator[Any]:
+        """Yield a packet of the video unless it is broken, and before it any damage."""
+        self._note(packet)
+        if packet.stream.index != self.stream.index:
+            return
+
         is_whole = not self.length_size or bool(_unit_heads(packet, self.length_size))
         if not is_whole or (packet.is_corrupt and self._format != "mpegts"):
             if packet.is_corrupt and (packet.pos or 0) + packet.size >= self._size:
-                raise _cut_off(f"it ends at {self._reached - self._start:.1f} s, before its data is complete")
-            raise damaged("a packet is broken", self._reached - self._start)
+                yield Damage(
+                    f"it ends at {self._reached - self._start:.1f} s, before its data is complete", is_end=True
+                )
+            else:
+                yield Damage("a packet is broken", suspects=1)  # a hole begins within the packet before
+            return
 
         # A suspicion counts only if frames are missing. Where two files of MPEG-TS were joined, none are.
         if packet.is_corrupt:
             self._suspects = _SUSPECTS
         stamp = packet.pts if packet.dts is None else packet.dts
         if self._suspects and stamp is not None and self._stamp is not None and stamp - self._stamp > 1.5 * self.step:
-            raise damaged("packets are missing", self._stamp / self.ticks_per_second - self._start)
-        self._stamp, self._suspects = stamp, max(self._suspects - 1, 0)
+            yield Damage("packets are missing", suspects=_SUSPECTS + 1 - self._suspects)
 
-    def _check_end(self) -> None:
+        self._stamp, self._suspects = stamp, max(self._suspects - 1, 0)
+        yield packet
+
+    def _why_cut_off(self) -> str:
         declared, reached = (self._container.duration or 0) / 1e6, self._reached - self._start
         if 0 < self._start < declared:  # most files declare their end instead
             declared -= self._start
         if self._format in _DECLARES_DURATION and reached + _TOLERANCE + self.step / self.ticks_per_second < declared:
-            raise _cut_off(f"it ends at {reached:.1f} s of {declared:.1f} s")
-
-        if not self._ends_properly():
-            raise _cut_off(f"it ends at {reached:.1f} s, before its data is complete")
+            return f"it ends at {reached:.1f} s of {declared:.1f} s"
+        return "" if self._ends_properly() else f"it ends at {reached:.1f} s, before its data is complete"
 
     def _ends_properly(self) -> bool:
         if self._format == "mpegts" and self._size % _TS_PACKET:  # some kinds have longer packets
@@ -165,6 +185,10 @@ class SegmentPackets(Packets):
 
         shown, decoded, has_begun = -self._half_step, -self._half_step, False
         for packet in super().__iter__():
+            if isinstance(packet, Damage):
+                yield packet
+                continue
+
             at = due = -1
             if packet.pts is not None:
                 at = ticks_after(packet.pts, self.first_stamp)

@@ -1,0 +1,32 @@
+"""Run a job on the rows of one file, and print what that has taken. See internal/bench/jobrows.go.
+
+Its arguments are `ADDRESS FOLDER NAME WORKERS SECONDS`, of which the last is the time of a call.
+"""
+
+import json
+import resource
+import sys
+import time
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).parent / "src"))
+
+import framedb
+
+address, folder, name, workers, seconds = *sys.argv[1:4], int(sys.argv[4]), float(sys.argv[5])
+calls: list[tuple[float, float]] = []
+
+
+def wait(row: framedb.JobRow) -> None:
+    """Stand for the call of an API."""
+    began = time.monotonic()
+    time.sleep(seconds)
+    calls.append((began, time.monotonic()))
+
+
+start = time.process_time()
+framedb.connect(address).job(folder, name, rows=True).run(wait if seconds else lambda row: None, workers=workers)
+
+busy = sum(end - began for began, end in calls) / (calls[-1][1] - min(calls)[0]) if calls else 0
+peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
+print(json.dumps({"seconds": time.process_time() - start, "peak": peak, "busy": busy}))

@@ -1,0 +1,53 @@
+"""Reads the records of JSON Lines."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+from .._errors import InvalidArgumentError
+from .lines import FENCE, Lines, MalformedError, Record, has_undecoded_bytes
+
+_BLANK = " \t\n\ufeff\x1a"  # files that were joined have marks in the middle, and DOS ends a file with Ctrl-Z
+_AS_LINES = "write one object on each line, as `jq -c '.[]'` does with a list"
+
+_decode = json.JSONDecoder().raw_decode
+
+
+def read_jsonl(lines: Lines) -> Iterator[Record]:
+    """Yield a record for each line that is not blank. Raises InvalidArgumentError for any other kind of JSON."""
+    is_first = True
+    while True:
+        try:
+            line = lines.read()
+            if not line:
+                return
+            if not (text := line.strip(_BLANK)) or (text[0] == "`" and FENCE.fullmatch(text)):
+                continue
+
+            if is_first and (text == "{" or text.startswith("[")):
+                raise InvalidArgumentError("it is JSON, but not JSON Lines", remedy=_AS_LINES)
+            record = _record(text, lines.number)
+        except MalformedError as e:
+            record = Record(None, lines.number, str(e))
+
+        is_first = False
+        yield record
+
+
+def _record(text: str, line: int) -> Record:
+    if not text.isascii() and has_undecoded_bytes(text):
+        raise MalformedError("it is not UTF-8: save the file in that encoding")
+
+    try:
+        fields, end = _decode(text)
+    except json.JSONDecodeError as e:
+        raise MalformedError(f"it is not JSON ({e.msg.removesuffix(' at')} at character {e.pos + 1})") from None
+    except (ValueError, RecursionError):
+        raise MalformedError("it is nested too deeply, or has a number that is too long") from None
+
+    if end < len(text):
+        raise MalformedError(f"it is not JSON (it goes on after character {end})")
+    if type(fields) is not dict:
+        raise MalformedError('it is not an object, such as {"prompt": "Hello"}')
+    return Record(fields, line)

@@ -1,0 +1,107 @@
+"""The lines of a table that is a text, in any encoding that its mark names, and with a bound on their length."""
+
+from __future__ import annotations
+
+import codecs
+import io
+import re
+import zlib
+from collections import deque
+from typing import IO, Any, NamedTuple
+
+from .._errors import InvalidArgumentError
+
+MAX_ROW = 16 << 20  # characters, or bytes in Parquet
+TOO_LARGE = f"it is larger than the {MAX_ROW >> 20} MiB that a row may have"
+
+FENCE = re.compile(r"```\w*\n?")  # the first and the last line of a table that was copied from a chat
+
+_MAX_SKIPPED = 8 * MAX_ROW  # characters of lines that are too long; a small compressed file may hold terabytes
+
+# The mark of UTF-32 begins with that of UTF-16.
+_MARKS = (
+    (codecs.BOM_UTF32_LE, "utf-32"),
+    (codecs.BOM_UTF32_BE, "utf-32"),
+    (codecs.BOM_UTF16_LE, "utf-16"),
+    (codecs.BOM_UTF16_BE, "utf-16"),
+)
+
+
+class Record(NamedTuple):
+    """A row of a table. A malformed one has no fields, and says why. `line` counts from 1, and is 0 without lines."""
+
+    fields: dict[str, Any] | None
+    line: int = 0
+    fault: str = ""
+
+
+class MalformedError(Exception):
+    """A row cannot be read, but those after it can."""
+
+
+def _encoding_of(head: bytes) -> str:
+    for mark, name in _MARKS:
+        if head.startswith(mark):
+            return name
+
+    if len(head) >= 4 and head[1] == head[3] == 0 and head[0] and head[2]:
+        return "utf-16-le"
+    if len(head) >= 4 and head[0] == head[2] == 0 and head[1] and head[3]:
+        return "utf-16-be"
+    return "utf-8-sig"
+
+
+def has_undecoded_bytes(text: str) -> bool:
+    """Report whether a line had bytes that are not UTF-8."""
+    try:
+        text.encode()
+    except UnicodeEncodeError:
+        return True
+    return False
+
+
+class Lines:
+    """Each line ends with a line feed, except perhaps the last. Bytes that are not UTF-8 become surrogates."""
+
+    def __init__(self, file: IO[bytes], head: bytes) -> None:
+        self._text = io.TextIOWrapper(file, _encoding_of(head), "surrogateescape")
+        self._returned: deque[str] = deque()
+        self._skipped = 0
+        self.number = 0
+        """Of the line that was read last."""
+
+    def read(self) -> str:
+        """Return the next line, or "" at the end. Raises MalformedError for a long one, and InvalidArgumentError."""
+        self.number += 1
+        line = self._returned.popleft() if self._returned else self._read_piece()
+        if len(line) > MAX_ROW and not line.endswith("\n"):
+            self._skip_rest()
+            raise MalformedError(TOO_LARGE)
+        return line
+
+    def put_back(self, lines: list[str]) -> None:
+        """Let the lines that were read last come again."""
+        self._returned.extendleft(reversed(lines))
+        self.number -= len(lines)
+
+    def peek(self, count: int, size: int) -> list[str]:
+        """Return up to `count` first lines, and no further one after `size` characters. They will still be read."""
+        while len(self._returned) < count and size > 0 and (line := self._read_piece()):
+            self._returned.append(line)
+            size -= len(line)
+        return list(self._returned)
+
+    def _skip_rest(self) -> None:
+        while (piece := self._read_piece()) and not piece.endswith("\n"):
+            self._skipped += len(piece)
+            if self._skipped > _MAX_SKIPPED:
+                message = f"line {self.number}: {TOO_LARGE}, by so much that the rest of the file is not read"
+                raise InvalidArgumentError(message, remedy="split it")
+
+    def _read_piece(self) -> str:
+        try:
+            return self._text.readline(MAX_ROW + 1)
+        except (EOFError, zlib.error, UnicodeError, OSError) as e:
+            if getattr(e, "errno", None):
+                raise
+            raise InvalidArgumentError(f"the file is damaged or cut off near line {max(self.number, 1)} ({e})") from e

@@ -1,0 +1,118 @@
+"""The rows of a job's object: a table in a file, or the result of an earlier job."""
+
+from __future__ import annotations
+
+import gzip
+import zlib
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import PurePosixPath
+from typing import IO, Any, cast
+
+from .._encoding import forms
+from .._encoding.answers import decode_answer
+from .._encoding.delimited import DelimitedReader
+from .._encoding.jsonl import read_jsonl
+from .._encoding.lines import MAX_ROW, TOO_LARGE, Lines, Record
+from .._errors import InvalidArgumentError
+from .._optional import required
+from .item import JobItem
+
+_GZIP, _PARQUET = b"\x1f\x8b", b"PAR1"
+_WORKBOOKS = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
+_JSONL, _CSV, _TSV = (".jsonl", ".ndjson", ".jsonlines"), (".csv",), (".tsv", ".tab")
+_VALUES = (forms.JSON, forms.JSON5, forms.NPZ, forms.NOTHING)
+_MAX_BATCH = 1024  # rows of Parquet that are Python's objects at the same time
+
+
+def read_records(item: JobItem, warn: Callable[[str], None]) -> Iterator[tuple[int, Record]]:
+    """Yield the number and the record of each row. Raises Error where the rest of the object cannot be read."""
+    form = forms.form_of(item.content_type)
+
+    with item._open_file() as file:
+        try:
+            if form == forms.ANSWERS:  # they keep their numbers, so that the tables of all steps can be joined
+                answers = (answer for answer in map(decode_answer, file) if answer["value"] is not None)
+                yield from ((answer["row"], _of_value(answer["value"])) for answer in answers)
+            elif form in (forms.ROWS, forms.FRAMES):
+                yield from enumerate(_of_line(form, line) for line in file)
+            elif form in _VALUES and "job-input" in item.meta:
+                yield from enumerate(_of_result(item.value()))
+            else:
+                yield from enumerate(_of_file(item, file, warn))
+        except InvalidArgumentError:
+            raise
+        except ValueError as e:
+            raise InvalidArgumentError(f"it is not what its content type {item.content_type!r} says: {e}") from e
+
+
+def _of_value(value: Any) -> Record:
+    return Record(value if isinstance(value, dict) else {"value": value})
+
+
+def _of_result(value: Any) -> Iterable[Record]:
+    return map(_of_value, value if isinstance(value, list) else [] if value is None else [value])
+
+
+def _of_line(form: str, line: bytes) -> Record:
+    (value,) = forms.decode(form, line)
+    if form == forms.ROWS:
+        return _of_value(value)
+    return Record({name: value[name] for name in ("origin", "time", "position") if name in value} | value["meta"])
+
+
+def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None]) -> Iterable[Record]:
+    head = _head_of(file)
+    if head.startswith(_PARQUET):
+        return _of_parquet(item)
+    if head.startswith(_GZIP):
+        file = cast("IO[bytes]", gzip.GzipFile(fileobj=file))
+        head = _head_of(file)
+    if head.startswith(_WORKBOOKS):
+        raise InvalidArgumentError("it is a workbook or an archive", remedy="save each sheet as CSV, or unpack it")
+
+    ending, form = PurePosixPath(item.name.lower().removesuffix(".gz")).suffix, forms.form_of(item.content_type)
+    lines = Lines(file, head)
+    if ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
+        return DelimitedReader(lines, ending in _TSV, warn)
+    if ending in _JSONL or not head or head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1] in (b"{", b"["):
+        return read_jsonl(lines)
+
+    remedy = 'give it the ending .jsonl, .csv or .tsv if it is such a table, or leave it out, as with exclude="*.md"'
+    raise InvalidArgumentError("it is not JSONL, CSV, TSV or Parquet", remedy=remedy)
+
+
+def _head_of(file: IO[bytes]) -> bytes:
+    try:
+        head = file.read(64)
+        file.seek(0)
+    except (EOFError, gzip.BadGzipFile, zlib.error) as e:
+        raise InvalidArgumentError(f"the file is damaged or cut off ({e})") from e
+    return head
+
+
+def _of_parquet(item: JobItem) -> Iterator[Record]:
+    pa, parquet = required("pyarrow"), required("pyarrow.parquet")
+    source = item.unguarded_path  # Arrow's threads must not own a file of Python's; see forms._arrow_file
+
+    try:
+        with parquet.ParquetFile(source, buffer_size=1 << 20, pre_buffer=False) as file:
+            for group in range(file.num_row_groups):
+                yield from _of_row_group(file, group)
+    except (pa.ArrowException, OSError) as e:
+        raise InvalidArgumentError(f"the Parquet file is damaged or cut off ({e})") from e
+
+
+def _of_row_group(file: Any, group: int) -> Iterator[Record]:
+    metadata = file.metadata.row_group(group)
+    average = metadata.total_byte_size // max(metadata.num_rows, 1) + 1
+    if average > MAX_ROW:  # it is refused before it is unpacked
+        yield from (Record(None, fault=TOO_LARGE) for _ in range(metadata.num_rows))
+        return
+
+    for batch in file.iter_batches(min(MAX_ROW // average, _MAX_BATCH), [group], use_threads=False):
+        if batch.nbytes <= MAX_ROW:
+            yield from map(Record, batch.to_pylist())
+            continue
+
+        for row in (batch.slice(index, 1) for index in range(len(batch))):
+            yield Record(None, fault=TOO_LARGE) if row.nbytes > MAX_ROW else Record(row.to_pylist()[0])

@@ -1,0 +1,55 @@
+"""The row that a job with `rows=True` gives to its function."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .item import JobItem
+
+
+class JobRow(Mapping[str, Any]):
+    """A read-only mapping with the fields of one row. Those of CSV and TSV are texts.
+
+    When its object changes, a row keeps its answer if its fields are equal. If the function has used `number` or
+    `source`, those must be equal too. Pickling counts as using both, so give `dict(row)` to another process.
+    """
+
+    __slots__ = ("_fields", "_has_read_number", "_has_read_source", "_item", "_line", "_number")
+
+    def __init__(self, item: JobItem, number: int, fields: dict[str, Any], line: int = 0) -> None:
+        self._item, self._number, self._fields, self._line = item, number, fields, line
+        self._has_read_number = self._has_read_source = False
+
+    @property
+    def key(self) -> str:
+        """The key of the object."""
+        return self._item.key
+
+    @property
+    def number(self) -> int:
+        """Counts the rows of the object from 0. The answer for an earlier job's row has that row's number."""
+        self._has_read_number = True
+        return self._number
+
+    @property
+    def source(self) -> JobItem:
+        """The first input of a chain of jobs. In the first step, that is the row's own file."""
+        self._has_read_source = True
+        return self._item.source
+
+    def __getitem__(self, name: str) -> Any:
+        return self._fields[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._fields)
+
+    def __len__(self) -> int:
+        return len(self._fields)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        self._has_read_number = self._has_read_source = True
+        return JobRow, (self._item, self._number, self._fields, self._line)
+
+    def __repr__(self) -> str:
+        return f"<JobRow of {self.key!r}: {self._fields!r:.300}>"

@@ -1,0 +1,62 @@
+"""The handle of a job with `rows=True`."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import math
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .._errors import Error
+from .job import Job, JobCounts
+from .row import JobRow
+from .wire import Message
+
+if TYPE_CHECKING:
+    from .parts import PartKind
+
+
+class RowJob(Job):
+    """A job whose function gets rows, returned by `framedb.job` with `rows=True`.
+
+    An object's result is a list with a dict for each row. That has its number as `row`, and what the function has
+    returned as `value`. `table` has a row for each value that is not None.
+    """
+
+    _has_parts = True
+
+    def run(self, function: Callable[[Any], Any], **options: Any) -> JobCounts:
+        """Call a function for each row that has no answer, in each object that has no result.
+
+        It gets a `JobRow`, and returns a dict, or anything else that JSON can hold. Arrays keep their type and shape.
+        The options and the errors are those of `Job.run`, but `batch`, `workers`, `timeout` and `limit` count rows.
+
+        A row that fails, or is malformed, fails alone. Its object counts as failed, and `partial=True` reads its
+        other answers. Those are saved every few seconds, so the next run calls the function only for what is missing.
+        """
+        counts: JobCounts = Job.run(self, function, **options)
+        return counts
+
+    def sample(self, n: int = 10) -> list[JobRow]:  # type: ignore[override]
+        """Return up to `n` rows for a trial: the first ones of as many objects as there are. It stores nothing."""
+        rows: list[JobRow] = []
+        items, kind = self._sample(n, {}), self._part_kind()
+
+        for left, item in zip(range(len(items), 0, -1), items, strict=True):
+            with contextlib.closing(kind.read(item)) as parts:
+                try:
+                    readable = (part.argument for part in parts if not part.fault)
+                    rows += itertools.islice(readable, math.ceil((n - len(rows)) / left))
+                except Error as e:
+                    e.message = f"{item.key!r}: {e.message}"
+                    raise
+        return rows
+
+    def _part_kind(self) -> PartKind:
+        from .row_parts import RowParts
+
+        return RowParts(self.name)
+
+    def _hello(self) -> Message:
+        return {**super()._hello(), "rows": True}

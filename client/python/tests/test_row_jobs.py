@@ -1,0 +1,352 @@
+"""Jobs with `rows=True`, and with them the rules of parts that frames follow too."""
+
+from __future__ import annotations
+
+import io
+import itertools
+import json
+import signal
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.parquet as pq
+import pytest
+from agents import eventually
+from jobs import Folder
+
+import framedb
+from framedb._jobs import part_health
+
+
+class RefusedError(Exception):
+    status_code = 429
+
+
+@pytest.fixture(autouse=True)
+def short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(part_health, "RESTS", (0.0, 0.0))
+    monkeypatch.setattr(part_health, "FIRST_PROBE_PAUSE", 0.001)
+
+
+@pytest.fixture
+def job(db: framedb.FrameDB, folder: Folder) -> framedb.RowJob:
+    return db.job(folder.path, folder.name, rows=True)
+
+
+def put(folder: Folder, prompts: Iterable[Any], name: str = "a.jsonl") -> None:
+    folder.put({name: "".join(json.dumps({"prompt": prompt}) + "\n" for prompt in prompts).encode()})
+
+
+class Model:
+    """Answers a prompt with itself, unless `fails` says so. It counts its calls."""
+
+    def __init__(self, fails: Callable[[Any], bool] = lambda _: False) -> None:
+        self.fails = fails
+        self.calls: list[Any] = []
+
+    def __call__(self, row: framedb.JobRow) -> dict[str, Any]:
+        self.calls.append(row["prompt"])
+        if self.fails(row["prompt"]):
+            raise ValueError(f"{row['prompt']} is bad")
+        return {"answer": row["prompt"]}
+
+
+def calls_of(job: framedb.RowJob, **options: Any) -> list[Any]:
+    job.run(model := Model(), **options)
+    return model.calls
+
+
+def answers(job: framedb.RowJob, **options: Any) -> list[Any]:
+    return [row["answer"] for row in job.table(**options).to_pylist()]
+
+
+def parts_of(folder: Folder) -> list[str]:
+    return [info.key for kind in ("saved", "partial") for info in folder.objects.list(f"results/{folder.name}.{kind}/")]
+
+
+def test_rows_of_each_format_get_a_line(folder: Folder, job: framedb.RowJob) -> None:
+    pq.write_table(pa.table({"prompt": ["p", "skip", "q"], "data": [b"\0", None, b""]}), parquet := io.BytesIO())
+    folder.put({"b.csv": b"prompt;n\nx;1\n", "c.parquet": parquet.getvalue(), "d.jsonl": b""})
+    put(folder, ["a", "b"])
+    assert {"a", "x", "p"} <= {row["prompt"] for row in job.sample(8)}
+
+    counts = job.run(
+        lambda row: None if row["prompt"] == "skip" else {"answer": row["prompt"], "of": Path(row.key).name}
+    )
+    assert counts.done == 4
+    assert job.table().to_pylist() == [
+        {"key": f"{folder.name}/{name}", "row": row, "answer": answer, "of": name}
+        for name, row, answer in [
+            ("a.jsonl", 0, "a"),
+            ("a.jsonl", 1, "b"),
+            ("b.csv", 0, "x"),
+            ("c.parquet", 0, "p"),
+            ("c.parquet", 2, "q"),
+        ]
+    ]
+    assert folder.results()["c.parquet"][1] == {"row": 1, "value": None}
+    assert not parts_of(folder)
+
+
+def test_rows_keep_the_type_of_their_arrays(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, [1, 2])
+    job.run(lambda row: {"vector": np.full((2, 300), row["prompt"] / 3, "f4"), "raw": b"\xff"})
+
+    value = folder.results()["a.jsonl"][1]["value"]
+    assert (value["vector"].dtype, value["vector"].shape, value["raw"]) == (np.float32, (2, 300), b"\xff")
+    assert job.table()["vector"].type == pa.list_(pa.list_(pa.float32()))
+    assert next(folder.objects.list(f"results/{folder.name}/")).size < 1.6 * 2 * value["vector"].nbytes
+
+
+def test_bad_row_fails_alone(
+    folder: Folder, job: framedb.RowJob, caplog: pytest.LogCaptureFixture, tmp_path: Path
+) -> None:
+    folder.put({"a.jsonl": b'{"prompt": 0}\n\n{"prompt": 1}\n{"prompt"\n{"prompt": 3}\n'})
+    model = Model(lambda prompt: prompt == 1)
+    with pytest.raises(
+        framedb.JobFailedError, match=r"row 1 \(line 3\): ValueError: 1 is bad; row 2 \(line 4\): it is not JSON"
+    ):
+        job.run(model)
+    assert sorted(model.calls) == [0, 1, 1, 1, 3]
+
+    assert (list(job.results()), len(job.table())) == ([], 0)
+    assert "partial=True" in caplog.text
+    assert answers(job, partial=True) == [0, 3]
+    assert [len(rows) for _, rows in job.results(partial=True)] == [2]
+    assert job.export(tmp_path / "a.csv", partial=True) == 2
+
+    with pytest.raises(framedb.JobFailedError, match="line 4"):
+        job.run(model := Model())
+    assert model.calls == [1]
+
+    put(folder, range(4))
+    assert (calls_of(job), answers(job), parts_of(folder)) == ([2], [0, 1, 2, 3], [])
+
+
+def test_edited_row_costs_one_call(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, "abab")
+    assert calls_of(job) == list("abab")
+
+    for prompts, calls in ("Xabab", "X"), ("XaYab", "Y"), ("baXaYa", "a"), ("ab", ""):
+        put(folder, prompts)
+        assert (calls_of(job), answers(job)) == (list(calls), list(prompts))
+
+    folder.put({"a.jsonl": b'{ "prompt" : "\\u0061" }\r\n'})
+    assert not calls_of(job)
+
+
+def test_row_depends_on_its_number_and_source_once_it_has_read_them(folder: Folder, job: framedb.RowJob) -> None:
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        calls.append(prompt := row["prompt"])
+        return {"answer": row.number if prompt == "n" else row.source.size if prompt == "s" else -1}
+
+    for prompts, wanted in ("nsxn", "nsxn"), ("nsxny", "sy"), ("ysxnn", "sn"):
+        calls: list[str] = []
+        put(folder, prompts)
+        job.run(function)
+        assert calls == list(wanted)
+    assert answers(job) == [-1, 5 * len('{"prompt": "n"}\n'), -1, 3, 4]
+
+
+def test_later_step_takes_the_good_rows_of_a_failed_object(
+    db: framedb.FrameDB, folder: Folder, job: framedb.RowJob
+) -> None:
+    def second(row: framedb.JobRow) -> dict[str, Any]:
+        calls.append(row["answer"])
+        return {"answer": row["answer"].upper()}
+
+    calls: list[str] = []
+    step = db.job(job, f"{folder.name}-next", rows=True)
+    put(folder, "abc")
+    with pytest.raises(framedb.JobFailedError):
+        job.run(Model(lambda prompt: prompt == "b"))
+
+    step.run(second)
+    step.prune()
+    assert step.table().select(["row", "answer"]).to_pydict() == {"row": [0, 2], "answer": ["A", "C"]}
+    with pytest.raises(framedb.NotFoundError):
+        db.job(job, f"{folder.name}-whole").run(print)
+
+    job.run(Model())
+    step.run(second)
+    assert (calls, answers(step)) == (list("acb"), list("ABC"))
+
+
+def test_later_step_takes_the_rows_of_a_generator(db: framedb.FrameDB, folder: Folder) -> None:
+    folder.put({"a.txt": b"one two"})
+    folder.job.run(lambda item: ({"prompt": word} for word in item.text().split()))
+    assert calls_of(db.job(folder.job, f"{folder.name}-next", rows=True)) == ["one", "two"]
+
+
+def test_workers_share_the_rows_of_one_file(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(51))
+    together = threading.Barrier(25, timeout=120)
+
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        if row["prompt"]:  # the first call shows that the function works
+            together.wait()
+        return {"answer": row["prompt"]}
+
+    job.run(function, workers=25)
+    assert answers(job) == list(range(51))
+
+
+def test_refusals_are_no_attempts_of_a_row(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(40))
+    calls: Counter[int] = Counter()
+
+    async def function(row: framedb.JobRow) -> dict[str, Any]:
+        calls[row["prompt"]] += 1
+        if row["prompt"] == 30 and calls[30] <= 3:
+            raise RefusedError
+        return {"answer": row["prompt"]}
+
+    job.run(function, workers=4)
+    assert (answers(job), calls.total()) == (list(range(40)), 43)
+
+
+def test_batch_of_rows_is_split_and_halved(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(16))
+    sizes = []
+
+    def function(rows: list[framedb.JobRow]) -> list[Any]:
+        sizes.append(len(rows))
+        if len(rows) > 4:
+            raise MemoryError
+        return [{"answer": row["prompt"]} for row in rows]
+
+    job.run(function, batch=8)
+    assert (sizes, answers(job)) == ([8, *[1] * 8, 4, 4], list(range(16)))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("workers", [1, 3])
+def test_row_that_hangs_times_out_alone(folder: Folder, job: framedb.RowJob, workers: int) -> None:
+    put(folder, range(3))
+    released = threading.Event()
+
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        if row["prompt"] == 1:
+            released.wait(120)
+        return {"answer": row["prompt"]}
+
+    try:
+        with pytest.raises(framedb.JobFailedError, match=r"row 1 \(line 2\): it took longer than the timeout"):
+            job.run(function, workers=workers, timeout=0.5)
+    finally:
+        released.set()
+    assert answers(job, partial=True) == [0, 2]
+
+
+def test_outage_fails_no_row(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(100))
+    count = itertools.count()
+    job.run(model := Model(lambda _: 10 <= next(count) < 22), max_outage=3600)
+    assert (answers(job), len(model.calls)) == (list(range(100)), 112)
+
+
+def test_outage_that_lasts_stops_the_worker_and_keeps_its_answers(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(100))
+    with pytest.raises(framedb.WorkerBroken, match="every call has failed"):
+        job.run(Model(lambda prompt: prompt >= 10), max_outage=0.001)
+    assert calls_of(job) == list(range(10, 100))
+
+
+def test_stretch_of_bad_rows_is_no_outage(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(200))
+    for good in [*range(10), *range(50, 200)], [49]:  # no call succeeds before the last one of the second run
+        model = Model(lambda prompt, good=good: prompt not in good)
+        with pytest.raises(framedb.JobFailedError, match=r"(40|39) rows have failed: row 1") as failed:
+            job.run(model, max_outage=3600)
+        assert not isinstance(failed.value, framedb.WorkerBroken)
+        assert sorted(filter(good.__contains__, model.calls)) == good
+
+
+def test_bug_costs_few_calls(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(2000))
+    with pytest.raises(framedb.WorkerBroken, match="first calls have all failed"):
+        job.run(model := Model(lambda _: True), workers=30)
+    assert len(model.calls) == 25
+
+
+@pytest.mark.parametrize("workers", [1, 4])
+def test_limit_counts_rows(folder: Folder, job: framedb.RowJob, workers: int) -> None:
+    put(folder, range(12))
+    assert sorted(calls_of(job, limit=5, workers=workers)) == [0, 1, 2, 3, 4]
+    assert sorted(calls_of(job, limit=3)) == [5, 6, 7]
+    assert (answers(job, partial=True), job.status().left) == (list(range(8)), 1)
+    assert (calls_of(job, limit=4), answers(job)) == ([8, 9, 10, 11], list(range(12)))
+
+
+@pytest.mark.parametrize("way", ["redo", "redo all", "remove", "version"])
+def test_saved_parts_are_discarded(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob, way: str) -> None:
+    put(folder, "a")
+    job.run(Model())
+    put(folder, "abc")
+    assert calls_of(job, limit=1) == ["b"]
+    eventually(lambda: not job.status().workers, "the worker does not leave")
+
+    if way == "version":
+        job = db.job(folder.path, folder.name, rows=True, version=2)
+    elif way == "remove":
+        job.remove()
+    else:
+        job.redo(all=True) if way == "redo all" else job.redo([f"{folder.name}/a.jsonl"])
+
+    assert way == "version" or not parts_of(folder)
+    assert calls_of(job) == list("abc")
+
+
+@pytest.mark.parametrize("workers", [1, 3])
+def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, workers: int) -> None:
+    put(folder, range(1000))
+    worker = folder.start(f"""
+        from framedb._jobs import part_answers, threads
+        part_answers.SAVE_INTERVAL = threads.TERM_GRACE = 3600
+
+        def function(row):
+            if row["prompt"] == 20:
+                os.kill(os.getpid(), signal.SIGTERM)
+            time.sleep(0.1 * (row["prompt"] >= 20))
+            os.write(1, b"%d " % row["prompt"])
+            return {{"answer": row["prompt"]}}
+
+        framedb.job({folder.path!r}, job.name, rows=True).run(function, workers={workers})
+    """)
+    finished = list(map(int, worker.communicate(timeout=120)[0].split()))
+    assert (worker.returncode, len(finished) >= 20) == (-signal.SIGTERM, True)
+    assert sorted(finished + calls_of(job)) == list(range(1000))
+
+
+def test_rows_are_saved_while_a_call_lasts(folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, range(3))
+    worker = folder.start(f"""
+        from framedb._jobs import part_answers
+
+        def function(row):
+            if row["prompt"] == 2:
+                part_answers.SAVE_INTERVAL = 0
+                time.sleep(3600)
+
+        part_answers.SAVE_INTERVAL = 3600
+        framedb.job({folder.path!r}, job.name, rows=True).run(function)
+    """)
+    eventually(lambda: parts_of(folder), "nothing is saved")
+    worker.kill()
+    assert (list(folder.job.results()), calls_of(job)) == ([], [2])
+
+
+def test_rows_are_refused_with_what_they_do_not_fit(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="rows or frames"):
+        db.job(folder.path, folder.name, rows=True, fps=1)
+
+    put(folder, [1])
+    with pytest.raises(framedb.JobFailedError, match=r"row 0 \(line 1\): result cannot be stored: it has the type set"):
+        job.run(lambda row: {1})
+    with pytest.raises(framedb.ConflictError, match="has rows=True"):
+        folder.job.run(print)
