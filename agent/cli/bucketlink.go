@@ -51,12 +51,22 @@ the flags that should stay; framedb bucket list shows them.`,
 			if spec.Origin, err = originOf(args[1]); err != nil {
 				return err
 			}
+			for i, dir := range spec.FollowSymlinks {
+				if dir == "" {
+					return usagef(s.cmd, "--follow-symlinks: give the directory below which the symbolic links lead")
+				}
+				if spec.FollowSymlinks[i], err = filepath.Abs(dir); err != nil {
+					return err
+				}
+			}
 			return s.link(ctx, bucket, spec, noWait)
 		}),
 	}
 
 	f := cmd.Flags()
 	f.StringArrayVar(&spec.Exclude, "exclude", nil, "leave out files and directories that match this pattern, such as '*.tmp' or 'old/2019'; repeatable")
+	f.BoolVar(&spec.NoDefaultExcludes, "no-default-excludes", false, "also show what a NAS, Windows and macOS put among the files, such as @eaDir and Thumbs.db")
+	f.StringArrayVar(&spec.FollowSymlinks, "follow-symlinks", nil, "follow the symbolic links that lead below this `directory`, as those of git-annex or DVC; repeatable")
 	f.BoolVar(&spec.Shared, "shared", false, "the other nodes mount the directory at the same path, and read it themselves")
 	f.StringVar((*string)(&spec.Node), "node", "", "the node that has the directory (default: that of the agent)")
 	f.BoolVar(&noWait, "no-wait", false, "return while the first scan runs; a job can begin at once")
@@ -240,6 +250,9 @@ func describeLeftOut(link *wire.LinkStatus, set wire.FrameDBID, left wire.LeftOu
 	if left.Reason.IsFault() {
 		text += ". A job on this folder fails for that: fix it, or leave it out with " + findings.ExcludeCommand(link, set)
 	}
+	if left.Reason == wire.LeftOutSymlink && len(link.FollowSymlinks) == 0 {
+		text += ". --follow-symlinks DIR follows those that lead below DIR"
+	}
 	return text
 }
 
@@ -294,6 +307,9 @@ func (s *session) linkTable(buckets []wire.Bucket) {
 	for _, link := range all {
 		if len(link.Exclude) > 0 {
 			fmt.Fprintln(s.out, printable(nameOfLink(link)+" excludes "+shell.Join(link.Exclude...)))
+		}
+		if len(link.FollowSymlinks) > 0 {
+			fmt.Fprintln(s.out, printable(nameOfLink(link)+" follows symbolic links below "+shell.Join(link.FollowSymlinks...)))
 		}
 	}
 }

@@ -28,6 +28,12 @@ func LinkCommand(bucket wire.FrameDBID, spec wire.LinkSpec) string {
 	for _, pattern := range spec.Exclude {
 		words = append(words, "--exclude", pattern)
 	}
+	if spec.NoDefaultExcludes {
+		words = append(words, "--no-default-excludes")
+	}
+	for _, dir := range spec.FollowSymlinks {
+		words = append(words, "--follow-symlinks", dir)
+	}
 	return shell.Join(words...)
 }
 

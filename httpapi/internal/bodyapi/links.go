@@ -79,6 +79,9 @@ func (s *Service) ScanLink(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 	req := wire.ScanLinks{Folder: query.Get("folder"), Force: query.Get("force") == "true", IfNew: query.Get("if_new") == "true"}
+	if query.Has("kind") {
+		req.Selection = &wire.JobSelection{Kind: wire.FileKind(query.Get("kind")), Include: query["include"], Exclude: query["exclude"]}
+	}
 
 	var files, bytes atomic.Int64
 	ctx, last := c.Request.Context(), make(chan links.ScanLine, 1)

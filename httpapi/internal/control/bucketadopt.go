@@ -181,6 +181,9 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 	}
 
 	cmd.Links = s.adoptedLinks(c, described)
+	if err := s.checkAdoptedLinkOptions(cmd.Links); err != nil {
+		return cmd, err
+	}
 	if err := s.placeAdopted(v, &cmd, in); err != nil {
 		return cmd, err
 	}

@@ -74,6 +74,9 @@ func (s *Service) planLink(c *gin.Context, name wire.FrameDBID, members []*wire.
 	if err := s.cfg.Store.View().CheckLink(name, spec); err != nil {
 		return cmd, err
 	}
+	if err := s.planLinkOptions(&cmd, members); err != nil {
+		return cmd, err
+	}
 
 	nodes := []wire.NodeName{cmp.Or(spec.Node, s.cfg.Node)}
 	if isSet {

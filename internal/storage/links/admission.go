@@ -3,6 +3,7 @@ package links
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"sync"
 )
@@ -21,6 +22,16 @@ type admissions struct {
 type rootState struct {
 	path, real, identity string
 	owner                owner
+	// followed has the same of each followed directory.
+	followed string
+}
+
+func (d *directory) state() rootState {
+	root := rootState{path: d.path, real: d.real, identity: d.identity(), owner: d.owner()}
+	for _, followed := range d.followed {
+		root.followed += fmt.Sprintf("%#v", followed.state())
+	}
+	return root
 }
 
 func (a *admissions) has(key linkKey, root rootState) bool {
@@ -64,7 +75,7 @@ func (l *link) admit(ctx context.Context, t tree, w *watch) error {
 		return nil
 	}
 
-	root := rootState{path: d.path, real: d.real, identity: d.identity(), owner: d.owner()}
+	root := d.state()
 	if l.service.admissions.has(l.key(), root) {
 		return nil
 	}

@@ -3,6 +3,7 @@ package links
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -13,7 +14,7 @@ func (s *Service) Grants() bool { return s.cfg.Origins.isDev }
 // Check makes sure that this agent may and can read the origin of a new link. The spec has passed
 // Validate. isGranted says that the agent's own user asks.
 //
-// Errors: ErrInvalidArgument with Field "origin" and the remedy; ctx's.
+// Errors: ErrInvalidArgument with Field "origin" or "follow_symlinks", and the remedy; ctx's.
 func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool) error {
 	l := &link{Link: wire.Link{LinkSpec: spec}, service: s}
 	if isGranted {
@@ -26,11 +27,13 @@ func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool)
 		}
 
 		d := t.(*directory)
-		if err := s.cfg.Origins.checkMovedSecrets(d); err != nil {
+		if err := s.checkNewRoot(d); err != nil {
 			return nil, err
 		}
-		if err := s.checkNotWatched(d); err != nil {
-			return nil, err
+		for _, followed := range d.followed {
+			if err := s.checkNewRoot(followed); err != nil {
+				return nil, wire.InField("follow_symlinks", err)
+			}
 		}
 		return d.describe()
 	})
@@ -39,9 +42,19 @@ func (s *Service) Check(ctx context.Context, spec wire.LinkSpec, isGranted bool)
 	}
 
 	if errors.Is(err, wire.ErrUnavailable) {
+		if cause := wire.AsError(err); cause.Field == "follow_symlinks" {
+			return &wire.Error{Code: wire.CodeInvalidArgument, Message: cause.Message, Field: cause.Field}
+		}
 		return wire.InField("origin", wire.Errorf(wire.CodeInvalidArgument, "%s", wire.AsError(err).Message))
 	}
 	return err
+}
+
+func (s *Service) checkNewRoot(d *directory) error {
+	if err := s.cfg.Origins.checkMovedSecrets(d); err != nil {
+		return err
+	}
+	return s.checkNotWatched(d)
 }
 
 // checkPrefix takes a prefix without objects for a typing error, because S3 has no empty folders.
@@ -74,7 +87,9 @@ func (s *Service) Shows(ctx context.Context, dir string) bool {
 				continue
 			}
 
-			overlaps, _ := enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *watch) (bool, error) { return t.(*directory).overlaps(dir), nil })
+			overlaps, _ := enterUnchecked(ctx, l, func(_ context.Context, t tree, _ *watch) (bool, error) {
+				return slices.ContainsFunc(t.(*directory).roots(), func(root *directory) bool { return root.overlaps(dir) }), nil
+			})
 			if overlaps {
 				return true
 			}

@@ -24,9 +24,11 @@ const maxSymlinks = 8
 // errExchanged says nothing about the files of a directory, so a scan keeps their rows.
 var errExchanged = errors.New("a directory was replaced while it was opened")
 
-// directory is an origin in the file system. All access goes through os.Root, so no symbolic link leads out.
+// directory is an origin in the file system. All access goes through os.Root, so no symbolic link leads out,
+// other than those that it is following.
 type directory struct {
 	selection
+	following
 	root *os.Root
 	// top is the root as a file, and info describes it.
 	top  *os.File
@@ -72,6 +74,7 @@ func openRoot(path string) (*directory, error) {
 }
 
 func (d *directory) close() {
+	d.closeFollowed()
 	d.closeLast()
 	d.top.Close()
 	d.root.Close()
@@ -124,8 +127,8 @@ func (d *directory) isReserved(info fs.FileInfo) bool {
 	return slices.ContainsFunc(d.reserved, func(own fs.FileInfo) bool { return os.SameFile(own, info) })
 }
 
-// enter opens a directory below the root, without following a symbolic link. name is empty, or ends
-// with a slash. The result is valid until the next call.
+// enter opens a directory below the root, through no symbolic link but those that openTarget allows. name
+// is empty, or ends with a slash. The result is valid until the next call.
 func (d *directory) enter(name string) (*os.Root, error) {
 	if name == "" {
 		return d.root, nil
@@ -135,16 +138,16 @@ func (d *directory) enter(name string) (*os.Root, error) {
 	}
 
 	d.closeLast()
-	parent := d.root
+	parent, parentName := d.root, ""
 	for part := range strings.SplitSeq(strings.TrimSuffix(name, "/"), "/") {
-		child, err := d.openSpelled(parent, part)
+		child, err := d.openSpelled(parent, parentName, part)
 		if parent != d.root {
 			parent.Close()
 		}
 		if err != nil {
 			return nil, err
 		}
-		parent = child
+		parent, parentName = child, name[:len(parentName)+len(part)+1]
 	}
 
 	d.last, d.lastName = parent, name
@@ -152,8 +155,8 @@ func (d *directory) enter(name string) (*os.Root, error) {
 }
 
 // openSpelled is like openChild, for a name that does not come from the parent's listing.
-func (d *directory) openSpelled(parent *os.Root, name string) (*os.Root, error) {
-	child, err := d.openChild(parent, name)
+func (d *directory) openSpelled(parent *os.Root, parentName, name string) (*os.Root, error) {
+	child, err := d.openChild(parent, parentName, name)
 	if isMissing(err) {
 		return nil, err
 	}
@@ -167,7 +170,7 @@ func (d *directory) openSpelled(parent *os.Root, name string) (*os.Root, error) 
 	return child, err
 }
 
-func (d *directory) openChild(parent *os.Root, name string) (*os.Root, error) {
+func (d *directory) openChild(parent *os.Root, parentName, name string) (*os.Root, error) {
 	if name == "" {
 		return nil, errMissing
 	}
@@ -175,6 +178,9 @@ func (d *directory) openChild(parent *os.Root, name string) (*os.Root, error) {
 	info, err := parent.Lstat(name)
 	if err != nil {
 		return nil, err
+	}
+	if info.Mode()&fs.ModeSymlink != 0 {
+		return d.openTarget(parentName + name)
 	}
 	if !info.IsDir() || d.isReserved(info) {
 		return nil, errMissing
@@ -204,7 +210,23 @@ type found struct {
 	info fs.FileInfo
 }
 
-// find follows a symbolic link only to a file that a scan would show under its own name.
+// lookUp examines a name, which may be anything. It does not ask whether the link shows it.
+func (d *directory) lookUp(name string) (found, error) {
+	dirName, base := path.Split(name)
+	dir, err := d.enter(dirName)
+	if err != nil {
+		return found{}, err
+	}
+
+	info, err := dir.Lstat(base)
+	if err == nil {
+		err = d.checkSpelling(dir, base)
+	}
+	return found{dir, base, info}, err
+}
+
+// find follows a symbolic link only to a file that a scan would show under its own name, unless the
+// directory is following others.
 func (d *directory) find(name string) (found, error) {
 	for range maxSymlinks {
 		dirName, base := path.Split(name)
@@ -212,22 +234,18 @@ func (d *directory) find(name string) (found, error) {
 			break
 		}
 
-		dir, err := d.enter(dirName)
-		if err != nil {
-			return found{}, err
+		f, err := d.lookUp(name)
+		if err != nil || f.info.Mode().IsRegular() {
+			return f, err
 		}
-		info, err := dir.Lstat(base)
-		if err == nil {
-			err = d.checkSpelling(dir, base)
-		}
-		if err != nil || info.Mode().IsRegular() {
-			return found{dir, base, info}, err
-		}
-		if info.Mode()&fs.ModeSymlink == 0 {
+		if f.info.Mode()&fs.ModeSymlink == 0 {
 			break
 		}
+		if d.followsSymlinks() {
+			return d.findTarget(name)
+		}
 
-		target, err := dir.Readlink(base)
+		target, err := f.dir.Readlink(base)
 		if err != nil {
 			return found{}, err
 		}

@@ -121,7 +121,7 @@ func (d *directory) readNames(ctx context.Context, dir *os.Root) (names []string
 func (d *directory) descend(ctx context.Context, parent *os.Root, parentName, base string, v visitor) error {
 	name := parentName + base + "/"
 
-	dir, err := d.openChild(parent, base)
+	dir, err := d.openChild(parent, parentName, base)
 	if err != nil {
 		return d.noteFailure(name, err, v)
 	}
@@ -149,7 +149,7 @@ func (d *directory) examine(ctx context.Context, dir *os.Root, dirName, base str
 	case info.IsDir():
 		v.leaveOut(name+"/", wire.LeftOutInvalidName)
 	case info.Mode()&fs.ModeSymlink != 0:
-		return false, d.examineSymlink(ctx, name, v)
+		return d.examineSymlink(ctx, name, v)
 	case !info.Mode().IsRegular():
 		v.leaveOut(name, wire.LeftOutSpecial)
 	default:
@@ -158,15 +158,28 @@ func (d *directory) examine(ctx context.Context, dir *os.Root, dirName, base str
 	return false, nil
 }
 
-func (d *directory) examineSymlink(ctx context.Context, name string, v visitor) error {
+func (d *directory) examineSymlink(ctx context.Context, name string, v visitor) (isDir bool, err error) {
 	f, err := d.stat(ctx, name)
-	if err == errMissing {
-		v.leaveOut(name, wire.LeftOutSymlink)
-		return nil
-	} else if err != nil {
-		return d.noteFailure(name, err, v)
+	if err == nil {
+		return false, d.visitValid(f, v)
+	} else if err != errMissing {
+		return false, d.noteFailure(name, err, v)
 	}
-	return d.visitValid(f, v)
+
+	target, err := d.openTarget(name)
+	if isMissing(err) {
+		v.leaveOut(name, wire.LeftOutSymlink)
+		return false, nil
+	} else if err != nil {
+		return false, d.noteFailure(name+"/", err, v)
+	}
+	target.Close()
+
+	if !d.makesKey(name + "/x") {
+		v.leaveOut(name+"/", wire.LeftOutInvalidName)
+		return false, nil
+	}
+	return true, nil
 }
 
 // visitValid visits a file, unless its name makes no key.

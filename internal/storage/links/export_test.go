@@ -24,7 +24,7 @@ func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, f
 	}
 	defer t.close()
 
-	result, err := l.scanTree(ctx, t, w, "", m, progress)
+	result, err := l.scanTree(ctx, t, w, "", wire.ScanLinks{}, m, progress)
 	return result.report, err
 }
 

@@ -107,9 +107,11 @@ func isSameRow(a, b bodies.LinkedFile) bool {
 type selection struct {
 	folder  string
 	exclude objectdir.Patterns
+	// hidesSystem leaves out objectdir.SystemNames.
+	hidesSystem bool
 }
 
-func (l *link) selection() selection { return selection{l.Folder, l.Exclude} }
+func (l *link) selection() selection { return selection{l.Folder, l.Exclude, l.HasDefaultExcludes} }
 
 // hides returns why the last element of a path is left out whatever it is, or "".
 func (s selection) hides(name string) wire.LeftOutReason {
@@ -119,6 +121,9 @@ func (s selection) hides(name string) wire.LeftOutReason {
 	}
 	if s.exclude.ExcludesEntry(name) {
 		return wire.LeftOutExcluded
+	}
+	if s.hidesSystem && objectdir.IsSystemName(base) {
+		return wire.LeftOutSystem
 	}
 	return ""
 }

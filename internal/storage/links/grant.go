@@ -25,6 +25,8 @@ type grant struct {
 	Symlinks []symlink `json:"symlinks,omitempty"`
 	Inode    uint64    `json:"inode"`
 	Owner    owner     `json:"owner"`
+	// Followed has the grant of each directory of wire.LinkSpec.FollowSymlinks, by its path.
+	Followed map[string]*grant `json:"followed,omitempty"`
 }
 
 type owner struct {
@@ -64,6 +66,18 @@ func (d *directory) describe() (*grant, error) {
 		if !differOnlyInSpelling(end, d.real) {
 			return nil, unavailable("%s has changed while node %s was opening it: retry", d.path, d.node)
 		}
+	}
+
+	for _, followed := range d.followed {
+		described, err := followed.describe()
+		if err != nil {
+			return nil, err
+		}
+
+		if g.Followed == nil {
+			g.Followed = map[string]*grant{}
+		}
+		g.Followed[followed.path] = described
 	}
 
 	d.described = g
@@ -137,8 +151,8 @@ func (l *link) granted(m memory) *grant {
 	return nil
 }
 
-// checkGrant fails if a root is not the directory that was linked. isRetargeted reports that it is
-// another one with good right.
+// checkGrant fails if the root, or a followed directory, is not the one that was linked. isRetargeted reports
+// that the root is another one with good right.
 //
 // Errors: ErrUnavailable, with the remedy.
 func (l *link) checkGrant(t tree, m memory) (isRetargeted bool, err error) {
@@ -148,6 +162,24 @@ func (l *link) checkGrant(t tree, m memory) (isRetargeted bool, err error) {
 		return false, nil
 	}
 
+	for _, followed := range d.followed {
+		known := granted.Followed[followed.path]
+		if checked := l.service.admissions.checkedAt(l.Origin); known == nil && checked != nil && l.isHere() {
+			known = checked.Followed[followed.path] // the link has got it since its last scan
+		}
+		if known == nil {
+			continue
+		}
+
+		if _, err := l.compareGrant(followed, known); err != nil {
+			return false, err
+		}
+	}
+	return l.compareGrant(d, granted)
+}
+
+// compareGrant is checkGrant for one directory.
+func (l *link) compareGrant(d *directory, granted *grant) (isRetargeted bool, err error) {
 	seen, err := d.describe()
 	if err != nil {
 		return false, err
@@ -163,12 +195,12 @@ func (l *link) checkGrant(t tree, m memory) (isRetargeted bool, err error) {
 	unknown, isRetargeted := granted.compareSymlinks(seen.Symlinks)
 	switch {
 	case unknown != "":
-		return false, unavailable("%q has become a symbolic link on node %s, so %s now leads to %q. "+remedy, unknown, d.node, l.Origin, d.real, command)
+		return false, unavailable("%q has become a symbolic link on node %s, so %s now leads to %q. "+remedy, unknown, d.node, d.path, d.real, command)
 	case isRetargeted:
 		return true, l.service.cfg.Origins.checkMovedSecrets(d)
 	case seen.Inode != granted.Inode && seen.Owner != granted.Owner:
 		return false, unavailable("%s on node %s is not the directory that was linked, and has another owner or group: "+
-			"its mount may be missing, or it was replaced. "+remedy, l.Origin, d.node, command)
+			"its mount may be missing, or it was replaced. "+remedy, d.path, d.node, command)
 	}
 	return false, nil
 }

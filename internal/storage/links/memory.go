@@ -25,6 +25,8 @@ type memory struct {
 	// Scanned is the link's modify index at its last whole scan, and Last is that scan.
 	Scanned uint64         `json:"scanned,omitempty"`
 	Last    *wire.LinkScan `json:"last,omitempty"`
+	// Parts has the counts of what the last scans of some directories have left out, for the status of their jobs.
+	Parts map[string][]wire.LeftOut `json:"parts,omitempty"`
 	// IsScanning stays true if the agent dies, until the next scan ends.
 	IsScanning bool `json:"scanning,omitempty"`
 	// Problem says why the link is unavailable.

@@ -3,7 +3,6 @@ package links
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +36,9 @@ type merge struct {
 	tables bodies.LinkTables
 	ctx    context.Context // of the scan, because a visitor gets none
 	prefix string
+	// request only shapes leftOutAsAsked, which the caller gets in place of the report's list.
+	request        wire.ScanLinks
+	leftOutAsAsked []wire.LeftOut
 	// progress gets the files and bytes so far, and the first witnesses.
 	progress func(files, bytes int64, witnesses []string) error
 
@@ -214,17 +216,8 @@ func (m *merge) count(row bodies.LinkedFile) {
 }
 
 func (m *merge) leaveOut(name string, why wire.LeftOutReason) {
-	i := slices.IndexFunc(m.report.LeftOut, func(l wire.LeftOut) bool { return l.Reason == why })
-	if i < 0 {
-		i = len(m.report.LeftOut)
-		m.report.LeftOut = append(m.report.LeftOut, wire.LeftOut{Reason: why})
-	}
-
-	left := &m.report.LeftOut[i]
-	left.Count++
-	if len(left.Examples) < maxExamples {
-		left.Examples = append(left.Examples, exampleOf(name))
-	}
+	m.report.LeftOut = withLeftOut(m.report.LeftOut, name, why, true)
+	m.leftOutAsAsked = withLeftOut(m.leftOutAsAsked, name, why, maySelect(m.request, m.link.Folder+name, why))
 }
 
 // exampleOf escapes what is not printable, and shortens a long name in its middle.

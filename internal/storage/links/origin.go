@@ -88,6 +88,11 @@ func (l *link) openTree(w *watch) (tree, error) {
 		return nil, err
 	}
 	t.selection, t.watch, t.listings = l.selection(), w, l.service.listings
+
+	if err := l.openFollowed(t); err != nil {
+		t.close()
+		return nil, err
+	}
 	return t, nil
 }
 

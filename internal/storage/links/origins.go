@@ -32,6 +32,8 @@ type OriginsConfig struct {
 	// LeavesOutReserved allows an origin that contains reserved directories, and does not show those.
 	// All secrets must lie in them.
 	LeavesOutReserved bool
+	// FollowsFiles lets a link that this agent has granted follow each symbolic link to a file, unless that is reserved.
+	FollowsFiles bool
 }
 
 // Origins says what an agent may read. Without tokens the API is open, so this alone keeps a link from
@@ -43,6 +45,7 @@ type Origins struct {
 	reserved    []string
 	// reservedDirs finds the agent's directories under any name, as in a second mount.
 	reservedDirs []fs.FileInfo
+	followsFiles bool
 }
 
 // NewOrigins opens no connection and no origin. The Service that gets the result closes it.
@@ -50,6 +53,7 @@ type Origins struct {
 // Errors: those of s3client.New.
 func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 	o := &Origins{isDev: cfg.Dev, readers: map[string]*s3client.Reader{}, reserved: []string{"/proc", "/sys", "/dev"}}
+	o.followsFiles = cfg.FollowsFiles
 	for _, dir := range cfg.Directories {
 		o.directories = append(o.directories, filepath.Clean(dir))
 	}

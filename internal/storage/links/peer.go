@@ -94,6 +94,9 @@ func (l *link) openThere(ctx context.Context, s section) (io.ReadCloser, error) 
 
 func (l *link) scanThere(ctx context.Context, req wire.ScanLinks, progress Progress) (wire.LinkStatus, error) {
 	query := url.Values{"folder": {req.Folder}, "force": {strconv.FormatBool(req.Force)}, "if_new": {strconv.FormatBool(req.IfNew)}}
+	if s := req.Selection; s != nil {
+		query["kind"], query["include"], query["exclude"] = []string{string(s.Kind)}, s.Include, s.Exclude
+	}
 
 	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, w *watch) (wire.LinkStatus, error) {
 		query.Set("key", l.Folder)

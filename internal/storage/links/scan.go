@@ -2,6 +2,7 @@ package links
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -62,8 +63,9 @@ type turn struct {
 	held  chan struct{}
 	users int // guarded by turns.mu
 	// The latest whole scan, for those who have waited since before it began. They are guarded by held.
-	began  time.Time
-	status wire.LinkStatus
+	began   time.Time
+	request wire.ScanLinks
+	status  wire.LinkStatus
 }
 
 // take waits for a link's turn.
@@ -114,14 +116,15 @@ func (l *link) scanHere(ctx context.Context, req wire.ScanLinks, progress Progre
 	if !isInside {
 		dir = ""
 	}
-	if dir == "" && turn.began.After(asked) && turn.status.ModifyIndex == l.ModifyIndex {
+	isSameAnswer := reflect.DeepEqual(turn.request.Selection, req.Selection) && (req.Selection == nil || turn.request.Folder == req.Folder)
+	if dir == "" && turn.began.After(asked) && turn.status.ModifyIndex == l.ModifyIndex && isSameAnswer {
 		return turn.status, nil
 	}
 
 	began := time.Now()
 	status, err := l.scanInTurn(ctx, dir, req, progress)
 	if err == nil && dir == "" && !req.IfNew {
-		turn.began, turn.status = began, status
+		turn.began, turn.request, turn.status = began, req, status
 	}
 	return status, err
 }
@@ -151,7 +154,7 @@ func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, p
 	}
 
 	result, err := enterUnchecked(ctx, l, func(ctx context.Context, t tree, w *watch) (scanResult, error) {
-		return l.scanTree(ctx, t, w, dir, before, progress)
+		return l.scanTree(ctx, t, w, dir, req, before, progress)
 	})
 	if err != nil {
 		l.noteFailedScan(ctx, err)
@@ -169,7 +172,7 @@ type scanResult struct {
 	memory memory
 }
 
-func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m memory, progress Progress) (result scanResult, err error) {
+func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req wire.ScanLinks, m memory, progress Progress) (result scanResult, err error) {
 	if err := l.checkRoot(ctx, t, m); err != nil {
 		return result, err
 	}
@@ -188,7 +191,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m mem
 				return err
 			}
 
-			scan := &merge{link: l, tree: t, watch: w, tables: tables, ctx: ctx, prefix: l.Folder + dir}
+			scan := &merge{link: l, tree: t, watch: w, tables: tables, ctx: ctx, prefix: l.Folder + dir, request: req}
 			scan.progress = func(files, bytes int64, witnesses []string) error {
 				progress(files, bytes)
 				return l.beforeWrite(ctx, &m, witnesses)
@@ -200,7 +203,8 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, m mem
 				err = l.checkRootAfter(ctx, w, scan.report, m)
 			}
 
-			result = scanResult{report: scan.report, memory: l.memoryAfter(m, scan, dir == "")}
+			result = scanResult{report: scan.report, memory: l.memoryAfter(m, scan, dir)}
+			result.report.LeftOut = scan.leftOutAsAsked
 			if err != nil {
 				return err
 			}
@@ -239,9 +243,9 @@ func (l *link) beforeWrite(ctx context.Context, m *memory, witnesses []string) e
 	return l.remember(ctx, *m)
 }
 
-func (l *link) memoryAfter(m memory, scan *merge, isWhole bool) memory {
+func (l *link) memoryAfter(m memory, scan *merge, dir string) memory {
 	m.IsScanning = false
-	if isWhole {
+	if dir == "" {
 		m.Scanned, m.Last, m.Witnesses = l.ModifyIndex, &scan.report, scan.witnesses
 		return m
 	}
@@ -249,7 +253,7 @@ func (l *link) memoryAfter(m memory, scan *merge, isWhole bool) memory {
 	last := *m.Last
 	last.Files += scan.report.Files - scan.formerFiles
 	last.Bytes += scan.report.Bytes - scan.formerBytes
-	m.Last = &last
+	m.Last, m.Parts = &last, withPart(m.Parts, dir, scan.report.LeftOut)
 	return m
 }
 

@@ -67,3 +67,13 @@ func SystemNames() []string {
 func IsSystemName(base string) bool {
 	return slices.ContainsFunc(SystemNames(), func(name string) bool { return strings.EqualFold(name, base) })
 }
+
+// HasSystemName reports whether any element of a path is among SystemNames.
+func HasSystemName(name string) bool {
+	for element := range strings.SplitSeq(name, "/") {
+		if IsSystemName(element) {
+			return true
+		}
+	}
+	return false
+}

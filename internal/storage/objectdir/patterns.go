@@ -23,6 +23,11 @@ func (p Patterns) Check() error {
 	return nil
 }
 
+// Literal returns a pattern whose brackets and backslashes stand for themselves.
+func Literal(pattern string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(pattern, `\`, `\\`), "[", "[[]")
+}
+
 // Match reports whether a path is selected.
 func (p Patterns) Match(name string) bool {
 	for _, pattern := range p {

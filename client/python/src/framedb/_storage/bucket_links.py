@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._errors import UnavailableError
+from .._errors import UnavailableError, invalid
 from .._transport.client import Client, path
 from .._transport.work import run_work
+
+_Path = str | os.PathLike[str]
 
 
 @dataclass(frozen=True)
@@ -17,7 +19,7 @@ class LeftOut:
     """The names that a scan has left out for one reason. A directory counts once."""
 
     reason: str
-    """Such as "hidden", "excluded" or "symlink". A job fails for "invalid_name" and "unreadable"."""
+    """Such as "hidden", "excluded", "system" or "symlink". A job fails for "invalid_name" and "unreadable"."""
     count: int
     examples: list[str]
 
@@ -53,6 +55,9 @@ class Link:
     """Why it is unavailable, or ""."""
     scan: LinkScan | None
     """The last scan, if it is known."""
+    follow_symlinks: Sequence[str] = ()
+    default_excludes: bool = False
+    """Whether it leaves out what a NAS, Windows and macOS put among the files."""
 
 
 def _scan(fields: Mapping[str, Any]) -> LinkScan:
@@ -72,6 +77,8 @@ def _link(fields: Mapping[str, Any]) -> Link:
         state=fields.get("state", ""),
         reason=fields.get("reason", ""),
         scan=_scan(fields["scan"]) if "scan" in fields else None,
+        follow_symlinks=tuple(fields.get("follow_symlinks", ())),
+        default_excludes=fields.get("has_default_excludes", False),
     )
 
 
@@ -84,6 +91,14 @@ def _origin(origin: str | os.PathLike[str]) -> str:
         if not origin or (colon and "/" not in name and not Path(origin).exists()):
             return origin
     return str(Path(origin).absolute())
+
+
+def _directories(given: _Path | Iterable[_Path]) -> list[str]:
+    from pathlib import Path
+
+    if not isinstance(given, (str, os.PathLike, Iterable)) or given == "":
+        raise invalid("follow_symlinks", f"{given!r:.100} is not a directory: give the one below which the links lead")
+    return [str(Path(one).absolute()) for one in ([given] if isinstance(given, (str, os.PathLike)) else given)]
 
 
 class LinkCalls:
@@ -105,6 +120,8 @@ class LinkCalls:
         origin: str | os.PathLike[str],
         *,
         exclude: str | Iterable[str] = (),
+        default_excludes: bool = True,
+        follow_symlinks: _Path | Iterable[_Path] = (),
         shared: bool = False,
         node: str = "",
         scan: bool = True,
@@ -116,6 +133,9 @@ class LinkCalls:
         agent with --dev takes any directory from its own user. `exclude` has shell patterns. `node` has the directory,
         by default the agent's. `shared` says that the other nodes mount it at the same path.
 
+        Without `default_excludes`, it also shows what a NAS, Windows and macOS put among the files, such as @eaDir.
+        It follows the symbolic links that lead below a directory of `follow_symlinks`, which is checked as `origin` is.
+
         A missing bucket is created within `wait` seconds. The call then waits for the first scan, unless `scan` is
         false. A job need not wait for that.
 
@@ -125,6 +145,12 @@ class LinkCalls:
         bucket, _, prefix = folder.partition("/")
         patterns = [exclude] if isinstance(exclude, str) else list(exclude)
         spec = {"folder": prefix, "origin": _origin(origin), "exclude": patterns, "shared": shared, "node": node}
+
+        # An older agent refuses these fields, even if they are empty.
+        if followed := _directories(follow_symlinks):
+            spec["follow_symlinks"] = followed
+        if not default_excludes:
+            spec["no_default_excludes"] = True
 
         target, query = path("buckets", bucket, "links"), {"wait": f"{round(wait * 1000)}ms"}
         created = self._client.request("POST", target, json_body=spec, query=query, wait=wait).json()["links"]
