@@ -34,6 +34,8 @@ type ingestFlags struct {
 	period    video.Period
 	resume    string
 	include   []string
+	kind      wire.FileKind
+	allFiles  bool // --no-default-excludes
 	shard     shardFlag
 	window    int
 }
@@ -119,6 +121,8 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.Var((*position)(&o.period.To), "to", "end each video before this position")
 	f.StringVar(&o.resume, "resume", "", "note the progress in this file, and continue from it")
 	f.StringArrayVar(&o.include, "include", nil, "send only the files whose names match this pattern, such as '*.txt'; may be repeated")
+	addKindFlag(cmd, &o.kind, "send only")
+	f.BoolVar(&o.allFiles, "no-default-excludes", false, "also send what a NAS, Windows and macOS put among the files, such as @eaDir and Thumbs.db")
 	f.Var(&o.shard, "shard", "send only this part of the files, such as 2/8; a file's name decides its part")
 	f.IntVar(&o.window, "window", 0, "pause a run at this many unfinished frames (default: 64, or what the consumers' batches need)")
 	o.run.add(cmd)
@@ -213,6 +217,7 @@ func (fl *ingestFlags) options(cmd *cobra.Command, source wire.SourceID) filerun
 		Resume:     fl.resume,
 		Identity:   map[string]string{},
 	}
+	opts.Kind, opts.NoDefaultExcludes = fl.kind, fl.allFiles
 	if cmd.Flags().Changed("count") {
 		opts.Count = &fl.count
 	}

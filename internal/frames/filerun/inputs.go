@@ -129,9 +129,11 @@ func (s *session) listInputs(ctx context.Context, args []string, o *Options) ([]
 	all := slices.DeleteFunc(nameInputs(listed), func(in ingestInput) bool {
 		return s.progress != nil && (isProgressFile(in, o.Resume) || isProgressFile(in, s.progress.journal.path))
 	})
-	if len(all) == 0 && len(s.include) > 0 {
-		return nil, usagef("--include: no file matches %q", []string(s.include))
+	if len(all) == 0 && s.choice.isNarrow() {
+		return nil, s.choice.errNoFile()
 	}
+	s.choice.report(s.note)
+
 	if o.Size != "" || o.Format != FormatAuto {
 		return o.Shard.filter(all), nil
 	}
@@ -174,9 +176,9 @@ func (s *session) listPath(ctx context.Context, path string, recursive bool) (ar
 	return arg, err
 }
 
-// ifIncluded returns a list of one input, or of none if --include leaves it out.
+// ifIncluded returns a list of one input, or of none if --kind or --include leaves it out.
 func (s *session) ifIncluded(in ingestInput) []ingestInput {
-	if !s.include.Match(in.name) {
+	if !s.choice.takes(in.name) {
 		return nil
 	}
 	return []ingestInput{in}
@@ -184,7 +186,7 @@ func (s *session) ifIncluded(in ingestInput) []ingestInput {
 
 // wouldSend reports whether a file is of the kind that the command sends.
 func (s *session) wouldSend(ctx context.Context, in ingestInput) bool {
-	return s.include.Match(in.name) && (s.isData || kindOf(ctx, in) != inputOther)
+	return s.choice.selects(in.name) && !s.choice.hides(in.name) && (s.isData || kindOf(ctx, in) != inputOther)
 }
 
 var errHidden = errors.New("it is hidden, and is not sent: pass it as an argument")
@@ -200,7 +202,7 @@ func (s *session) subdirectoryError() error {
 // skipsHidden reports whether an entry whose name begins with a dot is left out without an error.
 // Any file can be data, so there it gets a note: folders often have hidden files of other programs.
 func (s *session) skipsHidden(ctx context.Context, in ingestInput) bool {
-	if !s.include.Match(in.name) {
+	if !s.choice.selects(in.name) {
 		return true
 	}
 	if s.isData {
@@ -239,12 +241,14 @@ func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir in
 		in := ingestInput{path: pathPrefix + name}
 		in.name = in.path[len(pathPrefix)-len(namePrefix):]
 		switch info, err := statIn(opened, name); {
+		case s.choice.skips(name):
+			continue
 		case strings.HasPrefix(name, "."):
 			if s.skipsHidden(ctx, in) {
 				continue
 			}
 			in.leftOut = errHidden
-		case (errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir())) && !s.include.Match(in.name):
+		case (errors.Is(err, fs.ErrNotExist) || (err == nil && !info.IsDir())) && !s.choice.takes(in.name):
 			continue
 		case err != nil:
 			in.leftOut = err
@@ -257,7 +261,7 @@ func (s *session) appendDirectory(ctx context.Context, all []ingestInput, dir in
 			}
 		case info.IsDir() && s.holdsInputs(ctx, in):
 			in.leftOut = s.subdirectoryError()
-		case info.IsDir() && (s.isData || len(s.include) > 0):
+		case info.IsDir() && (s.isData || s.choice.isNarrow()):
 			continue
 		case info.IsDir():
 			s.note("skipping directory %s: it has no pictures or videos", in.path)

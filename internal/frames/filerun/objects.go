@@ -71,7 +71,7 @@ func (s *session) listStored(ctx context.Context, text string, recursive bool) (
 func (s *session) appendObject(ctx context.Context, all []ingestInput, in ingestInput, recursive bool) []ingestInput {
 	dir, base := path.Split(in.name)
 	switch first, rest, _ := strings.Cut(in.name, "/"); {
-	case !s.include.Match(in.name), strings.Contains("/"+dir, "/."):
+	case strings.Contains("/"+dir, "/."), s.choice.skips(in.name), !s.choice.takes(in.name):
 		return all
 	case dir != "" && !recursive:
 		if len(all) > 0 && all[len(all)-1].name == first || !s.wouldSend(ctx, in) {

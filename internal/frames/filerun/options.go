@@ -50,7 +50,10 @@ type Options struct {
 	OpenObjects func(context.Context, wire.FrameDBID) (*objects.Store, error)
 	// Recursive includes the subdirectories of a directory or prefix.
 	Recursive bool
-	// Include and Shard select among the files and objects.
+	// NoDefaultExcludes also sends what a NAS, Windows and macOS put into a directory, such as @eaDir.
+	NoDefaultExcludes bool
+	// Kind, Include and Shard select among the files and objects.
+	Kind    wire.FileKind
 	Include Patterns
 	Shard   Shard
 

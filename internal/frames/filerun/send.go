@@ -21,7 +21,7 @@ type session struct {
 	reporter    Reporter
 	openObjects func(context.Context, wire.FrameDBID) (*objects.Store, error)
 
-	include  Patterns
+	choice   choice
 	isData   bool
 	progress *progressFile // nil without --resume
 	ledger   *ledger       // nil unless files make a run
@@ -40,7 +40,7 @@ func (s *session) note(format string, args ...any) {
 // Errors: [UsageError], those of [client.Client.Run] and [client.Run.Finish], and the first
 // failure of an input or a frame.
 func Send(ctx context.Context, c *client.Client, o Options, r Reporter) (*Summary, error) {
-	s := &session{client: c, reporter: r, openObjects: o.OpenObjects, include: o.Include, isData: o.Format == FormatData}
+	s := &session{client: c, reporter: r, openObjects: o.OpenObjects, choice: newChoice(&o), isData: o.Format == FormatData}
 	began := o.Start
 	if began.IsZero() {
 		began = time.Now()
