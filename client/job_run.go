@@ -55,7 +55,8 @@ type JobOptions struct {
 	// Progress, if not nil, gets the counts of the whole job. Its calls do not overlap, and must not block.
 	Progress func(wire.JobProgress)
 	// Warn, if not nil, gets what a person should know at once: the first failure with its stack, with Follow
-	// also each further one, a change of the batches' size or of the function, the first refusal, and that the agent deletes its data when it stops.
+	// also each further one, a change of the batches' size or of the function, the first refusal, a pattern
+	// without a match, and that the agent deletes its data when it stops.
 	// The client's Logger gets the same. Without either, slog's default logger gets the agent's warning. The calls
 	// of Warn do not overlap with each other or those of Progress, and must not block.
 	Warn func(text string)
@@ -202,6 +203,8 @@ type jobRun struct {
 	hasEnded bool // a worker has got the job's end, or err
 	err      error
 	hasLeft  bool // a worker has left, and got its last counts
+
+	hasWarnedOfPatterns bool
 }
 
 func (r *jobRun) check() error {
@@ -391,6 +394,21 @@ func (r *jobRun) callWarn(text string) {
 	}
 }
 
+// warnOfPatternsLocked tells once of the patterns that match nothing.
+func (r *jobRun) warnOfPatternsLocked(lines string) {
+	if lines == "" || r.hasWarnedOfPatterns {
+		return
+	}
+	r.hasWarnedOfPatterns = true
+
+	for line := range strings.SplitSeq(lines, "\n") {
+		r.job.client.log.Warn("a job's selection may be wrong", "job", r.job.name, "what", line)
+		if r.opts.Warn != nil {
+			r.opts.Warn(line)
+		}
+	}
+}
+
 func (r *jobRun) pause(reason error) {
 	r.job.client.log.Info("a job waits for an agent", "job", r.job.name, "err", reason)
 
@@ -410,6 +428,7 @@ func (r *jobRun) reportLocked(progress *wire.JobProgress) {
 		return
 	}
 
+	r.warnOfPatternsLocked(progress.Unmatched)
 	r.summary.JobProgress = *progress
 	if r.opts.Progress != nil {
 		r.opts.Progress(*progress)

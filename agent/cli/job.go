@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -72,6 +73,8 @@ func jobState(j *wire.Job) string {
 		return "counting"
 	case j.Workers > 0:
 		return "running"
+	case j.Stopped != "":
+		return "stopped: " + j.Stopped
 	case j.Left > 0:
 		return "no workers"
 	case j.EarlierLeft+j.EarlierFailed > 0:
@@ -97,9 +100,19 @@ func showJob(ctx context.Context, s *session, args []string) error {
 		if lack := s.earlierLack(args[0], j.JobProgress); lack != "" {
 			fmt.Fprintf(s.out, "\n%s\n", lack)
 		}
+		s.printJobLeftOut(&j)
 		s.printJobWork(&j)
 		s.printJobFailures(&j)
 	})
+}
+
+func (s *session) printJobLeftOut(j *wire.Job) {
+	if j.LeftOut != "" {
+		fmt.Fprintf(s.out, "\nleft out: %s\n", printable(j.LeftOut))
+	}
+	for line := range strings.Lines(j.Unmatched) {
+		s.note("%s", printable(strings.TrimSuffix(line, "\n")))
+	}
 }
 
 // keyInJob names the bucket too if the job has several.

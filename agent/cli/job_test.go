@@ -154,6 +154,9 @@ func testJobInput(fx jobFixture) {
 	const run = "job run corpus/in --include *.txt -j 2 "
 
 	fx.run(run+"size --content-type application/json -- wc -c", 0, `size +2 +0 +0 +2\n`)
+	fx.run(run+"size --exclude in/large.txt -- false", 0, `matches nothing: write "large.txt"`, `left out: 1 \.bin\n`)
+	fx.run("job status corpus size", 0, `\nleft out: 1 \.bin\n`, "matches nothing")
+	fx.run(run+"size --kind image -- false", 3, "is of the kind image")
 	fx.run(run+"size -o json -- false", 0, `"done": 2`, `"stored": 0`)
 	fx.run("job results corpus size", 0, `^\{"key":"in/\$\(a\) b.txt","value":5\}\n\{"key":"in/large.txt","value":1100000\}\n$`)
 	fx.run("job status corpus size", 0, `corpus +size +in/ \*.txt +1 +2 +0 +0 `, `own node: 2 of 2 \(100 %\)`)
@@ -188,6 +191,7 @@ func testJobRefusals(fx jobFixture) {
 		"cat":                          "then --",
 		"--":                           "then the command",
 		"wc -w":                        "put -- before the command",
+		"--kind photo -- cat":          "give image, video or audio",
 		"-j 0 -- cat":                  "--workers 0",
 		"-j 9999 -- cat":               "1 to 1024",
 		"--content-type json -- cat":   "such as text/plain",

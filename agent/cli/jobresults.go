@@ -96,7 +96,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 	if err := s.printResultsCSV(ctx, job, target, selection); err != nil {
 		return err
 	}
-	if len(selection.Include)+len(selection.Exclude) == 0 { // the counts are those of the job's own selection
+	if selection.Kind == "" && len(selection.Include)+len(selection.Exclude) == 0 { // the counts are those of the job's own selection
 		s.noteMissingResults(status, where)
 	}
 	return nil

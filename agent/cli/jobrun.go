@@ -206,6 +206,9 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 	if lack := s.earlierLack(cmp.Or(target.Path, string(target.Bucket)), sum.JobProgress); lack != "" {
 		s.note("%s", lack)
 	}
+	if sum.LeftOut != "" {
+		s.note("left out: %s", printable(sum.LeftOut))
+	}
 
 	// Nothing but an interrupt ends --follow, so that is no error.
 	if opts.Follow && errors.Is(err, context.Canceled) {

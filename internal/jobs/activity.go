@@ -63,13 +63,16 @@ func (c *coordinator) summaryLocked() wire.Job {
 	job := wire.Job{Bucket: c.key.Bucket, Name: c.key.Name, Version: c.definition.Version, Workers: len(c.workers)}
 	job.Paused = c.writeError
 
+	var found surveys
 	for _, sc := range c.scanners {
+		found = append(found, sc.survey)
 		n := sc.countsLocked()
 		n.addTo(&job)
 		job.Reused += sc.linked.reused
 		job.Counting = job.Counting || !sc.isCounted || (sc.linked.scan != nil && !sc.linked.isKnown)
 		job.Paused = cmp.Or(job.Paused, sc.trouble)
 	}
+	found.addTo(&job.JobProgress)
 
 	// The lowest text, so that it does not change with the order of the map.
 	for _, w := range c.workers {

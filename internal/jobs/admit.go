@@ -3,7 +3,6 @@ package jobs
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -111,14 +110,14 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 		}
 
 		if w := c.join(conn, join); w != nil {
-			if c.hasHadRelatives() && !join.Resumed {
-				s.claimInAny(id, c.definition, live) // only for the status, which counts by the last run's selection
+			if (c.hasHadRelatives() || c.hasStoppedWorker()) && !join.Resumed {
+				s.claimInAny(id, c.definition, live) // only for the status, which has the last run's selection and stop
 			}
 			return c, w, nil
 		}
 	}
 
-	if err := s.checkNewRun(id, join, scope, members); err != nil {
+	if err := s.checkNewRun(id, join, first.Scope, members); err != nil {
 		return nil, nil, err
 	}
 	if err := s.inherit(id, &join.Definition, first.Scope, live); err != nil {
@@ -199,7 +198,7 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 
 	var otherCase int64
 	for _, member := range members {
-		sel := selection{bucket: s.bucket(member.ID), definition: wanted, scope: scope, otherCase: new(int64)}
+		sel := selection{bucket: s.bucket(member.ID), definition: wanted, scope: scopeOfFolder(scope, wanted.Folder), otherCase: new(int64)}
 		if s.mayHaveInputs(sel) || s.mayHaveLinkedInputs(sel) {
 			return nil
 		}
@@ -209,7 +208,7 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
 			"%q is an object, not a folder: give its folder, and select it with the option include", string(id.Bucket)+"/"+string(key)))
 	}
-	return errEmptyFolder(id, wanted, otherCase)
+	return s.errNoInputs(id, wanted, scope, members, otherCase)
 }
 
 func (s *Service) hasObject(members []*wire.PersistentInstance, key objects.Key) bool {
@@ -232,27 +231,6 @@ func (s *Service) mayHaveInputs(sel selection) bool {
 		return true
 	}
 	return false
-}
-
-func errEmptyFolder(id ID, d *definition, otherCase int64) error {
-	folder := string(id.Bucket) + "/" + d.Folder
-
-	if d.isOnRecordings() {
-		return errNoSegments(id, d)
-	}
-	if words := describeSelection(d.JobSelection); words != "" {
-		if otherCase > 0 {
-			words += fmt.Sprintf(", but %d would in another letter case", otherCase)
-		}
-		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-			"no object in %q %s: framedb object list shows the keys. With the option follow, the job waits for objects", folder, words))
-	}
-	if parent, _, isChained := jobwire.SplitResult(d.Folder); isChained {
-		return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-			"%q has no results of job %s: run that job first. With the option follow, this one waits for its results", folder, parent))
-	}
-	return wire.InField("folder", wire.Errorf(wire.CodeNotFound,
-		"%q has no objects: check the folder with framedb object list, or fill it with framedb object put. With the option follow, the job waits for objects", folder))
 }
 
 // claimInAny claims the definition in the first bucket that answers. The coordinator does the same

@@ -31,7 +31,7 @@ func (w worker) finishWith(want wire.JobProgress, wantKeys ...string) {
 	w.t.Helper()
 	last, keys := w.run()
 
-	if last.Op != jobwire.OpEnd || *last.Progress != want || !slices.Equal(keys, wantKeys) {
+	if last.Op != jobwire.OpEnd || countsOf(*last.Progress) != want || !slices.Equal(keys, wantKeys) {
 		w.t.Fatalf("got %s (%v) with %+v after %v, want %+v after %v", last.Op, last.Error, last.Progress, keys, want, wantKeys)
 	}
 }

@@ -48,6 +48,8 @@ type coordinator struct {
 	lastJoin   uint64
 	// lastStart is the latest join of a worker that does not follow, and has had no coordinator before.
 	lastStart uint64
+	// hasStopped is true once a worker has been stopped as broken.
+	hasStopped bool
 	// superseded is the error for the workers, once the job has another version.
 	superseded error
 	// clock orders the joins of workers and the beginnings of passes.
@@ -334,7 +336,7 @@ func (c *coordinator) settleLocked() {
 
 // lastNoteLocked is for a worker that has nothing left to do.
 func (c *coordinator) lastNoteLocked() notes.Note {
-	if err := c.errLeftOutLocked(); err != nil {
+	if err := cmp.Or(c.errUnlinkedLocked(), c.errLeftOutLocked()); err != nil {
 		return notes.Note{Kind: notes.Error, Error: err}
 	}
 	return notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress}
@@ -352,6 +354,7 @@ func (c *coordinator) carryOutLocked(plan schedule.Plan) (hasDropped bool) {
 		c.workers[lease.Worker].conn.Send(notes.Note{Kind: notes.Recall, Ref: lease.Ref})
 	}
 	for _, stop := range plan.Stop {
+		c.hasStopped = true
 		c.dismissLocked(c.workers[stop.Worker], notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress, Reason: stop.Reason, Ref: stop.Last, Cause: stop.Cause})
 	}
 	for _, record := range plan.Write {
@@ -418,6 +421,9 @@ func (c *coordinator) tick() {
 	}
 	if err != nil || !slices.EqualFunc(members, c.scanners, isSame) {
 		c.replace()
+		return
+	}
+	if c.endIfUnlinked() {
 		return
 	}
 

@@ -37,6 +37,8 @@ type definition struct {
 	Version string `json:"version"`
 	// Fingerprint is that of the function with which the version has begun, or empty.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Stopped says why the last run has stopped a worker as broken. The next run clears it.
+	Stopped string `json:"stopped,omitempty"`
 	// Former has the superseded versions, the oldest first.
 	Former []string `json:"former,omitempty"`
 	// Frames is nil for all versions of a job, or for none. FormerFrames has those of the superseded versions.
@@ -181,6 +183,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		next.JobSelection, next.Frames = wanted.JobSelection, wanted.Frames
 		next.Parts = next.Parts || wanted.Parts
 		next.Format = next.format()
+		next.Stopped = ""
 
 		switch {
 		case isUnknownJob(err):
@@ -191,7 +194,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		if err == nil {
 			next.Fingerprint, err = b.fingerprintAfter(ctx, &next, wanted.Fingerprint)
 		}
-		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts && stored.Fingerprint == next.Fingerprint) {
+		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts && stored.Fingerprint == next.Fingerprint && stored.Stopped == "") {
 			return next, err
 		}
 

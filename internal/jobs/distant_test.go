@@ -172,12 +172,12 @@ func (l *lake) runWords(opts client.JobOptions, afterRead func(key objects.Key, 
 func ignoreRead(objects.Key, string) {}
 
 func distantJobFetchesOnce(l *lake, size int) {
-	texts, results := numbered(20, size)
+	texts, results := numbered(16, size) // two batches, which a worker gets before its first result
 	l.linkObjects(texts)
 
-	l.watch(inFlight(20))
+	l.watch(inFlight(16))
 	l.runWords(client.JobOptions{}, ignoreRead)
-	l.wantRequests(map[string]int{"GET": 20, "HEAD": 20})
+	l.wantRequests(map[string]int{"GET": 16, "HEAD": 16})
 	l.wantResults("corpus/words", results)
 }
 

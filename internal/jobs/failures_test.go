@@ -88,17 +88,17 @@ func testKillerWaitsForARetry(fx *fixture) {
 }
 
 func testBadBeginningStillFinishes(fx *fixture) {
-	const bad = schedule.MaxStreak + 5
+	const bad = schedule.MaxStreak + schedule.MaxDistant
 	for i := range bad {
 		fx.putDocs(fmt.Sprintf("bad%02d", i))
 	}
-	fx.putDocs("good")
 
 	last, _ := fx.connect("corpus/upper", docs).run()
 	if !strings.Contains(last.Message, "the first 20 objects") || len(last.Failures) != 1 || last.Failures[0].Traceback != "line 1" {
 		fx.t.Errorf("got %+v, want a stop with the traceback", last)
 	}
 
+	fx.putDocs("good")
 	if last, _ = fx.connect("corpus/upper", docs).run(); *last.Progress != (wire.JobProgress{Done: 1, Failed: bad}) || last.Message != "" {
 		fx.t.Errorf("got %+v and %q in the second run, want the end", last.Progress, last.Message)
 	}

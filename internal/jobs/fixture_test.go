@@ -228,10 +228,16 @@ func (w worker) finish(done, failed int64, wantKeys ...string) *jobwire.Message 
 	w.t.Helper()
 	last, keys := w.run()
 
-	if want := (wire.JobProgress{Done: done, Failed: failed}); last.Op != jobwire.OpEnd || *last.Progress != want || !slices.Equal(keys, wantKeys) {
+	if want := (wire.JobProgress{Done: done, Failed: failed}); last.Op != jobwire.OpEnd || countsOf(*last.Progress) != want || !slices.Equal(keys, wantKeys) {
 		w.t.Fatalf("got %s (%v) with %+v after %v, want %+v after %v", last.Op, last.Error, last.Progress, keys, want, wantKeys)
 	}
 	return last
+}
+
+// countsOf returns a progress without its words about the rest of the folder.
+func countsOf(p wire.JobProgress) wire.JobProgress {
+	p.LeftOut, p.Unmatched = "", ""
+	return p
 }
 
 // refused runs the worker, which must end with an error about a field.

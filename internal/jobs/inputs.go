@@ -34,6 +34,8 @@ type selection struct {
 	depth        int
 	// otherCase, if not nil, counts the objects that inputs leaves out only because of letter case.
 	otherCase *int64
+	// survey, if not nil, gets each object of the folder that inputs passes.
+	survey *survey
 	// missing, if not nil, counts the inputs for which results yields nothing, because they are left or failed.
 	missing *int64
 	// withPartial makes results yield the partial result of an input that has no whole one. It still counts as missing.
@@ -61,15 +63,21 @@ func (s selection) inputs(ctx context.Context) entries {
 		isCompanion := s.companionFinder(ctx)
 
 		for input, err := range s.folder(ctx) {
-			if err != nil || s.selects(input) {
-				isLeftOut := false
-				if err == nil {
-					isLeftOut, err = isCompanion(input)
-				}
-				if !isLeftOut && !yield(input, err) {
+			isInput := err == nil && s.selects(input)
+			if isInput {
+				var isLeftOut bool
+				isLeftOut, err = isCompanion(input)
+				isInput = !isLeftOut
+			}
+			if err == nil && s.survey != nil && (isInput || s.matches(input, isAny)) {
+				s.survey.note(strings.TrimPrefix(string(input.Key), s.definition.Folder), isInput)
+			}
+
+			if err != nil || isInput {
+				if !yield(input, err) {
 					return
 				}
-			} else if s.otherCase != nil && s.matches(input, isOtherCase) {
+			} else if s.otherCase != nil && s.matches(input, isOtherCase) && !s.selects(input) {
 				*s.otherCase++
 			}
 		}

@@ -36,8 +36,9 @@ type linkedFiles struct {
 	owesLastLook bool
 	// isKnown is true once a scan has ended.
 	isKnown bool
-	// faults names what the latest scan could not show.
-	faults []string
+	// leftOut has all that the latest scan has left out, and faults names what the job may miss of it.
+	leftOut []wire.LeftOut
+	faults  []string
 	// excludeCommand adds a pattern to the last link with faults.
 	excludeCommand string
 	// changes counts the calls in a row during which a file has changed, within one run.
@@ -105,6 +106,7 @@ func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 
+	p.watchedFolder = p.sourceFolder
 	if linked.run != p.runID {
 		linked.changes, linked.reused, linked.run = nil, 0, p.runID
 	}
@@ -123,17 +125,27 @@ func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 }
 
 func (p *pass) startScanLocked() *linkScan {
-	c, bucket, folder := p.c, p.member.ID, p.sourceFolder
+	c, bucket, request := p.c, p.member.ID, p.definition.scanRequest(p.sourceFolder)
 	scan := &linkScan{began: p.began, done: make(chan struct{}), patience: scanPatience}
 
 	c.spawn(func() {
 		defer close(scan.done)
 
 		start := time.Now()
-		scan.statuses, _ = c.service.cfg.Links.Scan(c.ctx, bucket, wire.ScanLinks{Folder: folder}, nil) // it fails only with the coordinator
+		scan.statuses, _ = c.service.cfg.Links.Scan(c.ctx, bucket, request, nil) // it fails only with the coordinator
 		scan.took = time.Since(start)
 	})
 	return scan
+}
+
+// scanRequest has no selection if that takes all, so that the job can share a scan with others. The
+// selection of a later step is about results, not about the files of the folder.
+func (d *definition) scanRequest(folder string) wire.ScanLinks {
+	request := wire.ScanLinks{Folder: folder}
+	if folder == d.Folder && describeSelection(d.JobSelection) != "" {
+		request.Selection = &wire.JobSelection{Kind: d.Kind, Include: d.Include, Exclude: d.Exclude}
+	}
+	return request
 }
 
 // useScan fails if a link is unavailable, because no pass can tell then what is missing. That and the
@@ -143,7 +155,7 @@ func (p *pass) useScan(scan *linkScan) error {
 	defer p.c.mu.Unlock()
 
 	linked := &p.linked
-	linked.scan, linked.faults = nil, nil
+	linked.scan, linked.leftOut, linked.faults = nil, nil, nil
 	p.seenSince, p.scanTook = scan.began, scan.took
 
 	for _, link := range scan.statuses {
@@ -154,6 +166,8 @@ func (p *pass) useScan(scan *linkScan) error {
 			linked.isStale = true
 			return wire.Errorf(wire.CodeUnavailable, "the link %q is unavailable: %s", link.Folder, link.Reason)
 		}
+
+		linked.leftOut = append(linked.leftOut, link.Scan.LeftOut...)
 		if faults := faultsOf(link); faults != nil {
 			linked.faults = append(linked.faults, faults...)
 			linked.excludeCommand = findings.ExcludeCommand(&link, p.member.Bodies.Set)
@@ -166,12 +180,12 @@ func (p *pass) useScan(scan *linkScan) error {
 
 func faultsOf(link wire.LinkStatus) (faults []string) {
 	for _, left := range link.Scan.LeftOut {
-		if !left.Reason.IsFault() {
+		if !left.Reason.IsFault() || left.Count == left.Unselected {
 			continue
 		}
 
 		examples := strings.Join(left.Examples, ", ")
-		if more := left.Count - int64(len(left.Examples)); more > 0 {
+		if more := left.Count - left.Unselected - int64(len(left.Examples)); more > 0 {
 			examples += fmt.Sprintf(" and %d more", more)
 		}
 		faults = append(faults, fmt.Sprintf("%s/%s leaves out %s (%s)", link.Bucket, link.Folder, examples, left.Reason.Describe()))
@@ -250,7 +264,7 @@ func (s *Service) mayHaveLinkedInputs(sel selection) bool {
 		}
 	})
 
-	statuses, err := s.cfg.Links.Scan(ctx, bucket, wire.ScanLinks{Folder: folder}, nil)
+	statuses, err := s.cfg.Links.Scan(ctx, bucket, sel.definition.scanRequest(folder), nil)
 	cancel()
 	looking.Wait()
 

@@ -130,6 +130,9 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 
 	sel := p.selection()
 	sel.otherCase, sel.earlier = &n.otherCase, &n.earlier
+	if p.awaited == nil { // or a pattern may only lack its files so far
+		sel.survey = newSurvey(p.c.key.ID, &p.definition, directoryOf(p.member, &p.definition))
+	}
 
 	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
@@ -170,6 +173,10 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 		p.scanner.horizon.chases++
 	}
 
+	if sel.survey != nil {
+		sel.survey.ofLinks = p.linked.leftOut
+	}
+	p.scanner.survey = sel.survey
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
 	p.fingerprint = p.definition.Fingerprint
 	for _, w := range p.c.workers {

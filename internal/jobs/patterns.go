@@ -53,6 +53,8 @@ func selectionKey(s wire.JobSelection) string {
 // isSelected reports whether a selection has the object with this name below the job's folder.
 func isSelected(s wire.JobSelection, name string) bool { return objectdir.Selects(s, name) }
 
+func isAny(wire.JobSelection, string) bool { return true }
+
 func isExcluded(s wire.JobSelection, name string) bool {
 	return objectdir.Patterns(s.Exclude).Excludes(name)
 }

@@ -26,7 +26,8 @@ type drawn struct {
 }
 
 // Sample calls f with an item for some of the inputs that a worker with this hello would have. They are
-// those whose keys have the lowest hashes, so two trials get the same ones. An end follows. It stores nothing.
+// those whose keys have the lowest hashes, so two trials get the same ones. An end follows.
+// It scans the links of the folder, and stores nothing else.
 //
 // Errors: those of Members and of the buckets; ErrInvalidArgument; ErrNotFound if there is no input; f's.
 func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire.Hello, count int, f func(*jobwire.Message) error) error {
@@ -45,20 +46,24 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 	var sample []drawn
 	var otherCase int64
 	for _, member := range s.withLiveOwners(members) {
-		sel := selection{bucket: s.bucket(member.ID), definition: &d, scope: scope, otherCase: &otherCase}
-		probe := sel
-		probe.otherCase = new(int64)
-		if !s.mayHaveInputs(probe) {
-			s.mayHaveLinkedInputs(probe) // it scans a link until that has one
+		folder, err := s.bucket(member.ID).sourceFolder(ctx, &d)
+		if err != nil {
+			return err
 		}
 
+		// A link that is unavailable keeps its listing, and a read of its files says why.
+		if _, err := s.cfg.Links.Scan(ctx, member.ID, wire.ScanLinks{Folder: folder}, nil); err != nil {
+			return err
+		}
+
+		sel := selection{bucket: s.bucket(member.ID), definition: &d, scope: scope, otherCase: &otherCase}
 		sel.comparison = sel.bucket.compareIfPossible()
 		if sample, err = sel.draw(ctx, sample, count); err != nil {
 			return err
 		}
 	}
 	if len(sample) == 0 {
-		return errEmptyFolder(id, &d, otherCase)
+		return s.errNoInputs(id, &d, scope, members, otherCase)
 	}
 
 	for _, one := range sample {

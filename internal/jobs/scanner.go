@@ -66,11 +66,16 @@ type scanner struct {
 	tallied   schedule.Tally
 	// fingerprint is that of the bucket's definition at that count.
 	fingerprint string
+	// survey belongs to that count. It is nil while the listing lacks the files of a first scan.
+	survey *survey
+	// latest is the bucket as errUnlinkedLocked has last seen it. That looks at the links of watchedFolder.
+	latest        *wire.PersistentInstance
+	watchedFolder string
 }
 
 func newScanner(c *coordinator, member *wire.PersistentInstance, members int) *scanner {
 	return &scanner{
-		c: c, member: member, window: max(window/members, minWindow),
+		c: c, member: member, latest: member, watchedFolder: c.definition.Folder, window: max(window/members, minWindow),
 		wake: make(chan struct{}, 1), writeTurns: make(chan struct{}, recordWriters),
 	}
 }

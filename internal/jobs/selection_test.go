@@ -39,7 +39,7 @@ func testSelectionHidesNothingFromOthers(fx *fixture) {
 	narrow := jobwire.Hello{Folder: "docs/", JobSelection: wire.JobSelection{Include: []string{"*.jpg"}, Exclude: []string{"c*"}}}
 	last, _ := fx.connect("corpus/upper", narrow).run()
 	fx.awaitNoWorkers("corpus/upper")
-	want := wire.JobProgress{Done: 1, OtherCase: 1}
+	want := wire.JobProgress{Done: 1, OtherCase: 1, LeftOut: "1 .jpg, 1 .txt, 1 excluded"}
 	if status := fx.status("corpus/upper"); *last.Progress != want || status.JobProgress != want {
 		fx.t.Errorf("got %+v at the end and %+v in the status, want %+v", last.Progress, status.JobProgress, want)
 	}

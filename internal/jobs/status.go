@@ -150,26 +150,44 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
 	job.Kind, job.Exclude = d.Kind, d.Exclude
 	if isCounted {
-		return job, nil
+		return withStop(job, d), nil
 	}
 
 	job.JobProgress, job.ReadLocally, job.ReadRemotely = wire.JobProgress{Paused: job.Paused}, 0, 0
 	job.Unreachable = stored.unreachable
+	var found surveys
 	for _, member := range stored.members {
 		var n counts
 		sel := s.selectionOf(stored, member, scope)
 		sel.otherCase, sel.earlier = &n.otherCase, &n.earlier
+		sel.survey = newSurvey(stored.ID, d, directoryOf(member, d))
 
 		err := sel.walk(ctx, func(c candidate) error {
 			n.count(c, d.judge(c, noRun))
 			return nil
 		})
+		if err == nil {
+			sel.survey.ofLinks, err = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder)
+		}
 		if err != nil {
 			return job, err
 		}
 		n.addTo(&job)
+		found = append(found, sel.survey)
 	}
-	return job, nil
+
+	if len(stored.unreachable) == 0 {
+		found.addTo(&job.JobProgress)
+	}
+	return withStop(job, d), nil
+}
+
+// withStop adds the cause of a stopped worker, if that is why objects are left.
+func withStop(job wire.Job, d *definition) wire.Job {
+	if job.Workers == 0 && job.Left > 0 {
+		job.Stopped = d.Stopped
+	}
+	return job
 }
 
 // firstFailures returns what it can read of the final failures, by key.

@@ -41,7 +41,7 @@ func (s *Scheduler) Fail(id WorkerID, ref Ref, cause Cause) {
 
 	if cause.IsFinal {
 		s.write(t, Failed)
-		if !p.proven {
+		if !p.proven && !cause.IsBadInput && !cause.IsLasting {
 			s.noteFailure(p, t, isNews)
 		}
 		return

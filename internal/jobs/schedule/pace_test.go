@@ -1,11 +1,15 @@
 package schedule_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/framedb/framedb/internal/jobs/schedule"
+)
 
 func TestQuickWorkerGetsItsTasksInStretches(t *testing.T) {
 	w := newWorld("n1")
 	w.offer("n1", "a", 500, false)
-	w.join(1, "n1", 1)
+	w.Join(1, schedule.Worker{Node: "n1", Batch: 1, Proven: true}, nil)
 
 	wantHeld := func(when string, want int) {
 		t.Helper()

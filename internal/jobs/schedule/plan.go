@@ -9,6 +9,7 @@ import (
 func (s *Scheduler) Plan() Plan {
 	s.reviewProcesses()
 	s.reviewParked()
+	s.reviewAllowances()
 
 	hungry := slices.DeleteFunc(slices.Clone(s.workers), func(w *worker) bool { return !w.isHungry() })
 	slices.SortStableFunc(hungry, func(a, b *worker) int { return cmp.Compare(a.load(), b.load()) })
@@ -61,11 +62,18 @@ func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func
 	for active := slices.Clone(workers); len(active) > 0; {
 		active = slices.DeleteFunc(active, func(w *worker) (isServed bool) {
 			for range max(min(w.batch, w.room()), s.Stretch) {
+				if !w.process.mayStart() {
+					return true
+				}
+
 				t := next(w)
 				if t == nil {
 					return true
 				}
 
+				if !t.hasFailedOn(w.process) {
+					w.process.allowance--
+				}
 				s.buckets[t.Bucket].queued--
 				s.lease(w, t)
 				given[w] = append(given[w], t.Task)
@@ -156,9 +164,13 @@ func (s *Scheduler) recall(hungry []*worker) {
 		}
 
 		for _, t := range w.tasksIn(held) {
+			mayTake := func(other *worker) bool {
+				return s.mayTry(other, t) && (other.process == w.process || other.process.mayStart())
+			}
+
 			if t.recalled {
 				wanted--
-			} else if slices.ContainsFunc(idle, func(other *worker) bool { return s.mayTry(other, t) }) {
+			} else if slices.ContainsFunc(idle, mayTake) {
 				spare = append(spare, t)
 			}
 		}

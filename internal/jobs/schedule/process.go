@@ -3,7 +3,6 @@ package schedule
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 )
@@ -18,7 +17,7 @@ import (
 //	     a call succeeds, or the streak is short and nothing else can tell
 //
 // A doubted process gets one object at a time, a probe, and its failures count against no object.
-// One that has never succeeded is not doubted, so that a bug shows at once. It stops after MaxStreak.
+// One that has never succeeded is not doubted, so that a bug shows at once. It is on trial; see trial.go.
 // With maxOutage, it is doubted like any other.
 type process struct {
 	name    string
@@ -28,6 +27,8 @@ type process struct {
 
 	// proven is true once it has finished an object.
 	proven bool
+	// Until then it starts trialSize objects, of which allowance are left, and then distant ones, which are counted.
+	trialSize, allowance, distant int
 	// goodStart is when the latest of its successful calls began, by Scheduler.clock. A call that
 	// began before a failure says nothing about that.
 	goodStart uint64
@@ -89,7 +90,7 @@ func (p *process) isDueForDoubt() bool {
 
 // isHeldBack reports whether the process gets no objects other than probes.
 func (p *process) isHeldBack() bool {
-	return p.doubt != nil || (!p.proven && len(p.streak) >= MaxStreak)
+	return p.doubt != nil || p.hasFailedTrial()
 }
 
 // noteSuccess follows the result of a call that began at this time of Scheduler.clock.
@@ -144,8 +145,8 @@ func (s *Scheduler) reviewProcesses() {
 			if len(p.streak) < MaxStreak && !s.hasUntried() && !s.hasWorkingProcess() {
 				p.doubt = nil
 			}
-		case p.doubt == nil && !s.isRunning(p): // a slow call may still succeed
-			s.stop(p, fmt.Sprintf("the first %d objects have all failed on this worker", MaxStreak))
+		case p.doubt == nil:
+			s.reviewTrial(p)
 		}
 	}
 }
@@ -155,10 +156,6 @@ func (s *Scheduler) hasWorkingProcess() bool {
 	return slices.ContainsFunc(s.workers, func(w *worker) bool {
 		return w.process.proven && len(w.process.streak) == 0 && !w.stuck && !w.isDraining
 	})
-}
-
-func (s *Scheduler) isRunning(p *process) bool {
-	return slices.ContainsFunc(s.workers, func(w *worker) bool { return w.process == p && len(w.tasksIn(running)) > 0 })
 }
 
 // stop ends a process that seems to be broken. What it has failed goes last, unless others are at it.
@@ -180,8 +177,12 @@ func (s *Scheduler) stop(p *process, reason string) {
 	}
 }
 
-// probe gives a doubted worker one object, if that is due.
+// probe gives a worker that is held back one object, if that is due.
 func (s *Scheduler) probe(w *worker) *task {
+	if w.process.hasFailedTrial() {
+		return s.takeDistant(w)
+	}
+
 	d := w.process.doubt
 	if d == nil || s.now.Before(d.probeAt) {
 		return nil
@@ -195,9 +196,7 @@ func (s *Scheduler) probe(w *worker) *task {
 
 	switch {
 	case len(untried) > 0:
-		// Bad objects lie together. The golden ratio spreads any number of probes evenly, from the far end on.
-		_, distance := math.Modf(float64(d.probes) * (math.Phi - 1))
-		d.probe = untried[len(untried)-1-int(distance*float64(len(untried)))]
+		d.probe = spread(untried, d.probes)
 	case len(usable) > 0:
 		d.probe = usable[0]
 	default:

@@ -168,10 +168,11 @@ func TestWorkerWhoseFirstObjectsFailIsStoppedAndBlamesNone(t *testing.T) {
 	w.offer("n1", "bad", 30, false)
 	w.join(1, "n1", 1)
 
-	if attempts := len(w.drain(1)); attempts != schedule.MaxStreak || w.stopped[1] == "" {
-		t.Errorf("got %d attempts and the stop %q, want a stop after %d", attempts, w.stopped[1], schedule.MaxStreak)
+	const tried = schedule.MaxStreak + schedule.MaxDistant
+	if attempts := len(w.drain(1)); attempts != tried || w.stopped[1] == "" {
+		t.Errorf("got %d attempts and the stop %q, want a stop after %d", attempts, w.stopped[1], tried)
 	}
-	if w.count(schedule.Provisional) != schedule.MaxStreak || len(w.stored) != schedule.MaxStreak || w.Tally("n1").Failed != 0 {
+	if w.count(schedule.Provisional) != tried || len(w.stored) != tried || w.Tally("n1").Failed != 0 {
 		t.Errorf("got %v, want only provisional failures", w.stored)
 	}
 }

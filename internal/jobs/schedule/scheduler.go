@@ -227,6 +227,7 @@ func (s *Scheduler) Join(id WorkerID, joining Worker, holding []Task) (lost []Re
 	p.workers++
 	p.proven = p.proven || joining.Proven
 	p.maxOutage = joining.MaxOutage
+	p.trialSize = max(p.trialSize, s.trialSize(joining.Batch))
 
 	w := &worker{
 		id: id, node: joining.Node, process: p, batch: joining.Batch,

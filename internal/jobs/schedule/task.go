@@ -22,6 +22,8 @@ const (
 	MinStreak = 5
 	// MaxStreak is how many failures in a row are too many for the end of a job, or for its beginning.
 	MaxStreak = 20
+	// MaxDistant is how many distant objects a process gets after it has failed all of its first ones.
+	MaxDistant = 5
 	// Patience is how long an outage may last before the worker is stopped as broken.
 	Patience = 2 * time.Minute
 	// MaxWaiting is how many results of a worker may wait for room in a bucket before it gets no more of that.
@@ -85,6 +87,9 @@ type Cause struct {
 	IsLasting bool `json:"is_lasting,omitempty"`
 	// OutageMS is for how long the calls of the process were refused before, which were no attempts.
 	OutageMS int64 `json:"outage_ms,omitempty"`
+	// IsBadInput is true if the worker's decoder has refused the object. That says nothing about the worker.
+	// IsFinal is then true as well, for an older coordinator.
+	IsBadInput bool `json:"is_bad_input,omitempty"`
 }
 
 // State is what a stored failure means for later runs. Its values are stored.

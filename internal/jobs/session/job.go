@@ -47,6 +47,8 @@ type Control interface {
 	IsSuperseded(ctx context.Context, bucket wire.FrameDBID) (bool, error)
 	// FirstFailures returns what it can read of the job's final failures.
 	FirstFailures(ctx context.Context, limit int) []wire.JobFailure
+	// NoteStop keeps why the worker was stopped as broken, for the job's status.
+	NoteStop(ctx context.Context, reason string, last wire.JobFailure)
 	// Count counts an attempt. It does not block.
 	Count(Attempt)
 }

@@ -183,8 +183,9 @@ func noteOfAnswer(m *jobwire.Message) notes.Note {
 	switch {
 	case m.Op == jobwire.OpFail:
 		message := cmp.Or(notes.Clip(m.Message, notes.MaxMessage), "the worker has given no reason")
-		cause := schedule.Cause{Message: message, Traceback: notes.Clip(m.Traceback, maxTraceback), IsFinal: m.Final}
+		cause := schedule.Cause{Message: message, Traceback: notes.Clip(m.Traceback, maxTraceback), IsFinal: m.Final || m.BadInput}
 		cause.IsLasting = m.Final && m.Lasting
+		cause.IsBadInput = m.BadInput
 		return notes.Note{Kind: notes.Fail, Cause: cause}
 	case m.Changed, m.Message != "":
 		return notes.Note{Kind: notes.Drop, Reason: notes.Clip(m.Message, notes.MaxMessage)}

@@ -309,6 +309,9 @@ const firstFailures = 10
 
 func (se *session) completeEnd(end *jobwire.Message, stored int64, progress wire.JobProgress) {
 	end.Stored, end.Progress = stored, &progress
+	if end.Message != "" && len(end.Failures) > 0 {
+		se.job.NoteStop(se.ctx, end.Message, end.Failures[0])
+	}
 	if progress.Failed == 0 || len(end.Failures) > 0 {
 		return
 	}

@@ -344,6 +344,7 @@ func (r *round) check(progress wire.JobProgress, mayBlameFine bool) {
 	}
 
 	progress.Reused, job.Reused = 0, 0
+	progress.LeftOut, job.LeftOut = "", "" // a file vanishes by getting a hidden name
 	want := wire.JobProgress{Done: int64(len(items)), Failed: int64(len(job.Failures))}
 	if len(open) > 0 || progress != want || job.JobProgress != want {
 		r.t.Errorf("got %+v at the end and %+v in the status, want %+v; neither result nor failure have %v", progress, job.JobProgress, want, slices.Collect(maps.Keys(open)))

@@ -15,6 +15,6 @@ def describe(slide):
     return pa.Table.from_pylist(rows)
 
 model = pipeline("image-feature-extraction", model="facebook/dinov2-small", pool=True)
-job = framedb.job(sys.argv[1], "tiles", version="dinov2-small", include=["*.tif", "*.tiff"])
+job = framedb.job(sys.argv[1], "tiles", version="dinov2-small", include="*.tif*")
 job.run(describe)
 print(job.table().num_rows, "tiles")

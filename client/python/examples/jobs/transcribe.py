@@ -13,7 +13,7 @@ def transcribe(video):
     return model(sound, return_timestamps=True)  # the text, and its chunks with their times
 
 model = pipeline("automatic-speech-recognition", model="openai/whisper-tiny")
-job = framedb.job(sys.argv[1], "transcribe", version="whisper-tiny", include=["*.mp4", "*.mkv"])
+job = framedb.job(sys.argv[1], "transcribe", version="whisper-tiny", kind="video")
 job.run(transcribe)
 
 for key, result in job.results():

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import operator
 from array import array
@@ -11,9 +12,12 @@ from typing import Any
 
 from ._db import FrameDB, connect
 from ._encoding.forms import decode_result
-from ._errors import Error, NotFoundError, invalid
+from ._errors import ConflictError, Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid
+from ._jobs.bar import printable
 from ._jobs.job import Job, _patterns
 from ._storage.objects import Objects
+from ._transport.client import path
+from ._transport.work import run_work
 
 _log = logging.getLogger("framedb")
 
@@ -74,9 +78,10 @@ class ObjectDataset:
         self._keys = _Packed()
         self._labels = None if labels is None else _Packed()  # each is a content type, a line break, and a result
 
+        self._scan(bucket, prefix)
         keys = self._list(prefix, patterns)
         if not keys:
-            remedy = "check the name and include; a link shows the files of its last scan"
+            remedy = "check the name and include"
             raise NotFoundError(f"the folder {folder!r} has no such objects", field="folder", remedy=remedy)
 
         if labels is None:
@@ -84,6 +89,22 @@ class ObjectDataset:
                 self._keys.append(key.encode())
         else:
             self._add_labeled(bucket, keys, labels)
+
+    def _scan(self, bucket: str, prefix: str) -> None:
+        """Bring the links of the folder up to date. Otherwise an edited file would come with its former label."""
+        client = self._objects._client
+        try:
+            links = run_work(client, path("buckets", bucket, "scan"), {"folder": prefix}, lambda _: None)
+        except (NotFoundError, InvalidArgumentError):  # it has no link, or is not a bucket
+            return
+        except PermissionDeniedError:  # a reader may not ask for a scan, but a sample makes one
+            with contextlib.suppress(ConflictError, InvalidArgumentError, NotFoundError, PermissionDeniedError):
+                Job(client, f"{bucket}/{prefix}", "data-set", 1, ()).sample(1)
+            return
+
+        for link in links:
+            if link.get("state") == "unavailable":
+                _log.warning("the data set has the files of the last scan: %s", printable(link.get("reason", "")))
 
     def _list(self, prefix: str, patterns: Sequence[str]) -> set[str]:
         keys = set()

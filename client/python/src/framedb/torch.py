@@ -54,8 +54,8 @@ class Objects(ObjectDataset, Dataset[Any]):  # type: ignore[misc]  # where torch
     and the job's result for the object. Objects without a result are then left out, with a warning. `include`
     selects objects as in a job. `db` defaults to the connection of `labels`, and else to `framedb.connect()`.
 
-    The keys and the labels are read once, and stay in memory. A batch's bytes are read in one request, so an object
-    that was deleted meanwhile raises NotFoundError. Workers may be forked or spawned.
+    Links are scanned first. The keys and the labels are then read once, and stay in memory. A batch's bytes are read
+    in one request, so an object that was deleted meanwhile raises NotFoundError. Workers may be forked or spawned.
 
     Raises NotFoundError if there are no objects.
     """

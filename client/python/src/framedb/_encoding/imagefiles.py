@@ -26,7 +26,7 @@ _STARTS = (
 REMEDIES = {
     HEIC: "pip install pi-heif, which framedb[images] has",
     AVIF: "pip install 'pillow>=11.3', which framedb[images] has",
-    RAW: "read it with the package rawpy, or leave it out of the job",
+    RAW: 'read it with the package rawpy, or leave it out of the job with kind="image"',
     THUMBNAIL: "read it with the package tifffile",
     "JPEG XL": "pip install pillow-jxl-plugin, and import pillow_jxl",
     "OpenEXR": "read it with the package OpenEXR",

@@ -62,7 +62,7 @@ class Bar:
         self._samples: collections.deque[tuple[float, int]] = collections.deque()  # times, and the finished objects
         self._drawn_at = -_INTERVAL
         self._pause = ""  # the reason that has been said
-        self._has_noted_case = False
+        self._has_noted_case = self._has_noted_patterns = False
         self.note: Callable[[], str] = str  # gives what follows the counts of the objects
 
     def update(self, progress: Mapping[str, Any]) -> None:
@@ -82,6 +82,12 @@ class Bar:
             self._show("")
             note = "job %s: include leaves out %d objects only because of letter case; %s takes both"
             _log.warning(note, printable(self._name), count, 'a pattern such as "*.[jJ][pP][gG]"')
+
+        if (lines := progress.get("unmatched")) and not self._has_noted_patterns:
+            self._has_noted_patterns = True
+            self._show("")
+            for line in lines.split("\n"):
+                _log.warning("job %s: %s", printable(self._name), printable(line))
         self.draw()
 
     def draw(self) -> None:

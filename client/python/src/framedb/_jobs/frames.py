@@ -24,6 +24,7 @@ from .._video.decoder import Rate, pictures
 from .._video.losses import DamagedVideoError, Loss
 from .._video.packets import Packets, SegmentPackets, open_video, ticks_after
 from .._video.pixels import Converter
+from .bad_input import Decoding
 from .item import JobItem
 
 if TYPE_CHECKING:
@@ -108,7 +109,7 @@ def read_frames(item: JobItem, fps: float, size: str) -> Generator[JobFrame, Non
     losses: list[Loss] = []
     passed = 0  # of the losses
 
-    with item._open_file() as file:
+    with item._open_file() as file, Decoding(item):
         if segment is None:
             frames = _of_file(item, file, Rate(fps), sides, losses)
         else:

@@ -13,6 +13,7 @@ from .._errors import ConflictError, Error, UnavailableError
 from .._storage.objects import Objects, Progress
 from .._transport.client import Client
 from .._transport.http import Response
+from .bad_input import Decoding
 from .chain import ReadMark, first_key
 from .wire import older_agent
 
@@ -134,7 +135,8 @@ class JobItem:
         data = self.read()
         if encoding is None:
             encoding = next((name for mark, name in _MARKS if data.startswith(mark)), "utf-8")
-        return data.decode(encoding, errors)
+        with Decoding(self):
+            return data.decode(encoding, errors)
 
     def numpy(self, *, native: bool = False) -> NDArray[Any]:
         """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array."""
@@ -143,7 +145,8 @@ class JobItem:
         data = memoryview(self.read())
         format, width, height, _ = identify(data, "", 0, 0)
         try:
-            picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
+            with Decoding(self, is_image=True):
+                picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
         except Error as e:
             e.message = e.message.replace("the frame", "the object", 1)
             if self.content_type.startswith("video/"):

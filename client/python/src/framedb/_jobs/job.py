@@ -118,6 +118,10 @@ class JobStatus:
     earlier_failed: int = 0
     earlier_job: str = ""
     """The first step that lacks results."""
+    left_out: str = ""
+    """What the folder has beside the job's objects, such as "200 .xml, 10 symbolic links"."""
+    stopped: str = ""
+    """Why the last run has stopped a worker as broken, while objects are left and no worker runs."""
 
 
 class JobFailedError(Error):
@@ -289,6 +293,8 @@ class Job:
 
         counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
+        if left_out := (end.get("progress") or {}).get("left_out"):
+            _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
         return counts
@@ -311,7 +317,8 @@ class Job:
     def sample(self, n: int = 10) -> list[JobItem]:
         """Return up to `n` of the job's objects for a trial. It stores nothing, and creates no job.
 
-        They are spread over the folder, and the same each time. Raises NotFoundError if there are none.
+        They are spread over the folder, and the same each time. Links are scanned first. Raises NotFoundError if
+        there are none.
         """
         return self._sample(n, {})
 

@@ -17,6 +17,7 @@ from .._encoding.forms import BYTES, encode, is_file, table_library
 from .._errors import Error, InvalidArgumentError, UnavailableError, error_from_json
 from .._transport.client import Backoff, final_error, is_transient
 from .._transport.http import Agent, NoResponseError
+from .bad_input import is_bad_input
 from .bar import Bar, printable
 from .causes import TIMED_OUT, cause_of, clip
 from .connection import Bell, Connection, Lease, upgrade
@@ -411,6 +412,8 @@ class _Worker:
         self._signals.call(item._read_error, True)
         if not self._answer_unread(lease, item):
             cause = cause_of(error)
+            if is_bad_input(item, error):
+                cause["bad_input"] = is_final = True
             answer = {"op": "fail", "id": lease.id, "final": is_final, "read_source": item._has_read_source}
             self._connection.answer({**answer, **cause, "outage_ms": round(1000 * self._run.limiter.outage())})
             self._note_outcome(item, cause)

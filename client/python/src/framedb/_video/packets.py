@@ -27,7 +27,7 @@ _LONGEST_SEGMENT = 600 * _TICKS
 _IDR = re.compile(b"\0\0\1[\x25\x45\x65]")  # the start of a picture of H.264 that refers to nothing
 
 # A pattern of what to include would silently leave out videos with other endings.
-_LEAVE_OUT = 'leave it out by its name or its ending, as with exclude="*.txt"'
+_LEAVE_OUT = 'leave it out with kind="video", or by its name, as with exclude="*.txt"'
 
 
 @dataclass(frozen=True)
