@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -69,7 +70,10 @@ func (u *unsavedResults) look(ctx context.Context, now time.Time) {
 		if old, found := before[p.ID]; found && old.completed == completed && now.Sub(old.at) < verdictLife {
 			verdicts[p.ID] = old
 		} else if u.hasManyResults(limited, p.ID) {
-			verdicts[p.ID] = backupVerdict{isUnsaved: !u.mayHaveBackup(limited, p.ID), at: now, completed: completed}
+			// Without a verdict there is no notice, and the next round asks again.
+			if isSaved, err := u.hasBackup(limited, p.ID); err == nil {
+				verdicts[p.ID] = backupVerdict{isUnsaved: !isSaved, at: now, completed: completed}
+			}
 		}
 		cancel()
 	}
@@ -104,18 +108,21 @@ func (u *unsavedResults) hasManyResults(ctx context.Context, id wire.FrameDBID) 
 	return err == nil && len(results) == manyResults
 }
 
-// mayHaveBackup is also true if a target cannot be asked, such as a disk that is unplugged.
-func (u *unsavedResults) mayHaveBackup(ctx context.Context, id wire.FrameDBID) bool {
+// hasBackup fails if it finds none and a target cannot be asked, such as a disk that is unplugged.
+func (u *unsavedResults) hasBackup(ctx context.Context, id wire.FrameDBID) (_ bool, failure error) {
 	for _, target := range u.backups.Targets() {
 		repo, err := u.backups.Repository(target.Name)
 		if err != nil {
 			continue
 		}
-		if all, err := repo.List(ctx, id); err != nil || len(all) > 0 {
-			return true
+
+		all, err := repo.List(ctx, id)
+		if len(all) > 0 {
+			return true, nil
 		}
+		failure = errors.Join(failure, err)
 	}
-	return false
+	return false, failure
 }
 
 func (u *unsavedResults) findings() (list []wire.Finding) {
