@@ -167,6 +167,9 @@ func (s *Service) planAdoption(c *gin.Context, name wire.FrameDBID, former *wire
 	}
 
 	cmd = state.AdoptBucket{ID: name, Spec: described.Spec, Password: in.Password, Adoption: wire.AdoptionAsIs}
+	if plan := cmd.Spec.Backup; plan != nil && s.refusesPath(plan) {
+		cmd.Spec.Backup = nil // the folder was a personal agent's
+	}
 	if in.Rebuild {
 		if err := folder.CheckRebuild(); err != nil {
 			return cmd, err

@@ -244,7 +244,7 @@ func (s *Service) checkPlan(plan *wire.BackupPlan) error {
 			return err
 		}
 	}
-	if strings.HasPrefix(plan.Target, "/") && !s.cfg.IsPersonal { // an agent of data format 7 would not apply it
+	if s.refusesPath(plan) {
 		return wire.InField("backup.target", wire.Errorf(wire.CodeInvalidArgument,
 			"only a personal agent takes a path: add the directory to the setting backup_targets, and give its name"))
 	}
@@ -275,4 +275,10 @@ func StoragePasswords(v *state.View, id wire.FrameDBID, deployment string) []str
 		list = append(list, own(secret.Former))
 	}
 	return list
+}
+
+// refusesPath reports whether a plan's target is a path, which only a personal agent may propose.
+// An agent of data format 7 would not apply the command.
+func (s *Service) refusesPath(plan *wire.BackupPlan) bool {
+	return strings.HasPrefix(plan.Target, "/") && !s.cfg.IsPersonal
 }

@@ -64,6 +64,15 @@ func TestSQLiteDamageIsNamedAndRebuilt(t *testing.T) {
 	s.wantWhole()
 	s.agent.AwaitStatus(0)
 	s.shell("test -f " + s.folder() + "/.set-aside-sqlite-*/" + s.identity + ".db")
+
+	// A personal agent leaves such a schedule in the folder. An agent of data format 7 would not apply it.
+	s.agent.Framedb("bucket remove corpus --keep-data", 0)
+	s.shell(`sed -i 's|"spec": {|&"backup": {"schedule": "@daily", "target": "/usb"},|' ` + s.folder() + "/bucket.json")
+	s.shell("grep /usb " + s.folder() + "/bucket.json")
+	s.agent.Framedb("bucket adopt corpus", 0)
+	if plan := s.agent.Storage("corpus")["backup"]; plan != nil {
+		t.Errorf("got the schedule %v, want none with a path", plan)
+	}
 }
 
 func TestSQLiteConvertsWhenASecondNodeJoins(t *testing.T) {
