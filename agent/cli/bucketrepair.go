@@ -13,7 +13,6 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -22,6 +21,10 @@ const (
 	repairWait = time.Hour
 	// resumableFor is how long after its rebuild a repeated repair still restores what is missing.
 	resumableFor = 24 * time.Hour
+	// salvageFormat is the first data format whose rebuild reads the former database.
+	salvageFormat = 8
+	// maxNamedKeys is the number of lost keys up to which the report of a rebuild has them all.
+	maxNamedKeys = 1000
 )
 
 // repairOutput is the result of bucket repair.
@@ -34,6 +37,16 @@ type repairOutput struct {
 	// Gone and Bare name the objects that stay lost, or without their metadata.
 	Gone []string `json:"gone,omitempty"`
 	Bare []string `json:"bare,omitempty"`
+	// Unverified has the objects that are back, but perhaps in an older version.
+	Unverified []unverifiedObject `json:"unverified,omitempty"`
+}
+
+// unverifiedObject was lost, and exists again. The report of a rebuild has no checksum to compare it with.
+type unverifiedObject struct {
+	Key string `json:"key"`
+	// Backup and AsOf are empty if it was back before this command restored anything.
+	Backup wire.BackupName `json:"backup,omitempty"`
+	AsOf   time.Time       `json:"as_of,omitzero"`
 }
 
 func (a *app) bucketRepair() *cobra.Command {
@@ -47,10 +60,11 @@ func (a *app) bucketRepair() *cobra.Command {
 and each large object. The backups then add what is missing, the newest first. The
 former database is kept. The bucket answers no call until its rows are copied.
 
-The command names the objects that are gone, and then exits with 1. Run the jobs
-again; they compute only those results.
+The command names the objects that are gone, and those that are back as a backup had
+them, which may be an older version. It exits with 1 unless it knows that all objects
+are as before. Run the jobs again; they compute only the missing results.
 
-It changes nothing if no damage is known. Repeat it to resume it.`,
+It changes nothing unless framedb status advises it. Repeat it to resume it.`,
 		Example: "  framedb bucket repair corpus",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			return s.repairBucket(ctx, wire.FrameDBID(args[0]), target, wait)
@@ -68,12 +82,56 @@ func (s *session) isHealthy(ctx context.Context, p *wire.PersistentInstance) (bo
 		return false, nil
 	}
 
+	isAdvised, err := s.isRepairAdvised(ctx, p)
+	return !isAdvised, err
+}
+
+// isRepairAdvised reports whether the status of a bucket or a finding has the command for its repair.
+func (s *session) isRepairAdvised(ctx context.Context, p *wire.PersistentInstance) (bool, error) {
+	if strings.Contains(p.Status.Reason, findings.RepairCommand(p.ID)) {
+		return true, nil
+	}
+
 	all, err := s.client.Findings(ctx)
-	return !slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Storage == p.ID && findings.AdvisesRepair(&f) }), err
+	return slices.ContainsFunc(all, func(f wire.Finding) bool { return f.Storage == p.ID && findings.AdvisesRepair(&f) }), err
+}
+
+// needsRebuild reports whether a rebuild is to be started or awaited. It fails if one could do harm.
+func (s *session) needsRebuild(ctx context.Context, p *wire.PersistentInstance) (bool, error) {
+	if p.Status.Adoption == wire.AdoptionRebuild || p.Status.Adoption == wire.AdoptionRebuilding {
+		return true, nil
+	}
+
+	switch isAdvised, err := s.isRepairAdvised(ctx, p); {
+	case err != nil:
+		return false, err
+	case isAdvised:
+		return true, s.checkSalvage(ctx, p.Bodies.Node)
+	case p.Status.Phase != wire.PhaseReady:
+		return false, wire.Errorf(wire.CodeConflict, "no damage is known, so nothing was changed; bucket %s is %s",
+			p.ID, joinSet(": ", string(p.Status.Phase), p.Status.Reason))
+	}
+	return false, nil
+}
+
+// checkSalvage fails unless the agent of a node is known to keep the small objects in a rebuild.
+func (s *session) checkSalvage(ctx context.Context, node wire.NodeName) error {
+	members, err := s.client.Agents(ctx)
+	if err != nil || slices.ContainsFunc(members, func(m wire.Member) bool { return m.Name == node && m.DataFormat >= salvageFormat }) {
+		return err
+	}
+
+	return wire.Errorf(wire.CodeConflict, "the agent on node %s is not known to have data format %d, and an older one would keep no object up to 128 KiB. "+
+		"Nothing was changed. Upgrade that agent, and repeat the command on its node", node, salvageFormat)
 }
 
 func (s *session) repairBucket(ctx context.Context, name wire.FrameDBID, target string, wait time.Duration) error {
-	report, err := s.rebuildIfDamaged(ctx, name, wait)
+	p, err := s.client.PersistentInstance(ctx, name)
+	if err != nil {
+		return err
+	}
+
+	report, err := s.rebuildIfDamaged(ctx, &p, wait)
 	if err != nil {
 		return err
 	}
@@ -81,6 +139,13 @@ func (s *session) repairBucket(ctx context.Context, name wire.FrameDBID, target 
 	out := repairOutput{Bucket: name, Rebuild: report}
 	if report == nil {
 		return s.printLine(out, "%s: no damage is known, so nothing was changed; framedb bucket check %[1]s reads everything", name)
+	}
+
+	// The new database lists no linked file before a scan, so none of their results would count.
+	if len(p.Links) > 0 {
+		if _, err := s.client.ScanLinks(ctx, name, wire.ScanLinks{}, func(wire.BackupProgress) {}); err != nil {
+			s.note("warning: the results of linked files count again after a scan, which has failed: %s", printable(err.Error()))
+		}
 	}
 
 	r := repair{session: s, out: &out, salvage: report.Salvage}
@@ -92,34 +157,28 @@ func (s *session) repairBucket(ctx context.Context, name wire.FrameDBID, target 
 	if err := s.print(out, r.print); err != nil || failure != nil {
 		return errors.Join(err, failure)
 	}
-	if len(out.Gone)+len(out.Bare) > 0 || (!r.knowsAllKeys() && len(out.Backups) == 0) {
-		return wire.Errorf(wire.CodeCorrupt, "bucket %s is repaired, but lacks what no backup has. Run its jobs again; they compute only the missing results", name)
-	}
-	return nil
+	return r.shortfall()
 }
 
 // rebuildIfDamaged returns the report of a new or a recent rebuild, or nil if there is nothing to repair.
-func (s *session) rebuildIfDamaged(ctx context.Context, name wire.FrameDBID, wait time.Duration) (*wire.BucketRebuild, error) {
-	p, err := s.client.PersistentInstance(ctx, name)
-	if err != nil {
-		return nil, err
-	}
+func (s *session) rebuildIfDamaged(ctx context.Context, p *wire.PersistentInstance, wait time.Duration) (*wire.BucketRebuild, error) {
+	name := p.ID
 	if p.Bodies == nil || p.Bodies.Node == "" || p.External != nil {
 		return nil, wire.Errorf(wire.CodeConflict, "%s is not a bucket on a node with a database of FrameDB's own: "+
 			"repair its database with that server's tools, or restore a backup into a new bucket", name)
 	}
 
-	isHealthy, err := s.isHealthy(ctx, &p)
+	needsRebuild, err := s.needsRebuild(ctx, p)
 	if err != nil {
 		return nil, err
 	}
 
 	// Without Rebuild, the request only reads the last report.
-	adopted, err := s.client.AdoptBucket(ctx, name, wire.AdoptBucket{Node: p.Bodies.Node, Identity: p.Bodies.Identity, Rebuild: !isHealthy}, 0)
+	adopted, err := s.client.AdoptBucket(ctx, name, wire.AdoptBucket{Node: p.Bodies.Node, Identity: p.Bodies.Identity, Rebuild: needsRebuild}, 0)
 	if err != nil {
 		return nil, err
 	}
-	if isHealthy {
+	if !needsRebuild {
 		if last := adopted.LastRebuild; last != nil && last.Salvage != nil && time.Since(last.Salvage.Finished) < resumableFor {
 			return last, nil
 		}
@@ -129,17 +188,8 @@ func (s *session) rebuildIfDamaged(ctx context.Context, name wire.FrameDBID, wai
 	if p.Backup != nil && p.Backup.Keep > 0 {
 		s.note("the schedule of %s deletes no backup until you give it --backup-keep again", name)
 	}
-	if adopted, err = s.awaitRebuilt(ctx, adopted, wait); err != nil {
-		return nil, err
-	}
-
-	// The new database lists no linked file before a scan, so none of their results would count.
-	if len(p.Links) > 0 {
-		if _, err := s.client.ScanLinks(ctx, name, wire.ScanLinks{}, func(wire.BackupProgress) {}); err != nil {
-			s.note("warning: the results of linked files count again after a scan, which has failed: %s", printable(err.Error()))
-		}
-	}
-	return adopted.LastRebuild, nil
+	adopted, err = s.awaitRebuilt(ctx, adopted, wait)
+	return adopted.LastRebuild, err
 }
 
 // repair restores what a rebuild has lost.
@@ -153,12 +203,12 @@ type repair struct {
 // returns that was deleted on purpose.
 func (r *repair) knowsAllKeys() bool {
 	v := r.salvage
-	return v.Incomplete == "" && v.Lost+v.Bare <= backup.MaxPrefixes
+	return v.Incomplete == "" && v.Lost+v.Bare <= maxNamedKeys
 }
 
 func (r *repair) restore(ctx context.Context, target string) error {
 	r.out.Gone, r.out.Bare = r.salvage.FirstLost, r.salvage.FirstBare
-	if err := r.forgetRestored(ctx); err != nil || r.isDone() {
+	if err := r.noteReturned(ctx, wire.Backup{}); err != nil || r.isDone() {
 		return err
 	}
 
@@ -168,7 +218,7 @@ func (r *repair) restore(ctx context.Context, target string) error {
 		if wire.CodeOf(err) != wire.CodeCorrupt { // an older backup may have what is damaged in this one
 			failure = errors.Join(failure, err)
 		}
-		if err := r.forgetRestored(ctx); err != nil {
+		if err := r.noteReturned(ctx, b.Backup); err != nil {
 			return errors.Join(failure, err)
 		}
 
@@ -179,7 +229,26 @@ func (r *repair) restore(ctx context.Context, target string) error {
 	return failure
 }
 
+// isDone reports whether no backup can add anything.
 func (r *repair) isDone() bool { return r.knowsAllKeys() && len(r.out.Gone)+len(r.out.Bare) == 0 }
+
+// shortfall returns nil only if each object is known to be as it was before the damage.
+func (r *repair) shortfall() error {
+	const rerun = "Run its jobs again; they compute only the missing results"
+
+	var what string
+	switch {
+	case len(r.out.Gone)+len(r.out.Bare) > 0:
+		what = "lacks what no backup has. " + rerun
+	case !r.knowsAllKeys() || r.out.Rebuild.LeftOut > 0:
+		what = "may lack objects, or have older versions of them. " + rerun
+	case len(r.out.Unverified) > 0:
+		what = "may have an older version of " + plural(len(r.out.Unverified), "object") + ". Store those again that have changed since their backup"
+	default:
+		return nil
+	}
+	return wire.Errorf(wire.CodeCorrupt, "bucket %s is repaired, but %s", r.out.Bucket, what)
+}
 
 // isWhole reports whether a backup has left out nothing but the folders of links.
 func isWhole(b *wire.Backup) bool {
@@ -221,24 +290,54 @@ func (r *repair) backupsBefore(ctx context.Context, target string) (found []back
 }
 
 func (r *repair) restoreFrom(ctx context.Context, b backupAt) error {
-	in := wire.RestoreBackup{Target: b.target}
+	var keys []string
 	if r.knowsAllKeys() {
-		in.Prefixes = slices.Concat(r.out.Gone, r.out.Bare) // as Keys, one that the backup lacks would fail all
+		keys = slices.Concat(r.out.Gone, r.out.Bare)
 	}
 
 	draw, done := r.progressBar("restoring " + string(b.Name))
-	report, err := r.client.RestoreBackup(ctx, r.out.Bucket, b.Name, in, draw)
+	restored, err := r.restoreKeys(ctx, b, keys, draw)
 	done()
 
-	r.out.Restored += report.Objects
-	if report.Objects > 0 || (err == nil && !r.knowsAllKeys()) {
+	r.out.Restored += restored
+	if restored > 0 || (err == nil && !r.knowsAllKeys()) {
 		r.out.Backups = append(r.out.Backups, b.Name)
 	}
 	return err
 }
 
-// forgetRestored takes the objects that are whole again out of the output.
-func (r *repair) forgetRestored(ctx context.Context) error {
+// restoreKeys restores those of the keys that a backup has, or all its objects if there are no keys.
+// One key that the backup lacks fails a whole request, so each half is then tried alone.
+func (r *repair) restoreKeys(ctx context.Context, b backupAt, keys []string, draw func(wire.BackupProgress)) (restored int64, _ error) {
+	report, err := r.client.RestoreBackup(ctx, r.out.Bucket, b.Name, wire.RestoreBackup{Target: b.target, Keys: keys}, draw)
+
+	isAbsent := wire.CodeOf(err) == wire.CodeNotFound && wire.AsError(err).Field == "keys"
+	isInDamagedManifest := wire.CodeOf(err) == wire.CodeCorrupt && report.Lost == 0
+	if len(keys) == 0 || (!isAbsent && !isInDamagedManifest) {
+		return report.Objects, err
+	}
+	if len(keys) == 1 {
+		return report.Objects, nil
+	}
+
+	restored = report.Objects
+	for half := range slices.Chunk(keys, (len(keys)+1)/2) {
+		n, err := r.restoreKeys(ctx, b, half, draw)
+		restored += n
+		if err != nil && wire.CodeOf(err) != wire.CodeCorrupt {
+			return restored, err
+		}
+	}
+	return restored, nil
+}
+
+// noteReturned moves the objects that are back to Unverified. from is the backup that was restored last, if any.
+func (r *repair) noteReturned(ctx context.Context, from wire.Backup) error {
+	keys := slices.Concat(r.out.Gone, r.out.Bare)
+	if len(keys) == 0 {
+		return nil
+	}
+
 	store, err := r.client.Objects(ctx, r.out.Bucket)
 	if err != nil {
 		return err
@@ -246,7 +345,8 @@ func (r *repair) forgetRestored(ctx context.Context) error {
 	defer store.Close()
 
 	var gone, bare []string
-	for _, key := range slices.Concat(r.out.Gone, r.out.Bare) {
+	var back []unverifiedObject
+	for _, key := range keys {
 		switch info, err := store.Stat(ctx, objects.Key(key)); {
 		case errors.Is(err, wire.ErrNotFound):
 			gone = append(gone, key)
@@ -254,10 +354,13 @@ func (r *repair) forgetRestored(ctx context.Context) error {
 			return err
 		case bodies.IsBare(info):
 			bare = append(bare, key)
+		default:
+			back = append(back, unverifiedObject{Key: key, Backup: from.Name, AsOf: from.Created})
 		}
 	}
 
 	r.out.Gone, r.out.Bare = gone, bare
+	r.out.Unverified = append(r.out.Unverified, back...)
 	return nil
 }
 
@@ -271,6 +374,13 @@ func (r *repair) print() {
 	if out.Restored > 0 {
 		line("%s restored", plural(int(out.Restored), "object"))
 	}
+	for _, o := range out.Unverified {
+		if o.Backup == "" {
+			line("stored or restored since the rebuild: %s", o.Key)
+		} else {
+			line("as of %s, from the backup %s: %s", localTime(o.AsOf), o.Backup, o.Key)
+		}
+	}
 	for _, key := range out.Gone {
 		line("gone: %s", key)
 	}
@@ -279,12 +389,12 @@ func (r *repair) print() {
 	}
 
 	switch {
-	case r.isDone():
+	case r.shortfall() == nil:
 		line("nothing is gone")
 	case r.knowsAllKeys():
 	case len(out.Backups) == 0:
 		line("no backup was restored, so further objects and results up to 128 KiB may be gone")
 	default:
-		line("objects up to 128 KiB that are newer than the backup may be gone, and those deleted since then are back")
+		line("objects up to 128 KiB that are newer than the backup may be gone or back in an older version, and those deleted since then are back")
 	}
 }

@@ -121,8 +121,8 @@ func TestRepairOfDamagedPagesInMariaDB(t *testing.T) {
 	buckettest.DamagePages(t, folderOfCorpus(a), "framedb_objects", "marked")
 	a.StartReady()
 
-	report := a.FollowOutput("status", 0, "framedb bucket repair")
-	agenttest.Must(t, agenttest.ContainsAll(report, "restored from the backup released", "damaged in both tables"))
+	a.AwaitOutput("status", 0, "framedb bucket repair corpus")
+	a.Framedb("bucket repair corpus", 1, "restored from the backup released", "from the backup released: rows/", "damaged in both tables", "may lack objects")
 	wantReadable(a, want)
 	a.AwaitStatus(0)
 }

@@ -30,11 +30,17 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 		u.run(strings.Join(remedytest.Args(t, text, start), " "), code, words...)
 	}
 
-	// damage flips a bit in a result, and returns the advice.
+	folders, _ := filepath.Glob(filepath.Join(string(u.home), "bodies", "docs-*"))
+	bucket := strings.TrimSuffix(filepath.Base(folders[0]), filepath.Ext(folders[0]))
+	object := func(verb, rest string, code int, words ...string) {
+		t.Helper()
+		u.run(fmt.Sprintf("object %s %s/%s --addr personal", verb, bucket, rest), code, words...)
+	}
+
+	// damage flips a bit in each copy of 2.txt, and returns the advice.
 	damage := func() (status string) {
 		t.Helper()
 		u.run("agent stop", 0)
-		folders, _ := filepath.Glob(filepath.Join(string(u.home), "bodies", "docs-*"))
 		buckettest.DamagePages(t, folders[0], "data_table", "text 2 ")
 
 		polltest.Eventually(t, func() error {
@@ -51,9 +57,22 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 	agenttest.Must(t, os.Mkdir(u.path("usb"), 0o700))
 	u.run("backup create ./docs --target ./docs/backups", 2, "overlaps")
 	follow(u.run("backup create ./docs --target ./usb", 2, "is not mounted"), "framedb backup init", 0)
+	object("put", "rows/1 ./docs/0.txt", 0)
+	object("put", "rows/10 ./docs/0.txt", 0)
 	u.run("backup create ./docs --target ./usb --name first", 0)
 
-	follow(damage(), "framedb bucket repair", 0, "restored from the backup first", "nothing is gone")
+	// Since the backup, one object is replaced, one is deleted and one is new.
+	object("put", "rows/1 ./docs/2.txt", 0)
+	object("rm", "rows/10", 0)
+	object("put", "rows/2 ./docs/2.txt", 0)
+
+	advice := damage()
+	follow(advice, "framedb bucket repair", 1, "from the backup first: results/copy/d/2.txt", "from the backup first: rows/1", "gone: rows/2")
+	object("stat", "rows/1", 0)
+	object("stat", "rows/10", 3)
+
+	object("put", "rows/2 ./docs/2.txt", 0)
+	follow(advice, "framedb bucket repair", 1, "restored since the rebuild: rows/1", "may have an older version")
 	u.run("job results ./docs copy", 0, want)
 	u.run("status --check --addr personal", 0)
 

@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
+)
+
+// repairAPI serves a bucket with a link, on a node of some data format. Each rebuild ends at once with report.
+func repairAPI(t *testing.T, state wire.StorageStatus, format int, report wire.BucketRebuild) *fakeAPI {
+	ready := wire.PersistentInstance{ID: "corpus", Status: wire.StorageStatus{Phase: wire.PhaseReady}, Links: []wire.Link{{}}}
+	ready.Bodies = &wire.Bodies{Node: "node1"}
+	now := ready
+	now.Status = state
+	report.Salvage.Finished = time.Now()
+
+	api := newFakeAPI(t)
+	api.answer("GET /v1/storage/corpus", now)
+	api.answer("GET /v1/status", wire.Status{Members: []wire.Member{{Name: "node1", DataFormat: format}, {Name: "node2", DataFormat: 8}}})
+	api.answer("GET /v1/findings", []wire.Finding{})
+	api.answer("POST /v1/buckets/corpus/adopt", wire.AdoptedBucket{Bucket: wire.Bucket{PersistentInstance: ready}, LastRebuild: &report})
+	api.answer("GET /v1/framedbs/corpus/backups", []wire.Backup{{Name: "old"}})
+	api.answer("POST /v1/framedbs/corpus/backups/old/restore", wire.BackupLine[wire.RestoreReport]{Result: &wire.RestoreReport{}})
+	return api
+}
+
+func TestRepairRebuildsOnlyOnAdvice(t *testing.T) {
+	t.Parallel()
+	damaged := wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "run " + findings.RepairCommand("corpus")}
+
+	for name, c := range map[string]struct {
+		state        wire.StorageStatus
+		format, code int
+		says         string
+		rebuilds     bool
+	}{
+		"advised":            {damaged, 8, 0, "nothing is gone", true},
+		"on an older node":   {damaged, 7, exitConflict, "Upgrade that agent", false},
+		"on an unknown node": {damaged, 0, exitConflict, "Upgrade that agent", false},
+		"with another fault": {wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its disk is full"}, 8, exitConflict, "its disk is full", false},
+		"during a rebuild":   {wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionRebuilding}, 8, 0, "nothing is gone", true},
+		"after a recent one": {wire.StorageStatus{Phase: wire.PhaseReady}, 8, 0, "nothing is gone", false},
+	} {
+		api := repairAPI(t, c.state, c.format, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		got := cliFixture{api: api}.run(t, "bucket", "repair", "corpus")
+		if got.code != c.code || !strings.Contains(got.stdout+got.stderr, c.says) {
+			t.Errorf("%s: got %+v, want the code %d and %q", name, got, c.code, c.says)
+		}
+
+		calls := strings.Join(api.callsWith("POST"), "\n")
+		if scans := c.code == 0; strings.Contains(calls, `"rebuild":true`) != c.rebuilds || strings.Contains(calls, "/scan") != scans {
+			t.Errorf("%s: got the calls\n%s\nwant a rebuild: %v, and a scan: %v", name, calls, c.rebuilds, scans)
+		}
+	}
+}
+
+func TestRepairFailsIfObjectsMayBeMissing(t *testing.T) {
+	t.Parallel()
+	for name, report := range map[string]wire.BucketRebuild{
+		"unknown keys":    {Salvage: &wire.BucketSalvage{Incomplete: "both tables are damaged"}},
+		"too many losses": {Salvage: &wire.BucketSalvage{Lost: maxNamedKeys + 1}},
+		"a file left out": {Salvage: &wire.BucketSalvage{}, LeftOut: 1},
+	} {
+		api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, 8, report)
+		got := cliFixture{api: api}.run(t, "bucket", "repair", "corpus", "--target", "s3")
+		if got.code != exitFailed || !strings.Contains(got.stderr, "may lack objects") || strings.Contains(got.stdout, "nothing is gone") {
+			t.Errorf("%s: got %+v, want a failure that says that objects may be missing", name, got)
+		}
+	}
+}
