@@ -30,12 +30,35 @@ type jobHangs struct {
 	allSince time.Time
 }
 
-func (h *jobHangs) set(call *jobCall, isHanging bool) {
+// admit adds a call, unless an earlier one for its object hangs, and so do half of all workers.
+func (h *jobHangs) admit(call *jobCall) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
-	h.calls[call] = isHanging
-	if isHanging && h.countLocked() == h.workers {
+	// The next attempt may arrive before another connection has heard of the timeout. But an object has only
+	// one attempt at a time, so at most one call of each other object still runs.
+	name, hasEarlier, running := call.items[0].nameInJob(), false, map[string]bool{}
+	for other, isHanging := range h.calls {
+		if otherName := other.items[0].nameInJob(); otherName == name {
+			hasEarlier = hasEarlier || len(other.items) == 1
+		} else if !isHanging {
+			running[otherName] = true
+		}
+	}
+	if hasEarlier && 2*(len(h.calls)-len(running)) >= h.workers {
+		return false
+	}
+
+	h.calls[call] = false
+	return true
+}
+
+func (h *jobHangs) noteTimeout(call *jobCall) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.calls[call] = true
+	if h.countLocked() == h.workers {
 		h.allSince = time.Now()
 	}
 }
@@ -55,20 +78,6 @@ func (h *jobHangs) countLocked() (hanging int) {
 		}
 	}
 	return hanging
-}
-
-// mustSpare reports whether an earlier call for an object hangs, and so do half of all workers.
-func (h *jobHangs) mustSpare(item *JobItem) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-
-	earlier := 0
-	for call := range h.calls {
-		if len(call.items) == 1 && call.items[0].stored == item.stored && call.items[0].Bucket == item.Bucket {
-			earlier++
-		}
-	}
-	return earlier > 0 && 2*max(earlier, h.countLocked()) >= h.workers
 }
 
 // culprits returns the objects that hang, if all workers have hung for this long.
@@ -101,10 +110,12 @@ func (jc *jobConn) callOrAbandon(call *jobCall, start *jobwire.Message) ([]JobRe
 	if err := jc.outwaitEarlierCall(call, start); err != nil {
 		return nil, err
 	}
+	defer jc.run.hangs.remove(call)
 
-	hangs := jc.run.hangs
-	hangs.set(call, false)
-	defer hangs.remove(call)
+	deadline := time.Now()
+	for range call.items {
+		deadline = deadline.Add(jc.run.opts.Timeout)
+	}
 
 	var results []JobResult
 	err := errors.New("the function has ended its goroutine")
@@ -118,9 +129,16 @@ func (jc *jobConn) callOrAbandon(call *jobCall, start *jobwire.Message) ([]JobRe
 	case <-returned.Done():
 	case <-call.ctx.Done():
 	}
-	if context.Cause(call.ctx) == errJobRevoked && !jc.outwait(returned, call) {
+
+	cause, isAbandoned := context.Cause(call.ctx), false
+	if cause == errJobRevoked {
+		isAbandoned = !jc.outwait(returned, call)
+	} else if cause != nil { // the worker has ended, so no agent keeps the time
+		isAbandoned = retry.Sleep(returned, time.Until(deadline)) && retry.Sleep(returned, jobCancelGrace)
+	}
+	if isAbandoned {
 		context.AfterFunc(returned, func() { closeResults(results) })
-		return nil, errJobRevoked
+		return nil, cause
 	}
 
 	<-returned.Done()
@@ -128,23 +146,25 @@ func (jc *jobConn) callOrAbandon(call *jobCall, start *jobwire.Message) ([]JobRe
 }
 
 // outwaitEarlierCall lets an attempt time out without a call, rather than lose a scarce worker to an object
-// that hangs already.
+// that hangs already. If it returns nil, the call is admitted.
 func (jc *jobConn) outwaitEarlierCall(call *jobCall, start *jobwire.Message) error {
-	for jc.run.hangs.mustSpare(call.items[0]) {
-		if !retry.Sleep(call.ctx, hangInterval) {
-			return context.Cause(call.ctx)
-		}
-		if !jc.run.hangs.mustSpare(call.items[0]) {
+	if jc.run.hangs.admit(call) {
+		return nil
+	}
+
+	for retry.Sleep(call.ctx, hangInterval) {
+		if jc.run.hangs.admit(call) {
 			jc.send(start) // the timeout begins again
+			return nil
 		}
 	}
-	return nil
+	return context.Cause(call.ctx)
 }
 
 // outwait reports whether a function that has timed out has returned. It stops the run if all workers hang.
 func (jc *jobConn) outwait(returned context.Context, call *jobCall) bool {
 	r := jc.run
-	r.hangs.set(call, true)
+	r.hangs.noteTimeout(call)
 	for _, item := range call.items {
 		jc.spendPlace(item, &jobwire.Message{Message: errJobTimeout.Error()})
 	}

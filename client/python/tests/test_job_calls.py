@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import http.server
 import runpy
@@ -12,13 +13,16 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from jobs import Folder
 
 import framedb
 from framedb import JobCounts, JobItem
+from framedb._jobs.connection import Lease
 from framedb._jobs.fingerprint import fingerprint
+from framedb._jobs.run import Turns
 
 
 class RefusedError(Exception):
@@ -166,6 +170,22 @@ def test_hanging_objects_leave_threads_for_the_others(folder: Folder) -> None:
         assert len(calls) < 5
     finally:
         released.set()
+
+
+@pytest.mark.parametrize(
+    ("attempts", "is_spared"),
+    [("ababa", True), ("aaabb", True), ("ABCa", True), ("abab", False), ("ABcda", False), ("ABCd", False)],
+)
+def test_thread_is_spared_before_a_timeout_is_heard(attempts: str, is_spared: bool) -> None:
+    """Each letter is an attempt for an object. A capital one has heard of its timeout."""
+    turns = Turns()
+    with contextlib.ExitStack() as calls:
+        for letter in attempts:
+            connection = mock.Mock()
+            lease = Lease(1, {"bucket": "corpus", "key": letter.lower()}, b"", False, is_revoked=letter.isupper())
+            calls.enter_context(turns.take(connection, [lease]))
+
+        assert turns.must_spare(connection, workers=5) == is_spared
 
 
 def test_hanging_threads_stop_the_worker_with_the_cause(folder: Folder) -> None:

@@ -228,8 +228,11 @@ class Turns:
             name = self._calls[connection][0].name
             others = [leases for other, leases in self._calls.items() if other is not connection]
 
-        earlier = sum(len(leases) == 1 and leases[0].name == name for leases in others)
-        return earlier > 0 and 2 * max(earlier, sum(map(_are_revoked, others))) >= workers
+        # The next attempt may arrive before another connection has heard of the timeout. But an object has only
+        # one attempt at a time, so at most one call of each other object still runs.
+        running = {leases[0].name for leases in others if not _are_revoked(leases)} - {name}
+        has_earlier = any(len(leases) == 1 and leases[0].name == name for leases in others)
+        return has_earlier and 2 * (len(others) - len(running)) >= workers
 
     def _is_free_for(self, connection: Connection) -> bool:
         if not self._suspects:
