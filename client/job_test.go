@@ -358,8 +358,15 @@ func testJobStreamInWork(fx jobFixture) {
 	_, err := fx.Run(fx.Context(), fx.opts, func(ctx context.Context, _ *client.JobItem) (client.JobResult, error) {
 		// The agent has read the first part when the second has been written.
 		rest := longResult(readFunc(func([]byte) (int, error) {
-			if status, err := fx.Status(ctx); err != nil || len(status.InWork) != 1 {
-				fx.Errorf("got %+v and %v, want an object in work", status, err)
+			// The coordinator hears of the start a little later than the session.
+			err := polltest.Try(polltest.Timeout, func() error {
+				if status, err := fx.Status(ctx); err != nil || len(status.InWork) != 1 {
+					return fmt.Errorf("got %+v and %v, want an object in work", status, err)
+				}
+				return nil
+			})
+			if err != nil {
+				fx.Error(err)
 			}
 			return 0, io.EOF
 		}))
