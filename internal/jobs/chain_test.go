@@ -20,6 +20,9 @@ func TestChainOfJobs(t *testing.T) {
 		"counts what earlier steps lack":                    chainCountsEarlierSteps,
 		"names a failure beside an outdated result":         chainNamesFailure,
 		"prunes its last step first":                        chainPrunesInAnyOrder,
+		"redoes all after an earlier step":                  chainRedoesAll,
+		"redoes the parts of a later step":                  chainRedoesParts,
+		"redoes by the key of a source":                     chainRedoesByKey,
 	})
 }
 
@@ -202,4 +205,57 @@ func chainPrunesInAnyOrder(fx *fixture) {
 		}
 	}
 	fx.wantResults("corpus/third", map[string]string{"results/second/results/upper/docs/stays": "STAYS"})
+}
+
+func (fx *fixture) wantRedone(job, body string, want int64) {
+	fx.t.Helper()
+	fx.awaitNoWorkers("corpus/" + job)
+
+	if got := decode[wire.ChangedJob](fx, http.MethodPost, "/v1/jobs/corpus/"+job+"/redo", body); got.Results != want {
+		fx.t.Errorf("%s with %s: got %d deleted results, want %d", job, body, got.Results, want)
+	}
+}
+
+func chainRedoesAll(fx *fixture) {
+	fx.putDocs("a", "gone")
+	fx.connect("corpus/upper", docs).run()
+	fx.connect("corpus/second", afterUpper).run()
+	fx.remove("corpus/docs/gone")
+
+	fx.wantRedone("upper", `{"all":true}`, 1)
+	fx.wantRedone("second", `{"all":true}`, 1)
+	if !fx.exists("corpus/results/second/results/upper/docs/gone") {
+		fx.t.Error("got no result for a deleted source, want it kept")
+	}
+
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+	fx.connect("corpus/second", afterUpper).finish(1, 0, "results/upper/docs/a")
+}
+
+func chainRedoesParts(fx *fixture) {
+	onRows := jobwire.Hello{Folder: "results/upper/", Rows: true}
+	fx.putDocs("a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+
+	w := fx.connect("corpus/ask", onRows)
+	w.failPartly(true)
+	w.finish(0, 1)
+
+	fx.wantRedone("upper", `{"all":true}`, 1)
+	fx.wantRedone("ask", `{"all":true}`, 0)
+	fx.wantParts()
+
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+	fx.connect("corpus/ask", onRows).finish(1, 0, "results/upper/docs/a")
+}
+
+// The later steps on a directory have such a folder.
+func chainRedoesByKey(fx *fixture) {
+	onDirectory := jobwire.Hello{Folder: "results/upper/docs/"}
+	fx.putDocs("a", "b", "c")
+	fx.connect("corpus/upper", docs).run()
+	fx.connect("corpus/second", onDirectory).run()
+
+	fx.wantRedone("second", `{"keys":["docs/a","results/upper/docs/c","docs/c"]}`, 2)
+	fx.connect("corpus/second", onDirectory).finish(3, 0, "results/upper/docs/a", "results/upper/docs/c")
 }

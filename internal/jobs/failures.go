@@ -145,8 +145,10 @@ type storedFailure struct {
 }
 
 // isFinal reports whether the failure counts as one. Other objects count as left.
-func (f *storedFailure) isFinal() bool {
-	return f.isCurrent && (stateOf(f.entry) == schedule.Failed || stateOf(f.entry) == schedule.Killer)
+func (f *storedFailure) isFinal() bool { return f.isCurrent && f.hasFinalState() }
+
+func (f *storedFailure) hasFinalState() bool {
+	return stateOf(f.entry) == schedule.Failed || stateOf(f.entry) == schedule.Killer
 }
 
 // failures calls f for each stored failure that the scope allows, until f returns an error.

@@ -14,6 +14,7 @@ import (
 
 // Redo deletes the results of some inputs or of all, so that they count as left. Running workers compute
 // them now, and otherwise the next run does. A result whose input is gone stays, because nothing could replace it.
+// For all results of a later step, that is the first input of the chain.
 //
 // Errors: those of Status; ErrInvalidArgument or ErrNotFound with Field "keys", after which nothing has changed.
 func (s *Service) Redo(ctx context.Context, id ID, scope Scope, redo wire.RedoJob) (changed wire.ChangedJob, err error) {
@@ -36,7 +37,9 @@ func (s *Service) Redo(ctx context.Context, id ID, scope Scope, redo wire.RedoJo
 	for _, member := range job.members {
 		sel := s.selectionOf(job, member, scope)
 		doomed := sel.resultsFor(ctx, inputs[member.ID])
-		if redo.All {
+		if redo.All && job.definition.isLaterStep() {
+			doomed = sel.resultsOfSources(ctx)
+		} else if redo.All {
 			doomed = sel.resultsOfInputs(ctx)
 		}
 
@@ -59,6 +62,9 @@ func (s selection) redoParts(ctx context.Context, inputs []objects.Key, all bool
 	d := s.definition
 	if !d.Parts || (!all && len(inputs) == 0) {
 		return nil
+	}
+	if all && d.isLaterStep() {
+		return s.redoPartsOfLaterStep(ctx)
 	}
 
 	isRedone := map[string]bool{} // by the owners of parts
@@ -86,15 +92,43 @@ func (s selection) redoParts(ctx context.Context, inputs []objects.Key, all bool
 	})
 }
 
+// redoPartsOfLaterStep is redoParts for all inputs, also those that an earlier step has yet to store again.
+func (s selection) redoPartsOfLaterStep(ctx context.Context) error {
+	err := s.bucket.discardParts(ctx, s.definition.Name, func(entry *bodies.Entry) bool { return s.scope.Allows(entry.Key) })
+	if err != nil {
+		return err
+	}
+
+	return s.failures(ctx, func(failure *storedFailure) error {
+		if !failure.hasFinalState() {
+			return nil
+		}
+		return s.bucket.forgive(ctx, failure)
+	})
+}
+
+// inputKey returns the key of the input that a caller means. The later steps on a directory show the keys of
+// its files, and a client need not know the steps before.
+func (d *definition) inputKey(given string) string {
+	sources := jobwire.FirstKey(d.Folder)
+	if name, isSource := strings.CutPrefix(given, sources); isSource && sources != "" && !strings.HasPrefix(given, d.Folder) {
+		return d.Folder + name
+	}
+	return given
+}
+
 // findInputs returns which buckets have the keys. It refuses a key that is in none.
 func (s *Service) findInputs(ctx context.Context, job *storedJob, scope Scope, keys []string) (map[wire.FrameDBID][]objects.Key, error) {
 	var wanted []objects.Key
-	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
-		if objects.Key(key).Validate() != nil {
+	for _, key := range keys {
+		input := objects.Key(job.definition.inputKey(key))
+		if input.Validate() != nil {
 			return nil, errNoInput(job, key)
 		}
-		wanted = append(wanted, objects.Key(key))
+		wanted = append(wanted, input)
 	}
+	slices.Sort(wanted)
+	wanted = slices.Compact(wanted)
 
 	byBucket, isFound := map[wire.FrameDBID][]objects.Key{}, map[objects.Key]bool{}
 	for _, member := range job.members {
@@ -163,6 +197,30 @@ func (s selection) resultsOfInputs(ctx context.Context) entries {
 
 		if err != nil && err != errEnough {
 			yield(nil, err)
+		}
+	}
+}
+
+// resultsOfSources is like resultsOfInputs, for a later step. An input may be missing or outdated for now, and its
+// result would count again once the step before has stored the same bytes. So only the source must exist.
+func (s selection) resultsOfSources(ctx context.Context) entries {
+	return func(yield func(*bodies.Entry, error) bool) {
+		d := s.definition
+		sources := cursor{bucket: s.bucket, prefix: jobwire.FirstKey(d.Folder)}
+
+		for result, err := range s.bucket.objects(ctx, jobwire.ResultsFolder(d.Name)+d.Folder, "", nil) {
+			var source *bodies.Entry
+			if err == nil && d.isOfVersion(result) && s.scope.Allows(result.Key) {
+				source, err = sources.findAgain(ctx, jobwire.FirstKey(string(result.Key)))
+			}
+
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if source != nil && !yield(result, nil) {
+				return
+			}
 		}
 	}
 }
