@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import csv
 import gzip
 import io
+import itertools
 import json
 import random
 from typing import Any
 
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 import framedb
@@ -133,6 +137,25 @@ def test_row_above_the_limit_is_refused_without_unpacking_it_all(monkeypatch: py
 
     with pytest.raises(framedb.InvalidArgumentError, match=r"line 1: .* the rest of the file is not read"):
         read("a.jsonl.gz", gzip.compress(b"x" * 1_000_000) + b"what follows is never reached")
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_parquet_that_repeats_a_long_value_is_unpacked_in_small_batches(is_nested: bool) -> None:
+    long = "x" * (1 << 20)
+    column = pa.DictionaryArray.from_arrays([None, 0, *[1] * 510], ["short", long])
+    table = pa.table({"a": pa.StructArray.from_arrays([column], ["b"]) if is_nested else column})
+    pq.write_table(table, file := io.BytesIO(), store_schema=False)
+
+    data, before = file.getvalue(), pa.total_allocated_bytes()
+    fields = {"key": "a", "size": len(data), "bucket": "b", "checksum": "", "inline": True}
+    item = framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
+    try:
+        with contextlib.closing(read_records(item, print)) as records:  # type: ignore[type-var]
+            values = [record.fields["a"] for _, record in itertools.islice(records, 3)]
+            assert pa.total_allocated_bytes() - before < 256 << 20
+    finally:
+        item._release()
+    assert values == [{"b": value} if is_nested else value for value in (None, "short", long)]
 
 
 def test_csv_reads_what_the_standard_library_writes() -> None:

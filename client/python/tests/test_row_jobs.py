@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import itertools
 import json
+import os
 import signal
 import threading
 from collections import Counter
@@ -16,7 +17,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
-from agents import eventually
+from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
@@ -151,6 +152,45 @@ def test_row_depends_on_its_number_and_source_once_it_has_read_them(folder: Fold
         job.run(function)
         assert calls == list(wanted)
     assert answers(job) == [-1, 5 * len('{"prompt": "n"}\n'), -1, 3, 4]
+
+
+@pytest.mark.parametrize("padding", [0, 200_000])  # a large file does not come with its item
+def test_row_depends_on_the_bytes_of_a_linked_source(
+    agent: Agent, db: framedb.FrameDB, folder: Folder, job: framedb.RowJob, tmp_path: Path, padding: int
+) -> None:
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        calls.append(row.number)
+        return {"answer": chr(row.source.read()[-2])}
+
+    def write(name: str, last: str) -> None:
+        (tmp_path / name).write_text('{"prompt": 0}\n' + " " * padding + '{"prompt": ' + last + "}")
+        os.utime(tmp_path / name, (1e9, 1e9))
+
+    def replace_with_twin() -> bool:
+        write(".twin", "2")
+        return (tmp_path / ".twin").replace(tmp_path / "a.jsonl").stat().st_ctime_ns != changed
+
+    calls: list[int] = []
+    write("a.jsonl", "1")
+    changed = (tmp_path / "a.jsonl").stat().st_ctime_ns
+    db.create_link(folder.path, tmp_path.resolve())
+    first = db.job(folder.path, f"{folder.name}-first")  # its result is the same for both files
+    step = db.job(first, f"{folder.name}-next", rows=True)
+
+    job.run(function, limit=1)
+    job.run(function)
+    assert calls == [0, 1]
+    first.run(lambda _: {"n": 0})
+    step.run(function)
+
+    eventually(replace_with_twin, "the ctime stays the same")
+    job.run(function)
+    assert answers(job) == ["2", "2"]
+
+    first.run(lambda _: {"n": 0})
+    step.run(function)
+    assert answers(step) == ["2"]
+    agent.run("bucket", "unlink", folder.path)
 
 
 def test_later_step_takes_the_good_rows_of_a_failed_object(

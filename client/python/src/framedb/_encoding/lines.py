@@ -91,6 +91,10 @@ class Lines:
             size -= len(line)
         return list(self._returned)
 
+    def close(self) -> None:
+        """Close the file too."""
+        self._text.close()
+
     def _skip_rest(self) -> None:
         while (piece := self._read_piece()) and not piece.endswith("\n"):
             self._skipped += len(piece)

@@ -9,6 +9,7 @@ A saved line has the `hash` of all that its answer depends on. So it is found ag
 
 from __future__ import annotations
 
+import functools
 import io
 import math
 import re
@@ -79,10 +80,10 @@ class Saver:
 
 
 class Answers:
-    """Only one thread may use it. `source` is the checksum of the first input of the object's chain."""
+    """Only one thread may use it. `source` returns a checksum of the chain's first input, once a part needs it."""
 
-    def __init__(self, kind: PartKind, source: str, saver: Saver) -> None:
-        self._kind, self._source, self._saver = kind, source.encode(), saver
+    def __init__(self, kind: PartKind, source: Callable[[], str], saver: Saver) -> None:
+        self._kind, self._source, self._saver = kind, functools.cache(source), saver
         self._lines = Rows()
         self._earlier = HashTable("Q")  # the offset of each line that was loaded, plus 1
         self._reads: set[str] = set()  # what the calls for those lines have read
@@ -162,7 +163,7 @@ class Answers:
             return part.digest
 
         place = b"n%d" % part.place if "n" in reads else b"o%d" % occurrence
-        return _hash(b"%s %s %s" % (part.digest, place, self._source if "s" in reads else b""))
+        return _hash(b"%s %s %s" % (part.digest, place, self._source().encode() if "s" in reads else b""))
 
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import math
 from collections.abc import Callable, Iterable, Iterator
+from hashlib import blake2b
 
 from .._encoding.forms import SKIPPED
 from .._errors import Error
@@ -58,7 +59,7 @@ class PartWorker:
         self._may_save = "parts" in lease.fields  # not before all agents know saved parts
 
         self._saver = Saver(self._send_saved)
-        self._answers = Answers(work.kind, lease.fields.get("source", lease.fields)["checksum"], self._saver)
+        self._answers = Answers(work.kind, self._identify_source, self._saver)
         self._loop = PartLoop(run, work, self._item, self._answers, signals, connection, self._is_lost)
 
     def process(self) -> None:
@@ -71,6 +72,20 @@ class PartWorker:
             self._connection.on_tick = None
             self._saver.save()
             self._item._release()
+
+    def _identify_source(self) -> str:
+        """Return a checksum of the chain's first input. A linked file's stamp would also fit other bytes."""
+        fields = self._lease.fields
+        if source := fields.get("source"):  # it has `content` if the first step has recorded that
+            return str(source.get("content") or source["checksum"])
+        if not fields.get("linked"):
+            return self._item.checksum
+
+        digest = blake2b()  # the agent knows the `content` of a large file in some runs only
+        with self._item._open_file() as file:
+            while piece := file.read(1 << 20):
+                digest.update(piece)
+        return digest.hexdigest()
 
     def _is_lost(self) -> bool:
         return self._connection.has_ended or self._connection.has_left or self._lease.is_revoked

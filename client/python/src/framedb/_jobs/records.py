@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
 import zlib
 from collections.abc import Callable, Iterable, Iterator
@@ -22,6 +23,7 @@ _WORKBOOKS = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
 _JSONL, _CSV, _TSV = (".jsonl", ".ndjson", ".jsonlines"), (".csv",), (".tsv", ".tab")
 _VALUES = (forms.JSON, forms.JSON5, forms.NPZ, forms.NOTHING)
 _MAX_BATCH = 1024  # rows of Parquet that are Python's objects at the same time
+_MAX_UNPACKED = 4 * MAX_ROW  # bytes that the dictionaries of Parquet may add to a batch
 
 
 def read_records(item: JobItem, warn: Callable[[str], None]) -> Iterator[tuple[int, Record]]:
@@ -60,18 +62,23 @@ def _of_line(form: str, line: bytes) -> Record:
     return Record({name: value[name] for name in ("origin", "time", "position") if name in value} | value["meta"])
 
 
-def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None]) -> Iterable[Record]:
+def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None]) -> Iterator[Record]:
     head = _head_of(file)
     if head.startswith(_PARQUET):
-        return _of_parquet(item)
+        yield from _of_parquet(item)
+        return
     if head.startswith(_GZIP):
         file = cast("IO[bytes]", gzip.GzipFile(fileobj=file))
         head = _head_of(file)
     if head.startswith(_WORKBOOKS):
         raise InvalidArgumentError("it is a workbook or an archive", remedy="save each sheet as CSV, or unpack it")
 
+    with contextlib.closing(Lines(file, head)) as lines:
+        yield from _of_text(item, lines, head, warn)
+
+
+def _of_text(item: JobItem, lines: Lines, head: bytes, warn: Callable[[str], None]) -> Iterable[Record]:
     ending, form = PurePosixPath(item.name.lower().removesuffix(".gz")).suffix, forms.form_of(item.content_type)
-    lines = Lines(file, head)
     if ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
         return DelimitedReader(lines, ending in _TSV, warn)
     if ending in _JSONL or not head or head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1] in (b"{", b"["):
@@ -97,22 +104,42 @@ def _of_parquet(item: JobItem) -> Iterator[Record]:
     try:
         with parquet.ParquetFile(source, buffer_size=1 << 20, pre_buffer=False) as file:
             for group in range(file.num_row_groups):
-                yield from _of_row_group(file, group)
+                yield from _of_row_group(source, file, group)
     except (pa.ArrowException, OSError) as e:
         raise InvalidArgumentError(f"the Parquet file is damaged or cut off ({e})") from e
 
 
-def _of_row_group(file: Any, group: int) -> Iterator[Record]:
+def _of_row_group(source: str, file: Any, group: int) -> Iterator[Record]:
     metadata = file.metadata.row_group(group)
     average = metadata.total_byte_size // max(metadata.num_rows, 1) + 1
     if average > MAX_ROW:  # it is refused before it is unpacked
         yield from (Record(None, fault=TOO_LARGE) for _ in range(metadata.num_rows))
         return
 
-    for batch in file.iter_batches(min(MAX_ROW // average, _MAX_BATCH), [group], use_threads=False):
+    size = min(MAX_ROW // average, _MAX_BATCH)
+    if min(size, metadata.num_rows) * metadata.total_byte_size > _MAX_UNPACKED:
+        # A dictionary stores a value once, and each row may repeat its longest one.
+        size = min(size, max(_MAX_UNPACKED // _size_of_dictionaries(source, file, group), 1))
+
+    for batch in file.iter_batches(size, [group], use_threads=False):
         if batch.nbytes <= MAX_ROW:
             yield from map(Record, batch.to_pylist())
             continue
 
         for row in (batch.slice(index, 1) for index in range(len(batch))):
             yield Record(None, fault=TOO_LARGE) if row.nbytes > MAX_ROW else Record(row.to_pylist()[0])
+
+
+def _size_of_dictionaries(source: str, file: Any, group: int) -> int:
+    """Return the bytes of a row group's dictionaries, and at least 1. Arrow gives them whole with the first row."""
+    pa, parquet = required("pyarrow"), required("pyarrow.parquet")
+    metadata = file.metadata.row_group(group)
+    columns = [i for i in range(metadata.num_columns) if "DICTIONARY" in " ".join(metadata.column(i).encodings)]
+
+    try:
+        with parquet.ParquetFile(
+            source, metadata=file.metadata, read_dictionary=columns, buffer_size=1 << 20, pre_buffer=False
+        ) as encoded:
+            return int(next(encoded.iter_batches(1, [group], use_threads=False)).get_total_buffer_size()) + 1
+    except (pa.ArrowException, StopIteration):  # reading the rows finds any damage
+        return int(metadata.total_byte_size)
