@@ -88,9 +88,15 @@ func (d *directory) nameOfPath(real string) (name string, isBelow bool) {
 func (d *directory) targetOf(name string) (string, error) {
 	real, err := filepath.EvalSymlinks(d.real + "/" + name)
 
-	// Only a failing disk says nothing about the name.
+	// A failing disk says nothing about the name.
 	errno, isErrno := errors.AsType[syscall.Errno](err)
 	if isErrno && !isMissing(errno) && !errors.Is(errno, fs.ErrPermission) && errno != syscall.ELOOP {
+		return "", err
+	}
+
+	// A target that may not be examined is unreadable, as it would be without the symbolic link.
+	denied, hasPath := errors.AsType[*fs.PathError](err)
+	if hasPath && errors.Is(err, fs.ErrPermission) && d.isWithinReach(denied.Path) {
 		return "", err
 	}
 
@@ -98,6 +104,17 @@ func (d *directory) targetOf(name string) (string, error) {
 		return "", errMissing
 	}
 	return real, nil
+}
+
+// isWithinReach reports whether the link would show a file at a real path: below a followed directory, or as its own.
+func (d *directory) isWithinReach(real string) bool {
+	own, isOwn := d.nameOfPath(real)
+	if holder, _ := d.followedAbove(real); holder != nil {
+		return !isOwn || !d.exclude.Excludes(own)
+	}
+
+	_, why := d.hidesPath(own)
+	return isOwn && why == ""
 }
 
 // followedAbove returns the followed directory in which a real path lies, or nil, and the name below it.

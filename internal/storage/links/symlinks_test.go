@@ -16,14 +16,15 @@ import (
 
 func TestLinkOnARealFolder(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
-		"leaves out what systems put there":         realFolderHasSystemFiles,
-		"stays as it was if it is older":            realFolderOfOlderLink,
-		"follows git-annex":                         realFolderOfGitAnnex,
-		"follows a snapshot of Hugging Face":        realFolderOfHuggingFace,
-		"follows directories, and ends loops":       realFolderHasLoops,
-		"follows nothing to an excluded file":       realFolderKeepsExcludes,
-		"follows only into an allowed directory":    realFolderChecksFollowed,
-		"does not follow into a replaced directory": realFolderHasReplacedTarget,
+		"leaves out what systems put there":           realFolderHasSystemFiles,
+		"stays as it was if it is older":              realFolderOfOlderLink,
+		"follows git-annex":                           realFolderOfGitAnnex,
+		"follows a snapshot of Hugging Face":          realFolderOfHuggingFace,
+		"follows directories, and ends loops":         realFolderHasLoops,
+		"follows nothing to an excluded file":         realFolderKeepsExcludes,
+		"follows only into an allowed directory":      realFolderChecksFollowed,
+		"keeps what it may not read behind a symlink": realFolderHasClosedTarget,
+		"does not follow into a replaced directory":   realFolderHasReplacedTarget,
 	})
 }
 
@@ -192,4 +193,31 @@ func realFolderHasReplacedTarget(fx *fixture) {
 
 	undo()
 	fx.wantText("pay", "cache/pay")
+}
+
+func realFolderHasClosedTarget(fx *fixture) {
+	fx.write("set/a", "set/own/1", "cache/closed/2", "cache/closed/deep/3", "private/4")
+	fx.symlinks(map[string]string{
+		"set/alias":   "own/1",
+		"set/file":    "../cache/closed/2",
+		"set/folder":  "../cache/closed/deep",
+		"set/outside": "../private/4",
+	})
+	fx.linkFollowing("set", "cache")
+
+	chmod := func(mode os.FileMode) {
+		for _, dir := range []string{"set/own", "cache/closed", "private"} {
+			fx.origin.Change(func() error { return os.Chmod(fx.origin.Join(dir), mode) })
+		}
+	}
+	chmod(0)
+	defer chmod(0o755)
+
+	scan, err := fx.scanAsNobody(func(int64, int64) {})
+	must(fx.t, err)
+
+	wantLeftOut(fx.t, scan, map[wire.LeftOutReason][]string{
+		wire.LeftOutUnreadable: {"alias", "file", "folder", "own/"}, wire.LeftOutSymlink: {"outside"},
+	})
+	fx.wantFiles("a", "alias", "file", "folder/3", "own/1")
 }
