@@ -147,7 +147,8 @@ func (b *bucket) pop() *task {
 // recall asks busy workers for what they have fetched ahead, a batch for each idle worker. Otherwise
 // one worker would keep four long videos while three have none.
 func (s *Scheduler) recall(hungry []*worker) {
-	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return w.load() > 0 || s.expectsOwn(w) })
+	// A process that has used up its trial gets none of the objects that its node expects.
+	idle := slices.DeleteFunc(hungry, func(w *worker) bool { return w.load() > 0 || (s.expectsOwn(w) && w.process.mayStart()) })
 	if len(idle) == 0 {
 		return
 	}

@@ -90,3 +90,28 @@ func TestTrialRecallsNothingThatItCannotGive(t *testing.T) {
 		t.Errorf("got the recalls %v, want none for threads that may not start another object", w.recalled)
 	}
 }
+
+func TestTrialSpreadsItsObjectsOverAllThreads(t *testing.T) {
+	w := newWorld("n1")
+	w.SetSupplying("n1", true)
+	w.offer("n1", "good", 1000, false)
+
+	const threads = schedule.MaxStreak
+	for id := range schedule.WorkerID(threads) {
+		w.Join(id+1, schedule.Worker{Node: "n1", Process: "many", Batch: 1}, nil)
+		w.settle()
+		if len(w.holds[id+1]) > 0 {
+			w.start(id+1, 1)
+		}
+	}
+
+	for _, lease := range w.recalled {
+		w.Return(lease.Worker, lease.Ref)
+		w.settle()
+	}
+	for id := range schedule.WorkerID(threads) {
+		if got := w.Holds(id + 1); got != 1 {
+			t.Errorf("thread %d: got %d objects, want 1", id+1, got)
+		}
+	}
+}
