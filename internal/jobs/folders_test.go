@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/testkit/jobtest"
@@ -16,14 +17,15 @@ import (
 
 func TestJobOnARealFolder(t *testing.T) {
 	runCases(t, map[string]func(*fixture){
-		"takes a kind, and says what it has left out":  realFolderHasOtherKinds,
-		"says what it has left out of a link's part":   realFolderIsPartOfALink,
-		"warns of a pattern without a match":           realFolderLacksAMatch,
-		"fails only for a bad name that it would take": realFolderHasBadNames,
-		"gives a refused file one attempt":             realFolderHasAnnotations,
-		"keeps why its worker was stopped":             realFolderBreaksWorker,
-		"scans for a sample":                           realFolderIsSampled,
-		"ends with an error when it is unlinked":       realFolderIsUnlinked,
+		"takes a kind, and says what it has left out":    realFolderHasOtherKinds,
+		"says what it has left out of a link's part":     realFolderIsPartOfALink,
+		"warns of a pattern without a match":             realFolderLacksAMatch,
+		"fails only for a bad name that it would take":   realFolderHasBadNames,
+		"gives a refused file one attempt":               realFolderHasAnnotations,
+		"keeps why its worker was stopped":               realFolderBreaksWorker,
+		"samples the listing if its scan takes too long": realFolderIsSampledWithoutScan,
+		"scans for a sample":                             realFolderIsSampled,
+		"ends with an error when it is unlinked":         realFolderIsUnlinked,
 	})
 }
 
@@ -165,6 +167,26 @@ func realFolderIsSampled(fx *fixture) {
 	items, err := jobtest.ReadResults(bytes.NewReader(fx.call(http.MethodGet, "/v1/jobs/corpus/upper/sample?folder=docs/&n=5", "")))
 	if err != nil || len(items) != 1 || items[0].Item.Size != int64(len("edited")) {
 		fx.t.Errorf("got %d items and %v, want only the edited file", len(items), err)
+	}
+}
+
+func realFolderIsSampledWithoutScan(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.scan()
+	origin.Write("b", "b")
+
+	cfg := fx.serviceConfig(func(string) {})
+	cfg.Links, cfg.SampleScanTimeout = fx.Buckets.Links(), -1 // it is over from the start
+
+	var keys []string
+	err := fx.newService(cfg).Sample(fx.t.Context(), jobs.ID{Bucket: "corpus", Name: "upper"}, jobs.Scope{}, &docs, 5, func(m *jobwire.Message) error {
+		if m.Op == jobwire.OpItem {
+			keys = append(keys, m.Item.Key)
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(keys, []string{"docs/a"}) {
+		fx.t.Errorf("got %v and %v, want only the file that was listed", keys, err)
 	}
 }
 

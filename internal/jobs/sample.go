@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -16,6 +17,8 @@ const (
 	maxSample = 10_000
 	// sampleReach is how many inputs of a bucket are listed for a sample. That takes about a second.
 	sampleReach = 100_000
+	// sampleScanTimeout stays well below the 630 s after which a released client gives up.
+	sampleScanTimeout = 5 * time.Minute
 )
 
 // drawn is an input that may belong to a sample.
@@ -43,6 +46,9 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 		return err
 	}
 
+	scanning, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.SampleScanTimeout, sampleScanTimeout))
+	defer cancel()
+
 	var sample []drawn
 	var otherCase int64
 	for _, member := range s.withLiveOwners(members) {
@@ -51,8 +57,9 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 			return err
 		}
 
-		// A link that is unavailable keeps its listing, and a read of its files says why.
-		if _, err := s.cfg.Links.Scan(ctx, member.ID, wire.ScanLinks{Folder: folder}, nil); err != nil {
+		// A link that is unavailable keeps its listing, and a read of its files says why. A scan that takes too
+		// long ends, and the listing has what it has found.
+		if _, err := s.cfg.Links.Scan(scanning, member.ID, wire.ScanLinks{Folder: folder}, nil); err != nil && ctx.Err() != nil {
 			return err
 		}
 

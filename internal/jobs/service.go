@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -49,6 +50,8 @@ type Config struct {
 	// Links may be nil.
 	Links  *links.Service
 	Logger *slog.Logger
+	// SampleScanTimeout limits how long a sample waits for its scans. 0 means the default. Tests set it.
+	SampleScanTimeout time.Duration
 }
 
 // Service serves the workers that connect to this agent, and coordinates the jobs whose buckets it
