@@ -109,6 +109,10 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 			continue
 		}
 
+		if err := s.claimParts(id, c.definition, join, live); err != nil {
+			return nil, nil, err
+		}
+
 		if w := c.join(conn, join); w != nil {
 			if (c.hasHadRelatives() || c.hasStoppedWorker()) && !join.Resumed {
 				s.claimInAny(id, c.definition, live) // only for the status, which has the last run's selection and stop
@@ -129,6 +133,16 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 
 	s.supersedeOthers(family, join.Definition.Version)
 	return s.startCoordinator(key, scope, members, conn, join)
+}
+
+// claimParts prepares the stored definition for a worker that may save parts, if its coordinator has begun without.
+func (s *Service) claimParts(id ID, running definition, join *joinRequest, members []*wire.PersistentInstance) error {
+	if running.Parts || !join.Definition.Parts {
+		return nil
+	}
+
+	running.Parts = true
+	return s.claimInAny(id, running, members)
 }
 
 func (s *Service) admissionOf(family ID) *sync.Mutex {

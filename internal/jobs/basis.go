@@ -159,6 +159,20 @@ func refuseToCompare() *comparison {
 	}}
 }
 
+// compareAlone settles whether a partial result or a failure is for an input's present bytes. Those are rare, so
+// it does not wait for further files.
+func (s selection) compareAlone(ctx context.Context, outcome, input *bodies.Entry) error {
+	file := s.definition.openFile(pair{input, outcome})
+	if file == nil || s.comparison == nil {
+		return nil
+	}
+
+	start := time.Now()
+	err := s.comparison.addContents(ctx, []*bodies.Entry{file})
+	s.comparison.took += time.Since(start)
+	return err
+}
+
 // comparer passes pairs on in their order, each after its file has been compared if that is necessary.
 type comparer struct {
 	*comparison

@@ -199,9 +199,6 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		}
 
 		err = b.swapDefinition(ctx, next, stored.name)
-		if err == nil && stored.Version != next.Version {
-			err = b.discardFormerParts(ctx, &next)
-		}
 		if !errors.Is(err, wire.ErrPrecondition) {
 			return next, err
 		}

@@ -92,7 +92,13 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 		return ignore(b.store().Delete(ctx, key, objects.Condition{}), wire.ErrNotFound)
 	}
 
-	found, err := b.findAll(ctx, []objects.Key{key})
+	keys, partial := []objects.Key{key}, partialKey(d.Name, r.Task.Key)
+	isDamagedFile := r.Cause.IsLasting && r.Task.InDirectory
+	if isDamagedFile {
+		keys = append(keys, partial)
+	}
+
+	found, err := b.findAll(ctx, keys)
 	if err != nil {
 		return err
 	}
@@ -111,9 +117,22 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 	if r.Cause.IsLasting {
 		user[metaLasting] = "true"
 	}
+	if isDamagedFile {
+		user[metaInputBytes] = recordOfDamaged(&r.Task, found[partial]).String()
+	}
 	planRetry(user, r, failure.Time)
 	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: r.Task.Expires}, Old: found[key].Name}
 	return b.swapFailure(ctx, key, failure, user, opts)
+}
+
+// recordOfDamaged describes a linked file with a lasting failure, because a repair may keep its stamp. It takes the
+// checksum from the partial result, if there is one. Without a checksum, any other ctime counts as other bytes.
+func recordOfDamaged(t *schedule.Task, partial bodies.Entry) fileRecord {
+	r, hasRecord := inputBasis().record(&partial)
+	if hasRecord && partial.User[metaInput] == t.Sum.String() && r.changed == t.Changed {
+		return r
+	}
+	return fileRecord{size: t.Size, changed: t.Changed}
 }
 
 // swapFailure leaves it at another writer's failure, if there is a newer one.

@@ -19,8 +19,8 @@ import (
 // The workers of a job with Parts call their function for each row or frame of an object. The agent keeps what they
 // save, and never reads it. jobwire/parts.go has the keys.
 
-// savedIDLength is the length of what follows savedPrefix in a key.
-const savedIDLength = 20
+// savedIDLength is the greatest length of what follows savedPrefix in a key.
+const savedIDLength = 36
 
 func savedPrefix(name wire.JobName, input objects.Key) string {
 	folder, hash := jobwire.SavedFolder(name), objects.SumOf([]byte(input)).String()+"/"
@@ -94,7 +94,7 @@ func (b bucket) discardParts(ctx context.Context, name wire.JobName, isDoomed fu
 // discardFormerParts follows a change of the version. The partial results for a recording stay, as its results do,
 // because their video may be gone.
 func (b bucket) discardFormerParts(ctx context.Context, d *definition) error {
-	if !d.Parts {
+	if !d.Parts || len(d.Former) == 0 {
 		return nil
 	}
 
@@ -178,6 +178,9 @@ func (s selection) partialFinder(ctx context.Context) func(input *bodies.Entry) 
 		}
 
 		partial, err := partials.find(ctx, string(partialKey(d.Name, input.Key)))
+		if err == nil {
+			err = s.compareAlone(ctx, partial, input)
+		}
 		if err != nil || !d.isFor(partial, input) {
 			return nil, err
 		}

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/testkit/jobtest"
@@ -21,6 +23,10 @@ func TestJobWithParts(t *testing.T) {
 		"DiscardsPartsThatNobodyWillUse":     testDiscardedParts,
 		"OffersThePreviousResultOfItsRows":   testPreviousResult,
 		"RefusesWorkersWithoutTheSameOption": testRefusedParts,
+		"OffersNoSavedFramesOfASwappedFile":  testSavedFramesOfSwappedFile,
+		"RetriesDamageOnlyForOtherBytes":     testRepairedFile,
+		"KnowsThePartsOfAWorkerThatJoins":    testPartsOfLaterWorker,
+		"FinishesAnInterruptedDiscard":       testInterruptedDiscard,
 		"LeavesOutTheCompanionsOfVideos":     testCompanions,
 	})
 }
@@ -56,6 +62,20 @@ func (fx *fixture) wantParts(want ...string) {
 	fx.t.Helper()
 	if got := slices.Concat(fx.texts("results/ask.partial/"), fx.texts("results/ask.saved/")); !slices.Equal(got, want) {
 		fx.t.Errorf("got the partial results and saved parts %q, want %q", got, want)
+	}
+}
+
+func (fx *fixture) wantWithPartial(query string, want ...string) {
+	fx.t.Helper()
+	items, err := jobtest.ReadResults(bytes.NewReader(fx.call(http.MethodGet, "/v1/jobs/corpus/ask/results?partial=true"+query, "")))
+	must(fx.t, err)
+
+	var got []string
+	for _, m := range items {
+		got = append(got, string(m.Data))
+	}
+	if !slices.Equal(got, want) {
+		fx.t.Errorf("got %q with partial results, want %q", got, want)
 	}
 }
 
@@ -98,24 +118,11 @@ func testPartialResult(fx *fixture) {
 	}
 
 	fx.wantResults("corpus/ask", map[string]string{"docs/b": "B"})
-	wantWithPartial := func(query string, want ...string) {
-		fx.t.Helper()
-		items, err := jobtest.ReadResults(bytes.NewReader(fx.call(http.MethodGet, "/v1/jobs/corpus/ask/results?partial=true"+query, "")))
-		must(fx.t, err)
-
-		var got []string
-		for _, m := range items {
-			got = append(got, string(m.Data))
-		}
-		if !slices.Equal(got, want) {
-			fx.t.Errorf("got %q with partial results, want %q", got, want)
-		}
-	}
-	wantWithPartial("", "half", "B")
-	wantWithPartial("&after=corpus/results/ask.partial/docs/a", "B")
+	fx.wantWithPartial("", "half", "B")
+	fx.wantWithPartial("&after=corpus/results/ask.partial/docs/a", "B")
 
 	fx.put("corpus/docs/a", "changed")
-	wantWithPartial("", "B")
+	fx.wantWithPartial("", "B")
 	fx.connect("corpus/ask", rows).finish(2, 0, "docs/a")
 	fx.wantParts()
 }
@@ -130,6 +137,95 @@ func testLastingFailure(fx *fixture) {
 	fx.connect("corpus/ask", rows).finish(0, 1)
 	fx.call(http.MethodPost, "/v1/jobs/corpus/ask/retry", "{}", "Content-Type", "application/json")
 	fx.connect("corpus/ask", rows).finish(1, 0, "docs/a")
+}
+
+var onlyA = wire.JobSelection{Include: []string{"a"}}
+
+func testSavedFramesOfSwappedFile(fx *fixture) {
+	origin := fx.linkTwins("a", "b")
+	frames := jobwire.Hello{Folder: "docs/", JobSelection: onlyA, Frames: &jobwire.Frames{FPS: 1}, Parts: true}
+	w := fx.connect("corpus/ask", frames)
+	w.failPartly(false)
+	w.finish(0, 1)
+
+	wantSaved := func(want ...string) {
+		fx.t.Helper()
+		fx.awaitNoWorkers("corpus/ask")
+		w := fx.connect("corpus/ask", frames)
+		defer w.Close()
+
+		if got := fx.texts(w.await(jobwire.OpItem).Item.Parts.Saved); !slices.Equal(got, want) {
+			fx.t.Errorf("got the saved parts %q, want %q", got, want)
+		}
+	}
+	wantSaved("saved")
+	origin.Swap("a", "b")
+	wantSaved()
+
+	fx.awaitNoWorkers("corpus/ask")
+	fx.connect("corpus/ask", frames).finish(1, 0, "docs/a")
+	fx.wantParts()
+}
+
+func testRepairedFile(fx *fixture) {
+	origin := fx.linkTwins("a", "b")
+	hello := jobwire.Hello{Folder: "docs/", JobSelection: onlyA, Rows: true}
+	connect := func() worker {
+		fx.awaitNoWorkers("corpus/ask")
+		return fx.connect("corpus/ask", hello)
+	}
+
+	w := fx.connect("corpus/ask", hello)
+	w.failPartly(true)
+	w.finish(0, 1)
+
+	origin.ChangeCtime("a", func(path string) error { return os.Chmod(path, 0o664) })
+	fx.scan()
+	connect().finish(0, 1)
+	fx.wantWithPartial("", "half")
+
+	fx.awaitNoWorkers("corpus/ask")
+	origin.Swap("a", "b")
+	fx.scan()
+	fx.wantWithPartial("")
+
+	// This failure has no partial result, and so no checksum.
+	w = connect()
+	w.Send(jobwire.Message{Op: jobwire.OpFail, ID: w.take().ID, Message: "damaged", Final: true, Lasting: true})
+	w.finish(0, 1)
+	connect().finish(0, 1)
+
+	origin.Swap("a", "b")
+	fx.scan()
+	connect().finish(1, 0, "docs/a")
+}
+
+func testPartsOfLaterWorker(fx *fixture) {
+	fx.putDocs("a")
+	frames := jobwire.Hello{Folder: "docs/", Frames: &jobwire.Frames{FPS: 1}}
+	older := fx.connect("corpus/ask", frames)
+	older.await(jobwire.OpItem)
+
+	frames.Parts = true
+	w := fx.connect("corpus/ask", frames)
+	fx.awaitStatus("corpus/ask", func(status wire.Job) bool { return status.Workers == 2 })
+	older.Close()
+
+	w.failPartly(false)
+	w.finish(0, 1)
+	fx.wantWithPartial("", "half")
+}
+
+func testInterruptedDiscard(fx *fixture) {
+	fx.putDocs("a")
+	fx.connect("corpus/ask", rows).finish(1, 0, "docs/a")
+	second := jobwire.Hello{Folder: "docs/", Rows: true, Version: "2"}
+	fx.connect("corpus/ask", second).finish(1, 0, "docs/a")
+
+	fx.put("corpus/results/ask.partial/docs/a", "half", wire.HeaderMetaPrefix+"job-version", "1")
+	second.JobSelection = onlyA // so that it gets a coordinator of its own
+	fx.connect("corpus/ask", second).finish(1, 0)
+	fx.wantParts()
 }
 
 func testDiscardedParts(fx *fixture) {

@@ -52,6 +52,9 @@ func (p *pass) run() (err error) {
 	} else {
 		p.definition, err = b.claim(p.ctx, id, p.c.definition)
 	}
+	if err == nil && !p.isClaimed {
+		err = b.discardFormerParts(p.ctx, &p.definition) // each coordinator does, because one may be interrupted
+	}
 	if err != nil {
 		return err
 	}

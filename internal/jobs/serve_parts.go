@@ -81,14 +81,35 @@ func (w workerParts) findSaved(ctx context.Context, t *schedule.Task) (string, e
 	if isEmpty, err := w.bucket(t.Bucket).isEmpty(ctx, prefix); isEmpty || err != nil {
 		return "", err
 	}
-	return prefix, nil
+	if !w.isBoundToCtime(t) {
+		return prefix, nil
+	}
+
+	// The listing may be older than a swap. A file that cannot be examined fails when it is read.
+	changed := t.Changed
+	if state, err := w.results.service.cfg.Links.State(ctx, t.Bucket, t.Key, t.Sum); err == nil {
+		changed = state.Changed
+	}
+	return prefix + ctimeInKey(changed), nil
 }
+
+// isBoundToCtime reports whether a task's saved answers count only while its file keeps its ctime. A frame is known
+// by its position alone, and another video may have the same stamp. The answer for a row names its fields.
+func (w workerParts) isBoundToCtime(t *schedule.Task) bool {
+	return t.InDirectory && !w.results.definition.Rows
+}
+
+func ctimeInKey(changed int64) string { return fmt.Sprintf("%016x", uint64(changed)) }
 
 func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error {
 	opts := w.results.swapOptions(t, contentSaved)
 	opts.Old, opts.Expires = bodies.Name{}, t.Expires
 
-	id := fmt.Sprintf("%011x%.9s", time.Now().UnixMilli(), rand.Text()) // of savedIDLength
+	id := fmt.Sprintf("%011x%.9s", time.Now().UnixMilli(), rand.Text())
+	if w.isBoundToCtime(t) {
+		id = ctimeInKey(t.Changed) + id // of savedIDLength
+	}
+
 	key := objects.Key(savedPrefix(w.name(), t.Key) + id)
 	return w.results.swap(ctx, t.Bucket, key, opts, bytes.NewReader(answers), int64(len(answers)), check)
 }

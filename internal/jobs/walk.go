@@ -66,6 +66,9 @@ func (s selection) addFailures(ctx context.Context, page []pair, f func(candidat
 		if failure, found := failures[wanted[i]]; found {
 			c.failure = &failure
 		}
+		if err := s.compareAlone(ctx, c.failure, c.input); err != nil {
+			return err
+		}
 		if err := f(c); err != nil {
 			return err
 		}
