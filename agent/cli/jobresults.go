@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"mime"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -96,10 +97,21 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 	if err := s.printResultsCSV(ctx, job, target, selection); err != nil {
 		return err
 	}
-	if selection.Kind == "" && len(selection.Include)+len(selection.Exclude) == 0 { // the counts are those of the job's own selection
+	if coversLastRun(selection, status) {
 		s.noteMissingResults(status, where)
 	}
 	return nil
+}
+
+// coversLastRun reports whether a selection has all the objects that a job's status counts. Those are the last run's.
+func coversLastRun(selection wire.JobSelection, status wire.Job) bool {
+	hasAll := func(patterns, wanted []string) bool {
+		return !slices.ContainsFunc(wanted, func(pattern string) bool { return !slices.Contains(patterns, pattern) })
+	}
+
+	hasKind := selection.Kind == "" || selection.Kind == status.Kind
+	hasIncluded := len(selection.Include) == 0 || (len(status.Include) > 0 && hasAll(selection.Include, status.Include))
+	return hasKind && hasIncluded && hasAll(status.Exclude, selection.Exclude)
 }
 
 func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {

@@ -36,6 +36,12 @@ func testJobCSV(fx jobFixture) {
 	fx.run("job results corpus csv -o xlsx", 2, "give json or csv")
 	fx.run("job status corpus csv -o csv", 2, "give table or json")
 
+	fx.run("job run corpus/csv/ some --include =* --include empty --content-type application/json -- grep .", 1)
+	fx.run("job results corpus some -o csv --include empty --include =*", 0, "the CSV lacks")
+	for _, narrower := range []string{"--include =*", "--exclude empty"} {
+		fx.run("job results corpus some -o csv "+narrower, 0, "!the CSV lacks")
+	}
+
 	fx.run("job run corpus/csv/ notjson --include =* --content-type application/json -- echo {", 0)
 	fx.run("job results corpus notjson -o csv", 2, `"csv/=a" cannot be written as CSV: it is not JSON`, "!key")
 	if res, got := fx.getResults("corpus/notjson", "format=csv"); res.StatusCode != http.StatusBadRequest || !strings.Contains(got, "not JSON") {
