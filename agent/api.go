@@ -10,10 +10,11 @@ import (
 	"github.com/framedb/framedb/internal/agentparts"
 )
 
-func (a *agent) serve(context.Context) error {
+func (a *agent) serve(ctx context.Context) error {
 	network := a.network()
 	parts := agentparts.API{Buckets: a.buckets, GiveUpNode: a.actors.GiveUpNodeAfter, CheckPodDatabase: a.inPod.checker()}
 	parts.JobWarning = config.TemporaryWarning(&a.cfg)
+	parts.ThumbnailTimeout = agentparts.ThumbnailTimeoutOf(ctx)
 	if a.cfg.Personal {
 		parts.IsPersonal, parts.Connected = true, a.idleness.Connected
 	}

@@ -209,6 +209,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 		objects: objectapi.New(objectapi.Config{
 			Objects: cfg.Objects, Backups: cfg.Backups, Logger: cfg.Logger, Web: s.web, Memory: s.objectMemory, Guard: guard, Stopping: s.stopping,
 			Buckets: cfg.Agent.Buckets, Node: cfg.Node, Control: s.control, FFmpeg: cfg.FFmpeg, Scaler: scaler, View: cfg.Store.View,
+			PosterTimeout: cmp.Or(cfg.Agent.ThumbnailTimeout, objectapi.PosterTimeout),
 		}),
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/framedb/framedb/agent"
+	"github.com/framedb/framedb/internal/agentparts"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -46,7 +47,7 @@ func TestMain(m *testing.M) {
 		cfg, err = agent.Load(flags, os.Environ())
 	}
 	if err == nil {
-		err = agent.Run(ctx, cfg, agent.NewLogger(cfg, os.Stderr), func(agent.Config) {})
+		err = agent.Run(agentparts.WithThumbnailTimeout(ctx, waitTimeout), cfg, agent.NewLogger(cfg, os.Stderr), func(agent.Config) {})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

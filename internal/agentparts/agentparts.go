@@ -21,12 +21,28 @@ type API struct {
 	CheckPodDatabase func(node wire.NodeName, existing int) error
 	// ActivityTimeout limits the query for the activity of a cluster. 0 means the default. Tests set it.
 	ActivityTimeout time.Duration
+	// ThumbnailTimeout limits the time of ffmpeg for one thumbnail. 0 means the default. Tests set it.
+	ThumbnailTimeout time.Duration
 	// JobWarning, if not empty, is one line that each run of a job shows to its user.
 	JobWarning string
 	// IsPersonal is true for a user's own agent, which shows other users not even its metrics.
 	IsPersonal bool
 	// Connected is called for each new connection to the API, and its result when that is closed.
 	Connected func() (closed func())
+}
+
+type thumbnailTimeoutKey struct{}
+
+// WithThumbnailTimeout lets a test that calls agent.Run set API.ThumbnailTimeout. A field of the agent's Config
+// would be public.
+func WithThumbnailTimeout(ctx context.Context, timeout time.Duration) context.Context {
+	return context.WithValue(ctx, thumbnailTimeoutKey{}, timeout)
+}
+
+// ThumbnailTimeoutOf returns what WithThumbnailTimeout has set, or 0.
+func ThumbnailTimeoutOf(ctx context.Context) time.Duration {
+	timeout, _ := ctx.Value(thumbnailTimeoutKey{}).(time.Duration)
+	return timeout
 }
 
 // Actors is the field Agent of actors.Config.

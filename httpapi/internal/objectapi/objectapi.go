@@ -30,6 +30,8 @@ type Config struct {
 
 	FFmpeg string
 	Scaler thumbnail.Scaler
+	// PosterTimeout bounds the time of ffmpeg for one thumbnail.
+	PosterTimeout time.Duration
 
 	Web *web.Server
 	// Memory counts the bytes that transfers of objects hold.

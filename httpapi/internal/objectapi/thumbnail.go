@@ -23,8 +23,8 @@ const (
 	maxThumbnails = 2
 	// maxThumbnailRead bounds the bytes that are read for one.
 	maxThumbnailRead = 64 << 20
-	// posterTimeout bounds the time of ffmpeg for one.
-	posterTimeout = 10 * time.Second
+	// PosterTimeout is the default of Config.PosterTimeout.
+	PosterTimeout = 10 * time.Second
 	// signatureBytes tell the format of a file.
 	signatureBytes = 32
 )
@@ -85,7 +85,7 @@ func (s *Service) Thumbnail(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, objectError(err)
 	}
-	small, err := s.cfg.Scaler.OfObject(ctx, thumbnail.FFmpeg{Program: s.cfg.FFmpeg, Timeout: posterTimeout}, original, req.width)
+	small, err := s.cfg.Scaler.OfObject(ctx, thumbnail.FFmpeg{Program: s.cfg.FFmpeg, Timeout: s.cfg.PosterTimeout}, original, req.width)
 	if small.IsForBrowsers {
 		c.Header(headerOriginalKind, kind)
 	}
@@ -150,7 +150,7 @@ func (s *Service) readOriginal(ctx context.Context, req thumbnailRequest) (pictu
 }
 
 func (s *Service) poster(ctx context.Context, content *io.SectionReader, position time.Duration) ([]byte, error) {
-	limited, cancel := context.WithTimeout(ctx, posterTimeout)
+	limited, cancel := context.WithTimeout(ctx, s.cfg.PosterTimeout)
 	defer cancel()
 
 	picture, err := video.Poster(limited, s.cfg.FFmpeg, content, position)
@@ -162,7 +162,7 @@ func (s *Service) poster(ctx context.Context, content *io.SectionReader, positio
 	case errors.Is(err, video.ErrNotVideo):
 		return nil, thumbnail.NoneFor("the video is broken, is larger than 4K, or ends before that position")
 	case errors.Is(err, errReadLimit), err != nil && limited.Err() != nil && ctx.Err() == nil:
-		return nil, thumbnail.NoneFor(fmt.Sprintf("the video gives no frame within %v and %d MiB", posterTimeout, maxThumbnailRead>>20))
+		return nil, thumbnail.NoneFor(fmt.Sprintf("the video gives no frame within %v and %d MiB", s.cfg.PosterTimeout, maxThumbnailRead>>20))
 	}
 	return picture, err
 }
