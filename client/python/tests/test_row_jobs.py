@@ -359,7 +359,8 @@ def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, wo
         framedb.job({folder.path!r}, job.name, rows=True).run(function, workers={workers})
     """)
     finished = list(map(int, worker.communicate(timeout=120)[0].split()))
-    assert (worker.returncode, len(finished) >= 20) == (-signal.SIGTERM, True)
+    # Each other thread may hold an earlier row whose call has not begun, and no call begins after the signal.
+    assert (worker.returncode, len(finished) >= 20 - (workers - 1)) == (-signal.SIGTERM, True), finished
     assert sorted(finished + calls_of(job)) == list(range(1000))
 
 

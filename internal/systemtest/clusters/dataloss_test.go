@@ -79,6 +79,10 @@ func checkAlerts(t *testing.T, metrics string) {
 	metrics += "# TYPE framedb_tls_certificate_expires_seconds gauge\n# TYPE framedb_redis_tls_certificate_expires_seconds gauge" // only with TLS
 	metrics += "\n# TYPE framedb_job_paused gauge\n"                                                                              // only while a job runs; see the package jobs
 	metrics += "# TYPE framedb_bucket_damaged_objects gauge\n"                                                                    // only with a bucket; see the package buckets
+	metrics += "# TYPE framedb_bucket_database_damaged gauge\n"                                                                   // likewise
+
+	// These exist only with a second disk.
+	metrics += "# TYPE framedb_other_disk_free_bytes gauge\n# TYPE framedb_other_disk_size_bytes gauge\n"
 	rules := file.Groups[0].Rules
 	if n := strings.Count(string(runbook), "\n## FrameDB"); n != len(rules) {
 		t.Errorf("%d runbook entries for %d alerts", n, len(rules))

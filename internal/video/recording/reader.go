@@ -114,8 +114,10 @@ func (r *Reader) checkStills(ctx context.Context, segments []Segment, p wire.Per
 // checkFrames compares the frames in p with first. If that is nil, it returns the first of them instead.
 func (r *Reader) checkFrames(ctx context.Context, segments []Segment, p wire.Period, first *Segment) (*Segment, error) {
 	for f, err := range r.stored(ctx, segments, p) {
-		if err != nil {
+		if err != nil && first == nil {
 			return nil, err
+		} else if err != nil {
+			break // the video ends there, with that error
 		}
 
 		frame := &Segment{Period: wire.Period{From: f.Time}, Kind: wire.RecordedFrames, Codec: stillOf(&f).Encoding()}
