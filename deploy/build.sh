@@ -7,7 +7,8 @@ set -euo pipefail
 [ $# = 2 ] || { echo "usage: build.sh VERSION FILE" >&2; exit 2; }
 out=$(realpath -m "$2")
 cd "$(dirname "$0")/.."
-commit=$([ -e .git ] && git rev-parse HEAD 2>/dev/null || true)
+commit=
+if [ -e .git ]; then commit=$(git rev-parse HEAD 2>/dev/null || true); fi
 agent=github.com/framedb/framedb/agent
 GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 \
   go build -ldflags "-s -w -X $agent.version=$1 -X $agent.commit=$commit" -o "$out" ./agent/cmd/framedb
