@@ -14,12 +14,14 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/rate"
 )
 
 func TestJobSuspectRunsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var running sync.Map // for each key, the channel that ends its call
 		run := &jobRun{turns: semaphore.NewWeighted(maxJobWorkers), size: &batchSize{size: 1, limit: 1}}
+		run.limiter = rate.NewLimiter(maxJobWorkers, rate.DefaultMaxOutage)
 		run.f = func(_ context.Context, items []*JobItem) ([]JobResult, error) {
 			end := make(chan struct{})
 			running.Store(string(items[0].Key), end)
