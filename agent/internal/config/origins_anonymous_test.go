@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOnlyAnOriginMayBeAnonymous(t *testing.T) {
+func TestAnonymousAccessIsOnlyForOrigins(t *testing.T) {
 	dev := []string{"--dev"}
 	const entry = "[{name: open, endpoint: s3.example, bucket: data, anonymous: true"
 

@@ -58,7 +58,6 @@ def test_later_step_depends_on_its_source_only_if_it_has_read_it(db: framedb.Fra
 def test_later_step_says_what_earlier_ones_lack(
     db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
 ) -> None:
-    pytest.importorskip("pyarrow")
     folder.put({"good": b"a b", "bad": b""})
     with pytest.raises(framedb.JobFailedError):
         folder.job.run(lambda item: item.source.text() or object())
@@ -87,7 +86,6 @@ def test_touched_files_cost_no_call(folder: Folder, tmp_path: Path) -> None:
 
 
 def test_steps_on_a_directory_have_the_keys_of_its_files(db: framedb.FrameDB, tmp_path: Path) -> None:
-    pytest.importorskip("pyarrow")
     (tmp_path / "a.txt").write_text("a b")
     os.utime(tmp_path / "a.txt", (1e9, 1e9))
 
