@@ -51,3 +51,37 @@ func TestMaxOutageIncludesTheTimeOfRefusals(t *testing.T) {
 		}
 	}
 }
+
+// No process sees MaxStreak failures, and some see too few for a doubt of their own.
+func TestOutageNearTheEndFailsNoObjectOfSeveralProcesses(t *testing.T) {
+	for _, processes := range []int{2, 3, 8} {
+		for _, threads := range []int{1, 4} {
+			for left := schedule.MaxStreak; left < 3*schedule.MaxStreak; left += 7 {
+				s := newSimulation()
+				s.offer("n1", "good", 100, false)
+				for i := range processes {
+					s.startProcess(string(rune('a'+i)), threads)
+				}
+				s.run(t)
+
+				s.offer("n1", "later", left, false)
+				s.failFrom(100, time.Minute)
+				s.run(t)
+				s.want(t, 100+left, 0, 0)
+			}
+		}
+	}
+}
+
+func TestOutageIsNotSuspectedOfTheLastFewBadObjects(t *testing.T) {
+	s := newSimulation()
+	s.offer("n1", "good", 100, false)
+	for _, name := range []string{"a", "b", "c"} {
+		s.startProcess(name, 1)
+	}
+	s.run(t)
+
+	s.offer("n1", "bad", schedule.MaxStreak-1, false)
+	s.run(t)
+	s.want(t, 100, schedule.MaxStreak-1, 0)
+}

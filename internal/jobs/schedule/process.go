@@ -88,6 +88,16 @@ func (p *process) isDueForDoubt() bool {
 	return len(p.streak) >= p.longestStreak()
 }
 
+// mayBeDoubted reports whether its failures may be an outage. Otherwise it is on trial.
+func (p *process) mayBeDoubted() bool { return p.proven || p.maxOutage > 0 }
+
+// hasJointStreak reports whether the processes together have failed too many objects in a row for the end of a
+// job. Each of them may have seen only a few, and with no untried object left, its own streak grows no more.
+func (s *Scheduler) hasJointStreak() bool {
+	isTolerated := func(w *worker) bool { return len(s.streak) < w.process.tolerance }
+	return len(s.streak) >= MaxStreak && !slices.ContainsFunc(s.workers, isTolerated) && !s.hasUntried()
+}
+
 // isHeldBack reports whether the process gets no objects other than probes.
 func (p *process) isHeldBack() bool {
 	return p.doubt != nil || p.hasFailedTrial()
@@ -98,9 +108,12 @@ func (s *Scheduler) noteSuccess(p *process, began uint64) {
 	p.proven = true
 	p.goodStart, s.goodStart = max(p.goodStart, began), max(s.goodStart, began)
 
+	isSettled := func(at uint64) bool { return at < began }
+	s.streak = slices.DeleteFunc(s.streak, isSettled)
+
 	switch {
 	case p.doubt == nil:
-		p.streak = slices.DeleteFunc(p.streak, func(at uint64) bool { return at < began })
+		p.streak = slices.DeleteFunc(p.streak, isSettled)
 		p.tolerance = 0
 	case began > p.doubt.began:
 		limit := maxTolerance
@@ -116,12 +129,17 @@ func (s *Scheduler) noteFailure(p *process, t *task, isNews bool) {
 	if isNews {
 		p.streak = append(p.streak, t.latest.at)
 	}
-	if isNews || p.doubt != nil {
+	if isNews && p.mayBeDoubted() {
+		s.streak = append(s.streak, t.latest.at)
+	}
+
+	isDue := (isNews && p.isDueForDoubt()) || (p.mayBeDoubted() && s.hasJointStreak())
+	if isNews || isDue || p.doubt != nil {
 		p.last, p.lastCause = t.Ref, t.cause
 	}
 
 	switch d := p.doubt; {
-	case d == nil && isNews && p.isDueForDoubt():
+	case d == nil && isDue:
 		s.clock++
 		p.doubt = &doubt{began: s.clock, since: s.now.Add(-time.Duration(t.cause.OutageMS) * time.Millisecond)}
 		s.forgive(p)
@@ -142,7 +160,7 @@ func (s *Scheduler) reviewProcesses() {
 		switch p := w.process; {
 		case p.workers == 0 || !p.isHeldBack():
 		case p.proven:
-			if len(p.streak) < MaxStreak && !s.hasUntried() && !s.hasWorkingProcess() {
+			if len(p.streak) < MaxStreak && !s.hasJointStreak() && !s.hasUntried() && !s.hasWorkingProcess() {
 				p.doubt = nil
 			}
 		case p.doubt == nil:

@@ -143,6 +143,8 @@ type Scheduler struct {
 	clock uint64
 	// goodStart is the latest process.goodStart.
 	goodStart uint64
+	// streak is like that of a process, for all that may be doubted.
+	streak []uint64
 	// passing has the kinds of failures after which an object has succeeded.
 	passing []string
 }
