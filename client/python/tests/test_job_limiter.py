@@ -158,8 +158,9 @@ def test_limiter_slows_down_for_errors_that_pass(passes: bool) -> None:
 def narrow_limiter() -> Limiter:
     """Return one that allows one call at a time."""
     limiter = Limiter(2)
-    for number in range(4):
-        limiter.acquire([number], bool).fail(REFUSAL)
+    with limiter.acquire(["accepted"], bool):
+        for number in range(4):
+            limiter.acquire([number], bool).fail(REFUSAL)
     return limiter
 
 

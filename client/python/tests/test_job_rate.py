@@ -29,6 +29,11 @@ class Api:
         self.accepted: deque[float] = deque()
         self.tokens, self.filled = case.get("burst", 0), 0.0
 
+    def duration(self) -> float:
+        """Return how long an accepted call takes. `spread` is that of its logarithm."""
+        spread = self.case.get("spread")
+        return self.case["takes"] * (self.chance.lognormvariate(0, spread) if spread else self.chance.uniform(0.5, 1.5))
+
     def wait(self, now: float) -> float:
         """Return 0 for a call that is accepted, and otherwise the seconds until one would be."""
         kind, limit, period = self.case["kind"], self.case.get("limit", 0), self.case.get("period", 1)
@@ -69,7 +74,7 @@ def simulate(case: dict[str, Any], seed: int) -> tuple[list[int], int]:
         if not ends or now + delay < ends[0][0]:
             now, i = now + delay, delays.index(delay)
             wait = api.wait(now)
-            takes = REFUSAL_TAKES if wait else case["takes"] * chance.uniform(0.5, 1.5)
+            takes = REFUSAL_TAKES if wait else api.duration()
             heapq.heappush(ends, (now + takes, next(order), i, rates[i].begin(now), wait))
             running[i] += 1
             api.running += not wait

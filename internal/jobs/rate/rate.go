@@ -8,6 +8,8 @@
 //   - It is halved only once between two successes. Further refusals cause a growing pause, which one success
 //     ends. So neither an outage nor a quota for each minute leaves a low rate behind.
 //   - If an eighth of the rate is refused as before, the refusals are random, and the halvings are taken back.
+//   - If a lone call is refused, the limit is not on concurrent calls. A few may then be in progress at any
+//     rate, so that one slow call does not hold up all others.
 package rate
 
 import (
@@ -30,14 +32,17 @@ const (
 	// If calls are refused as before when the rate has fallen by the factor futile, half of the next
 	// tolerantFor outcomes may be refusals.
 	futile, tolerantFor = 8, 500
+	// After a lone call was refused, at least pacedPlaces may be in progress for pacedFor outcomes.
+	pacedPlaces, pacedFor = 3, 200
 	// wall is a number of refusals in a row that chance does not explain.
 	wall = 7
 )
 
 // call is a call in progress.
 type call struct {
-	began time.Time
-	round int
+	began  time.Time
+	round  int
+	isLone bool // no other was in progress when it began
 }
 
 // mark is where the rate began to fall, although most calls succeeded.
@@ -69,6 +74,7 @@ type finder struct {
 	halved      time.Time
 	mark        *mark
 	tolerantFor int
+	pacedFor    int
 }
 
 func newFinder(workers int) *finder {
@@ -82,12 +88,21 @@ const never = time.Duration(math.MaxInt64)
 func (f *finder) delay(now time.Time) time.Duration {
 	gap := f.pause
 	if f.isLimited() {
-		if f.running >= max(int(f.calls+0.5), 1) {
+		if f.running >= f.places() {
 			return never
 		}
 		gap = max(gap, f.gap())
 	}
 	return max(f.lastStart.Add(gap).Sub(now), f.heldUntil.Sub(now), 0)
+}
+
+// places returns how many calls may be in progress.
+func (f *finder) places() int {
+	fewest := 1
+	if f.pacedFor > 0 {
+		fewest = pacedPlaces
+	}
+	return max(int(f.calls+0.5), fewest)
 }
 
 func (f *finder) isLimited() bool { return f.calls < f.workers }
@@ -98,7 +113,7 @@ func (f *finder) gap() time.Duration { return time.Duration(spacing * float64(f.
 func (f *finder) begin(now time.Time) call {
 	f.running++
 	f.lastStart = now
-	return call{began: now, round: f.round}
+	return call{began: now, round: f.round, isLone: f.running == 1}
 }
 
 func (f *finder) end() { f.running-- }
@@ -127,11 +142,17 @@ func (f *finder) noteSuccess(c call, now time.Time) {
 
 // noteRefusal holds up all calls for retryAfter, but only if refusals are frequent.
 func (f *finder) noteRefusal(c call, now time.Time, retryAfter time.Duration) {
+	if c.isLone {
+		f.pacedFor = pacedFor
+	}
 	if c.round != f.round {
 		return
 	}
 
-	f.inARow++
+	// Refusals overtake the calls beside them, which may still succeed.
+	if c.isLone || !f.mayHalve {
+		f.inARow++
+	}
 	if f.mayHalve {
 		f.noteOverload(c, now)
 	} else {
@@ -172,6 +193,7 @@ func (f *finder) remember(bit uint64) {
 	f.outcomes = min(f.outcomes+1, recent)
 	f.inRound++
 	f.tolerantFor = max(f.tolerantFor-1, 0)
+	f.pacedFor = max(f.pacedFor-1, 0)
 }
 
 func (f *finder) refusedOfLast(n int) int {

@@ -17,6 +17,7 @@ import (
 type limit struct {
 	Name, Kind                           string
 	Limit, Period, Burst, Takes, Seconds float64
+	Spread                               float64 // of the logarithm of Takes
 	Workers, Programs                    int
 	MinRate                              float64 `json:"min_rate"`
 	MaxRefused                           float64 `json:"max_refused"`
@@ -59,6 +60,14 @@ func (a *api) wait(now float64) float64 {
 	return 0
 }
 
+// duration returns how long an accepted call takes.
+func (a *api) duration() time.Duration {
+	if a.Spread > 0 {
+		return seconds(a.Takes * math.Exp(a.Spread*a.chance.NormFloat64()))
+	}
+	return seconds(a.Takes * (0.5 + a.chance.Float64()))
+}
+
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 // flight is a simulated call.
@@ -92,7 +101,7 @@ func (l limit) simulate(hasRetryAfter bool) (successes []int, refusals int) {
 			now = now.Add(delay)
 			f := flight{call: finders[next].begin(now), program: next, ends: now.Add(20 * time.Millisecond), wait: a.wait(now.Sub(began).Seconds())}
 			if f.wait == 0 {
-				f.ends = now.Add(seconds(l.Takes * (0.5 + a.chance.Float64())))
+				f.ends = now.Add(a.duration())
 				a.running++
 			}
 			at, _ := slices.BinarySearchFunc(flights, f, func(a, b flight) int { return a.ends.Compare(b.ends) })

@@ -20,6 +20,8 @@ _SAFE = 0.75  # below this share of the rate that was too high, it rises four ti
 _MAX_RAISE = 0.25  # calls
 _FUTILE = 8  # if calls are refused as before at this fraction of the rate, the halvings are taken back
 _TOLERANT_FOR = 500  # outcomes after that
+_PACED_PLACES = 3  # the fewest calls that may be in progress after a lone call was refused
+_PACED_FOR = 200  # outcomes after that
 _WALL = 7  # refusals in a row, which chance does not explain
 
 
@@ -29,6 +31,7 @@ class Call:
 
     began: float
     round: int
+    is_lone: bool  # no other was in progress when it began
 
 
 @dataclass(slots=True)
@@ -61,12 +64,12 @@ class Rate:
         self._too_high = math.inf  # `calls` before the last halving
         self._halved = 0.0  # its time
         self._mark: _Mark | None = None
-        self._tolerant_for = 0
+        self._tolerant_for = self._paced_for = 0
 
     def delay(self, now: float) -> float:
         """Return how long the next call must wait, or infinity if another one must end first."""
         is_limited = self.calls < self._workers
-        if is_limited and self._running >= max(int(self.calls + 0.5), 1):
+        if is_limited and self._running >= max(int(self.calls + 0.5), _PACED_PLACES if self._paced_for else 1):
             return math.inf
 
         gap = max(self._gap() if is_limited else 0, self._pause)
@@ -76,7 +79,7 @@ class Rate:
         """Follow the start of a call. Each needs one `end`."""
         self._running += 1
         self._last_start = now
-        return Call(now, self._round)
+        return Call(now, self._round, self._running == 1)
 
     def end(self) -> None:
         """Follow the end of a call, whatever its outcome."""
@@ -97,10 +100,13 @@ class Rate:
 
     def note_refusal(self, call: Call, now: float, retry_after: float) -> None:
         """Halve the rate if refusals are frequent. If none has succeeded since, pause for longer and longer."""
+        if call.is_lone:
+            self._paced_for = _PACED_FOR
         if call.round != self._round:
             return
 
-        self._in_a_row += 1
+        if call.is_lone or not self._may_halve:  # refusals overtake the calls beside them, which may still succeed
+            self._in_a_row += 1
         if self._may_halve:
             self.note_overload(call, now)
         else:
@@ -134,6 +140,7 @@ class Rate:
         self._recent.append(is_refused)
         self._in_round += 1
         self._tolerant_for = max(self._tolerant_for - 1, 0)
+        self._paced_for = max(self._paced_for - 1, 0)
 
     def _halve(self, now: float) -> None:
         each = (now - self._halved) / self._in_round
