@@ -25,6 +25,7 @@ for arch in amd64 arm64; do
   go run github.com/CycloneDX/cyclonedx-gomod/cmd/cyclonedx-gomod@v1.10.0 bin -json -std -noserial -version "$version" -output "$binary.cdx.json" "$binary"
 done
 images manifest push --quiet --all index "oci-archive:$files/framedb_${version#v}_image.tar:localhost/framedb:$version"
+deploy/helm/pack.sh "$version" "$files"
 
 git archive HEAD:client/python --prefix python/ | tar -x -C "$work"
 sed -i "s/^version = .*/version = \"${version#v}\"/" "$work/python/pyproject.toml"

@@ -20,6 +20,8 @@ jobs:
     - name: Allow user namespaces, which buildah needs
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
     - run: make release
-    - run: gh release create "$GITHUB_REF_NAME" bin/release/* --draft --verify-tag --generate-notes
+    - run: >-
+        gh release create "$GITHUB_REF_NAME" bin/release/* --draft --verify-tag --generate-notes
+        --notes 'The image for arm64 has no MariaDB, so on Kubernetes its buckets need an external database.'
       env:
         GH_TOKEN: ${{ github.token }}

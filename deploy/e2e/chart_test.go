@@ -38,23 +38,26 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 	t.Parallel()
 	const production = "--values " + chart + "/values-production.yaml"
 	const video = "--values " + chart + "/values-video.yaml"
+	const tokens = "--values " + chart + "/values-tokens.yaml"
 	for _, c := range []struct{ namespace, kustomize, helm string }{
 		{namespace, "", ""},
 		{"elsewhere", "--image example/framedb:v9", "--set image=example/framedb:v9"},
-		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m,resources.requests.memory=64Mi"},
+		{namespace, "--overlay single", "--set expect=1,resources.requests.cpu=20m"},
 		{namespace, "--component podmonitor", "--set podMonitor=true"},
 		{namespace, "--component own-disk", "--set dataHostPath=/mnt/framedb/data,minFree=1GiB"},
 		{namespace, "--component origin", `--set-json origins=[{"name":"files","persistentVolumeClaim":{"claimName":"framedb-origin","readOnly":true}}]`},
+		{"elsewhere", "--component apply", "--set apply.file.buckets[0].name=corpus"},
+		{namespace, "--component tokens", tokens},
 		{namespace, "--overlay video", video},
 		{namespace, "--overlay production", production},
 		{namespace, "--overlay production --component video", production + " " + video},
 		{namespace, "--overlay production --component redis-tls", production + " --set redisTLSSecret=framedb-redis-tls"},
-		{"elsewhere", "--overlay production --component tokens --component podmonitor-tls", production + " --set tokensSecret=framedb-tokens,podMonitor=true"},
+		{"elsewhere", "--overlay production --component tokens --component podmonitor-tls", production + " " + tokens + " --set podMonitor=true"},
 	} {
 		want := objectsOf(t, output(t, os.Getenv("E2E_BINARY"), strings.Fields("deploy render --namespace "+c.namespace+" "+c.kustomize)...))
 		got := objectsOf(t, output(t, "helm", strings.Fields("template framedb "+chart+" --namespace "+c.namespace+" "+c.helm)...))
 		delete(want, "Namespace /"+c.namespace) // Helm needs it before it installs a chart
-		delete(got["Namespace /framedb-storage"]["metadata"].(map[string]any), "annotations")
+		dropWhatOnlyHelmHas(got, c.namespace)
 		if names := slices.Sorted(maps.Keys(got)); len(names) == 0 || !slices.Equal(names, slices.Sorted(maps.Keys(want))) {
 			t.Fatalf("Helm %s renders %v, kustomize %v", c.helm, names, slices.Sorted(maps.Keys(want)))
 		}
@@ -62,6 +65,21 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 			if !reflect.DeepEqual(got[name], want[name]) {
 				t.Errorf("%s: Helm %s renders\n%v\nand kustomize\n%v", name, c.helm, got[name], want[name])
 			}
+		}
+	}
+}
+
+// dropWhatOnlyHelmHas removes the marks of a release, and the ConfigMap that a user of kustomize creates.
+func dropWhatOnlyHelmHas(objects map[string]map[string]any, namespace string) {
+	delete(objects, "ConfigMap "+namespace+"/framedb-apply")
+	for _, name := range []string{"Namespace /framedb-storage", "Job " + namespace + "/framedb-apply"} {
+		delete(mapAt(objects[name], "metadata"), "annotations")
+	}
+
+	for _, o := range objects {
+		for _, label := range []string{"helm.sh/chart", "app.kubernetes.io/instance", "app.kubernetes.io/managed-by", "app.kubernetes.io/version"} {
+			delete(mapAt(o, "metadata", "labels"), label)
+			delete(mapAt(o, "spec", "template", "metadata", "labels"), label)
 		}
 	}
 }
@@ -165,7 +183,8 @@ func installChart(t *testing.T) {
 	useBuckets(t)
 	removeBuckets(t)
 
-	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait")
+	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait", "--cascade", "foreground")
+	installWithTokensAndAFile(t)
 	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
 }
 

@@ -27,6 +27,9 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	if os.Getenv("E2E_TEMPLATES") != "" {
+		os.Exit(m.Run()) // templates.sh chooses tests that need no lab
+	}
 	if os.Getenv("KUBELAB") == "" {
 		fmt.Fprintln(os.Stderr, "e2e: these tests run in a lab: make e2e")
 		os.Exit(1)

@@ -63,11 +63,12 @@ func createWorkersNamespace(t *testing.T) {
 	})
 }
 
-// startWorkers applies an example as the manual does. patches are further ones for its overlay.
-func startWorkers(t *testing.T, example, patches string) {
+// startWorkers applies an example as the manual does. patches are further ones for its overlay, and flags
+// further ones for deploy render.
+func startWorkers(t *testing.T, example, patches string, flags ...string) {
 	t.Helper()
-	rendered := output(t, os.Getenv("E2E_BINARY"),
-		"deploy", "render", "--overlay", example, "--namespace", workersNamespace, "--image", "localhost/worker:e2e")
+	render := []string{"deploy", "render", "--overlay", example, "--namespace", workersNamespace, "--image", "localhost/worker:e2e"}
+	rendered := output(t, os.Getenv("E2E_BINARY"), append(render, flags...)...)
 
 	dir := t.TempDir()
 	writeFile(t, filepath.Join(dir, "example.yaml"), rendered)
@@ -76,9 +77,9 @@ func startWorkers(t *testing.T, example, patches string) {
 }
 
 // runJob runs the overlay example-job to its end, and returns what its pods have printed.
-func runJob(t *testing.T, patches string) string {
+func runJob(t *testing.T, patches string, flags ...string) string {
 	t.Helper()
-	startWorkers(t, "example-job", patches)
+	startWorkers(t, "example-job", patches, flags...)
 	_, failed := kubectl("-n", workersNamespace, "wait", "job/shapes", "--for=condition=Complete", "--timeout=180s")
 
 	logs, err := kubectl("-n", workersNamespace, "logs", "-l", "app=shapes", "--tail=-1")

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -115,7 +116,9 @@ func TestOverlaysAreValidKubernetesObjects(t *testing.T) {
 				o := kustomize.Options{Overlay: overlay, Namespace: namespace, Image: "registry.example:5000/framedb:v9"}
 				switch overlay {
 				case kustomize.Base:
-					o.Components = []string{"podmonitor", "config", "origin", "own-disk"}
+					o.Components = []string{"podmonitor", "config", "origin", "own-disk", "apply"}
+				case "example-app", "example-job", "example-follow":
+					o.Components = []string{"client-token"}
 				case "removal":
 					o.Components = []string{"delete-buckets"}
 				case "production":
@@ -276,6 +279,37 @@ func TestAgentManifestsAreConsistent(t *testing.T) {
 		own, err := metav1.LabelSelectorAsSelector(&policy.Spec.PodSelector)
 		if err != nil || own.Matches(pod) || !own.Matches(labels.Set(mergeLabels(objectLabels("c", "t"), selector("c")))) {
 			t.Errorf("%s: the policy is for %v, %v", overlay, own, err)
+		}
+	}
+}
+
+func TestExampleJobOutlivesEvictions(t *testing.T) {
+	job := findObject[*batchv1.Job](t, rendered(t, kustomize.Options{Overlay: "example-job"}), "shapes")
+
+	want := &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
+		Action:          batchv1.PodFailurePolicyActionIgnore,
+		OnPodConditions: []batchv1.PodFailurePolicyOnPodConditionsPattern{{Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue}},
+	}}}
+	if got := job.Spec.PodFailurePolicy; !reflect.DeepEqual(got, want) {
+		t.Errorf("got the policy %v, want %v", got, want)
+	}
+	if got := job.Spec.Template.Spec.RestartPolicy; got != corev1.RestartPolicyNever {
+		t.Errorf("got the restart policy %s, want Never, which a failure policy requires", got)
+	}
+}
+
+func TestClientTokenReachesOnlyTheExamples(t *testing.T) {
+	for overlay, want := range map[string]bool{kustomize.Base: false, "example-app": true, "example-job": true, "example-follow": true} {
+		for _, object := range rendered(t, kustomize.Options{Overlay: overlay, Components: []string{"client-token"}}) {
+			pod := podOf(object)
+			if pod == nil {
+				continue
+			}
+
+			got := slices.ContainsFunc(pod.Containers[0].Env, func(v corev1.EnvVar) bool { return v.Name == "FRAMEDB_TOKEN_FILE" })
+			if got != want {
+				t.Errorf("%s: got a token: %v, want %v", overlay, got, want)
+			}
 		}
 	}
 }

@@ -1,4 +1,4 @@
-# The objects of deploy/kustomize/overlays/production.
+# The objects of deploy/kustomize/overlays/production. The API stays open to all who reach a node, until you add values-tokens.yaml.
 tlsSecret: framedb-tls
 gossipSecret: framedb-gossip
 listenOnNodeAddress: true
@@ -7,7 +7,7 @@ goMemoryLimit: 1280MiB
 resources:
   requests:
     cpu: 250m
-    memory: 256Mi
+    memory: 512Mi
   limits:
     memory: 3Gi
 env:

@@ -1,6 +1,9 @@
 # docs/kubernetes.md explains the Secrets. The defaults give the objects of deploy/kustomize/base.
 
-# No image is published: build one with make image, and push it to your registry.
+# false renders nothing. A chart that has this one as a dependency names framedb.enabled as its condition.
+enabled: true
+
+# No image is published: push that of a release or of make image to your registry.
 image: framedb:dev
 imagePullSecrets: []
 
@@ -24,15 +27,35 @@ minReadySeconds: 5
 # The GOMEMLIMIT of an agent: bytes, or a size such as 640MiB, 1.5Gi or 2GB.
 goMemoryLimit: 640MiB
 # The limit also covers the database of each bucket on the node, at 256 MiB. This one leaves room for two.
+# The request is what an agent with two buckets uses; raise it if you store frames. A lower limit lowers it too.
 resources:
   requests:
     cpu: 100m
-    memory: 128Mi
+    memory: 384Mi
   limits:
     memory: 2Gi
+
+# Which nodes get an agent, as in a pod. By default all do, because a worker needs the agent of its own node.
 nodeSelector: {}
+affinity: {}
 tolerations:
 - operator: Exists
+# The chart creates the class framedb-agent. Any other must exist.
+priorityClassName: framedb-agent
+# Or type: OnDelete. With more than one agent away, Raft may lose its majority. A dead node counts as one, so delete its Node first.
+updateStrategy:
+  type: RollingUpdate
+  rollingUpdate:
+    maxUnavailable: 1
+
+# Labels of all the chart's objects and pods, and annotations of the objects. Clusters have their own: docs/kubernetes.md.
+commonLabels: {}
+commonAnnotations: {}
+# Those of the agents' pods alone.
+podLabels: {}
+podAnnotations: {}
+serviceAccount:
+  annotations: {}
 
 # The nodes' directory for buckets, Raft, the spool and the cache. Another one than this must exist on each node.
 # To change it later, move its content there while the node's agent is stopped.
@@ -42,6 +65,7 @@ dataHostPath: /var/lib/framedb
 minFree: 20%
 
 # Volumes that links may show. Each is mounted read-only at /origins/NAME.
+# While a node cannot mount one, its agent cannot start again, and its stored buckets are down too. Remove the entry to get them back.
 origins: []
 # - name: nas
 #   nfs: {server: 192.0.2.9, path: /photos}
@@ -58,3 +82,17 @@ volumeMounts: []
 
 # Further variables of the agents, such as FRAMEDB_LOG_FORMAT: json. See docs/configuration.md.
 env: {}
+#   HTTPS_PROXY: {valueFrom: {secretKeyRef: {name: proxy, key: url}}}
+envFrom: []
+
+# A Job runs `framedb apply` after each install, upgrade and rollback. It removes nothing. See docs/apply.md.
+apply:
+  # The file, as a map or as text: --set-file apply.file=framedb.yaml. Without one, there is no Job.
+  file: null
+  # The Secret whose keys the file may name as secrets/KEY, for example in password_file. It need not exist.
+  secret: framedb-apply
+  # By default, the Job has those of the agents' tolerations that name a key.
+  tolerations: []
+
+# Further objects of the release. A map gets the labels and annotations above. A string is rendered as a template.
+extraObjects: []

@@ -1,4 +1,48 @@
-{{/* The agents' variables that depend on the values. Those of .Values.env win. */}}
+{{/* The agents' variables, each once. Yours with valueFrom come first, because $(NAME) can refer only to an earlier one. */}}
+{{- define "framedb.envList" }}
+{{- $env := include "framedb.env" . | fromJson }}
+{{- $names := list }}
+{{- range $name, $variable := $env }}
+{{- if $variable.valueFrom }}
+{{- $names = append $names $name }}
+{{- end }}
+{{- end }}
+{{- range include "framedb.baseEnv" . | fromYamlArray }}
+{{- $names = append $names .name }}
+{{- $_ := set $env .name (get $env .name | default .) }}
+{{- end }}
+{{- range keys $env | sortAlpha | concat $names | uniq }}
+- {{ toJson (set (get $env .) "name" .) }}
+{{- end }}
+{{- end }}
+
+{{/* The variables that every agent has. */}}
+{{- define "framedb.baseEnv" }}
+- name: FRAMEDB_DRIVER
+  value: kubernetes
+- name: FRAMEDB_NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+- name: FRAMEDB_NODE_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+- name: FRAMEDB_ADVERTISE
+  valueFrom:
+    fieldRef:
+      fieldPath: status.hostIP
+- name: FRAMEDB_JOIN
+  value: framedb-agents.$(FRAMEDB_NAMESPACE).svc:5002
+- name: FRAMEDB_EXPECT
+  value: {{ quote .Values.expect }}
+- name: FRAMEDB_SOCKET
+  value: /var/lib/framedb/sockets/agent.sock
+- name: FRAMEDB_SOCKET_DIR
+  value: /var/lib/framedb/sockets
+{{- end }}
+
+{{/* The variables that depend on the values, as JSON: each name with its value or valueFrom. Those of .Values.env win. */}}
 {{- define "framedb.env" }}
 {{- $env := dict "GOMEMLIMIT" (include "framedb.goSize" .Values.goMemoryLimit) "FRAMEDB_S3_LISTEN" ":5003" }}
 {{- if ne .Values.storageNamespace "framedb-storage" }}
@@ -34,7 +78,17 @@
 {{- else if .Values.origins }}
 {{- $_ := set $env "FRAMEDB_ORIGINS" (include "framedb.origins" . | fromJsonArray | join ",") }}
 {{- end }}
-{{- toYaml (mergeOverwrite $env .Values.env) }}
+{{- range $name, $value := $env }}
+{{- $_ := set $env $name (dict "value" $value) }}
+{{- end }}
+{{- range $name, $value := .Values.env }}
+{{- if kindIs "map" $value }}
+{{- $_ := set $env $name $value }}
+{{- else if not (kindIs "invalid" $value) }}
+{{- $_ := set $env $name (dict "value" (include "framedb.text" $value)) }}
+{{- end }}
+{{- end }}
+{{- toJson $env }}
 {{- end }}
 
 {{/* A size as text. Helm would write a large number with an exponent. */}}

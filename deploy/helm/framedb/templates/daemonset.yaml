@@ -1,39 +1,43 @@
+{{- if include "framedb.enabled" . }}
 {{- $secrets := dict "tls" .Values.tlsSecret "gossip" .Values.gossipSecret "tokens" .Values.tokensSecret "redis-tls" .Values.redisTLSSecret }}
 {{- /* helm upgrade --reuse-values lacks the values that are newer than the installed chart. */}}
 {{- $dataHostPath := .Values.dataHostPath | default "/var/lib/framedb" | clean }}
 {{- $hasOwnDisk := ne $dataHostPath "/var/lib/framedb" }}
+{{- $selector := dict "app" "framedb-agent" }}
+{{- $restart := dict }}
+{{- if .Values.config }}
+{{- /* A change of this annotation restarts the agents. */}}
+{{- $_ := set $restart "framedb/config" (include "framedb.config" . | sha256sum) }}
+{{- end }}
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:
   name: framedb-agent
-  namespace: {{ .Release.Namespace }}
-  labels:
-    app: framedb-agent
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadataWith" (dict "root" . "labels" $selector) | nindent 2 }}
 spec:
   selector:
     matchLabels:
       app: framedb-agent
   minReadySeconds: {{ .Values.minReadySeconds }}
-  updateStrategy:
-    type: RollingUpdate
-    rollingUpdate:
-      maxUnavailable: 1
+  updateStrategy: {{ include "framedb.updateStrategy" . }}
   template:
     metadata:
-      labels:
-        app: framedb-agent
-      {{- if .Values.config }}
-      annotations:
-        framedb/config: {{ include "framedb.config" . | sha256sum | quote }} # a change restarts the agents
+      labels: {{ include "framedb.textMap" (list (include "framedb.podLabels" . | fromJson) .Values.podLabels $selector) }}
+      {{- if or .Values.podAnnotations $restart }}
+      annotations: {{ include "framedb.textMap" (list .Values.podAnnotations $restart) }}
       {{- end }}
     spec:
       serviceAccountName: framedb
-      priorityClassName: framedb-agent
+      priorityClassName: {{ .Values.priorityClassName | default "framedb-agent" | quote }}
       enableServiceLinks: false
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       terminationGracePeriodSeconds: 15
-      {{- range $name, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{ include "framedb.textMap" (list .) }}
+      {{- end }}
+      {{- range $name, $value := pick .Values "affinity" "imagePullSecrets" "tolerations" }}
       {{- if $value }}
       {{ $name }}: {{ toJson $value }}
       {{- end }}
@@ -52,31 +56,9 @@ spec:
         imagePullPolicy: IfNotPresent
         args: [agent]
         env:
-        - name: FRAMEDB_DRIVER
-          value: kubernetes
-        - name: FRAMEDB_NAMESPACE
-          valueFrom:
-            fieldRef:
-              fieldPath: metadata.namespace
-        - name: FRAMEDB_NODE_NAME
-          valueFrom:
-            fieldRef:
-              fieldPath: spec.nodeName
-        - name: FRAMEDB_ADVERTISE
-          valueFrom:
-            fieldRef:
-              fieldPath: status.hostIP
-        - name: FRAMEDB_JOIN
-          value: framedb-agents.$(FRAMEDB_NAMESPACE).svc:5002
-        - name: FRAMEDB_EXPECT
-          value: {{ quote .Values.expect }}
-        - name: FRAMEDB_SOCKET
-          value: /var/lib/framedb/sockets/agent.sock
-        - name: FRAMEDB_SOCKET_DIR
-          value: /var/lib/framedb/sockets
-        {{- range $name, $value := include "framedb.env" . | fromYaml }}
-        - name: {{ quote $name }}
-          value: {{ quote $value }}
+        {{- include "framedb.envList" . | trim | nindent 8 }}
+        {{- with .Values.envFrom }}
+        envFrom: {{ toJson . }}
         {{- end }}
         ports:
         - name: http
@@ -120,7 +102,7 @@ spec:
           periodSeconds: 10
           timeoutSeconds: 5
           failureThreshold: 6
-        resources: {{ toJson .Values.resources }}
+        resources: {{ include "framedb.resources" . }}
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
@@ -188,3 +170,4 @@ spec:
           {{- end }}
       {{- end }}
       {{- end }}
+{{- end }}

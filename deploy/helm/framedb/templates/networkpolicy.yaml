@@ -1,8 +1,10 @@
+{{- if include "framedb.enabled" . }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: framedb-redis
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 spec:
   podSelector:
     matchLabels:
@@ -17,3 +19,4 @@ spec:
       protocol: TCP
     - port: 9121
       protocol: TCP
+{{- end }}

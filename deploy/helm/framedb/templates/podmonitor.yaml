@@ -1,9 +1,10 @@
-{{- if .Values.podMonitor }}
+{{- if and (include "framedb.enabled" .) .Values.podMonitor }}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: framedb-agent
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -25,7 +26,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: framedb-redis
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 spec:
   selector:
     matchLabels:

@@ -1,14 +1,17 @@
+{{- if include "framedb.enabled" . }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadataWith" (dict "root" . "annotations" (.Values.serviceAccount | default dict).annotations) | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 rules:
 - apiGroups: [""]
   resources: [pods]
@@ -33,7 +36,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -41,12 +45,13 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: framedb-nodes
+  {{- include "framedb.metadata" . | nindent 2 }}
 rules:
 - apiGroups: [""]
   resources: [nodes]
@@ -56,6 +61,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: framedb-nodes
+  {{- include "framedb.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -63,4 +69,5 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+{{- end }}

@@ -1,8 +1,10 @@
+{{- if include "framedb.enabled" . }}
 apiVersion: v1
 kind: Service
 metadata:
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 spec:
   selector:
     app: framedb-agent
@@ -18,7 +20,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: framedb-agents
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -28,3 +31,4 @@ spec:
   - name: gossip
     port: 5002
     targetPort: gossip
+{{- end }}

@@ -1,15 +1,17 @@
+{{- if include "framedb.enabled" . }}
 apiVersion: v1
 kind: Namespace
 metadata:
   name: {{ .Values.storageNamespace | quote }}
-  annotations:
-    helm.sh/resource-policy: keep # it holds the data of persistent instances
+  {{- /* It holds the data of persistent instances. */}}
+  {{- include "framedb.metadataWith" (dict "root" . "annotations" (dict "helm.sh/resource-policy" "keep")) | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: framedb
   namespace: {{ .Values.storageNamespace | quote }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 rules:
 - apiGroups: [core.pingcap.com]
   resources: [clusters, pdgroups, tikvgroups, tidbgroups]
@@ -26,6 +28,7 @@ kind: RoleBinding
 metadata:
   name: framedb
   namespace: {{ .Values.storageNamespace | quote }}
+  {{- include "framedb.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -33,4 +36,5 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: framedb
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
+{{- end }}

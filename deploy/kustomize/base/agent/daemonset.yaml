@@ -104,7 +104,7 @@ spec:
         resources:
           requests:
             cpu: 100m
-            memory: 128Mi
+            memory: 384Mi # what an agent with two buckets uses
           limits:
             memory: 2Gi # also for the databases of two buckets, at 256 MiB each
         securityContext:

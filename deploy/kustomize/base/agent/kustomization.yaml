@@ -2,6 +2,9 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb
+labels:
+- pairs: {app.kubernetes.io/name: framedb}
+  includeTemplates: true
 resources:
 - namespace.yaml
 - rbac.yaml

@@ -2,5 +2,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: framedb-storage
+labels:
+- pairs: {app.kubernetes.io/name: framedb}
 resources:
 - storage.yaml

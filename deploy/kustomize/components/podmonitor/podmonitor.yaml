@@ -3,6 +3,8 @@ kind: PodMonitor
 metadata:
   name: framedb-agent
   namespace: framedb
+  labels:
+    app.kubernetes.io/name: framedb
 spec:
   selector:
     matchLabels:
@@ -17,6 +19,8 @@ kind: PodMonitor
 metadata:
   name: framedb-redis
   namespace: framedb
+  labels:
+    app.kubernetes.io/name: framedb
 spec:
   selector:
     matchLabels:

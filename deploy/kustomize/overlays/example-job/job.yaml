@@ -5,6 +5,12 @@ metadata:
   name: shapes
 spec:
   parallelism: 3
+  podFailurePolicy: # an eviction, a preemption or a lost node does not count towards backoffLimit
+    rules:
+    - action: Ignore
+      onPodConditions:
+      - type: DisruptionTarget
+        status: "True"
   template:
     metadata:
       labels:

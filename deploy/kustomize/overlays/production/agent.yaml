@@ -38,7 +38,7 @@ spec:
         resources:
           requests:
             cpu: 250m
-            memory: 256Mi
+            memory: 512Mi
           limits:
             memory: 3Gi
         volumeMounts:

@@ -14,4 +14,3 @@ spec:
         resources:
           requests:
             cpu: 20m
-            memory: 64Mi

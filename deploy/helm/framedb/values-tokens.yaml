@@ -1,0 +1,5 @@
+# The objects of deploy/kustomize/components/tokens: the REST API and S3 require a token. The agents wait for this Secret:
+#   echo "admin admin $(head -c 32 /dev/urandom | base64)" > tokens
+#   kubectl -n framedb create secret generic framedb-tokens --from-file=tokens
+# Tokens cross the network in plaintext, unless you also give values-production.yaml.
+tokensSecret: framedb-tokens
