@@ -80,6 +80,7 @@ type agent struct {
 	objects   *pool.Pool
 	damaged   damage.Objects
 
+	installation  *installation // nil unless the agent is one of a DaemonSet
 	bucketMonitor *buckets.Monitor
 	sqlite        *sqlitedriver.Driver // is storage, or the driver of inPod
 	sqliteFiles   sqlitedb.Files
@@ -171,6 +172,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.logUnsafeSettings,
 		a.openDriver,
 		a.openStore,
+		a.recordDeployment,
 		a.openBuckets,
 		a.openObjects,
 		a.openRecorder,

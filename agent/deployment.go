@@ -25,6 +25,8 @@ func (a *agent) openStore(context.Context) error {
 		Node: a.node, Dir: a.dir.Join(datadir.RaftDir), Bind: a.cfg.RaftBind, Label: a.cfg.GossipLabel,
 		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: network,
 		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
+
+		ClaimFounding: a.claimFounding(),
 	})
 	if err != nil {
 		return err

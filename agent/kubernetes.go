@@ -77,6 +77,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 		return err
 	}
 	a.driver, a.storage, a.kube = driver, storage, driver
+	a.installation = a.newInstallation(client)
 	a.lifecycle.started("driver of persistent instances", storage.Close)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("socket directory", func() error { return driver.Run(ctx) })

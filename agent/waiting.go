@@ -41,7 +41,7 @@ func (a *agent) awaitJoin(ctx context.Context) error {
 func (a *agent) explainWaiting(ctx context.Context) {
 	var logged time.Time
 	for retry.Sleep(ctx, explainInterval) {
-		reason := a.whyWaiting(ctx)
+		reason := a.addWhyNotFounding(ctx, a.whyWaiting(ctx))
 		if ctx.Err() != nil {
 			return
 		}

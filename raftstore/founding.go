@@ -44,10 +44,10 @@ func (m *membership) promise(f Founding) error {
 
 // tryFound bootstraps a cluster if three conditions hold: this node is the first eligible
 // agent by name, Expect agents are alive, and no live agent belongs to a cluster or knows
-// of one.
+// of one. Config.ClaimFounding has the last word.
 func (m *membership) tryFound() {
 	others := m.others()
-	if m.s.cfg.Expect < 2 || len(others)+1 < m.s.cfg.Expect || !m.gossipIsStable(others) {
+	if !m.isEligible(m.s.cfg.Expect) || len(others)+1 < m.s.cfg.Expect || !m.gossipIsStable(others) {
 		return
 	}
 	predecessors := 0
@@ -59,7 +59,7 @@ func (m *membership) tryFound() {
 	}
 	first := m.callAll(m.ctx, others[:predecessors])
 	for _, p := range others[:predecessors] {
-		if reported, ok := first[p.Name]; !ok || reported.Expect > 1 {
+		if reported, ok := first[p.Name]; !ok || m.isEligible(reported.Expect) {
 			return // that agent is the founder
 		}
 	}
@@ -75,7 +75,33 @@ func (m *membership) tryFound() {
 			return
 		}
 	}
-	m.foundWith(m.plan(others, reported))
+	if m.claim(others) {
+		m.foundWith(m.plan(others, reported))
+	}
+}
+
+// isEligible reports whether an agent with that Expect can be the founder. Without claims, one that
+// expects only itself has bootstrapped in Open.
+func (m *membership) isEligible(expect int) bool {
+	return expect > 1 || (expect == 1 && m.s.cfg.ClaimFounding != nil)
+}
+
+// claim reports whether Config.ClaimFounding lets this node found a cluster.
+func (m *membership) claim(others []Peer) bool {
+	if m.s.cfg.ClaimFounding == nil {
+		return true
+	}
+
+	var asked []wire.NodeName
+	for _, p := range others {
+		asked = append(asked, p.Name)
+	}
+
+	err := m.s.cfg.ClaimFounding(m.ctx, m.s.DataID(), asked)
+	if err != nil {
+		m.log.Debug("not bootstrapping", "err", err)
+	}
+	return err == nil
 }
 
 // gossipIsStable reports whether gossip's member list has been stable for half an interval. Right
@@ -129,6 +155,7 @@ func (m *membership) foundWith(f Founding) {
 			m.log.Warn("cannot bootstrap the deployment", "err", err)
 		} else {
 			m.log.Info("bootstrapped the deployment", "agents", len(f.Members), "voters", f.Voters)
+			m.markFounded()
 			return
 		}
 	}

@@ -191,7 +191,7 @@ func (s *Store) begin(deploymentID record, conf *raft.Config, snaps *snapshots) 
 			return record{}, err
 		}
 	}
-	if s.cfg.Expect != 1 || deploymentID.Cluster != "" || deploymentID.Promise != nil {
+	if s.cfg.Expect != 1 || s.cfg.ClaimFounding != nil || deploymentID.Cluster != "" || deploymentID.Promise != nil {
 		return deploymentID, nil
 	}
 	deploymentID = deploymentID.join(rand.Text())

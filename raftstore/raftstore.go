@@ -3,6 +3,7 @@
 package raftstore
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"sync"
@@ -37,6 +38,10 @@ type Config struct {
 	// join others. Expect is ignored once Dir has state, so it may stay set. An agent that has
 	// lost its Dir must not use 1.
 	Expect int
+	// ClaimFounding, if not nil, must return nil before this node bootstraps a deployment, and should do
+	// so for one dataID only. asked lists the other live agents, none of which has state. With it,
+	// Expect 1 makes the same checks as a higher number. A refused claim is repeated.
+	ClaimFounding func(ctx context.Context, dataID string, asked []wire.NodeName) error
 	// MaxVoters limits the number of voters and must be odd; 0 means DefaultMaxVoters. Other
 	// agents replicate the state without voting. More voters tolerate more failures; fewer
 	// make a write wait for fewer disks.

@@ -38,7 +38,7 @@ func Rights() []Right {
 	all := []Right{
 		{OwnNamespace, "", "pods", []string{"list", "watch", "patch", "delete"}, "members are watched and restarted, and the master is labelled"},
 		{OwnNamespace, "", "secrets", read, "passwords of the deployment and of each cluster"},
-		{OwnNamespace, "", "configmaps", manage, "configuration of clusters"},
+		{OwnNamespace, "", "configmaps", manage, "configuration of clusters, and the record of the deployment"},
 		{OwnNamespace, "", "services", manage, "names and addresses of clusters"},
 		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of backup volumes"},
 		{OwnNamespace, "apps", "statefulsets", read, "members of clusters"},

@@ -1,4 +1,4 @@
-# One node, such as a laptop's. Apply the base before you add a node, or its agent starts a separate deployment.
+# One node, such as a laptop's. Nodes that you add later join its deployment.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
