@@ -188,8 +188,8 @@ e2e-chart: ## Install the chart on that Kubernetes, and run the README's job (as
 	@E2E_CHART=1 deploy/e2e/run.sh
 
 .PHONY: e2e-slow
-e2e-slow: ## Follow buckets on Kubernetes through an upgrade, deleted pods, an uninstall and a full disk (as e2e, and loop devices)
-	@E2E_SLOW=1 deploy/e2e/run.sh
+e2e-slow: ## Follow Kubernetes through upgrades, reinstalls, a full disk, and replaced or lost nodes (as e2e, and loop devices; E2E_ARGS=TestName)
+	@E2E_SLOW=1 deploy/e2e/run.sh $(E2E_ARGS)
 
 .PHONY: lint-tools
 lint-tools:

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the agent and the tests, makes an image of the agent, and runs the tests in labs of three nodes.
 # With go test flags, such as -run TestFaults -v, it runs this package's tests in one lab. E2E_SHELL=1 gives a shell in a lab instead.
-# E2E_SLOW=1 runs the tests with the build tag "slow" instead, in a lab whose nodes have small disks.
+# E2E_SLOW=1 runs the tests with the build tag "slow" instead, or those that the arguments name. Each gets a lab without agents.
 # E2E_CHART=1 runs only the tests of the chart, with the build tag "chart", in a lab without agents.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -57,8 +57,20 @@ if [ -n "${E2E_SHELL:-}" ]; then lab shell "${start_lab[@]}" bash; exit; fi
 if [ -n "${E2E_SLOW:-}" ]; then
   ../dev/require.sh /sbin/mkfs.ext4 e2fsprogs >&2 || fail "the nodes' small disks need mkfs.ext4"
   ./release.sh "$work/release" >&2
-  export E2E_RELEASE=$work/release KUBELAB_IMAGES="$KUBELAB_IMAGES $work/release/image.tar" KUBELAB_DISK=2G
-  lab slow "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run '^TestBucketsOutlive'
+  export E2E_RELEASE=$work/release KUBELAB_IMAGES="$KUBELAB_IMAGES $work/release/image.tar"
+  if (($# == 0)); then
+    mapfile -t all < <(grep -lx '//go:build e2e && slow' ./*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\)(.*/\1/p')
+    set -- "${all[@]}"
+  fi
+
+  failed=()
+  for test in "$@"; do
+    grep -q "^func $test(" ./*_test.go || fail "there is no test $test"
+    disk=
+    if [ "$test" = TestBucketsOutliveTheirAgents ]; then disk=2G; fi # it fills one
+    KUBELAB_DISK=$disk lab "$test" "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run "^$test\$" || failed+=("$test")
+  done
+  ((${#failed[@]} == 0)) || { echo "e2e: FAILED: ${failed[*]}" >&2; exit 1; }
   exit
 fi
 if (($# > 0)); then lab chosen "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m "${@/#-/-test.}"; exit; fi

@@ -32,10 +32,7 @@ import (
 func TestBucketsOutliveTheirAgents(t *testing.T) {
 	d := &deployment{values: originValues(t), acknowledged: map[wire.FrameDBID][]int{}}
 
-	for _, step := range []struct {
-		name string
-		run  func(*testing.T)
-	}{
+	for _, step := range []step{
 		{"an upgrade", d.upgrade},
 		{"jobs", func(t *testing.T) { useBuckets(t); follow(t); logMemory(t) }},
 		{"deleted pods", d.deletePods},
