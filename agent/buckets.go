@@ -37,7 +37,7 @@ func (a *agent) openBuckets(context.Context) error {
 	a.buckets = buckets.New(buckets.Config{
 		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: config.StorageMinFreeOn(&a.cfg, a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
-		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At,
+		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At, Alive: a.aliveOnceRegistered, Raft: a.store,
 		Deployment: a.store.Deployment, ReceiptsDir: a.dir.Join(datadir.ReceiptsDir), AddrFlag: personal.AddrFlag(a.cfg.Personal),
 		Catalogs: func(ctx context.Context, id wire.FrameDBID, f func(bodies.Catalog) error) error {
 			return a.objects.WithCatalog(ctx, id, f) // a.objects is set before the first call
@@ -49,6 +49,14 @@ func (a *agent) openBuckets(context.Context) error {
 		return nil
 	})
 	return nil
+}
+
+// aliveOnceRegistered is like alive, for a part that starts before gossip. It returns nil until then.
+func (a *agent) aliveOnceRegistered() map[wire.NodeName]bool {
+	if !a.registered.Load() {
+		return nil
+	}
+	return a.alive()
 }
 
 // releaseFolders is the stop of a part that starts before the driver. So no other agent can adopt a folder

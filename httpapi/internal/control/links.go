@@ -45,7 +45,7 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 		result.NewBucket = &created.Buckets[0]
 	}
 
-	rows, _, err := Propose[[]wire.PersistentInstance](s, c, cmd)
+	rows, index, err := Propose[[]wire.PersistentInstance](s, c, cmd)
 	if err != nil {
 		return result, err
 	}
@@ -55,7 +55,11 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 		i := slices.IndexFunc(row.Links, func(l wire.Link) bool { return l.Folder == cmd.Spec.Folder })
 		result.Links = append(result.Links, wire.LinkStatus{Bucket: row.ID, Link: row.Links[i]})
 	}
-	return result, nil
+
+	if former := sharedLinkOf(members, cmd.Spec.Folder); former != nil && result.Links[0].ModifyIndex > former.ModifyIndex {
+		err = s.overruleTakeover(c.Request.Context(), name, former, cmd, index)
+	}
+	return result, err
 }
 
 func errNoOrigins() error {
@@ -184,7 +188,11 @@ func (s *Service) RemoveLink(c *gin.Context, name wire.FrameDBID, folder string)
 
 	spec := wire.LinkSpec{Folder: folder}
 	spec.ApplyDefaults()
-	removed, _, err := Propose[[]wire.LinkStatus](s, c, state.RemoveLink{Bucket: name, Folder: spec.Folder})
+	cmd := state.RemoveLink{Bucket: name, Folder: spec.Folder}
+	removed, index, err := Propose[[]wire.LinkStatus](s, c, cmd)
+	if err == nil && removed[0].Shared {
+		err = s.overruleTakeover(c.Request.Context(), name, &removed[0].Link, cmd, index)
+	}
 	if s.cfg.Buckets != nil {
 		s.cfg.Buckets.Links().Nudge()
 	}
@@ -211,6 +219,8 @@ func (s *Service) AddLinkStates(c *gin.Context, b *wire.Bucket) {
 		switch link := &b.Links[i]; {
 		case reason != "":
 			link.State, link.Reason = wire.LinkUnavailable, "its bucket does not answer: "+reason
+		case link.Shared && !s.Alive(link.Node):
+			link.State, link.Reason = wire.LinkUnavailable, "node "+string(link.Node)+" is down, and no node with the mount has taken over yet"
 		case link.Node != "" && !s.Alive(link.Node):
 			link.State, link.Reason = wire.LinkUnavailable, "node "+string(link.Node)+" is down"
 		}

@@ -52,6 +52,8 @@ func (d *Deployment) changesOf(l link) (wanted wire.LinkSpec, values []Value, ex
 		exists = true
 		if _, _, isS3 := wanted.S3(); isSet {
 			old.Node = ""
+		} else if wanted.Shared && old.Shared && !d.isWorking(wanted.Node) {
+			wanted.Node = old.Node // which has taken over
 		} else if !isS3 {
 			wanted.Node = cmp.Or(wanted.Node, old.Node)
 		}
@@ -67,6 +69,11 @@ func (d *Deployment) changesOf(l link) (wanted wire.LinkSpec, values []Value, ex
 		}
 	}
 	return wanted, values, exists
+}
+
+// isWorking reports whether a node is alive and not drained.
+func (d *Deployment) isWorking(node wire.NodeName) bool {
+	return slices.ContainsFunc(d.members, func(m wire.Member) bool { return m.Name == node && m.Alive && !m.Draining })
 }
 
 // exportLinks returns one entry for a link that all members of its set have alike, and otherwise one for each bucket.

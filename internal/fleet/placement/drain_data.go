@@ -36,8 +36,12 @@ func (r *drainReport) addInstances(instances []*wire.PersistentInstance) {
 	}
 }
 
-// LinksOn returns the links whose directories a node has. Only that node scans one, also a shared one.
-func LinksOn(v *state.View, name wire.NodeName) (links []wire.LinkStatus) {
+// LinksOn returns the links whose directories only this node has. Other nodes take over its shared ones.
+func LinksOn(v *state.View, name wire.NodeName) []wire.LinkStatus {
+	return slices.DeleteFunc(linksScannedBy(v, name), func(link wire.LinkStatus) bool { return link.Shared })
+}
+
+func linksScannedBy(v *state.View, name wire.NodeName) (links []wire.LinkStatus) {
 	for _, in := range v.PersistentInstances() {
 		for _, link := range in.Links {
 			if link.Node == name && in.Status.Phase != wire.PhaseRemoving {
@@ -49,12 +53,17 @@ func LinksOn(v *state.View, name wire.NodeName) (links []wire.LinkStatus) {
 }
 
 func (r *drainReport) addLinks(links []wire.LinkStatus) {
+	hasSuccessor := slices.ContainsFunc(r.view.Nodes(), func(n *wire.Node) bool { return r.alive[n.Name] && !n.Draining })
+
 	for _, link := range links {
-		r.Staying = append(r.Staying, wire.DrainItem{
-			Instance: link.Bucket,
-			Reason:   fmt.Sprintf("its link %q shows the node's directory %q", link.Folder, link.Origin),
-			Command:  findings.MoveLinkCommand(&link),
-		})
+		item := wire.DrainItem{Instance: link.Bucket, Command: findings.MoveLinkCommand(&link)}
+		if link.Shared && hasSuccessor {
+			item.Reason = fmt.Sprintf("a node that mounts %q has yet to take over its link %q", link.Origin, link.Folder)
+			r.Pending = append(r.Pending, item)
+		} else {
+			item.Reason = fmt.Sprintf("its link %q shows the node's directory %q", link.Folder, link.Origin)
+			r.Staying = append(r.Staying, item)
+		}
 	}
 }
 

@@ -57,6 +57,9 @@ type Config struct {
 	Features    feature.Gate
 	// Embedded returns the SQLite database in a file. It may be nil if no bucket has one.
 	Embedded func(path string) *sqlstore.Embedded
+	// Alive and Raft are those of links.Config.
+	Alive func() map[wire.NodeName]bool
+	Raft  links.Raft
 	// Origins says what links may show. It and Logger may be nil.
 	Origins *links.Origins
 	Logger  *slog.Logger

@@ -35,3 +35,8 @@ func (s *Service) ReadMounted(ctx context.Context, bucket wire.FrameDBID, files 
 
 // TakeMountsForRemote makes each directory count as a network mount. Call it before the first scan.
 func (s *Service) TakeMountsForRemote() { s.mounts.isRemote = func(string) bool { return true } }
+
+// TakeOver is what the upkeep does for the bucket's first link, once its node is down.
+func (s *Service) TakeOver(ctx context.Context, bucket wire.FrameDBID) error {
+	return s.linksOf(bucket, "")[0].takeOver(ctx, nodeDown)
+}

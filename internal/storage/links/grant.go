@@ -140,10 +140,16 @@ func (g *grant) compareSymlinks(seen []symlink) (unknown string, isRetargeted bo
 	return "", isRetargeted
 }
 
-// granted returns nil if nothing is known of the link's root, as for a link of an older version.
+// isSameDirectory compares what all nodes see alike of a network file system.
+func (g *grant) isSameDirectory(seen *grant) bool {
+	return seen.Inode == g.Inode && seen.Owner == g.Owner
+}
+
+// granted returns nil if nothing is known of the link's root, as for a link of an older version. A shared
+// link keeps its grant on a new node, because no admin has seen what that node finds.
 func (l *link) granted(m memory) *grant {
 	switch {
-	case m.Grant != nil && m.Grant.Node == l.scanner:
+	case m.Grant != nil && (m.Grant.Node == l.scanner || l.Shared):
 		return m.Grant
 	case m.Root == "" && l.isHere():
 		return l.service.admissions.checkedAt(l.Origin)
@@ -186,7 +192,7 @@ func (l *link) compareGrant(d *directory, granted *grant) (isRetargeted bool, er
 	}
 
 	// Another node may reach a shared directory through symbolic links of its own.
-	if !l.isHere() && seen.Inode == granted.Inode && seen.Owner == granted.Owner {
+	if seen.Node != granted.Node && granted.isSameDirectory(seen) {
 		return false, nil
 	}
 

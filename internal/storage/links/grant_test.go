@@ -73,7 +73,7 @@ func (fx *fixture) wantRefusal(words string) {
 func (fx *fixture) otherAgent(node wire.NodeName) *links.Service {
 	origins, err := links.NewOrigins(links.OriginsConfig{Directories: []string{fx.origin.Path}})
 	must(fx.t, err)
-	return links.New(links.Config{Node: node, View: fx.config.Store.View, Origins: origins, Catalogs: fx.Buckets.Catalog})
+	return links.New(links.Config{Node: node, View: fx.config.Store.View, Raft: fx.config.Store, Origins: origins, Catalogs: fx.Buckets.Catalog})
 }
 
 // editMemory changes what the bucket's database keeps of the link.

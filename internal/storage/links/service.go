@@ -26,6 +26,10 @@ import (
 type Config struct {
 	Node wire.NodeName
 	View func() *state.View
+	// Alive returns the nodes that are up, or nil while that is unknown. It and Raft serve to take over
+	// shared links. Both may be nil.
+	Alive func() map[wire.NodeName]bool
+	Raft  Raft
 	// Origins says what this agent may read. Nil allows nothing.
 	Origins  *Origins
 	Catalogs bodies.Catalogs

@@ -24,7 +24,8 @@ const (
 // upkeep is the state of Service.Run.
 type upkeep struct {
 	*Service
-	work sync.WaitGroup
+	work    sync.WaitGroup
+	standby standby
 
 	mu   sync.Mutex
 	busy map[linkKey]bool // the links that are being looked after; guarded by mu
@@ -33,7 +34,8 @@ type upkeep struct {
 }
 
 // Run does what no request waits for, until ctx ends: it gives each link of this node its first scan, notes
-// when an origin goes or returns, and deletes the rows of removed links. It never rescans a link that is ready.
+// when an origin goes or returns, takes over shared links, and deletes the rows of removed links. It never
+// rescans a link that is ready.
 func (s *Service) Run(ctx context.Context) {
 	u := &upkeep{Service: s, busy: map[linkKey]bool{}, tidyAt: map[wire.FrameDBID]uint64{}}
 	defer u.work.Wait()
@@ -65,6 +67,7 @@ func (u *upkeep) look(ctx context.Context) {
 	u.admissions.forgetUnless(u.exists)
 	u.mounts.forgetUnless(u.exists)
 	u.start(linkKey{}, func() { u.recheckReads(ctx) })
+	u.standBy(ctx)
 
 	for _, p := range u.cfg.View().PersistentInstances() {
 		if p.Bodies == nil || !findings.Answers(p) {
@@ -78,6 +81,35 @@ func (u *upkeep) look(ctx context.Context) {
 		}
 		if p.Status.Owner == u.cfg.Node {
 			u.start(linkKey{bucket: p.ID}, func() { u.forgetRemoved(ctx, p.ID) })
+		}
+	}
+}
+
+// standBy tries to take over those shared links of other nodes that need it.
+func (u *upkeep) standBy(ctx context.Context) {
+	if u.cfg.Alive == nil || u.cfg.Raft == nil {
+		return
+	}
+
+	view, alive, now := u.cfg.View(), u.cfg.Alive(), time.Now()
+	if alive == nil {
+		return
+	}
+	u.standby.observe(view, alive, now)
+
+	for _, p := range view.PersistentInstances() {
+		for _, l := range u.linksIn(p, "") {
+			if !l.Shared || l.isHere() || !findings.Answers(p) {
+				continue
+			}
+
+			if cause := u.standby.cause(view, u.cfg.Node, l.Node, now); cause != "" {
+				u.start(l.key(), func() {
+					if err := l.takeOver(ctx, cause); err != nil {
+						u.cfg.Logger.Debug("cannot take over a shared link", "link", l.String(), "err", err)
+					}
+				})
+			}
 		}
 	}
 }
@@ -174,11 +206,17 @@ func (s *Service) Findings() (list []wire.Finding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	for _, p := range s.cfg.View().PersistentInstances() {
+	view := s.cfg.View()
+	for _, p := range view.PersistentInstances() {
 		for _, l := range s.linksIn(p, "") {
-			if problem := s.problems[l.key()]; problem != "" && l.scanner == s.cfg.Node {
+			_, hasNode := view.Node(l.Node)
+
+			switch problem := s.problems[l.key()]; {
+			case problem != "" && l.scanner == s.cfg.Node:
 				list = append(list, l.unavailableFinding(problem, p.Bodies.Set))
-			} else {
+			case l.Shared && !hasNode && !l.isHere() && p.Status.Owner == s.cfg.Node:
+				list = append(list, l.abandonedFinding())
+			default:
 				list = append(list, l.readFindings()...)
 			}
 		}
