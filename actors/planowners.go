@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -136,6 +137,10 @@ func (p *ownersPlanner) place(i *item) bool {
 	if p.isWithheld(i) {
 		p.leave(i, fmt.Sprintf("its owner %s is unreachable, and is not replaced until the leader reaches half of the agents", i.owner))
 		return true
+	}
+	if i.Storage != "" && i.binding == pinned && slices.ContainsFunc(candidates, placement.TakesBuckets) {
+		// Its database will be on the owner's disk.
+		candidates = slices.DeleteFunc(candidates, func(n *wire.Node) bool { return !placement.TakesBuckets(n) })
 	}
 	best := slices.MinFunc(candidates, func(a, b *wire.Node) int {
 		return cmp.Or(cmp.Compare(p.owned[a.Name], p.owned[b.Name]), cmp.Compare(a.Name, b.Name))

@@ -34,6 +34,7 @@ import (
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/crashlog"
+	"github.com/framedb/framedb/internal/fleet/deletednodes"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
@@ -99,6 +100,8 @@ type agent struct {
 	mappings  mappingCheck
 	mover     *placement.Mover
 	host      placement.Host
+	ownNode   ownNode
+	sweeper   *deletednodes.Sweeper // nil unless driver is the Kubernetes driver
 	// registered is true once the log is replayed and this node is in the store with its tags.
 	// Until then the store is stale.
 	registered atomic.Bool
@@ -187,12 +190,15 @@ func (a *agent) start(ctx context.Context) error {
 		a.openGossip,
 		a.openMover,
 		a.startActors,
+		a.sweepDeletedNodes,
 		a.watchAddresses,
 		a.watchClocks,
 		a.registerHealthMetrics,
 		a.serve,
 		a.notifySystemd,
+		a.readOwnNode,
 		a.register,
+		a.followTraits,
 		a.registerMaxCameras,
 		a.followLabel,
 		a.exitWhenIdle,

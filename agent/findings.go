@@ -41,6 +41,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
 	list = append(list, a.mover.Findings()...)
 	list = append(list, a.versionFindings()...)
+	list = append(list, a.traitFindings()...)
 	list = append(list, a.unsaved.findings()...)
 	list = append(list, a.disks.findings()...)
 	list = append(list, maxMemoryFindings(a.store.View(), a.node)...)

@@ -117,7 +117,7 @@ func (a *agent) sharePassword(ctx context.Context, ask func(ctx context.Context,
 }
 
 // followLabel copies the node's label into the store, now and on every change, and keeps the
-// marks of the node's buckets. It marks the agent as ready before returning.
+// marks of the node's buckets. It passes the node's state on to followTraits. It marks the agent as ready before returning.
 func (a *agent) followLabel(ctx context.Context) error {
 	defer a.registered.Store(true)
 	if a.kube == nil {
@@ -129,8 +129,13 @@ func (a *agent) followLabel(ctx context.Context) error {
 	labeled := make(chan struct{}, 1)
 	following, cancel := context.WithCancel(context.Background())
 	done := a.background("node label", func() error {
-		return a.kube.FollowTag(following, func(ctx context.Context, tag wire.NodeTag) error {
-			err := a.setLabel(ctx, tag)
+		return a.kube.FollowNode(following, func(ctx context.Context, node kubernetes.NodeState) error {
+			a.ownNode.set(node)
+			if !node.Exists {
+				return nil
+			}
+
+			err := a.setLabel(ctx, node.Tag())
 			if err == nil {
 				select {
 				case labeled <- struct{}{}:

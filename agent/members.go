@@ -90,6 +90,7 @@ func (a *agent) members() []wire.Member {
 			all[n.Name] = m
 		}
 		m.Tags, m.Draining = n.AllTags(), n.Draining
+		m.Cordoned, m.Ephemeral, m.ControlPlane, m.Deleted = n.Cordoned, n.Ephemeral, n.ControlPlane, n.Deleted
 	}
 	for _, s := range servers {
 		if m := all[s.Name]; m != nil {

@@ -68,6 +68,10 @@ func (a *agent) propose(ctx context.Context, memory int64) error {
 		if a.store.View().HasFleet() {
 			self.Node.MaxCameras = a.cfg.MaxCameras
 		}
+		if view := a.store.View(); view.HasCloud() {
+			registered, _ := view.Node(a.node)
+			a.traits(registered).setIn(&self.Node)
+		}
 		if a.features().Allows(feature.Buckets) {
 			self.DefaultMaxMemory = followingMaxMemory(a.store.View(), &self.Node)
 		}

@@ -963,7 +963,7 @@ paths:
                 properties:
                   buckets: {type: array, items: {$ref: '#/components/schemas/Bucket'}}
                   existing: {type: array, items: {type: string}, description: the members that the set had already}
-                  skipped: {type: array, items: {type: string}, description: the nodes of the tag that are down or draining}
+                  skipped: {type: array, items: {type: string}, description: 'the nodes of the tag that are down, draining, ephemeral or of the control plane'}
         default: *failure
   /v1/buckets/{name}:
     parameters:
@@ -3763,6 +3763,11 @@ components:
         memory: {type: integer, description: bytes available to the node's instances; absent until all agents support this field}
         max_cameras: {type: integer, description: the agent's setting; absent if there is no limit}
         draining: {type: boolean, description: The node takes no further work.}
+        cordoned: {type: boolean, description: 'Kubernetes has cordoned the node or is about to remove it, so it is draining.'}
+        drain_requested: {type: boolean, description: A user has also drained the cordoned node. That drain outlasts the cordon.}
+        ephemeral: {type: boolean, description: 'The node may vanish without a warning. It votes only while no permanent agent is registered, and gets a bucket only when it is named.'}
+        control_plane: {type: boolean, description: "The node has the taint of Kubernetes' control plane, and gets a bucket only when it is named."}
+        deleted: {type: boolean, description: 'The agent is dead, and Kubernetes has had no such node for forget_deleted_after.'}
         version: {type: string}
         driver: {type: string}
         create_index: {type: integer}
@@ -4324,6 +4329,10 @@ components:
               version: {type: string}
               data_format: {type: integer, description: the newest data format that the agent knows; absent if the responding agent cannot tell}
               draining: {type: boolean, description: The node takes no further work.}
+              cordoned: {type: boolean, description: as in Node}
+              ephemeral: {type: boolean, description: as in Node}
+              control_plane: {type: boolean, description: as in Node}
+              deleted: {type: boolean, description: as in Node}
               owned: {type: integer, description: the number of clusters and persistent instances that the agent owns}
         clusters: {type: array, items: {$ref: '#/components/schemas/Cluster'}}
         storage: {type: array, items: {$ref: '#/components/schemas/PersistentInstance'}}

@@ -95,6 +95,8 @@ func (l *leaderLink) follow() {
 			l.dropLocked()
 		}
 		l.mu.Unlock()
+
+		l.store.reviewVoters()
 	}
 }
 

@@ -59,7 +59,7 @@ func (m *membership) mostAreLeaderless() bool {
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
 
-	nodes := m.s.View().Nodes()
+	nodes := m.s.countedNodes()
 	needed := int64(majority(len(nodes)))
 
 	var leaderless atomic.Int64

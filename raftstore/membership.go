@@ -29,7 +29,7 @@ type membership struct {
 	log     *slog.Logger
 	ctx     context.Context // ends when Close begins
 	cancel  context.CancelFunc
-	working sync.WaitGroup // waits for run and pollLeaderless
+	working sync.WaitGroup // waits for run, pollLeaderless and followNodes
 
 	mu        sync.Mutex
 	record    record                     // guarded by mu; a copy of the stored record
@@ -70,6 +70,7 @@ func newMembership(s *Store, r record) *membership {
 func (m *membership) start() {
 	m.working.Go(m.run)
 	m.working.Go(m.pollLeaderless)
+	m.working.Go(m.followNodes)
 }
 
 // wait waits for the goroutines. Call it after end, once Raft has stopped.
@@ -82,6 +83,7 @@ func (m *membership) run() {
 		select {
 		case <-m.ctx.Done():
 		case <-time.After(m.pause()):
+		case <-m.s.reviewWanted:
 		case <-changed:
 			// Gossip changes come in bursts; handle each burst in one round.
 			retry.Sleep(m.ctx, m.s.cfg.Membership.Interval/10)

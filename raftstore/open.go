@@ -65,6 +65,7 @@ func Open(cfg Config) (_ *Store, err error) {
 		cfg: cfg, state: state.New(), metrics: newMetrics(), opened: time.Now(),
 		slots:   make(chan struct{}, maxProposals),
 		closing: make(chan struct{}), stopped: make(chan struct{}),
+		reviewWanted: make(chan struct{}, 1),
 	}
 	s.handsOver.Store(true)
 	s.close, s.reads = s.closeOnce(), newReads(s)

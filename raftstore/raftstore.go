@@ -154,6 +154,8 @@ type Store struct {
 	caughtUp atomic.Uint64
 	handler  atomic.Pointer[Handler]
 
+	reviewWanted chan struct{} // wakes membership.run
+
 	slots   chan struct{} // one for each proposal that Raft has not answered
 	closing chan struct{} // closed when Close begins
 	stopped chan struct{} // closed when Raft has stopped

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,9 +28,10 @@ func defaultSplitTiming() splitTiming {
 }
 
 // Reach returns how many of the registered agents this leader's heartbeats reach, itself included.
+// Agents whose nodes are deleted do not count.
 // It reports all as reached on a follower, and until the heartbeats have had time to arrive.
 func (s *Store) Reach() (reached, registered int) {
-	nodes := s.View().Nodes()
+	nodes := s.countedNodes()
 	if !s.isLeader() || time.Since(s.contacts.termBegan(s.raft.CurrentTerm())) < s.contacts.gap {
 		return len(nodes), len(nodes)
 	}
@@ -43,8 +45,14 @@ func (s *Store) MayTakeOver(from wire.NodeName) bool {
 		return false
 	}
 
-	nodes := s.View().Nodes()
+	nodes := s.countedNodes()
 	return s.hasReached(from, 0) || 2*s.countReached(nodes, s.cfg.hooks.split.steady) >= len(nodes)
+}
+
+// countedNodes returns the agents that both sides of a split count: the registered ones, except
+// those whose nodes are deleted.
+func (s *Store) countedNodes() []*wire.Node {
+	return slices.DeleteFunc(slices.Clone(s.View().Nodes()), func(n *wire.Node) bool { return n.Deleted })
 }
 
 func (s *Store) countReached(nodes []*wire.Node, atLeast time.Duration) (reached int) {

@@ -70,6 +70,8 @@ func (m *membership) voterView(unready map[wire.NodeName]bool) voterView {
 		m.s.heartbeats.begin()
 	}
 	peers, view, now := m.s.directory.get(), m.s.View(), time.Now()
+	e.Cloud = view.HasCloud()
+	permanent := hasPermanent(view.Nodes())
 	seen := map[wire.NodeName]liveness{}
 	for _, in := range m.s.configuration().Servers {
 		name := wire.NodeName(in.ID)
@@ -80,9 +82,8 @@ func (m *membership) voterView(unready map[wire.NodeName]bool) voterView {
 		seen[name] = at
 
 		s := server{Name: name, Voter: in.Suffrage == raft.Voter, Alive: at.alive, For: now.Sub(at.since), Hash: m.s.cfg.hooks.hash(name)}
-		if node, registered := view.Node(name); registered {
-			s.Draining, s.Tags = node.Draining, node.AllTags()
-		}
+		node, _ := view.Node(name)
+		s.follow(node, e.Cloud, permanent)
 		e.Servers = append(e.Servers, s)
 	}
 	m.seen = seen

@@ -16,8 +16,10 @@ type server struct {
 	// For is how long it has been alive, or dead.
 	For      time.Duration
 	Draining bool
-	Tags     []wire.NodeTag
-	Hash     uint64 // of Name
+	// Barred is true if it must not get a vote, and must give up the one that it has.
+	Barred bool
+	Tags   []wire.NodeTag
+	Hash   uint64 // of Name
 }
 
 // changeKind is a kind of configuration change.
@@ -44,6 +46,8 @@ type voterView struct {
 	Servers []server
 	// Unready holds the agents that lag too much to be promoted.
 	Unready map[wire.NodeName]bool
+	// Cloud turns on the rules of data format 9, in leaving.go.
+	Cloud bool
 }
 
 // planChange returns the next step towards the desired set of voters, if any. It demotes a
@@ -51,7 +55,7 @@ type voterView struct {
 // first.
 func planChange(e voterView) (change, bool) {
 	for _, rule := range []func(voterView) (wire.NodeName, changeKind){
-		voterView.pickSuccessor, voterView.pickSurplus, voterView.pickPromotion, voterView.pickExpired,
+		voterView.pickSuccessor, voterView.pickSurplus, voterView.pickPromotion, voterView.pickLeaving, voterView.pickExpired,
 	} {
 		if name, do := rule(e); name != "" {
 			return change{do, name}, true
@@ -60,11 +64,13 @@ func planChange(e voterView) (change, bool) {
 	return change{}, false
 }
 
-// pickSuccessor picks a voter to take over from a draining leader.
+// pickSuccessor picks a voter to take over from a draining or barred leader.
 func (e voterView) pickSuccessor() (wire.NodeName, changeKind) {
-	drains := slices.ContainsFunc(e.Servers, func(s server) bool { return s.Name == e.Leader && s.Draining })
-	best, found := e.best(func(s server) bool { return s.Voter && s.Alive && !s.Draining && s.Name != e.Leader })
-	if drains && found {
+	leader := e.leader()
+	best, found := e.best(func(s server) bool {
+		return s.Voter && s.Alive && !s.Barred && (!s.Draining || leader.Barred)
+	})
+	if leader.isLeaving() && found {
 		return best.Name, handOver
 	}
 	return "", ""
@@ -76,7 +82,7 @@ func (e voterView) pickSurplus() (wire.NodeName, changeKind) {
 	target := e.target()
 	voters := e.count(func(s server) bool { return s.Voter })
 	alive := e.count(func(s server) bool { return s.Voter && s.Alive })
-	healthy := e.count(func(s server) bool { return s.Voter && e.isPresent(s) && !s.Draining })
+	healthy := e.count(e.isStayingVoter)
 	worst, found := e.worst(func(s server) bool { return s.Voter && s.Name != e.Leader })
 	switch {
 	case !found || !e.safeWithout(worst):
@@ -94,15 +100,18 @@ func (e voterView) pickSurplus() (wire.NodeName, changeKind) {
 // pickPromotion picks an agent to promote if there are too few voters.
 func (e voterView) pickPromotion() (wire.NodeName, changeKind) {
 	target := e.target()
-	voters := e.count(func(s server) bool { return s.Voter && e.isPresent(s) })
-	healthy := e.count(func(s server) bool { return s.Voter && e.isPresent(s) && !s.Draining })
+	voters := e.count(e.isEligibleVoter)
+	healthy := e.count(e.isStayingVoter)
 	stable := e.Times.Stable
 	if voters < 3 {
 		stable = min(stable, e.Times.StableFew)
 	}
+	if e.hasLeavingVoter() {
+		stable = 0 // its node may be gone within seconds
+	}
 	// A draining agent may fill a vacancy, but never replaces a draining voter.
 	best, found := e.best(func(s server) bool {
-		return !s.Voter && s.Alive && s.For >= stable && !e.Unready[s.Name] && (!s.Draining || voters < target)
+		return !s.Voter && !s.Barred && s.Alive && s.For >= stable && !e.Unready[s.Name] && (!s.Draining || voters < target)
 	})
 	if found && healthy < target {
 		return best.Name, promote
@@ -120,8 +129,13 @@ func (e voterView) pickExpired() (wire.NodeName, changeKind) {
 }
 
 // target returns the desired number of voters: the largest odd number that exceeds neither
-// Max nor the number of present agents.
-func (e voterView) target() int { return oddUpTo(min(e.Max, e.count(e.isPresent))) }
+// Max nor the number of present agents. From data format 9 on, not all of those count.
+func (e voterView) target() int {
+	if e.Cloud {
+		return oddUpTo(min(e.Max, e.seats()))
+	}
+	return oddUpTo(min(e.Max, e.count(e.isPresent)))
+}
 
 // isPresent reports whether an agent is alive or died less than DeadAfter ago.
 func (e voterView) isPresent(s server) bool { return s.Alive || s.For < e.Times.DeadAfter }
@@ -173,7 +187,7 @@ func (e voterView) first(match func(server) bool, order func(a, b server) int) (
 func (e voterView) order() func(a, b server) int {
 	var staying []server
 	for _, s := range e.Servers {
-		if s.Voter && e.isPresent(s) && !s.Draining {
+		if e.isStayingVoter(s) {
 			staying = append(staying, s)
 		}
 	}
@@ -181,6 +195,7 @@ func (e voterView) order() func(a, b server) int {
 	return func(a, b server) int {
 		return cmp.Or(
 			-compareBools(e.isPresent(a), e.isPresent(b)),
+			compareBools(a.Barred, b.Barred),
 			-compareBools(a.Alive, b.Alive),
 			compareBools(a.Draining, b.Draining),
 			cmp.Compare(sharedTags(a, staying), sharedTags(b, staying)),

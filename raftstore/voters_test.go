@@ -14,7 +14,7 @@ import (
 
 // servers reads one word for each agent: its name; then V if it votes, L if it
 // leads; then + alive for long, ~ alive of late, - dead of late, x dead for
-// long, X dead for very long; then d if it drains.
+// long, X dead for very long; then d if it drains, and e if it is barred.
 func servers(t *testing.T, words string) voterView {
 	t.Helper()
 	m := fastMembership()
@@ -40,6 +40,8 @@ func servers(t *testing.T, words string) voterView {
 				s.For = m.ForgetAfter
 			case 'd':
 				s.Draining = true
+			case 'e':
+				s.Barred = true
 			default:
 				t.Fatalf("%q", w)
 			}

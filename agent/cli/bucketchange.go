@@ -95,7 +95,7 @@ func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wa
 	}
 
 	for _, node := range created.Skipped {
-		fmt.Fprintf(s.cmd.ErrOrStderr(), "skipping %s, which is down or draining\n", node)
+		fmt.Fprintf(s.cmd.ErrOrStderr(), "skipping %s, which is down, draining, ephemeral or of the control plane\n", node)
 	}
 	for _, id := range created.Existing {
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "%s exists already, and keeps its settings\n", id)

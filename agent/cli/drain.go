@@ -46,6 +46,9 @@ If --wait expires, the drain continues and the exit code is 5.`,
 			if err != nil {
 				return err
 			}
+			if undo && node.Cordoned {
+				return s.print(node, func() { fmt.Fprintf(s.out, "%s takes work again once Kubernetes has uncordoned it\n", node.Name) })
+			}
 			if undo {
 				return s.print(node, func() { fmt.Fprintf(s.out, "%s takes work again\n", node.Name) })
 			}

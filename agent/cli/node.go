@@ -72,9 +72,25 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 func (s *session) nodeTable(rows []nodeRow) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, r := range rows {
-		t.row(r.Name, r.Address, join(r.Tags), r.Label, drainState(r.Alive, r.Draining, r.drained), raftRole(r.Leader, r.Voter), r.Owned, r.Version)
+		state := drainState(r.Alive, r.Draining, r.drained) + nodeMarks(r.Ephemeral, r.Cordoned, r.Deleted)
+		t.row(r.Name, r.Address, join(r.Tags), r.Label, state, raftRole(r.Leader, r.Voter), r.Owned, r.Version)
 	}
 	t.flush()
+}
+
+// nodeMarks returns what follows a node's state, as in "alive,ephemeral".
+func nodeMarks(ephemeral, cordoned, deleted bool) (marks string) {
+	if ephemeral {
+		marks += ",ephemeral"
+	}
+
+	switch {
+	case deleted:
+		marks += ",deleted"
+	case cordoned:
+		marks += ",cordoned"
+	}
+	return marks
 }
 
 func nodeState(alive, draining bool) string {

@@ -166,6 +166,7 @@ func (s *session) memberTable(st *statusReport) {
 		if m.Alive && st.unavailable(m.Name) {
 			state = "unavailable"
 		}
+		state += nodeMarks(m.Ephemeral, m.Cordoned, m.Deleted)
 		version := m.Version
 		if m.DataFormat > 0 {
 			version += fmt.Sprintf(" (data format %d)", m.DataFormat)

@@ -44,7 +44,7 @@ type CreatedBuckets struct {
 	Buckets []Bucket `json:"buckets"`
 	// Existing names those of Buckets that the set had already.
 	Existing []FrameDBID `json:"existing,omitempty"`
-	// Skipped names the nodes of the tag that are down or draining.
+	// Skipped names the nodes of the tag that are down, draining, ephemeral or of the control plane.
 	Skipped []NodeName `json:"skipped,omitempty"`
 }
 

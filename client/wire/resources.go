@@ -162,8 +162,22 @@ type Node struct {
 	// DataID identifies the agent's data directory. A new ID under the same node name means
 	// that the node lost its data.
 	DataID string `json:"data_id,omitempty"`
-	// Draining is true if a user has drained the node, which then gets no new work.
+	// Draining is true if a user has drained the node, or if it is Cordoned. It then gets no new work.
 	Draining bool `json:"draining,omitempty"`
+	// Cordoned is true while Kubernetes has cordoned the node, or is about to remove it. This field
+	// and the next four are false until all agents know data format 9.
+	Cordoned bool `json:"cordoned,omitempty"`
+	// DrainRequested is true if a user has also drained a Cordoned node. That drain outlasts the cordon.
+	DrainRequested bool `json:"drain_requested,omitempty"`
+	// Ephemeral is true if the node may vanish without a warning, as a spot instance does. It votes
+	// only while no permanent agent is registered, and gets a bucket only when it is named.
+	Ephemeral bool `json:"ephemeral,omitempty"`
+	// ControlPlane is true if the node has the taint of Kubernetes' control plane. It gets a bucket
+	// only when it is named.
+	ControlPlane bool `json:"control_plane,omitempty"`
+	// Deleted is true if the agent is dead and Kubernetes has had no such node for forget_deleted_after.
+	// It no longer counts towards the agents that a leader must reach.
+	Deleted bool `json:"deleted,omitempty"`
 	// MaxCameras is the agent's setting max_cameras. It is 0 if there is no limit, and until
 	// all agents know data format 5.
 	MaxCameras int `json:"max_cameras,omitempty"`
@@ -270,6 +284,11 @@ type Member struct {
 	DataFormat int `json:"data_format,omitempty"`
 	// Draining says that the node takes no further work.
 	Draining bool `json:"draining"`
+	// Cordoned, Ephemeral, ControlPlane and Deleted are as in Node.
+	Cordoned     bool `json:"cordoned,omitempty"`
+	Ephemeral    bool `json:"ephemeral,omitempty"`
+	ControlPlane bool `json:"control_plane,omitempty"`
+	Deleted      bool `json:"deleted,omitempty"`
 	// Owned counts the clusters and persistent instances that the agent manages.
 	Owned int `json:"owned"`
 }

@@ -26,7 +26,7 @@ const (
 // keepNodeAnnotations tell Cluster Autoscaler and Karpenter not to remove a node.
 var keepNodeAnnotations = [...]string{"cluster-autoscaler.kubernetes.io/scale-down-disabled", "karpenter.sh/do-not-disrupt"}
 
-// nodeMarks is the state of MarkNode. Only the goroutine of FollowTag uses it.
+// nodeMarks is the state of MarkNode. Only the goroutine of FollowNode uses it.
 type nodeMarks struct {
 	seen    *metav1.ObjectMeta
 	failing bool // the last attempt has failed, and was logged
@@ -34,7 +34,7 @@ type nodeMarks struct {
 
 // MarkNode labels this agent's node with the buckets whose only copy it has, and keeps autoscalers
 // from removing it while there are any, or while it has folders that await adoption. It sends a request
-// only if the node differs, and logs a failure. Only the function that FollowTag calls may call it.
+// only if the node differs, and logs a failure. Only the function that FollowTag or FollowNode calls may call it.
 func (d *Driver) MarkNode(ctx context.Context, buckets []wire.FrameDBID, hasFolders bool) {
 	changes := planMarks(d.marks.seen, buckets, hasFolders || len(buckets) > 0)
 	if len(changes.Labels)+len(changes.Annotations) == 0 {

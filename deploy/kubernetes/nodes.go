@@ -50,6 +50,21 @@ func (d *Driver) FollowTag(ctx context.Context, report func(context.Context, wir
 }
 
 func (d *Driver) followTag(ctx context.Context, interval time.Duration, report func(context.Context, wire.NodeTag) error) error {
+	return d.followNode(ctx, interval, func(ctx context.Context, node NodeState) error {
+		if !node.Exists {
+			return nil
+		}
+		return report(ctx, node.Tag())
+	})
+}
+
+// FollowNode is like FollowTag, but reports the node's whole state, and also that a Node which it
+// has seen is deleted. Only one of them may run.
+func (d *Driver) FollowNode(ctx context.Context, report func(context.Context, NodeState) error) error {
+	return d.followNode(ctx, tagInterval, report)
+}
+
+func (d *Driver) followNode(ctx context.Context, interval time.Duration, report func(context.Context, NodeState) error) error {
 	node := d.ownNode()
 	changed := make(chan struct{}, 1)
 	poke := func(any) {
@@ -58,7 +73,7 @@ func (d *Driver) followTag(ctx context.Context, interval time.Duration, report f
 		default:
 		}
 	}
-	_, err := node.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: poke, UpdateFunc: func(_, now any) { poke(now) }})
+	_, err := node.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: poke, DeleteFunc: poke, UpdateFunc: func(_, now any) { poke(now) }})
 	if err != nil {
 		return fmt.Errorf("watch this node: %w", err)
 	}
@@ -70,6 +85,8 @@ func (d *Driver) followTag(ctx context.Context, interval time.Duration, report f
 	defer func() { <-watching }()
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+
+	hasExisted := false
 	for {
 		select {
 		case <-changed:
@@ -77,34 +94,39 @@ func (d *Driver) followTag(ctx context.Context, interval time.Duration, report f
 		case <-ctx.Done():
 			return nil
 		}
-		meta, known := d.metadataOf(node)
-		if !known {
+
+		var state NodeState
+		if own := d.cachedNode(node); own != nil {
+			state, hasExisted = stateOf(own), true
+			d.marks.seen = &own.ObjectMeta
+		}
+		if !hasExisted {
 			continue
 		}
-		d.marks.seen = meta
 
-		tag := wire.NodeTag(meta.Labels[tagLabel]) // every valid label value is a valid tag or empty
-		if err := report(ctx, tag); err != nil && ctx.Err() == nil {
-			d.log.Warn("could not register the node's tag, will retry", "tag", tag, "err", err)
+		if err := report(ctx, state); err != nil && ctx.Err() == nil {
+			d.log.Warn("could not register the node's tag, will retry", "tag", state.Tag(), "err", err)
 		}
 	}
 }
 
-// ownNode returns an informer for this agent's node. It caches only the node's metadata.
+// ownNode returns an informer for this agent's node. It caches only the node's metadata, cordon and taints.
 func (d *Driver) ownNode() cache.SharedIndexInformer {
-	return newInformer(d.cfg.Client, d.cfg.Client.Nodes(), new(corev1.Node), metav1.ListOptions{
-		FieldSelector: fields.OneTermEqualSelector("metadata.name", string(d.cfg.Node)).String(),
-	}, slim, d.log)
+	return newInformer(d.cfg.Client, d.cfg.Client.Nodes(), new(corev1.Node), nodeNamed(d.cfg.Node), slim, d.log)
 }
 
-// metadataOf returns the cached metadata of this agent's node, which the caller must not change.
-func (d *Driver) metadataOf(node cache.SharedIndexInformer) (*metav1.ObjectMeta, bool) {
+func nodeNamed(name wire.NodeName) metav1.ListOptions {
+	return metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("metadata.name", string(name)).String()}
+}
+
+// cachedNode returns this agent's node, which the caller must not change, or nil.
+func (d *Driver) cachedNode(node cache.SharedIndexInformer) *corev1.Node {
 	obj, found, err := node.GetStore().GetByKey(string(d.cfg.Node))
 	n, ok := obj.(*corev1.Node)
 	if err != nil || !found || !ok {
-		return nil, false
+		return nil
 	}
-	return &n.ObjectMeta, true
+	return n
 }
 
 // Nodes lists all nodes, sorted by name.

@@ -43,7 +43,7 @@ func Rights() []Right {
 		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of backup volumes"},
 		{OwnNamespace, "apps", "statefulsets", read, "members of clusters"},
 		{OwnNamespace, "policy", "poddisruptionbudgets", manage, "drains take one member at a time"},
-		{NoNamespace, "", "nodes", []string{"list", "watch", "patch"}, "node tags are a label; /nodes/labelFramedbNode sets it, and nodes with buckets are marked"},
+		{NoNamespace, "", "nodes", []string{"list", "watch", "patch"}, "node tags are a label; /nodes/labelFramedbNode sets it, nodes with buckets are marked, and agents follow cordons and deletions"},
 	}
 	for _, k := range tidbKinds {
 		at := k.resource()

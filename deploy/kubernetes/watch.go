@@ -69,7 +69,8 @@ func slim(obj any) (any, error) {
 		set.ObjectMeta, set.Spec.Template = slimMeta(o.ObjectMeta), corev1.PodTemplateSpec{}
 		return &set, nil
 	case *corev1.Node:
-		return &corev1.Node{ObjectMeta: slimMeta(o.ObjectMeta)}, nil
+		spec := corev1.NodeSpec{Unschedulable: o.Spec.Unschedulable, Taints: o.Spec.Taints}
+		return &corev1.Node{ObjectMeta: slimMeta(o.ObjectMeta), Spec: spec}, nil
 	case *corev1.Service:
 		return &corev1.Service{ObjectMeta: slimMeta(o.ObjectMeta)}, nil
 	}

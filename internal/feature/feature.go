@@ -22,6 +22,7 @@ const (
 	Buckets                       // data format 6: buckets, and several addresses of an external database
 	Links                         // data format 7: links, the adoption of buckets, and further settings of jobs
 	SQLite                        // data format 8: buckets in SQLite
+	Cloud                         // data format 9: ephemeral, cordoned and deleted nodes
 
 	end
 )

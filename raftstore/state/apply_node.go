@@ -17,10 +17,12 @@ func (c RegisterNode) apply(t *tx) (any, error) {
 		}
 	}
 	t.setDefaultMaxMemory(c.DefaultMaxMemory)
-	row.Label, row.Draining = "", false
+	row.Label, row.Deleted = "", false
+	setDrain(&row, false)
 	row.CreateIndex, row.ModifyIndex = t.index, t.index
 	if old, ok := t.Node(row.Name); ok {
-		row.Label, row.Draining = old.Label, old.Draining
+		row.Label = old.Label
+		setDrain(&row, isDrainedByUser(old))
 		row.CreateIndex, row.ModifyIndex = old.CreateIndex, old.ModifyIndex
 		if reflect.DeepEqual(*old, row) {
 			return old, nil
@@ -60,14 +62,15 @@ func (c LabelNode) apply(t *tx) (any, error) {
 
 func (c DrainNode) apply(t *tx) (any, error) {
 	old, err := t.node(c.Name)
-	if err != nil || old.Draining == c.Draining {
+	if err != nil || isDrainedByUser(old) == c.Draining {
 		return old, err
 	}
 	row := *old
-	row.Draining, row.ModifyIndex = c.Draining, t.index
+	row.ModifyIndex = t.index
+	setDrain(&row, c.Draining)
 	t.put(wire.TableNodes, &row)
 
-	if c.Draining && c.Down {
+	if c.Draining && c.Down && !old.Draining {
 		for _, owned := range t.ClustersOwnedBy(c.Name) {
 			marked := *owned
 			marked.Status.DownAtDrain = true

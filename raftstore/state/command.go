@@ -203,8 +203,8 @@ type UpdateMetadata struct {
 	Metadata json.RawMessage `json:"metadata"`
 }
 
-// RegisterNode stores an agent's registration. It preserves Label and Draining, which
-// users set. Result: wire.Node. Errors: ErrInvalidArgument.
+// RegisterNode stores an agent's registration. It preserves the label and the drain that
+// users set, and clears Deleted. A Cordoned node is Draining too. Result: wire.Node. Errors: ErrInvalidArgument.
 type RegisterNode struct {
 	Node wire.Node `json:"node"`
 	// DefaultMaxMemory has the new max_memory of the clusters that follow a change of the node's
@@ -213,8 +213,8 @@ type RegisterNode struct {
 }
 
 // DrainNode starts or stops draining a node. A draining node gets no new clusters, and no
-// new sources if another cluster on the tag can take them. Result: wire.Node. Errors:
-// ErrNotFound.
+// new sources if another cluster on the tag can take them. A Cordoned node stays Draining.
+// Result: wire.Node. Errors: ErrNotFound.
 type DrainNode struct {
 	Name     wire.NodeName `json:"name"`
 	Draining bool          `json:"draining"`

@@ -212,6 +212,9 @@ var readers = map[CommandType]func(json.RawMessage) (applier, error){
 	AdoptBucket{}.Type(): read[AdoptBucket],
 	PutLink{}.Type():     read[PutLink],
 	RemoveLink{}.Type():  read[RemoveLink],
+
+	// Data format 9:
+	MarkNodeDeleted{}.Type(): read[MarkNodeDeleted],
 }
 
 func read[C applier](body json.RawMessage) (applier, error) {

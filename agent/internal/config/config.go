@@ -83,6 +83,9 @@ type Config struct {
 	Expect int `koanf:"expect"`
 	// MaxVoters limits the Raft voters and must be odd. Further agents are non-voters.
 	MaxVoters int `koanf:"max_voters"`
+	// Ephemeral says that this node may vanish without a warning, as a spot instance does. It then
+	// votes only while no permanent agent is registered, and gets a bucket only when it is named.
+	Ephemeral bool `koanf:"ephemeral"`
 	// RaftBind and GossipBind are host:port; port 0 picks a free one. Default: ports 5001 and
 	// 5002 of Advertise, or free loopback ports for a standalone agent.
 	RaftBind   string `koanf:"raft_bind"`
@@ -158,6 +161,13 @@ type Config struct {
 	Kubeconfig string `koanf:"kubeconfig"`
 	// ClusterDomain is the DNS domain of the Kubernetes cluster.
 	ClusterDomain string `koanf:"cluster_domain"`
+	// EphemeralLabels make an agent Ephemeral if its Node has one of them. An entry is KEY=VALUE,
+	// or KEY for any value. Default: the spot labels of Karpenter, AWS, Google Cloud and Azure.
+	EphemeralLabels []string `koanf:"ephemeral_labels"`
+	// ForgetDeletedAfter is how long an agent must be dead, and its Node deleted, before it is
+	// forgotten. A lower value ends the warnings and resumes takeovers sooner; a higher one lets a
+	// node that returns under its name keep its clusters.
+	ForgetDeletedAfter time.Duration `koanf:"forget_deleted_after"`
 	// RedisImage and ExporterImage are the members' images. Changing one causes a rolling
 	// restart of all members.
 	RedisImage    string `koanf:"redis_image"`

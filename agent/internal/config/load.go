@@ -104,6 +104,7 @@ func Load(flags *pflag.FlagSet, environ []string) (Config, error) {
 	if err := c.expandHome(); err != nil {
 		return Config{}, err
 	}
+	c.fillCloud(k.Exists("ephemeral_labels"))
 	c.keepFormer()
 	c.applyDefaults(k.Exists("stop_processes_on_exit"))
 	return c, c.Validate()

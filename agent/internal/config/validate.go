@@ -46,6 +46,8 @@ func (c *Config) Validate() error {
 		{"advertise", checkAdvertise(c.Advertise)},
 		{"expect", checkExpect(c.Expect)},
 		{"max_voters", checkVoters(c.MaxVoters)},
+		{"ephemeral_labels", checkEach(c.EphemeralLabels, checkLabel)},
+		{"forget_deleted_after", optional(c.ForgetDeletedAfter, func() error { return CheckRange(c.ForgetDeletedAfter, time.Second, maxForgetDeletedAfter) })},
 		{"max_cameras", checkMaxCameras(c.MaxCameras)},
 		{"raft_bind", CheckHostPort(c.RaftBind)},
 		{"gossip_bind", CheckHostPort(c.GossipBind)},

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/fleet/eachnode"
+	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -126,6 +127,14 @@ func (s *Service) placeBucket(v *state.View, in wire.CreateBucket) (wire.CreateB
 	}
 
 	in.NodeTag = cmp.Or(node.AllTags()...)
+	if in.Node == "" && !placement.TakesBuckets(node) {
+		// The request has only happened to reach this agent, whose tag may be that of the spot nodes.
+		if usable, _ := s.usableNodes(v, in.NodeTag); len(usable) == 0 {
+			in.NodeTag = ""
+		}
+		return in, nil
+	}
+
 	if !in.EachNode && in.Store == "" && !node.Draining {
 		in.Node = name
 	}
@@ -141,7 +150,7 @@ func storageOf(in *wire.CreateBucket) wire.CreateStorage {
 // usableNodes divides the nodes of a tag into those that can take a bucket, and the others.
 func (s *Service) usableNodes(v *state.View, tag wire.NodeTag) (usable, skipped []wire.NodeName) {
 	for _, n := range nodesOfTag(v, tag) {
-		if s.Alive(n.Name) && !n.Draining {
+		if s.Alive(n.Name) && !n.Draining && placement.TakesBuckets(n) {
 			usable = append(usable, n.Name)
 		} else {
 			skipped = append(skipped, n.Name)
@@ -150,11 +159,27 @@ func (s *Service) usableNodes(v *state.View, tag wire.NodeTag) (usable, skipped 
 	return usable, skipped
 }
 
+// checkTakesBuckets explains why no node of a tag is usable, if some get a bucket only when it names them.
+func checkTakesBuckets(v *state.View, tag wire.NodeTag, usable []wire.NodeName) error {
+	nodes := nodesOfTag(v, tag)
+	i := slices.IndexFunc(nodes, func(n *wire.Node) bool { return !placement.TakesBuckets(n) })
+	if len(usable) > 0 || i < 0 {
+		return nil
+	}
+
+	return wire.InField("node", wire.Errorf(wire.CodeNoLiveNode,
+		"each node that could have the bucket is down, draining, ephemeral or of the control plane: "+
+			"add a permanent node, or name one, such as %s, for a single bucket on its disk", nodes[i].Name))
+}
+
 // planSet returns the nodes' existing members, and a request for each missing one.
 //
 // Errors: ErrNoLiveNode, ErrAlreadyExists (something else has one of the names), ErrConflict (a
 // member is being removed).
 func planSet(v *state.View, in *wire.CreateBucket, nodes []wire.NodeName) (existing []wire.PersistentInstance, missing []wire.CreateStorage, err error) {
+	if err := checkTakesBuckets(v, in.NodeTag, nodes); err != nil {
+		return nil, nil, err
+	}
 	if len(nodes) == 0 && in.NodeTag == "" {
 		return nil, nil, wire.Errorf(wire.CodeNoLiveNode, "each node is down or draining: end a drain")
 	}

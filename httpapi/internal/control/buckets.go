@@ -49,6 +49,10 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 	case isNameTaken(v, cmd.ID): // Raft refuses the name, or recognizes a retry
 	case bodies.Store != "":
 		err = s.checkStore(ctx, bodies.Store)
+		if err == nil && spec.External == nil && bodies.Engine != wire.EngineTiDB {
+			usable, _ := s.usableNodes(v, spec.NodeTag) // the owner's disk gets the database
+			err = checkTakesBuckets(v, spec.NodeTag, usable)
+		}
 	default:
 		bodies.Node, err = s.nodeOfBucket(v, spec)
 	}
@@ -128,8 +132,16 @@ func nodesOfTag(v *state.View, tag wire.NodeTag) []*wire.Node {
 // has the fewest persistent instances.
 func (s *Service) nodeOfBucket(v *state.View, spec *wire.StorageSpec) (wire.NodeName, error) {
 	named := spec.Bodies.Node
+	takers, _ := s.usableNodes(v, spec.NodeTag)
+	if err := checkTakesBuckets(v, spec.NodeTag, takers); err != nil && named == "" {
+		return "", err
+	}
+
 	usable := slices.DeleteFunc(slices.Clone(nodesOfTag(v, spec.NodeTag)), func(n *wire.Node) bool {
-		return !s.Alive(n.Name) || n.Draining || (named != "" && n.Name != named)
+		if named == "" {
+			return !slices.Contains(takers, n.Name)
+		}
+		return n.Name != named || !s.Alive(n.Name) || n.Draining
 	})
 
 	switch {

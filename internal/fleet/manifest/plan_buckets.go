@@ -28,7 +28,8 @@ func (p *planner) planBuckets() {
 			continue
 		}
 		if len(instances) == 0 {
-			p.check(e, invalid("node_tag", "no live node that is not draining carries %q: label one, or start an agent with that tag", b.NodeTag))
+			p.check(e, invalid("node_tag", "no live node that is not draining carries %q: label one, or start an agent with that tag. "+
+				"A set leaves out ephemeral nodes and the control plane", b.NodeTag))
 		}
 
 		for _, s := range instances {
@@ -78,7 +79,7 @@ func (p *planner) instancesOf(b *bucket) (instances []storage) {
 		}
 	}
 	for _, m := range p.live.members {
-		if isUsable(m, b.NodeTag) && !served[m.Name] {
+		if isUsable(m, b.NodeTag) && !m.Ephemeral && !m.ControlPlane && !served[m.Name] {
 			instances = append(instances, b.instance(eachnode.BucketName(b.Name, m.Name, b.Engine), m.Name))
 		}
 	}

@@ -35,7 +35,8 @@ func RemainingWork(st *wire.Status, name wire.NodeName) string {
 	if me.Leader && others(func(m *wire.Member) bool { return m.Voter }) {
 		parts = append(parts, "the leadership")
 	}
-	if me.Voter && others(func(m *wire.Member) bool { return !m.Voter }) {
+	hasPermanent := slices.ContainsFunc(st.Members, func(m wire.Member) bool { return !m.Ephemeral && !m.Deleted })
+	if me.Voter && others(func(m *wire.Member) bool { return !m.Voter && (!m.Ephemeral || !hasPermanent) }) {
 		parts = append(parts, "a vote")
 	}
 	movable := 0

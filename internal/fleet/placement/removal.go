@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -189,3 +190,17 @@ func unsuitable(m *wire.Mapping, others layout, k kind) error {
 
 // Clearing is a call of Clear, for the code that learns which clusters a node's removal takes along.
 type Clearing = func(names ...wire.ClusterName) error
+
+// Clear is Planner.Clear for the clusters of a node that is gone, whose cameras nobody can be asked to stop.
+func (m *Mover) Clear(ctx context.Context, names ...wire.ClusterName) error {
+	reassign := func(cmd state.ReassignSource) (wire.Mapping, error) {
+		res, err := m.Store.Propose(ctx, "", cmd)
+		if err == nil {
+			m.Groups.Committed(ctx, cmd, res.Index)
+		}
+		return wire.Mapping{}, err
+	}
+
+	_, err := m.Planner.Clear(m.Store.View, reassign, names...)
+	return err
+}
