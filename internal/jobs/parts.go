@@ -41,14 +41,19 @@ func partialKey(name wire.JobName, input objects.Key) objects.Key {
 	return objects.Key(jobwire.PartialFolder(name)) + input
 }
 
+func mayHavePartial(name wire.JobName, input objects.Key) bool {
+	return len(partialKey(name, input)) <= objects.MaxKey
+}
+
 // partsFolders returns the folders with the answers for objects that have no result.
 func partsFolders(name wire.JobName) []string {
 	return []string{jobwire.PartialFolder(name), jobwire.SavedFolder(name)}
 }
 
-// longestFolder returns the longest text that precedes the key of an input in a key of the job.
+// longestFolder returns the longest text that must fit before the key of an input. A job on frames does without
+// a partial result whose key would be too long, because data format 7 has accepted such inputs.
 func (d *definition) longestFolder() string {
-	if d.Parts {
+	if d.Rows {
 		return jobwire.PartialFolder(d.Name)
 	}
 	return jobwire.ResultsFolder(d.Name)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
@@ -28,6 +29,8 @@ func TestJobWithParts(t *testing.T) {
 		"KnowsThePartsOfAWorkerThatJoins":    testPartsOfLaterWorker,
 		"FinishesAnInterruptedDiscard":       testInterruptedDiscard,
 		"LeavesOutTheCompanionsOfVideos":     testCompanions,
+		"TakesAVideoWithTheLongestKey":       testLongestKeyOfVideo,
+		"PrunesPartsOfLinkedFilesByForce":    testPartsOfMissingFile,
 	})
 }
 
@@ -291,4 +294,39 @@ func testCompanions(fx *fixture) {
 
 	frames.Include = []string{"*.LRV"}
 	fx.connect("corpus/previews", frames).finish(1, 0, "docs/GL01.LRV")
+}
+
+// The key of its partial result would be too long.
+func testLongestKeyOfVideo(fx *fixture) {
+	name := strings.Repeat("v", objects.MaxKey-len("results/ask/docs/"))
+	frames := jobwire.Hello{Folder: "docs/", Frames: &jobwire.Frames{FPS: 1}, Parts: true}
+	fx.putDocs(name)
+
+	w := fx.connect("corpus/ask", frames)
+	w.failPartly(false)
+	if end := w.finish(0, 1); len(end.Failures) != 1 || end.Failures[0].Message != "row 1 is bad" {
+		fx.t.Errorf("got the failures %+v, want that of the part", end.Failures)
+	}
+	fx.wantParts("saved")
+	fx.wantWithPartial("")
+
+	fx.awaitNoWorkers("corpus/ask")
+	fx.connect("corpus/ask", frames).finish(1, 0, "docs/"+name)
+	fx.wantParts()
+}
+
+func testPartsOfMissingFile(fx *fixture) {
+	origin := fx.linkDocs("a", "b")
+	w := fx.connect("corpus/ask", jobwire.Hello{Folder: "docs/", JobSelection: onlyA, Rows: true})
+	w.failPartly(false)
+	w.finish(0, 1)
+	fx.awaitNoWorkers("corpus/ask")
+
+	origin.Remove("a")
+	fx.scan()
+	fx.call(http.MethodPost, "/v1/jobs/corpus/ask/prune", "")
+	fx.wantParts("half", "saved")
+
+	fx.call(http.MethodPost, "/v1/jobs/corpus/ask/prune?force=true", "")
+	fx.wantParts()
 }

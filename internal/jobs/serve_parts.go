@@ -117,6 +117,13 @@ func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte,
 func (w workerParts) StorePartial(
 	ctx context.Context, t *schedule.Task, p *jobwire.Partial, contentType string, result io.Reader, size int64, check func() error,
 ) error {
+	if !mayHavePartial(w.name(), t.Key) {
+		if _, err := io.Copy(io.Discard, result); err != nil {
+			return err
+		}
+		return check() // the outcome is reported as if it had been stored
+	}
+
 	key := partialKey(w.name(), t.Key)
 	found, err := w.bucket(t.Bucket).findAll(ctx, []objects.Key{key})
 	if err != nil {
@@ -133,7 +140,11 @@ func (w workerParts) StorePartial(
 
 func (w workerParts) Discard(ctx context.Context, t *schedule.Task) {
 	b := w.bucket(t.Bucket)
-	partialErr := b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
+
+	var partialErr error
+	if mayHavePartial(w.name(), t.Key) {
+		partialErr = b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
+	}
 	_, savedErr := b.deleteAll(ctx, b.objects(ctx, savedPrefix(w.name(), t.Key), "", nil))
 
 	if err := errors.Join(ignore(partialErr, wire.ErrNotFound), savedErr); err != nil && ctx.Err() == nil {
