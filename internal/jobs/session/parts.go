@@ -14,6 +14,9 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
+// maxLateBytes bounds the saved answers that have waited for their bucket for longer than storePatience.
+const maxLateBytes = 64 << 20
+
 // Parts keeps the answers for the rows or frames of objects that have no result yet.
 type Parts interface {
 	// Find says where the earlier answers for a bucket's tasks are.
@@ -116,23 +119,58 @@ func (se *session) acceptSave(id uint64) *lease {
 	return l
 }
 
-// save gives up after storePatience. The worker still has the answers for the object's result.
+// save holds up the worker's messages for at most storePatience.
 func (se *session) save(l *lease, answers []byte) {
 	l.hasParts.Store(true)
+	began := time.Now()
+
+	isOpen := se.saveWhile(l, answers, func() bool { return time.Since(began) < storePatience })
+	if isOpen {
+		se.saveLater(l, answers)
+	}
+}
+
+// saveLater goes on in a goroutine of its own while the worker holds the object, because no worker sends answers
+// twice. It drops those that exceed maxLateBytes, which the worker still has for the object's result.
+func (se *session) saveLater(l *lease, answers []byte) {
+	size := int64(len(answers))
+	if se.lateBytes.Add(size) > maxLateBytes {
+		se.lateBytes.Add(-size)
+		return
+	}
+
+	se.stores.Add(1)
+	l.lateSaves.Add(1)
+	se.spawn(func() {
+		defer se.stores.Done()
+		defer l.lateSaves.Done()
+		defer se.lateBytes.Add(-size)
+
+		se.saveWhile(l, answers, func() bool { return se.holds(l) })
+	})
+}
+
+// saveWhile tries again after each error that may pass, as long as mayRetry agrees. It reports whether
+// the answers still wait for their bucket then.
+func (se *session) saveWhile(l *lease, answers []byte, mayRetry func() bool) (isOpen bool) {
 	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
 
-	for began := time.Now(); time.Since(began) < storePatience; {
+	for {
 		err := se.job.Parts.Save(se.storing, &l.task, answers, func() error { return se.checkSave(l) })
 		if err == nil {
 			se.noteSaved(l)
 		}
 		if err == nil || !notes.IsPassing(err) || errors.Is(err, wire.ErrPrecondition) {
-			return
+			return false
+		}
+
+		if !mayRetry() {
+			return true
 		}
 
 		se.setPaused(pauseReason(l, err))
 		if !pause.Sleep(se.storing) {
-			return
+			return false
 		}
 	}
 }
@@ -160,6 +198,8 @@ func (se *session) noteSaved(l *lease) {
 
 // notePartial follows a partial result that has been stored.
 func (se *session) notePartial(l *lease) {
+	l.lateSaves.Wait() // the next worker resumes from those, and they need the lease
+
 	if l.partial.outcome.Kind == notes.Fail {
 		se.job.Count(AttemptFailed)
 	}

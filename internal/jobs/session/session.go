@@ -62,6 +62,7 @@ type session struct {
 	// advanced has an element if the worker has started or lost an item, or a prefetch has ended.
 	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
+	lateBytes   atomic.Int64  // see maxLateBytes
 	stream      *resultStream // the result of which more will come; only the reader uses it
 	unsaved     []byte        // the same for saved answers
 	// ended gets the first reason to end the session.
@@ -100,6 +101,8 @@ type lease struct {
 	isShared bool // see notes.Note.IsShared
 	// hasParts is true if there may be saved answers or a partial result to discard.
 	hasParts atomic.Bool
+	// lateSaves counts the goroutines of saveLater.
+	lateSaves sync.WaitGroup
 	// partial is set before a result is stored, unless that is whole.
 	partial *partialResult
 	distantInput
