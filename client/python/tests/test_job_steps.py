@@ -13,6 +13,8 @@ from jobs import Folder, link_texts
 
 import framedb
 from framedb import JobCounts, JobItem
+from framedb._jobs import part_worker
+from framedb._storage.objects import Objects
 
 
 def count_words(item: JobItem) -> int:
@@ -53,6 +55,31 @@ def test_later_step_depends_on_its_source_only_if_it_has_read_it(db: framedb.Fra
     by_folder = db.job(f"jobs/results/{folder.name}/", f"{folder.name}-text")
     assert by_folder.run(not_called) == JobCounts(done=1)
     assert by_folder.sample(1)[0].source.text() == "5 mg"
+
+
+@pytest.mark.parametrize("rows", [False, True])
+def test_later_step_drops_an_answer_whose_source_could_not_be_read(
+    db: framedb.FrameDB, folder: Folder, monkeypatch: pytest.MonkeyPatch, rows: bool
+) -> None:
+    def unreachable_once(*_: object) -> None:
+        monkeypatch.setattr(Objects, "_find_file", find_file)
+        raise framedb.UnavailableError("its node is down")
+
+    def function(part: JobItem | framedb.JobRow) -> dict[str, str]:
+        try:
+            return {"text": part.source.text()}
+        except framedb.Error:
+            return {"text": "unknown"}
+
+    folder.put({"dose": b"5 mg"})
+    folder.job.run(count_words)
+    find_file = Objects._find_file
+    monkeypatch.setattr(Objects, "_find_file", unreachable_once)
+    monkeypatch.setattr(part_worker, "WORTH_SAVING", 0)
+
+    step = db.job(folder.job, f"{folder.name}-next", rows=rows)
+    step.run(function)
+    assert step.table()["text"].to_pylist() == ["5 mg"]
 
 
 def test_later_step_says_what_earlier_ones_lack(

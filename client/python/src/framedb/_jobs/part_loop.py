@@ -75,6 +75,8 @@ class PartLoop:
         self.is_read = False
         """A pass has reached the object's end, or `read_error`."""
         self.read_error: Exception | None = None
+        self.is_unread = False
+        """A call has returned although the object or its source could not be read, so the object must go back."""
         self.is_finished = False
         """Each part has an answer, or has failed for good."""
         self.doubt: Message | None = None
@@ -103,7 +105,7 @@ class PartLoop:
 
     def _must_end(self) -> bool:
         self._signals.check()
-        return self._run.stopping.is_set() or self._is_lost()
+        return self._run.stopping.is_set() or self._is_lost() or self.is_unread
 
     def _open_parts(self) -> Generator[Part, None, None]:
         self.is_read = False
@@ -279,6 +281,9 @@ class PartLoop:
         if isinstance(call.error, (KeyboardInterrupt, SystemExit, Terminated)):
             raise call.error
 
+        if call.answers and self._is_guesswork(call.answers):
+            self.is_unread, call.answers = True, None
+
         if call.answers:
             if self._run.has_batches:
                 self._note_batch(call.parts)
@@ -300,6 +305,12 @@ class PartLoop:
         elif call.error:
             _log.info("a batch has failed, so its %ss are tried one by one: %r", self._kind.noun, call.error)
             self._failed_batch = len(call.parts), _cause(call.error)["message"], {part.index for part in call.parts}
+
+    def _is_guesswork(self, answers: list[tuple[str, bytes] | InvalidArgumentError]) -> bool:
+        """Report whether the function may have swallowed the error of reading its source."""
+        if not self._item._read_error():
+            return False
+        return any(isinstance(answer, tuple) and "s" in answer[0] for answer in answers)
 
     def _note_batch(self, parts: list[Part]) -> None:
         if self._failed_batch and parts[0].index in self._failed_batch[2]:

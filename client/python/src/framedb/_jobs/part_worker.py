@@ -125,6 +125,10 @@ class PartWorker:
             return
 
         self._saver.save()
+        if loop.is_unread:
+            self._fail(failure)
+            return
+
         if trial and self._run.is_at_limit():
             trial.note_failure(self._item.key, failure)
             failure = None
