@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import io
 import tempfile
 from collections.abc import Generator
 from types import GeneratorType
@@ -13,58 +12,77 @@ from .._encoding.forms import ROWS, encode_row
 from .._errors import InvalidArgumentError
 
 _MAX_MEMORY = 4 << 20  # bytes; further lines go to a temporary file, if there can be one
+_PIECE = 256 << 10  # bytes that go there together
+_USUAL_LINE = 1024  # bytes
 
 
 class Rows:
-    """The lines of one result. A worker sends them as it does a file."""
+    """The lines of one result. A worker sends them as it does a file.
+
+    The first lines may lie in a temporary file, and the rest is in memory. They stay there while the file cannot be
+    written, because their calls are paid for: a container may have a read-only root, or a small /tmp.
+    """
 
     def __init__(self, content_type: str = ROWS) -> None:
         self.content_type = content_type
         self.error: InvalidArgumentError | None = None
         """Why a row cannot be stored. `read` raises it, so that it counts as with any other result."""
-        self._file: IO[bytes] = io.BytesIO()
-        self._size = 0
-        self._is_complete = self._has_moved = False
+        self._file: IO[bytes] | None = None  # without a buffer, so that a write fails at once
+        self._moved = 0  # the bytes of the file that count
+        self._rest = bytearray()
+        self._move_above = _MAX_MEMORY
+        self._position = 0  # of `read`
 
     def add(self, line: bytes) -> int:
         """Append a line, which ends with a line break, and return its offset."""
-        if self._size <= _MAX_MEMORY < self._size + len(line):
+        offset = self._moved + len(self._rest)
+        self._rest += line
+        if len(self._rest) > self._move_above:
             self._move_to_disk()
-        if self._has_moved:
-            self._file.seek(self._size)
-            self._has_moved = False
-
-        self._size += self._file.write(line)
-        return self._size - len(line)
+        return offset
 
     def line_at(self, offset: int) -> bytes:
         """Return a line that has been added."""
-        self._has_moved = True
-        self._file.seek(offset)
-        return self._file.readline()
+        if offset >= self._moved:
+            start = offset - self._moved
+            return bytes(self._rest[start : self._rest.index(b"\n", start) + 1])
+
+        line = self._bytes_at(offset, _USUAL_LINE)
+        while b"\n" not in line and (more := self._bytes_at(offset + len(line), len(line))):
+            line += more
+        return line[: line.index(b"\n") + 1]
+
+    def _bytes_at(self, offset: int, size: int) -> bytes:
+        """Return up to this many bytes, from either the file or the memory."""
+        if self._file and offset < self._moved:
+            self._file.seek(offset)
+            return self._file.read(min(size, self._moved - offset))
+        return bytes(self._rest[offset - self._moved : offset - self._moved + size])
 
     def _move_to_disk(self) -> None:
-        try:
-            file = tempfile.TemporaryFile()  # noqa: SIM115
-        except OSError:  # a container may have a read-only root
-            return
+        with contextlib.suppress(OSError):
+            self._file = self._file or tempfile.TemporaryFile(buffering=0)  # noqa: SIM115
+            self._file.seek(self._moved)
+            if self._file.write(self._rest) == len(self._rest):
+                self._moved, self._rest = self._moved + len(self._rest), bytearray()
+            else:
+                self._file.truncate(self._moved)  # other programs may need the room
+        self._move_above = 2 * len(self._rest) + _PIECE
 
-        memory, self._file = self._file, file
-        memory.seek(0)
-        file.write(memory.read())
-
-    def read(self, size: int = -1) -> bytes:
-        """Return the next bytes. No line may be added afterwards."""
+    def read(self, size: int) -> bytes:
+        """Return the next bytes, which are none only at the end."""
         if self.error:
             raise self.error
-        if not self._is_complete:
-            self._is_complete = True
-            self._file.seek(0)
-        return self._file.read(size)
+
+        data = self._bytes_at(self._position, size)
+        self._position += len(data)
+        return data
 
     def close(self) -> None:
         """Release the lines."""
-        self._file.close()
+        self._rest = bytearray()
+        if self._file:
+            self._file.close()
 
     def __del__(self) -> None:
         self.close()  # a worker drops the result of an object that has changed
