@@ -6,10 +6,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/testkit/linktest"
@@ -23,6 +25,8 @@ func TestJobComparesTheBytesOfLinkedFiles(t *testing.T) {
 		"gives a reader no result of a swapped file":   readerComparesSwappedFiles,
 		"drops a result whose file is swapped in work": swapDuringCallDropsResult,
 		"lets the stamp decide for a released result":  releasedResultFollowsStamp,
+		"redoes a result whose bytes come back":        redoTakesOutdatedResult,
+		"makes no call for a file it cannot compare":   uncomparedFileCostsNoCall,
 	})
 }
 
@@ -141,4 +145,43 @@ func releasedResultFollowsStamp(fx *fixture) {
 
 	origin.Write("a", "a")
 	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+}
+
+func redoTakesOutdatedResult(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+
+	origin.Write("a", "longer")
+	fx.scan()
+	fx.wantRedone("upper", `{"all":true}`, 1)
+
+	origin.Write("a", "a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+}
+
+// The mount vanishes between the listing and the comparison.
+func uncomparedFileCostsNoCall(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+	origin.Write("a", "a")
+	fx.scan()
+
+	unmount, mount := sync.OnceFunc(origin.Unmount), sync.OnceFunc(origin.Mount)
+	cfg := fx.serviceConfig(func(prefix string) {
+		if prefix == jobwire.ResultsFolder("upper") {
+			unmount()
+		}
+	})
+	cfg.Links = fx.Buckets.Links()
+	_, receive := fx.pipeTo(fx.newService(cfg), jobs.Scope{}, docs)
+
+	m := receive()
+	for ; m.Op == jobwire.OpProgress; m = receive() {
+		if strings.Contains(m.Progress.Paused, "mount may be missing") {
+			mount()
+		}
+	}
+	if m.Op != jobwire.OpEnd || m.Progress.Done != 1 {
+		fx.t.Errorf("got %s with %+v, want the end without a call", m.Op, m.Progress)
+	}
 }

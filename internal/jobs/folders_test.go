@@ -26,6 +26,7 @@ func TestJobOnARealFolder(t *testing.T) {
 		"samples the listing if its scan takes too long": realFolderIsSampledWithoutScan,
 		"scans for a sample":                             realFolderIsSampled,
 		"ends with an error when it is unlinked":         realFolderIsUnlinked,
+		"ends with an error when it is linked anew":      realFolderIsLinkedAnew,
 	})
 }
 
@@ -200,4 +201,16 @@ func realFolderIsUnlinked(fx *fixture) {
 		w.Answer(m.ID, "A")
 		w.refused("folder", `the link "corpus/docs/" was removed`)
 	}
+}
+
+// The new link has no listing yet, so the run would find nothing left.
+func realFolderIsLinkedAnew(fx *fixture) {
+	origin := fx.linkDocs("a", "b")
+	w := fx.connect("corpus/upper", docs)
+	m := w.take()
+
+	fx.call(http.MethodDelete, "/v1/buckets/corpus/links?folder=docs/", "")
+	fx.link(origin.Path, "")
+	w.Answer(m.ID, "A")
+	w.refused("folder", `the link "corpus/docs/" was removed`)
 }

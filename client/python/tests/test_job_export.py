@@ -128,6 +128,17 @@ def test_csv_has_the_rows_of_tables(tmp_path: Path) -> None:
     ]
 
 
+def test_csv_has_all_rows_of_a_long_table(tmp_path: Path) -> None:
+    rows = read(export([pa.table({"n": range(2500)})], tmp_path / "out.csv"))
+    assert [int(row["n"]) for row in rows] == list(range(2500))
+
+
+def test_csv_has_a_byte_order_mark_for_an_early_row(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(job_export, "_BATCH", 1)
+    path = export([{"label": "café"}, {"label": "cat"}], tmp_path / "out.csv")
+    assert path.read_bytes().decode() == "\ufeffkey,label\r\nk0,café\r\nk1,cat\r\n"
+
+
 @pytest.mark.usefixtures("pieces")
 def test_parquet_has_fixed_size_lists_for_vectors_of_one_length(tmp_path: Path) -> None:
     values = [

@@ -86,6 +86,18 @@ def test_error_after_a_caught_refusal_keeps_its_attempts(folder: Folder) -> None
     assert (folder.job.run(function).done, len(calls)) == (1, 2)
 
 
+def test_refusal_of_another_object_keeps_the_attempts(db: framedb.FrameDB, folder: Folder) -> None:
+    folder.put({"a.jpg": jpeg(), "mask.xml": b"<annotation/>"})
+    (mask,) = db.job(folder.path, folder.name, include="mask.xml").sample()
+    calls = []
+
+    def function(item: JobItem) -> int:
+        calls.append(item.key)
+        return width(mask if len(calls) == 1 else item)
+
+    assert (db.job(folder.path, folder.name, kind="image").run(function).done, len(calls)) == (1, 2)
+
+
 def test_typo_costs_few_calls_and_shows_in_the_status(folder: Folder) -> None:
     folder.fill(60)
     calls: set[str] = set()

@@ -6,6 +6,7 @@ import io
 import itertools
 import json
 import os
+import pickle
 import signal
 import threading
 from collections import Counter
@@ -21,7 +22,7 @@ from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
-from framedb._jobs import part_health
+from framedb._jobs import part_health, part_worker
 
 
 class RefusedError(Exception):
@@ -152,6 +153,83 @@ def test_row_depends_on_its_number_and_source_once_it_has_read_them(folder: Fold
         job.run(function)
         assert calls == list(wanted)
     assert answers(job) == [-1, 5 * len('{"prompt": "n"}\n'), -1, 3, 4]
+
+
+def test_pickled_row_depends_on_its_number(folder: Folder, job: framedb.RowJob) -> None:
+    for prompts in "a", "ba":
+        put(folder, prompts)
+        job.run(lambda row: {"answer": pickle.loads(pickle.dumps(row)).number})
+    assert answers(job) == [0, 1]
+
+
+def test_row_with_another_array_gets_another_answer(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob) -> None:
+    step = db.job(job, f"{folder.name}-next", rows=True)
+    for prompt in 1, 2:
+        put(folder, [prompt])
+        job.run(lambda row: {"vector": np.full(3, row["prompt"])})
+        step.run(lambda row: {"answer": int(row["vector"].sum())})
+    assert answers(step) == [6]
+
+
+def test_result_of_saved_answers_depends_on_the_source_that_they_have_read(db: framedb.FrameDB, folder: Folder) -> None:
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        return {"answer": row.source.text() if row["n"] == 0 else ""}
+
+    step = db.job(folder.job, f"{folder.name}-next", rows=True)
+    for dose in "50 mg", "5 mg":
+        folder.put({"dose": dose.encode()})
+        folder.job.run(lambda _: [{"n": 0}, {"n": 1}])
+        step.run(function, limit=1)
+        step.run(function)
+        assert answers(step) == [dose, ""]
+
+
+def test_rows_keep_their_answers_if_their_file_changes_during_the_last_call(
+    agent: Agent,
+    db: framedb.FrameDB,
+    folder: Folder,
+    job: framedb.RowJob,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def write(prompts: str) -> None:
+        (tmp_path / "a.jsonl").write_text("".join(json.dumps({"prompt": prompt}) + "\n" for prompt in prompts))
+        os.utime(tmp_path / "a.jsonl", (1e9, 1e9))
+
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        if row["prompt"] == "b" and "b" not in model.calls:
+            write("abc")
+        return model(row)
+
+    monkeypatch.setattr(part_worker, "WORTH_SAVING", 0)
+    model = Model()
+    write("ab")
+    db.create_link(folder.path, tmp_path.resolve())
+
+    job.run(function)
+    assert (model.calls, answers(job)) == (list("abc"), list("abc"))
+    agent.run("bucket", "unlink", folder.path)
+
+
+def test_saved_answers_outrank_a_later_failure(folder: Folder, job: framedb.RowJob) -> None:
+    """A worker that has lost its object may still save the failure of a row that another one has answered."""
+    put(folder, "ab")
+    job.run(Model(), limit=1)
+
+    ((info, line),) = folder.objects.items(f"results/{folder.name}.saved/")
+    failure = json.dumps({"hash": json.loads(line)["hash"], "failed": True}, separators=(",", ":")) + "\n"
+    folder.objects.put(f"{info.key}z", failure.encode(), meta=info.meta)
+    assert calls_of(job) == ["b"]
+
+
+def test_saved_answers_of_another_version_do_not_count(folder: Folder, job: framedb.RowJob) -> None:
+    """A crash may leave them behind."""
+    put(folder, "ab")
+    job.run(Model(), limit=1)
+
+    ((info, line),) = folder.objects.items(f"results/{folder.name}.saved/")
+    folder.objects.put(info.key, line, meta={**info.meta, "job-version": "0"})
+    assert calls_of(job) == ["a", "b"]
 
 
 @pytest.mark.parametrize("padding", [0, 200_000])  # a large file does not come with its item

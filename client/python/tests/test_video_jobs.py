@@ -107,6 +107,16 @@ def test_frame_that_fails_fails_alone(db: framedb.FrameDB, folder: Folder, tmp_p
     assert (calls, job.table()["n"].to_pylist()) == ([(1, True)], [0, 1, 2, 3])
 
 
+def test_replaced_video_begins_again(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    job = db.job(folder.path, folder.name, fps=1)
+    folder.put({"v.mp4": make(tmp_path / "short.mp4", frames=30).read_bytes()})
+    job.run(lambda _: {"video": "short"}, limit=1)
+
+    folder.put({"v.mp4": make(tmp_path / "long.mp4").read_bytes()})
+    job.run(lambda _: {"video": "long"})
+    assert job.table()["video"].to_pylist() == ["long", "long"]
+
+
 def test_frames_of_one_video_run_together_if_they_need_no_order(
     db: framedb.FrameDB, folder: Folder, tmp_path: Path
 ) -> None:
