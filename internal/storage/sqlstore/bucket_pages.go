@@ -151,7 +151,10 @@ func (c catalog) CheckDatabase(ctx context.Context) error {
 	}
 
 	// CHECK TABLE would make MariaDB refuse a damaged table as a whole.
-	trees := []string{visibleTables.metadata + " FORCE INDEX (by_expiry)", "framedb_uploads FORCE INDEX (by_age)"}
+	trees := []string{
+		visibleTables.metadata + " FORCE INDEX (by_expiry)", hiddenTables.metadata + " FORCE INDEX (by_expiry)",
+		"framedb_uploads FORCE INDEX (by_age)", "framedb_damage FORCE INDEX (by_version)",
+	}
 	for _, create := range allTables() {
 		trees = append(trees, tableOf(create)+" FORCE INDEX (PRIMARY)")
 	}

@@ -21,7 +21,8 @@ type tableWalk struct {
 	table valueTable
 	// byRowID follows the order in which SQLite stores the rows. Otherwise a position is a key.
 	byRowID bool
-	visit   func(ctx context.Context, values map[objects.Key][]byte) error
+	// visit may change the map.
+	visit func(ctx context.Context, values map[objects.Key][]byte) error
 
 	hasGaps bool
 }
@@ -83,7 +84,8 @@ func (w *tableWalk) run(ctx context.Context) error {
 func (w *tableWalk) scan(ctx context.Context, condition string, at position, more ...any) (position, error) {
 	for limit := walkedRows; ; {
 		values, last, failure := w.read(ctx, condition, slices.Concat([]any{w.argument(at)}, more, []any{limit}))
-		if len(values) > 0 {
+		count := len(values)
+		if count > 0 {
 			at = last
 			if err := w.visit(ctx, values); err != nil {
 				return at, err
@@ -91,7 +93,7 @@ func (w *tableWalk) scan(ctx context.Context, condition string, at position, mor
 		}
 
 		switch {
-		case failure == nil && len(values) < limit:
+		case failure == nil && count < limit:
 			return at, nil
 		case failure == nil:
 			limit = min(2*limit, walkedRows)
