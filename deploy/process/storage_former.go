@@ -2,6 +2,7 @@ package process
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/sockets"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/storage/startfault"
@@ -17,38 +19,57 @@ import (
 // OpenFormer implements buckets.FormerOpener. It starts a server of its own, because one that has written
 // to a damaged page refuses the whole table.
 func (f folderStorage) OpenFormer(ctx context.Context, dir string) (sqlstore.Former, error) {
-	db, err := f.d.cfg.mariadb()
-	if err != nil {
-		return sqlstore.Former{}, err
-	}
 	if _, err := os.Stat(filepath.Join(dir, dataName, wire.DefaultDatabase)); err != nil {
 		return sqlstore.Former{}, fmt.Errorf("it has no tables of MariaDB: %w", err)
 	}
+	db, err := f.d.cfg.mariadb()
+	if err != nil {
+		return sqlstore.Former{}, untried(err)
+	}
 
-	former, failure := startFormer(ctx, db.program(), dir)
-	if failure == nil || ctx.Err() != nil {
+	former, failure := f.d.startFormer(ctx, db.program(), dir)
+	if failure == nil || ctx.Err() != nil || errors.Is(failure, sqlstore.ErrFormerUntried) {
 		return former, failure
 	}
 
 	// This level skips the redo log, and changes no file of InnoDB.
-	if former, err = startFormer(ctx, db.program(), dir, "--innodb-force-recovery=6"); err != nil {
+	former, err = f.d.startFormer(ctx, db.program(), dir, "--innodb-force-recovery=6")
+	if errors.Is(err, sqlstore.ErrFormerUntried) {
+		return former, err
+	} else if err != nil {
 		return former, failure
 	}
+
 	former.Doubt = fmt.Sprintf("the former database was read without its last changes, because %v", failure)
 	return former, nil
 }
 
+func untried(cause error) error { return fmt.Errorf("%w: %w", sqlstore.ErrFormerUntried, cause) }
+
+// formerScratch makes a private directory. It prefers the sockets' directory, because a pod cannot write to /tmp.
+func (d *Driver) formerScratch() (string, error) {
+	const pattern, longestPath = "_former-", "/_former-4294967295/sock"
+
+	if len(d.cfg.SocketDir)+len(longestPath) > sockets.MaxPath {
+		return os.MkdirTemp("", pattern)
+	}
+	return os.MkdirTemp(d.cfg.SocketDir, pattern)
+}
+
 // startFormer returns when the server answers. It listens only on a socket in a private directory.
-func startFormer(ctx context.Context, program, dir string, more ...string) (sqlstore.Former, error) {
-	scratch, err := os.MkdirTemp("", "framedb-")
+func (d *Driver) startFormer(ctx context.Context, program, dir string, more ...string) (sqlstore.Former, error) {
+	if err := os.MkdirAll(filepath.Join(dir, tmpName), 0o700); err != nil {
+		return sqlstore.Former{}, untried(err)
+	}
+	scratch, err := d.formerScratch()
 	if err != nil {
-		return sqlstore.Former{}, err
+		return sqlstore.Former{}, untried(err)
 	}
 	socket := filepath.Join(scratch, "sock")
 
 	args := []string{
 		"--no-defaults", "--datadir=" + filepath.Join(dir, dataName), "--socket=" + socket, "--skip-networking", "--skip-grant-tables",
-		"--tmpdir=" + scratch, "--aria-log-dir-path=" + scratch, "--pid-file=" + filepath.Join(scratch, "pid"),
+		"--tmpdir=" + mariadbTmp, "--aria-log-dir-path=" + scratch, "--pid-file=" + filepath.Join(scratch, "pid"),
 		"--innodb-buffer-pool-size=64M", "--innodb-log-file-size=96M", "--innodb-buffer-pool-load-at-startup=OFF", "--max-allowed-packet=64M",
 	}
 	if os.Geteuid() == 0 {
@@ -86,7 +107,15 @@ func startFormer(ctx context.Context, program, dir string, more ...string) (sqls
 	}
 
 	former.Close()
-	return sqlstore.Former{}, fmt.Errorf("MariaDB does not start on it: %q", startfault.FirstError(string(output)))
+	return sqlstore.Former{}, explainFormer(string(output))
+}
+
+// explainFormer returns the error for the log of a server that has not started.
+func explainFormer(log string) error {
+	if diskIsFull(log) {
+		return untried(wire.Errorf(wire.CodeDiskFull, "MariaDB has found a disk full (%s): free some space", startfault.FirstError(log)))
+	}
+	return fmt.Errorf("MariaDB does not start on it: %q", startfault.FirstError(log))
 }
 
 // headWriter keeps only the start of a log. MariaDB writes a damaged page in full at each read.

@@ -48,7 +48,7 @@ type FormerOpener interface {
 // done gets the report before that step, which it prevents by an error. progress gets the number of
 // records and rows that have been read.
 //
-// Errors: those of CheckRebuild and sqlstore.OpenRebuilder, and done's.
+// Errors: those of CheckRebuild and sqlstore.OpenRebuilder, done's, and openFormer's ErrFormerUntried and ErrDiskFull.
 func Rebuild(ctx context.Context, p *wire.PersistentInstance, dir *Dir, at sqlstore.Server, openFormer func() (sqlstore.Former, error),
 	progress func(records int64), done func(wire.BucketRebuild) error) error {
 	if err := dir.CheckRebuild(); err != nil {
@@ -110,13 +110,16 @@ func (r *rebuild) run(ctx context.Context) error {
 	return err
 }
 
-// salvage adds the small objects of the former database. If that cannot be opened, the report says why.
+// salvage adds the small objects of the former database. If that is too damaged to be opened, the report says why.
 func (r *rebuild) salvage(ctx context.Context) error {
 	if r.openFormer == nil {
 		return nil
 	}
 
 	former, err := r.openFormer()
+	if errors.Is(err, sqlstore.ErrFormerUntried) || errors.Is(err, wire.ErrDiskFull) {
+		return err
+	}
 	if err != nil {
 		r.report.Salvage = &wire.BucketSalvage{Incomplete: "the former database cannot be read: " + err.Error()}
 		return ctx.Err()

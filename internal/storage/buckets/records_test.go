@@ -67,6 +67,7 @@ func TestRecordsAndRebuild(t *testing.T) {
 		"the newest record wins":                testNewestRecordWins,
 		"a rebuild names bad files":             testRebuildNamesBadFiles,
 		"an interrupted rebuild is not served":  testInterruptedRebuild,
+		"a rebuild waits for the former rows":   testRebuildWaitsForTheFormerDatabase,
 		"a rebuild needs all records":           testRebuildNeedsAllRecords,
 		"a rebuild leaves other databases be":   testRebuildRefusesADatabaseInUse,
 		"a rebuild handles more than one batch": testRebuildInBatches,

@@ -17,6 +17,10 @@ import (
 // maxSalvageKeys bounds each list of keys in a wire.BucketSalvage.
 const maxSalvageKeys = 1000
 
+// ErrFormerUntried is returned when the machine has kept a former database from being opened. That says nothing
+// about its rows, so a rebuild must not go on without them.
+var ErrFormerUntried = errors.New("the rebuild waits until it can read the former database")
+
 // Former is the open database that a rebuild has set aside.
 type Former struct {
 	Server Server

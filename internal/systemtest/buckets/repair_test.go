@@ -100,6 +100,7 @@ func TestRepairOfDamagedPagesInMariaDB(t *testing.T) {
 	a.MustStop()
 	buckettest.DamagePages(t, folderOfCorpus(a), "data_table", "row 100 ")
 	a.Binary = agenttest.Binary()
+	a.Env = append(a.Env, "TMPDIR=/nonexistent") // as in a pod, whose root is read-only
 	a.StartReady()
 	a.AwaitOutput("object stat corpus/rows/100", 1, "is damaged")
 	a.AwaitStatus(6, "the database of bucket corpus is damaged")
