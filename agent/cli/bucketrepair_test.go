@@ -71,3 +71,20 @@ func TestRepairFailsIfObjectsMayBeMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestRepairRestoresTheNewestBackupFromBeforeTheRebuild(t *testing.T) {
+	t.Parallel()
+	api := repairAPI(t, wire.StorageStatus{Phase: wire.PhaseReady}, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{Incomplete: "damaged"}})
+
+	now := time.Now()
+	api.answer("GET /v1/framedbs/corpus/backups", []wire.Backup{
+		{Name: "old", Created: now.Add(-2 * time.Hour)}, {Name: "new", Created: now.Add(-time.Hour)}, {Name: "later", Created: now.Add(time.Hour)},
+	})
+	api.answer("POST /v1/framedbs/corpus/backups/new/restore", wire.BackupLine[wire.RestoreReport]{Result: &wire.RestoreReport{}})
+	cliFixture{api: api}.run(t, "bucket", "repair", "corpus", "--target", "s3")
+
+	calls := strings.Join(api.callsWith("POST"), "\n")
+	if strings.Count(calls, "/restore") != 1 || !strings.Contains(calls, "/backups/new/restore") {
+		t.Errorf("got the calls\n%s\nwant only the backup new restored", calls)
+	}
+}

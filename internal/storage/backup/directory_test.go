@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -142,5 +143,53 @@ func TestDirectoryFollowsNoSymlinkOutOfItsFolder(t *testing.T) {
 	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "first"})
 	if written := filesBelow(t, elsewhere, ""); err == nil || len(written) > 0 {
 		t.Errorf("got %v and the files %q, want an error and none", err, written)
+	}
+}
+
+func TestDirectoryWithAFolderButNoMarkerStaysEmpty(t *testing.T) {
+	t.Parallel()
+	repo, dir := openDirectory(t)
+	store, _ := newRedis(t)
+	check(t, os.Remove(filepath.Join(dir, backup.OwnFolder, ".marker")))
+
+	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "first"})
+	wantCode(t, "a backup", err, wire.CodeUnavailable, "directory")
+	if written := filesBelow(t, dir, ""); len(written) > 0 {
+		t.Errorf("got the files %q, want none", written)
+	}
+}
+
+func TestDirectoryKeepsTheFirstBackupOfAName(t *testing.T) {
+	t.Parallel()
+	repo, _ := openDirectory(t)
+	store, _ := newRedis(t)
+	put(t, store, "a", content("a", 10), objects.PutOptions{})
+	put(t, store, "b", content("b", 10), objects.PutOptions{})
+
+	overtake := sync.OnceFunc(func() {
+		if _, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "same"}); err != nil {
+			t.Error(err)
+		}
+	})
+	_, err := repo.Backup(t.Context(), source, store, backup.Options{
+		Name: "same", Selection: backup.Selection{Keys: []objects.Key{"a"}}, Progress: func(backup.Progress) { overtake() },
+	})
+	wantCode(t, "the backup that ends later", err, wire.CodeAlreadyExists, "name")
+
+	to, _ := newRedis(t)
+	restore(t, repo, "same", to, backup.RestoreOptions{})
+	expect(t, to, "b", content("b", 10))
+}
+
+func TestDirectorySweepKeepsAFileThatIsBeingWritten(t *testing.T) {
+	t.Parallel()
+	repo, dir := openDirectory(t)
+	incoming := filepath.Join(dir, backup.OwnFolder, ".incoming", "0123456789abcdef")
+	check(t, errors.Join(os.Mkdir(filepath.Dir(incoming), 0o700), os.WriteFile(incoming, []byte("of another agent"), 0o600)))
+
+	_, err := repo.Sweep(t.Context(), source)
+	check(t, err)
+	if _, err := os.Stat(incoming); err != nil {
+		t.Errorf("got %v, want the file", err)
 	}
 }

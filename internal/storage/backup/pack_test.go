@@ -141,6 +141,25 @@ func TestPacks(t *testing.T) {
 		}
 	})
 
+	t.Run("stand in for no other version", func(t *testing.T) {
+		repo, _ := openDirectory(t)
+		changing := buckettest.New(t, server)
+		putResults(t, changing, 10)
+		mustBackUp(t, repo, changing.Store, "first")
+
+		put(t, changing.Store, resultKey(1), resultData(2), objects.PutOptions{}) // of the same size
+		_, err := changing.DB.Exec("UPDATE data_table SET data = ? WHERE `key` = ?", resultData(3), string(resultKey(1)))
+		check(t, err)
+
+		if _, err := repo.Backup(t.Context(), source, changing.Store, backup.Options{Name: "second"}); wire.CodeOf(err) != wire.CodeCorrupt {
+			t.Errorf("got %v, want a backup that fails for the damaged object", err)
+		}
+		report, err := repo.Backup(t.Context(), source, changing.Store, backup.Options{Name: "third", SkipDamaged: true})
+		if err != nil || report.Objects != 9 || report.Skipped != 1 {
+			t.Errorf("got %+v and %v, want the damaged object skipped", report, err)
+		}
+	})
+
 	t.Run("are shared, and stand in for a damaged object", func(t *testing.T) {
 		repo, dir := openDirectory(t)
 		changing := buckettest.New(t, server)
