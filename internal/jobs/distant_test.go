@@ -36,6 +36,8 @@ func TestJobOnDistantObjects(t *testing.T) {
 		"fetches large objects at once, and each once": func(l *lake) { distantJobFetchesOnce(l, largeSize) },
 		"does the same for a bucket in a store":        distantJobFetchesBodiesOnce,
 		"shares its fetch with a plain get":            distantJobSharesFetchWithGet,
+		"cuts a range from the fetched copy":           distantJobReadsARangeOfItsCopy,
+		"repeats no failed fetch for each range":       distantJobGivesUpAFetch,
 		"gets only the ranges without prefetch":        distantJobReadsRanges,
 		"stores nothing for bytes that have changed":   distantJobComparesStamps,
 		"gives no range of another version":            distantJobRefusesOtherVersion,
@@ -227,6 +229,43 @@ func distantJobSharesFetchWithGet(l *lake) {
 	if status, _ := l.getItem(m); status != http.StatusPreconditionFailed || next.Item.Checksum == m.Item.Checksum {
 		l.t.Errorf("got the status %d for the former version and then %+v, want 412 and the new version", status, next.Item)
 	}
+}
+
+func distantJobReadsARangeOfItsCopy(l *lake) {
+	l.linkObjects(map[string]string{"a": padded("head", largeSize-4) + "tail"})
+	m := l.connect("corpus/words", docs).take()
+
+	if _, got := l.getItem(m, "Range", "bytes=-4"); got != "tail" {
+		l.t.Errorf("got %.40q, want the end of the object", got)
+	}
+	l.wantRequests(map[string]int{"GET": 1})
+}
+
+func distantJobGivesUpAFetch(l *lake) {
+	l.linkObjects(map[string]string{"a": padded("head", largeSize)})
+	m := l.connect("corpus/words", jobwire.Hello{Folder: "docs/", NoPrefetch: true}).take()
+
+	// The test promises the prefetch itself, so that only its own reads make requests.
+	sum, err := objects.ParseSum(m.Item.Checksum)
+	must(l.t, err)
+	release := l.Buckets.Hold(buckets.Version{ID: "corpus", Key: "docs/a", Sum: sum, Size: largeSize}, true)
+	defer release()
+
+	refuseWhole := func(w http.ResponseWriter, r *http.Request) bool {
+		isWhole := isDownload(r) && r.Header.Get("Range") == ""
+		if isWhole {
+			s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "too large")
+		}
+		return isWhole
+	}
+
+	for range 2 {
+		l.watch(refuseWhole)
+		if _, got := l.getItem(m, "Range", "bytes=0-3"); got != "head" {
+			l.t.Errorf("got %.200q, want the range", got)
+		}
+	}
+	l.wantRequests(map[string]int{"GET bytes=0-3": 1})
 }
 
 func distantJobReadsRanges(l *lake) {

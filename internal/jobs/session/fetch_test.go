@@ -1,7 +1,9 @@
 package session
 
 import (
+	"bufio"
 	"context"
+	"io"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -140,4 +142,18 @@ func TestDistantReadsWaitForAnOutageOnce(t *testing.T) {
 		close(inputs.outcomes)
 		inputs.want(t, maxFetches, "after the origin has failed")
 	})
+}
+
+func TestDistantReadThatFailsGivesNoBytes(t *testing.T) {
+	for _, failure := range []error{wire.ErrForbidden, wire.ErrCorrupt, wire.ErrConflict, wire.ErrUnavailable} {
+		synctest.Test(t, func(t *testing.T) {
+			inputs := &fetchedInputs{isDistant: true}
+			se := fetching(t, inputs, jobwire.Hello{}, 10)
+			inputs.outcomes <- failure
+
+			if data, isRead := se.awaitDistant(bufio.NewWriter(io.Discard), se.leases[0]); isRead {
+				t.Errorf("got %q as the object after %v, want the worker to ask for it", data, failure)
+			}
+		})
+	}
 }

@@ -85,3 +85,24 @@ func TestSortedListingRefusesAnyOtherOrder(t *testing.T) {
 		}
 	}
 }
+
+// A scan takes the files that a listing lacks for deleted.
+func TestSortedListingFailsWithEachOfItsRequests(t *testing.T) {
+	failure := errors.New("the connection broke")
+
+	for failing := 1; failing <= 3; failing++ { // of all keys, of the siblings of a, and of the folder a-b
+		server := &listedKeys{keys: []string{"a/1", "a/2", "a-b/1", "a.csv"}}
+		list := func(prefix string, isRecursive bool, visit func(Object) bool) error {
+			if server.listings+1 == failing {
+				server.listings++
+				return failure
+			}
+			return server.list(prefix, isRecursive, visit)
+		}
+
+		s := &sorter{list: list, maxPending: 2, visit: func(Object) error { return nil }}
+		if err := s.walk(""); !errors.Is(err, failure) {
+			t.Errorf("listing %d fails: got %v, want its error", failing, err)
+		}
+	}
+}
