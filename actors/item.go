@@ -33,6 +33,8 @@ type item struct {
 	generation  uint64
 	binding     binding
 	acrossNodes bool // a cluster across nodes
+	// isAtHome says that a bucket has been ready on its node since its last adoption, so no former owner still acts.
+	isAtHome bool
 }
 
 // bindings records which drivers are node-bound.
@@ -64,6 +66,7 @@ func (b bindings) persistent(p *wire.PersistentInstance) item {
 	}
 	if p.Bodies != nil {
 		i.node = p.Bodies.Node
+		i.isAtHome = i.owner == i.node && p.Status.Adoption == "" && !i.removing()
 	}
 	if i.node != "" || p.InAgentPod() || (b.storage && p.External == nil) {
 		i.binding = pinned

@@ -35,3 +35,29 @@ func TestBucketIsOwnedOnlyByTheNodeOfItsFiles(t *testing.T) {
 		t.Errorf("got %v for its removal, want the owner n1", got)
 	}
 }
+
+func TestBucketWaitsForAFormerOwnerOnlyUntilItsAdoptionHasEnded(t *testing.T) {
+	n := &node{a: &Actors{}}
+
+	for name, c := range map[string]struct {
+		node   wire.NodeName
+		status wire.StorageStatus
+		waits  bool
+	}{
+		"adopted long ago": {"n1", wire.StorageStatus{Phase: wire.PhaseReady}, false},
+		"degraded since":   {"n1", wire.StorageStatus{Phase: wire.PhaseDegraded}, false},
+		"being adopted":    {"n1", wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionAsIs}, true},
+		"being removed":    {"n1", wire.StorageStatus{Phase: wire.PhaseRemoving}, true},
+		"of another node":  {"n2", wire.StorageStatus{Phase: wire.PhaseReady}, true},
+		"in a store":       {"", wire.StorageStatus{Phase: wire.PhaseReady}, true},
+	} {
+		row := &wire.PersistentInstance{ID: "corpus", Status: c.status}
+		row.Bodies = &wire.Bodies{Node: c.node}
+		row.Status.Owner, row.Status.OwnerEpoch = "n1", 2
+
+		i := bindings{}.persistent(row)
+		if waits := !n.mayStart(&i).IsZero(); waits != c.waits {
+			t.Errorf("%s: got a wait: %v, want %v", name, waits, c.waits)
+		}
+	}
+}

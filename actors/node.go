@@ -134,7 +134,7 @@ func (n *node) cluster(kid *child, observer observer) actor.Producer {
 	cfg := instance.Config{
 		Context: n.ctx, Jobs: &n.a.jobs,
 		Cluster: kid.Cluster, Namespace: n.a.cfg.Namespace,
-		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(kid.epoch), Lease: n.a.lease,
+		Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
 		Store: n.a.cfg.Store, Driver: n.a.driverOf(&kid.item), Sentinels: n.a.sentinels, Objects: n.a.cfg.Objects, Counts: n.a.cfg.Counts,
 		AllKeepAddress: n.a.cfg.AllKeepAddress, AllKeepLoss: n.a.allSupportDataLoss, SettleSocket: n.a.syncTagSocket,
 		Tags: n.a.tags, Record: record, Observer: observer, RestrictFailover: n.a.cfg.RestrictFailover,
@@ -148,7 +148,7 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 	kid.wake, kid.onStop = record.Poke, func() { n.a.records.dropStorage(kid.Storage, record) }
 	cfg := storage.Config{
 		Context: n.ctx, Jobs: &n.a.jobs,
-		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(kid.epoch), Lease: n.a.lease,
+		ID: kid.Storage, Node: n.a.cfg.Node, Epoch: kid.epoch, Begin: n.mayStart(&kid.item), Lease: n.a.lease,
 		Password: n.a.cfg.Driver.Password(),
 		Store:    n.a.cfg.Store, Driver: n.a.cfg.storageDriver(row), Database: n.a.cfg.Storage.Database,
 		Backups: n.a.cfg.Storage.Backups, Objects: n.a.cfg.Objects, Buckets: n.a.cfg.Agent.Buckets,
@@ -158,9 +158,9 @@ func (n *node) persistent(kid *child, row *wire.PersistentInstance, observer obs
 }
 
 // mayStart returns the time by which the former owner has certainly stopped, even if it
-// has not noticed the takeover. An item's first owner need not wait.
-func (n *node) mayStart(epoch uint64) time.Time {
-	if epoch <= 1 {
+// has not noticed the takeover. An item's first owner need not wait, nor one that has waited before.
+func (n *node) mayStart(i *item) time.Time {
+	if i.epoch <= 1 || i.isAtHome {
 		return time.Time{}
 	}
 	return time.Now().Add(n.a.cfg.Ownership.handover())
