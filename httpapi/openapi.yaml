@@ -1047,6 +1047,7 @@ paths:
                           objects: {type: integer, description: objects that were copied}
                           lost: {type: integer, description: objects whose bytes cannot be read}
                           first_lost: {type: array, items: {type: string}, description: 'up to 1,000 of their keys'}
+                          lost_digests: {type: object, additionalProperties: {type: string}, description: 'by key, a hash of the checksum and the metadata of those whose metadata could be read'}
                           bare: {type: integer, description: 'copied objects that have lost their content type, metadata and expiry'}
                           first_bare: {type: array, items: {type: string}, description: 'up to 1,000 of their keys'}
                           incomplete: {type: string, description: 'why further objects may be lost, whose keys are unknown'}

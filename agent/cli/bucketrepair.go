@@ -41,7 +41,7 @@ type repairOutput struct {
 	Unverified []unverifiedObject `json:"unverified,omitempty"`
 }
 
-// unverifiedObject was lost, and exists again. The report of a rebuild has no checksum to compare it with.
+// unverifiedObject was lost, and exists again. It differs from the lost version, or that is unknown.
 type unverifiedObject struct {
 	Key string `json:"key"`
 	// Backup and AsOf are empty if it was back before this command restored anything.
@@ -60,9 +60,9 @@ func (a *app) bucketRepair() *cobra.Command {
 and each large object. The backups then add what is missing, the newest first. The
 former database is kept. The bucket answers no call until its rows are copied.
 
-The command names the objects that are gone, and those that are back as a backup had
-them, which may be an older version. It exits with 1 unless it knows that all objects
-are as before. Run the jobs again; they compute only the missing results.
+The command names the objects that are gone, and those that may be back in an older
+version. It exits with 1 unless it knows that all objects are as before. Run the jobs
+again; they compute only the missing results.
 
 It changes nothing unless framedb status advises it. Repeat it to resume it.`,
 		Example: "  framedb bucket repair corpus",
@@ -180,6 +180,7 @@ func (s *session) rebuildIfDamaged(ctx context.Context, p *wire.PersistentInstan
 	}
 	if !needsRebuild {
 		if last := adopted.LastRebuild; last != nil && last.Salvage != nil && time.Since(last.Salvage.Finished) < resumableFor {
+			s.note("no new damage is known, so this resumes the repair of %s; framedb bucket check %s reads everything", localTime(last.Salvage.Finished), name)
 			return last, nil
 		}
 		return nil, nil
@@ -331,7 +332,8 @@ func (r *repair) restoreKeys(ctx context.Context, b backupAt, keys []string, dra
 	return restored, nil
 }
 
-// noteReturned moves the objects that are back to Unverified. from is the backup that was restored last, if any.
+// noteReturned moves the objects that are back to Unverified, unless they are as before. from is the backup
+// that was restored last, if any.
 func (r *repair) noteReturned(ctx context.Context, from wire.Backup) error {
 	keys := slices.Concat(r.out.Gone, r.out.Bare)
 	if len(keys) == 0 {
@@ -354,7 +356,7 @@ func (r *repair) noteReturned(ctx context.Context, from wire.Backup) error {
 			return err
 		case bodies.IsBare(info):
 			bare = append(bare, key)
-		default:
+		case bodies.Digest(info) != r.salvage.LostDigests[key]:
 			back = append(back, unverifiedObject{Key: key, Backup: from.Name, AsOf: from.Created})
 		}
 	}

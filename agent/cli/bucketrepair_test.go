@@ -42,7 +42,7 @@ func TestRepairRebuildsOnlyOnAdvice(t *testing.T) {
 		"on an unknown node": {damaged, 0, exitConflict, "Upgrade that agent", false},
 		"with another fault": {wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its disk is full"}, 8, exitConflict, "its disk is full", false},
 		"during a rebuild":   {wire.StorageStatus{Phase: wire.PhaseCreating, Adoption: wire.AdoptionRebuilding}, 8, 0, "nothing is gone", true},
-		"after a recent one": {wire.StorageStatus{Phase: wire.PhaseReady}, 8, 0, "nothing is gone", false},
+		"after a recent one": {wire.StorageStatus{Phase: wire.PhaseReady}, 8, 0, "resumes the repair of", false},
 	} {
 		api := repairAPI(t, c.state, c.format, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
 		got := cliFixture{api: api}.run(t, "bucket", "repair", "corpus")

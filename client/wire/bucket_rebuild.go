@@ -32,6 +32,9 @@ type BucketSalvage struct {
 	// Lost counts those whose bytes cannot be read. FirstLost has up to 1,000 of their keys.
 	Lost      int64    `json:"lost"`
 	FirstLost []string `json:"first_lost,omitempty"`
+	// LostDigests has, by key, a hash of the checksum and the metadata of those in FirstLost whose metadata
+	// could be read. It tells whether a backup has brought back the same version.
+	LostDigests map[string]string `json:"lost_digests,omitempty"`
 	// Bare counts those of Objects that have lost their content type, user metadata and expiry.
 	// FirstBare has up to 1,000 of their keys.
 	Bare      int64    `json:"bare"`

@@ -70,6 +70,8 @@ type salvage struct {
 type targetError struct{ error }
 
 func (s *salvage) run(ctx context.Context) error {
+	s.report.LostDigests = map[string]string{}
+
 	rows := tableWalk{b: s.from, table: s.from.rowTable(), byRowID: s.from.embedded != nil, visit: s.copyRows}
 	metas := tableWalk{b: s.from, table: s.from.metaTable(), visit: s.copyMissing}
 
@@ -105,7 +107,7 @@ func (s *salvage) copyRows(ctx context.Context, rows map[objects.Key][]byte) err
 		case err == nil && m.exists():
 			found = appendIntact(found, key, data, m)
 		case s.from.embedded == nil && len(data)%pagePayload == 0: // it may be cut off, and no checksum would tell
-			s.lose(key)
+			s.lose(key, meta{})
 		default:
 			found = append(found, s.bare(key, data))
 		}
@@ -136,10 +138,16 @@ func (s *salvage) bare(key objects.Key, data []byte) *insertion {
 	return &insertion{key: key, data: data, meta: m}
 }
 
-func (s *salvage) lose(key objects.Key) {
+// lose reports an object. m is zero if its metadata is lost too.
+func (s *salvage) lose(key objects.Key, m meta) {
 	s.report.Lost++
-	if len(s.report.FirstLost) < maxSalvageKeys {
-		s.report.FirstLost = append(s.report.FirstLost, string(key))
+	if len(s.report.FirstLost) == maxSalvageKeys {
+		return
+	}
+
+	s.report.FirstLost = append(s.report.FirstLost, string(key))
+	if m.exists() {
+		s.report.LostDigests[string(key)] = bodies.Digest(m.info(key))
 	}
 }
 
@@ -167,7 +175,7 @@ func (s *salvage) copyMissing(ctx context.Context, texts map[objects.Key][]byte)
 			found = appendIntact(found, key, data, m)
 		}
 		if len(found) == before && !m.expired(time.Now().UnixMilli()) {
-			s.lose(key)
+			s.lose(key, m)
 		}
 	}
 	return s.store(ctx, found)
