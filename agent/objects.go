@@ -6,10 +6,8 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/actors/sweep"
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/pool"
 )
 
@@ -45,12 +43,5 @@ func (a *agent) damageFindings() []wire.Finding {
 		return exists && p.Bodies == nil
 	})
 	list = append(list, a.sqlite.Findings(a.store.View().PersistentInstances())...)
-	list = slices.Concat(list, a.bucketMonitor.Findings(), a.buckets.Links().Findings())
-
-	for i := range list {
-		if a.cfg.Personal && findings.AdvisesRepair(&list[i]) {
-			list[i].Command += " --addr " + client.PersonalAddr
-		}
-	}
-	return list
+	return slices.Concat(list, a.bucketMonitor.Findings(), a.buckets.Links().Findings())
 }

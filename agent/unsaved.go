@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
@@ -141,7 +140,7 @@ func (u *unsavedResults) finding(id wire.FrameDBID) wire.Finding {
 
 	if u.backups.paths != nil {
 		f.Remedy = "Prepare a directory on another disk with framedb backup init DIRECTORY, and back the bucket up there."
-		f.Command = shell.Join("framedb", "backup", "create", string(id), "--target", "DIRECTORY", "--addr", client.PersonalAddr)
+		f.Command = shell.Join("framedb", "backup", "create", string(id), "--target", "DIRECTORY")
 		return f
 	}
 

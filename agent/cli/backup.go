@@ -42,18 +42,25 @@ func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session,
 
 		// After the loss of all data, a directory has backups but no bucket.
 		find := s.target
-		if namesDirectory(args[0]) && (cmd.Name() == "list" || cmd.Name() == "restore") {
+		mayBeNew := namesDirectory(args[0]) && (cmd.Name() == "list" || cmd.Name() == "restore")
+		if mayBeNew {
 			find = s.linkedTarget
 		}
 		found, err := find(ctx, args[0])
 		if err != nil {
 			return err
 		}
-		return run(ctx, s, target, append([]string{string(found.Bucket)}, args[1:]...))
+
+		err = run(ctx, s, target, append([]string{string(found.Bucket)}, args[1:]...))
+		if mayBeNew && s.usesPersonal() {
+			s.suggestOtherBackups(ctx, found, target)
+		}
+		return err
 	}
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if namesDirectory(argument(args, 0, "")) {
+		to, _ := cmd.Flags().GetString("to") // only restore has it
+		if namesDirectory(argument(args, 0, "")) || namesDirectory(to) {
 			return a.namedOrPersonal().run(withBucket)(cmd, args)
 		}
 		return a.run(withBucket)(cmd, args)

@@ -59,6 +59,14 @@ has restored all others.`,
 		Example: "  framedb backup restore archive before-upgrade\n  framedb backup restore archive before-upgrade --to corpus --prefix crops/ --overwrite",
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
+		if namesDirectory(string(in.To)) {
+			directory, err := s.linkedTarget(ctx, string(in.To))
+			if err != nil {
+				return wire.InField("to", err)
+			}
+			in.To = directory.Bucket
+		}
+
 		draw, done := s.progressBar("restoring")
 		report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
 		done()
@@ -67,7 +75,7 @@ has restored all others.`,
 		}
 		return errors.Join(err, s.print(report, func() { s.restored(report) }))
 	})
-	cmd.Flags().StringVar((*string)(&in.To), "to", "", "the instance to restore into (default: ID)")
+	cmd.Flags().StringVar((*string)(&in.To), "to", "", "the instance to restore into, or a directory for jobs (default: ID)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
 	cmd.Flags().BoolVar(&in.Overwrite, "overwrite", false, "replace existing objects that differ")
 	cmd.Flags().BoolVar(&in.IgnoreExpiry, "ignore-expiry", false, "also restore expired objects, and restore all without expiry")

@@ -36,6 +36,17 @@ var _ medium = directory{}
 
 func (directory) Close() {}
 
+// InstancesInDirectory returns the instances that may have backups in a directory, or none if it cannot be read.
+func InstancesInDirectory(dir string) (ids []wire.FrameDBID) {
+	entries, _ := os.ReadDir(filepath.Join(dir, OwnFolder))
+	for _, entry := range entries {
+		if id := wire.FrameDBID(entry.Name()); id.Validate() == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // with calls f with the open folder, which no key and no symbolic link can leave.
 func (d directory) with(ctx context.Context, f func(*os.Root) error) error {
 	if err := ctx.Err(); err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
-	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/remedytest"
 )
 
@@ -43,11 +42,8 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 		u.run("agent stop", 0)
 		buckettest.DamagePages(t, folders[0], "data_table", "text 2 ")
 
-		polltest.Eventually(t, func() error {
-			_, err := u.try("job results ./docs copy", 1, "is damaged", "text 1 ", "text 3 ")
-			return err
-		})
-		return u.run("status --check --addr personal", 6, "is damaged")
+		u.run("job results ./docs copy", 1, "is damaged", "text 1 ", "text 3 ")
+		return u.run("status --check --addr personal", 6, "is damaged", "repair "+bucket+" --addr personal)")
 	}
 
 	// Without a backup, the job computes what is gone, and nothing else.
@@ -67,12 +63,14 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 	object("put", "rows/2 ./docs/2.txt", 0)
 
 	advice := damage()
-	follow(advice, "framedb bucket repair", 1, "from the backup first: results/copy/d/2.txt", "from the backup first: rows/1", "gone: rows/2")
+	follow(advice, "framedb bucket repair", 1, "2 objects restored", "from the backup first: rows/1", "gone: rows/2")
 	object("stat", "rows/1", 0)
 	object("stat", "rows/10", 3)
 
 	object("put", "rows/2 ./docs/2.txt", 0)
-	follow(advice, "framedb bucket repair", 1, "restored since the rebuild: rows/1", "may have an older version")
+	follow(advice, "framedb bucket repair", 1, "restored since the rebuild: rows/1", "may have an older version of 1 object.")
+	object("put", "rows/1 ./docs/2.txt", 0)
+	follow(advice, "framedb bucket repair", 0, "nothing is gone")
 	u.run("job results ./docs copy", 0, want)
 	u.run("status --check --addr personal", 0)
 
@@ -81,4 +79,29 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 	u.run("backup restore ./docs first --target ./usb", 0)
 	u.run(copyText, 0, summary+"copy 5 0 0 0")
 	u.run("job results ./docs copy", 0, want)
+}
+
+func TestBackupIsRestoredAtAnotherPathByThePrintedCommand(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	u.write("old/a.txt", "one")
+	u.write("other/a.txt", "two words")
+	u.run("job run ./old"+countWords, 0)
+
+	agenttest.Must(t, os.Mkdir(u.path("usb"), 0o700))
+	u.run("backup init ./usb", 0)
+	u.run("backup create ./old --target ./usb --name second-newest", 0)
+	u.run("backup create ./old --target ./usb --name newest", 0)
+	if out := u.run("backup list ./other", 0); strings.Contains(out, "restore") {
+		t.Errorf("got %q, want no advice to restore the results of a directory that has them", out)
+	}
+
+	u.run("agent stop", 0)
+	agenttest.Must(t, os.RemoveAll(string(u.home)))
+	agenttest.Must(t, os.Rename(u.path("old"), u.path("new")))
+
+	u.run("backup restore ./new newest --target ./usb", 3, "framedb backup restore old-")
+	advice := u.run("backup list ./new --target ./usb", 0, " newest --to ")
+	u.run(strings.Join(remedytest.Args(t, advice, "framedb backup restore"), " "), 0)
+	u.run("job run ./new"+countWords, 0, summary+"words 1 0 0 0")
 }

@@ -1,0 +1,48 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/storage/backup"
+)
+
+// suggestOtherBackups helps a directory that has no backup in a target of the personal agent. The name of its
+// bucket depends on its path and on the host name, so after a move its backups are under a name that nobody knows.
+func (s *session) suggestOtherBackups(ctx context.Context, directory jobTarget, target wire.BackupTargetName) {
+	if own, err := s.client.Backups(ctx, directory.Bucket, target); err != nil || len(own) > 0 {
+		return
+	}
+
+	var commands []string
+	for _, id := range backup.InstancesInDirectory(string(target)) {
+		if newest, found := s.newestOfAbsentBucket(ctx, id, target); found {
+			commands = append(commands,
+				shell.Join("framedb", "backup", "restore", string(id), string(newest), "--to", directory.Path, "--target", string(target)))
+		}
+	}
+	if len(commands) == 0 {
+		return
+	}
+
+	s.note("this directory has no backup. If it had another path or host name, one of these restores its newest:")
+	for _, command := range commands {
+		s.note("  %s", printable(command))
+	}
+}
+
+// newestOfAbsentBucket finds nothing for a bucket of this agent, which belongs to another directory.
+func (s *session) newestOfAbsentBucket(ctx context.Context, id wire.FrameDBID, target wire.BackupTargetName) (_ wire.BackupName, found bool) {
+	if _, err := s.client.PersistentInstance(ctx, id); !errors.Is(err, wire.ErrNotFound) {
+		return "", false
+	}
+
+	all, err := s.client.Backups(ctx, id, target)
+	if err != nil || len(all) == 0 {
+		return "", false
+	}
+	return slices.MaxFunc(all, func(a, b wire.Backup) int { return a.Created.Compare(b.Created) }).Name, true
+}
