@@ -128,7 +128,8 @@ func (f Folder) unreadable(err error) error {
 
 // RemedyForLostDatabase is for a folder whose database is missing.
 func (d *Dir) RemedyForLostDatabase() string {
-	return "Put that at " + filepath.Join(d.path, databaseFolder) + "; an older bucket has had it in the data directory, as storage/" + string(d.id) +
+	return "Put that at " + filepath.Join(d.path, databaseFolder) + ", or SQLite's file into " + filepath.Join(d.path, SQLiteFolder) +
+		"; an older bucket has had it in the data directory, as storage/" + string(d.id) +
 		" or storage/.set-aside-" + string(d.id) + "-TIME. If it is lost, run " + d.RebuildCommand() +
 		". That finds the large objects; objects and results up to 128 KiB return only from a backup"
 }

@@ -91,6 +91,8 @@ func (c *Client) translate(key string, err error) error {
 		if f = known; !ok || isGuessed {
 			f = byStatus(res.StatusCode)
 		}
+	case errors.Is(err, http.ErrSchemeMismatch):
+		f = fault{wire.CodeUnavailable, "insecure", "S3 answers in plain HTTP: set this to true, or give its port for HTTPS"}
 	case errors.As(err, &untrusted):
 		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
 	}

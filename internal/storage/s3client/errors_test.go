@@ -4,6 +4,7 @@ import (
 	"encoding/xml"
 	"errors"
 	"net/http"
+	"net/url"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -40,5 +41,12 @@ func TestS3ErrorsAreTranslated(t *testing.T) {
 	}
 	if err := b.translate("k", errors.New(http.ErrHandlerTimeout.Error())); wire.CodeOf(err) != wire.CodeUnavailable {
 		t.Errorf("no answer: %v", err)
+	}
+}
+
+func TestServerWithoutTLSNamesTheSettingInsecure(t *testing.T) {
+	err := (&Client{Bucket: "b"}).translate("k", &url.Error{Op: "Get", Err: http.ErrSchemeMismatch})
+	if got := wire.AsError(err).Field; got != "insecure" {
+		t.Errorf("got the field %q in %v, want insecure", got, err)
 	}
 }

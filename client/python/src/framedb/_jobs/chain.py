@@ -24,8 +24,9 @@ def warn_of_earlier_steps(name: str, progress: Mapping[str, Any], status_command
     """Log what has not reached a job. `status_command` lacks only the name of a job."""
     left, failed = progress.get("earlier_left", 0), progress.get("earlier_failed", 0)
     if left or failed:
-        note = "job %s: earlier steps have no result for %d objects (%d left, %d failed): see %s %s"
-        _log.warning(note, name, left + failed, left, failed, status_command, printable(progress["earlier_job"]))
+        lacking = "1 object" if left + failed == 1 else f"{left + failed} objects"
+        note = "job %s: earlier steps have no result for %s (%d left, %d failed): see %s %s"
+        _log.warning(note, name, lacking, left, failed, status_command, printable(progress["earlier_job"]))
 
 
 class ReadMark:

@@ -181,6 +181,9 @@ class Job:
         if not is_directory and (not isinstance(folder, str) or not folder.partition("/")[0].strip(".")):
             remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
             raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
+        if not is_directory and str(folder).partition("/")[0].endswith(":"):
+            remedy = "link its objects with `framedb bucket link BUCKET/FOLDER/ ORIGIN:PREFIX`, and give BUCKET/FOLDER/"
+            raise invalid("folder", f"{folder!r:.100} is a URL: {remedy}")
         if not isinstance(name, str) or not name or "." in name or "/" in name:
             raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
         if not isinstance(version, (str, int)) or version == "":

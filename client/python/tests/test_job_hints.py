@@ -1,0 +1,18 @@
+"""What a job says to a new user."""
+
+from __future__ import annotations
+
+import pytest
+
+import framedb
+from framedb._jobs.chain import warn_of_earlier_steps
+
+
+def test_job_on_a_url_advises_a_link(db: framedb.FrameDB) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match=r"is a URL.*framedb bucket link"):
+        db.job("s3://lake/raw/", "words")
+
+
+def test_earlier_steps_count_one_object_in_the_singular(caplog: pytest.LogCaptureFixture) -> None:
+    warn_of_earlier_steps("second", {"earlier_left": 1, "earlier_job": "first"}, "framedb job status jobs")
+    assert "no result for 1 object (1 left" in caplog.text
