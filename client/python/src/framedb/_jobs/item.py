@@ -141,11 +141,13 @@ class JobItem:
     def numpy(self, *, native: bool = False) -> NDArray[Any]:
         """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array."""
         from .._encoding.decode import decode
+        from .._encoding.placeholders import refuse_placeholder
 
         data = memoryview(self.read())
         format, width, height, _ = identify(data, "", 0, 0)
         try:
             with Decoding(self, is_image=True):
+                refuse_placeholder(data)
                 picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
         except Error as e:
             e.message = e.message.replace("the frame", "the object", 1)
