@@ -93,8 +93,8 @@ func (w workerParts) findSaved(ctx context.Context, t *schedule.Task) (string, e
 	return prefix + ctimeInKey(changed), nil
 }
 
-// isBoundToCtime reports whether a task's saved answers count only while its file keeps its ctime. A frame is known
-// by its position alone, and another video may have the same stamp. The answer for a row names its fields.
+// isBoundToCtime reports whether a task's saved answers are offered only while its file keeps its ctime. Another video
+// may have the same stamp, and only the worker can tell their frames apart. The answer for a row names its fields.
 func (w workerParts) isBoundToCtime(t *schedule.Task) bool {
 	return t.InDirectory && !w.results.definition.Rows
 }

@@ -15,6 +15,7 @@ from PIL import Image
 
 import framedb
 from framedb._encoding.imagefiles import REMEDIES, kind_of
+from framedb._jobs.frames import read_frames
 
 # Red and green above blue and white. A camera that is held upright stores its pixels so, and notes a quarter turn.
 STORED = np.uint8([[(255, 0, 0), (0, 255, 0)], [(0, 0, 255), (255, 255, 255)]]).repeat(32, 0).repeat(64, 1)
@@ -91,6 +92,21 @@ def test_heic_without_its_decoder_names_the_package(monkeypatch: pytest.MonkeyPa
 def test_format_without_a_decoder_is_named(data: bytes, wanted: str) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match=wanted):
         item_of(data).numpy()
+
+
+@pytest.mark.parametrize(
+    ("data", "wanted"),
+    [
+        (b"version https://git-lfs.github.com/spec/v1\noid sha256:1f0c\nsize 12\n", "Git LFS.*git lfs pull"),
+        (b"/annex/objects/SHA256E-s12--1f0c.jpg\n", "git-annex.*git annex get"),
+        (b"", "the file is empty"),
+    ],
+)
+def test_placeholder_is_not_called_broken(data: bytes, wanted: str) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match=wanted):
+        item_of(data).numpy()
+    with pytest.raises(framedb.InvalidArgumentError, match=wanted):
+        next(read_frames(item_of(data), 1, ""))
 
 
 RAW_FILES = {

@@ -163,7 +163,7 @@ def test_video_that_is_none_fails(odd: Path, tmp_path: Path) -> None:
     (tmp_path / "list.mp4").write_text(f"ffconcat version 1.0\nfile {odd / 'plain.mp4'}\n")
 
     for path in tmp_path.iterdir():
-        with pytest.raises(framedb.Error, match=r"no video track|neither a video|cut off|damaged|playlist"):
+        with pytest.raises(framedb.Error, match=r"no video track|neither a video|cut off|damaged|playlist|is empty"):
             frames_of(path)
 
 

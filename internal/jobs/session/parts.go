@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
@@ -156,7 +157,7 @@ func (se *session) saveWhile(l *lease, answers []byte, mayRetry func() bool) (is
 	pause := retry.NewBackoff(200*time.Millisecond, 2*time.Second)
 
 	for {
-		err := se.job.Parts.Save(se.storing, &l.task, answers, func() error { return se.checkSave(l) })
+		err := se.trySave(l, answers)
 		if err == nil {
 			se.noteSaved(l)
 		}
@@ -173,6 +174,21 @@ func (se *session) saveWhile(l *lease, answers []byte, mayRetry func() bool) (is
 			return false
 		}
 	}
+}
+
+// trySave also keeps the frames of a linked file that has got another stamp meanwhile, perhaps only by a touch.
+// They name no input then, so a worker takes them only where their fingerprints match.
+func (se *session) trySave(l *lease, answers []byte) error {
+	err := se.job.Parts.Save(se.storing, &l.task, answers, func() error { return se.checkSave(l) })
+
+	hasChanged := errors.Is(err, wire.ErrPrecondition) && wire.AsError(err).Field == fieldInput
+	if !hasChanged || !l.task.InDirectory {
+		return err
+	}
+
+	unnamed := l.task
+	unnamed.Sum = objects.Sum{}
+	return se.job.Parts.Save(se.storing, &unnamed, answers, func() error { return se.checkHolds(l) })
 }
 
 // checkSave lets the answers for rows pass although their file has changed, because each names the fields that it is for.

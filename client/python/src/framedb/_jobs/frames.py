@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, BinaryIO
 
 from .._encoding.formats import PICTURES, dimensions, identify
 from .._encoding.imagefiles import AVIF, HEIC, RAW, kind_of
+from .._encoding.placeholders import refuse_placeholder
 from .._errors import Error, InvalidArgumentError, NotFoundError
 from .._frames.frame import FrameData
 from .._optional import required
@@ -21,6 +22,7 @@ from .._storage.objects import ObjectInfo, Objects
 from .._transport.client import path
 from .._values import parse_time
 from .._video.decoder import Rate, pictures
+from .._video.fingerprints import Fingerprints
 from .._video.losses import DamagedVideoError, Loss
 from .._video.packets import Packets, SegmentPackets, open_video, ticks_after
 from .._video.pixels import Converter
@@ -54,6 +56,8 @@ class JobFrame(FrameData):
     """True if the frame does not follow the last one that this worker has had."""
     meta: Any
     """What a recorded frame's writer has given it, or None."""
+
+    _fingerprint = b""  # only the frames of a linked video have one
 
     def __init__(self, key: str, width: int, height: int, convert: Callable[[], Any]) -> None:
         self.key = self.source = self.origin = key
@@ -154,6 +158,8 @@ def _of_file(
 ) -> Iterator[JobFrame]:
     head = file.read(_HEAD)
     file.seek(0)
+    refuse_placeholder(head)
+
     format = identify(head, "", 0, 0)[0]
     is_apng = format == "png" and b"acTL" in head.partition(b"IDAT")[0]
     is_animation = format == "gif" or is_apng or head[4:12] == b"ftypavis"
@@ -183,10 +189,14 @@ def _of_packets(
     item: JobItem, packets: Packets, rate: Rate, sides: tuple[int, int] | None, losses: list[Loss], rotate: int = 0
 ) -> Iterator[JobFrame]:
     converter = None
-    for position, picture in pictures(packets, rate, losses):
+    fingerprints = Fingerprints(packets, item.size) if item._is_linked else None
+
+    for position, picture in pictures(packets, rate, losses, fingerprints.add_packet if fingerprints else None):
         converter = converter or Converter(picture, sides, rotate, packets.stream.codec_context.color_trc)
         frame = JobFrame(item.key, converter.width, converter.height, partial(converter.convert, picture))
         frame.position = round(position, 6)
+        if fingerprints:
+            frame._fingerprint = fingerprints.of_frame(frame.position, converter.describe(picture))
         yield frame
 
 

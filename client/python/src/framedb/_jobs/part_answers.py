@@ -5,12 +5,18 @@ A saved line has the `hash` of all that its answer depends on. So it is found ag
     {"hash":"…","value":{"answer":"Paris"}}
     {"hash":"…","reads":"n","value":7}
     {"hash":"…","failed":true}
+
+The hash of a frame covers only its position, so it holds only within one version of a file. The frames of a linked
+video therefore also have a `fingerprint`, which takes the place of the hash once the file's time or ctime has changed:
+
+    {"hash":"…","fingerprint":"…","value":null}
 """
 
 from __future__ import annotations
 
 import functools
 import io
+import itertools
 import math
 import re
 import threading
@@ -32,6 +38,7 @@ SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
 _MAX_UNSAVED = 4 << 20  # bytes
 _HASH_SIZE = 16
 _LINE = re.compile(rb'\{(?:"row":\d+,)?"hash":"([0-9a-f]{32})",(?:"reads":"(n|s|ns)",)?')
+_FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{32}",.*\n)')
 _FAILED = b'"failed":true'
 
 # The states of a part without an answer. Any other has the offset of its line.
@@ -40,6 +47,13 @@ _OPEN, _SUSPECT, _FAILED_FOR_GOOD = -1, -2, -3
 
 def _hash(data: bytes) -> bytes:
     return blake2b(data, digest_size=_HASH_SIZE).digest()
+
+
+def _by_fingerprint(lines: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield the lines that have a fingerprint, with that as their hash."""
+    for line in lines:
+        if match := _FINGERPRINTED.match(line):
+            yield b'{"hash":' + match[1]
 
 
 class Saver:
@@ -110,10 +124,17 @@ class Answers:
                 self._load_lines(file)
 
     def _load_saved(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
-        for info, data in objects.items(where["saved"]) if where.get("saved") else ():
-            is_for_content = self._kind.survives_changes or info.meta.get("job-input") == item.checksum
-            if is_for_content and info.meta.get("job-version") == version:
-                self._load_lines(io.BytesIO(data))
+        if not (prefix := where.get("saved")):
+            return
+
+        # After its last slash, the prefix may have the present ctime of a linked file.
+        for info, data in objects.items(prefix[: prefix.rfind("/") + 1]):
+            if info.meta.get("job-version") != version:
+                continue
+
+            is_same_file = info.key.startswith(prefix) and info.meta.get("job-input") == item.checksum
+            lines = io.BytesIO(data)
+            self._load_lines(lines if is_same_file or self._kind.survives_changes else _by_fingerprint(lines))
 
     def _load_lines(self, lines: Iterable[bytes]) -> None:
         for line in lines:
@@ -141,9 +162,11 @@ class Answers:
 
     def _find(self, part: Part) -> int:
         """Return the state that earlier workers have left for a part."""
+        candidates = ((reads, self._identity(part, reads)) for reads in self._reads)
+        fingerprinted = [("", part.fingerprint[:_HASH_SIZE])] if part.fingerprint else []
+
         state = _OPEN
-        for reads in self._reads:
-            digest = self._identity(part, reads)
+        for reads, digest in itertools.chain(candidates, fingerprinted):
             offset = self._earlier.get(digest) - 1
             match = _LINE.match(line := self._lines.line_at(offset)) if offset >= 0 else None
             if not match or match[1] != digest.hex().encode():
@@ -171,6 +194,9 @@ class Answers:
 
     def add(self, part: Part, reads: str, fields: bytes, began: float) -> None:
         """Keep the answer of a call that has begun at this time."""
+        if part.fingerprint:
+            fields = b'"fingerprint":"%s",%s' % (part.fingerprint[:_HASH_SIZE].hex().encode(), fields)
+
         line = self._line(part, reads, b'"reads":"%s",%s' % (reads.encode(), fields) if reads else fields)
         self._states[part.index] = self._lines.add(line)
         self.count += 1

@@ -26,6 +26,8 @@ class Part:
     """A row's number, or a frame's position in milliseconds."""
     fault: str = ""
     """Why the function cannot get it."""
+    fingerprint: bytes = b""
+    """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
 
     index: int = 0
     """Counts the parts of its object."""

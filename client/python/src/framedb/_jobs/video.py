@@ -46,7 +46,7 @@ class FrameParts:
     def read(self, item: JobItem) -> Generator[Part, None, None]:
         with contextlib.closing(read_frames(item, self._fps, self._size)) as frames:
             for frame in frames:
-                yield Part(frame, round(1000 * frame.position))
+                yield Part(frame, round(1000 * frame.position), fingerprint=frame._fingerprint)
 
     def content(self, part: Part) -> bytes:
         return b"%d" % part.place

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -35,9 +35,14 @@ class Rate:
         return math.floor((self.origin + position) * self.fps + 0.001 * max(self.fps, 1))
 
 
-def pictures(packets: Packets, rate: Rate, losses: list[Loss]) -> Iterator[tuple[float, Any]]:
-    """Yield the position and the `av.VideoFrame` of the selected frames. Damage is added to `losses`, and skipped."""
-    decoder, slot = _Decoder(packets, rate, losses), rate.taken
+def pictures(
+    packets: Packets, rate: Rate, losses: list[Loss], on_packet: Callable[[Any], None] | None = None
+) -> Iterator[tuple[float, Any]]:
+    """Yield the position and the `av.VideoFrame` of the selected frames. Damage is added to `losses`, and skipped.
+
+    `on_packet` gets each packet before the decoder does.
+    """
+    decoder, slot = _Decoder(packets, rate, losses, on_packet), rate.taken
     zero = packets.zero
 
     for stamp, picture in _repaired(decoder.decode(), packets.ticks_per_second):
@@ -131,8 +136,10 @@ class _DamagedError(Exception):
 class _Decoder:
     """Yields at least the wanted pictures with their stamps, in the order in which they are shown."""
 
-    def __init__(self, packets: Packets, rate: Rate, losses: list[Loss]) -> None:
-        self._packets, self._rate, self._losses = packets, rate, losses
+    def __init__(
+        self, packets: Packets, rate: Rate, losses: list[Loss], on_packet: Callable[[Any], None] | None
+    ) -> None:
+        self._packets, self._rate, self._losses, self._on_packet = packets, rate, losses, on_packet
         self._codec = packets.stream.codec_context
         self._codec.thread_count = 1  # that takes the least processor time, and threads lose the marks of damage
         self._errors = required("av").FFmpegError
@@ -238,6 +245,9 @@ class _Decoder:
 
     def _feed(self, packet: Any) -> Iterator[tuple[int, Any]]:
         """Decode a packet, or what the decoder still holds."""
+        if self._on_packet and packet is not None:
+            self._on_packet(packet)
+
         try:
             decoded = self._codec.decode(packet)
         except self._errors as e:

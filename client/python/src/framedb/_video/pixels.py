@@ -54,6 +54,11 @@ class Converter:
             return pixels.copy()
         return required("numpy").require(pixels, requirements=["C", "W"])
 
+    def describe(self, picture: Any) -> str:
+        """Return all that decides how a picture's samples become its pixels. A file's header can change that."""
+        colors = (picture.format.name, int(picture.colorspace), int(picture.color_range))
+        return repr((picture.width, picture.height, colors, self._filters))
+
     def _build(self, width: int, height: int, format: str) -> Any:
         graph = required("av.filter").Graph()
         if hasattr(graph, "threads"):
