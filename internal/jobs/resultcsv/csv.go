@@ -28,8 +28,8 @@ const byteOrderMark = "\uFEFF"
 
 var (
 	earlierJobs = regexp.MustCompile(`^(?:results/[^/]+/)+`)
-	// A spreadsheet computes a text that begins so. Some skip spaces first, and some take the wide forms too.
-	formula = regexp.MustCompile(`^(?:[\t\r\n]| *[=+\-@＝＋－＠])`)
+	// A spreadsheet computes a text that begins so. Some skip spaces and NULs first, and some take the wide forms too.
+	formula = regexp.MustCompile(`^(?:[\t\r\n]|[ \x00]*[=+\-@＝＋－＠])`)
 )
 
 // Result is a result of a job.

@@ -23,7 +23,7 @@ _MAX_COLUMNS = 16384  # the most that spreadsheets open
 _BATCH = 256 << 10  # characters of CSV that are in memory together
 
 # A spreadsheet computes a text that begins so. Some skip spaces first, and some take the wide forms too.
-_FORMULA = re.compile("[\t\r\n]| *[-=+@\uff1d\uff0b\uff0d\uff20]")
+_FORMULA = re.compile("[\t\r\n]|[ \0]*[-=+@\uff1d\uff0b\uff0d\uff20]")
 # Spreadsheets may also begin another cell at a semicolon or a tab.
 _NEEDS_QUOTES = re.compile('[",;\t\r\n]')
 
