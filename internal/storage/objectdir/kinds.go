@@ -18,7 +18,7 @@ func KindOf(name string) wire.FileKind {
 		"pbm", "pgm", "png", "pnm", "ppm", "tif", "tiff", "webp":
 		return wire.KindImage
 	case "264", "265", "3g2", "3gp", "asf", "avi", "dav", "dv", "flv", "h264", "h265", "hevc", "ivf", "m2ts", "m2v", "m4v",
-		"mkv", "mov", "mp4", "mpeg", "mpg", "mts", "mxf", "ogv", "ts", "vob", "webm", "wmv", "y4m":
+		"mjpeg", "mjpg", "mkv", "mov", "mp4", "mpeg", "mpg", "mts", "mxf", "ogv", "ts", "vob", "webm", "wmv", "y4m":
 		return wire.KindVideo
 	case "aac", "ac3", "aif", "aifc", "aiff", "amr", "au", "caf", "flac", "m4a", "m4b", "mka", "mp3", "oga", "ogg", "opus",
 		"wav", "wma":

@@ -10,7 +10,7 @@ import (
 func TestKindGoesByTheExtensionInAnyCase(t *testing.T) {
 	for kind, names := range map[wire.FileKind][]string{
 		wire.KindImage: {"DCIM/100APPLE/IMG_0001.HEIC", "a.Jpeg", "scan.tiff", "clip.mp4.png"},
-		wire.KindVideo: {"IMG_0001.MOV", "GX010001.MP4", "AVCHD/00000.MTS"},
+		wire.KindVideo: {"IMG_0001.MOV", "GX010001.MP4", "AVCHD/00000.MTS", "webcam.mjpeg"},
 		wire.KindAudio: {"memo.m4a", "talk.WAV"},
 		"":             {"DSC_0001.NEF", "IMG_0002.DNG", "GL010001.LRV", "GX010001.THM", "IMG_0001.AAE", "a.jpg.xmp", "jpg", "a.jpg/README"},
 	} {
