@@ -7,6 +7,7 @@ import { clamp, scaleBoxes } from './scale.js';
 export const maxBoxSeconds = 0.2;
 
 const maxBoxes = 1000;
+const [maxSpread, maxLinesDown] = [100, 3]; // captions, and the lines by which one may move
 const maxLabel = 40; // characters
 const minLabelledWidth = 240; // pixels; labels would cover a thumbnail
 const labelFont = '600 12px system-ui, sans-serif';
@@ -51,7 +52,7 @@ function redraw(img) {
 	const labelled = img.clientWidth < minLabelledWidth ? [] : placed.filter((b) => b.label || b.score);
 	const svg = h('svg.boxes', { 'aria-hidden': 'true' },
 		placed.map((b) => h('rect', { x: b.left, y: b.top, width: b.right - b.left, height: b.bottom - b.top })),
-		labelled.map((b) => caption(b, visible)));
+		spread(labelled.map((b) => caption(b, visible)), visible).map(({ x, y, text }) => h('text', { x, y }, text)));
 	svg.style.font = labelFont;
 	img.after(svg);
 }
@@ -72,7 +73,7 @@ function pictureAreas(img) {
 // ruler measures a text without a layout of the page.
 const ruler = Object.assign(document.createElement('canvas').getContext('2d'), { font: labelFont });
 
-// caption returns the text above a box. It is moved, and its label is shortened, so that it stays in the area.
+// caption returns the text above a box, and its place. It is moved, and its label is shortened, so that it stays in the area.
 function caption({ left, top, label, score }, area) {
 	const room = area.width - 2 * labelMargin;
 	const kept = [...label];
@@ -82,7 +83,23 @@ function caption({ left, top, label, score }, area) {
 		text = `${kept.join('')}… ${score}`.trim();
 	}
 
-	const x = clamp(left, area.left + labelMargin, area.right - labelMargin - ruler.measureText(text).width);
+	const { width } = ruler.measureText(text);
+	const x = clamp(left, area.left + labelMargin, area.right - labelMargin - width);
 	const y = clamp(top - labelDescent, area.top + labelAscent, area.bottom - labelDescent);
-	return h('text', { x, y }, text);
+	return { x, y, width, text };
+}
+
+// spread moves a caption down by a few lines if it would cover an earlier one. In a crowd, it stays where it is.
+function spread(captions, area) {
+	if (captions.length > maxSpread) return captions;
+
+	const placed = [];
+	for (const c of captions) {
+		const covers = (other, y) => Math.abs(other.y - y) < labelAscent && c.x < other.x + other.width + labelMargin && other.x < c.x + c.width + labelMargin;
+		const isFree = (y) => y <= area.bottom - labelDescent && !placed.some((other) => covers(other, y));
+
+		const lines = Array.from({ length: maxLinesDown + 1 }, (_, line) => c.y + line * (labelAscent + labelMargin));
+		placed.push({ ...c, y: lines.find(isFree) ?? c.y });
+	}
+	return placed;
 }

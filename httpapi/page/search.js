@@ -171,7 +171,8 @@ export class Results {
 
 		try {
 			const { body, headers } = await send(`${this.url}/results?format=csv`, { as: 'blob', signal: this.signal, timeout: csvTimeout });
-			const missing = Number(headers.get('Framedb-Job-Missing'));
+			// The header also counts the files that the job's kind and patterns leave out.
+			const missing = Math.min(Number(headers.get('Framedb-Job-Missing')), this.#job.left + this.#job.failed);
 			save(body, `${this.name}.csv`);
 			announce(`${this.name}.csv is ready.${missing ? ` It lacks ${count(missing, 'object')} without a result.` : ''}`);
 		} finally {

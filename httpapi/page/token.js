@@ -7,7 +7,7 @@ export function token(start) {
 	const input = h('input', { type: 'password', name: 'token', autocomplete: 'current-password', required: true, 'aria-describedby': 'trouble' });
 	return h('form.token.panel', { novalidate: true, async onsubmit(e) {
 		e.preventDefault();
-		const text = input.value.trim();
+		const text = input.value.trim().replace(/^https?:\/\/[^#]*#token=/, ''); // framedb open prints an address
 		if (!/^[!-~]+$/.test(text)) { // fetch cannot send other characters in a header
 			errorText.replaceChildren(icon('wrong'), text ? 'A token has only ASCII characters and no spaces. Paste it without its name and role.' : 'Type or paste a token.');
 			input.select();
@@ -16,7 +16,7 @@ export function token(start) {
 		setToken(text);
 		await start();
 	} },
-	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file. For your personal agent, run framedb open.'),
+	h('h1', { tabindex: -1 }, 'This FrameDB asks for a token'), h('p', 'Ask your operator for one. Tokens are listed in the agents’ api_tokens_file. For your personal agent, paste the address that framedb open prints.'),
 	h('label.field', h('span', 'Token'), input), errorText, h('button.button.main', 'Continue'),
 	facts([['reader', 'views everything'], ['writer', 'also uploads and deletes objects'], ['admin', 'also changes clusters, sources and nodes']]));
 }

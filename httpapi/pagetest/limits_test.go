@@ -30,6 +30,13 @@ func TestPageTakesTokenFromAddress(t *testing.T) {
 	if at := b.eval("location.href").(string); strings.Contains(at, token) {
 		t.Errorf("the token stays in %s", at)
 	}
+
+	// A copied address has no token. The form takes the printed one, and keeps the view.
+	b.goTo("Jobs")
+	b.click("Your token page has the role admin. Use another one")
+	b.fill("token", n.url()+"#token="+token)
+	b.click("Continue")
+	b.waitForText("h1", "Jobs")
 }
 
 // The page prompts for an API token if one is required. Actions that the token's role

@@ -48,7 +48,17 @@ func TestPageFiltersTheResultsOfAModel(t *testing.T) {
 	checkCauses(b)
 	checkWhatARunHasLeft(b)
 	checkDownload(b)
+	checkCaptionsAreApart(b)
 	checkDirectoryHasNoPrefix(b, dir)
+
+	photos := client.JobOptions{Kind: wire.KindImage}
+	n.run(c.JobOn(linked, "photos"), photos, "application/json", func(name string) (string, error) {
+		if results[name] == "" {
+			return "", errors.New("OSError: image file is truncated")
+		}
+		return results[name], nil
+	})
+	checkDownloadLacksOnlyFailures(b, "#/jobs/"+string(linked.Bucket)+"/photos")
 }
 
 // writePhotos returns the result for each picture. Each of 12 streets has a car, and three have a person.
@@ -219,6 +229,38 @@ func checkDownload(b *browser) {
 	text, _ := b.eval("csv.text()").(string)
 	if got := strings.Count(text, "\r\n"); got != 1+boxes || !strings.Contains(text, "\nB.avif,") {
 		b.t.Errorf("got %d lines, want a header and one for each of %d boxes:\n%s", got, boxes, text)
+	}
+}
+
+// The sidecars have no results either, but the job has left them out.
+func checkDownloadLacksOnlyFailures(b *browser, address string) {
+	b.eval("location.hash = " + quoted(address))
+	b.waitForText(".job dd", "14 done, 0 left, 1 failed")
+
+	b.eval(`(HTMLAnchorElement.prototype.click = () => {}, new MutationObserver(([{ target }]) => {
+		if (target.textContent.includes('is ready')) window.ready = target.textContent;
+	}).observe(document.querySelector('#said'), { childList: true }), true)`)
+	b.click("Download CSV")
+	b.waitUntil("the file is ready", "window.ready")
+
+	if got, want := b.eval("window.ready"), "photos.csv is ready. It lacks 1 object without a result."; got != want {
+		b.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A detector often finds a cup and its table with nearly the same corner.
+func checkCaptionsAreApart(b *browser) {
+	b.waitUntil("a card has its picture", "visible('.card img').some((img) => img.naturalWidth)")
+
+	got := b.eval(`import('./page/boxes.js').then(({ drawBoxes }) => {
+		const img = visible('.card img').find((img) => img.naturalWidth);
+		drawBoxes(img, { boxes: ['dining table', 'cup', 'spoon'].map((label, i) => ({ label, score: 0.9, box: [9 * i, 60, 200, 150] })) });
+
+		const lines = [...img.parentNode.querySelectorAll('svg.boxes text')].map((text) => Number(text.getAttribute('y')));
+		return lines.length === 3 && lines[1] - lines[0] >= 14 && lines[2] - lines[1] >= 14 ? 'apart' : lines.join();
+	})`)
+	if got != "apart" {
+		b.t.Errorf("got captions at the heights %v, want each on a line of its own", got)
 	}
 }
 
