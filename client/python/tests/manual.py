@@ -247,6 +247,7 @@ def check_readme(shell: Shell) -> None:
     shell.run("unset FRAMEDB_ADDR")
     check(shell, readme.README.read_text())
     readme.check_results(shell.home / "work")
+    readme.check_broken_files(shell, shell.home / "work")
 
 
 def main(page: str, command: str = "true") -> None:

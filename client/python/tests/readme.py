@@ -39,6 +39,7 @@ def make_files(work: Path) -> None:
     (work / "photos" / "Thumbs.db").write_bytes(b"\xd0\xcf\x11\xe0")
 
     (work / "videos").mkdir()
+    (work / "videos" / "notes.txt").write_text("a cat")
     with av.open(str(work / "videos" / "cat.mp4"), "w") as video:
         stream = video.add_stream("mpeg4", rate=2, width=160, height=96)
         for number in range(2 * SECONDS):
@@ -55,11 +56,29 @@ def check_results(work: Path) -> None:
     assert photos == [(f"IMG_{number}.JPG", "cat") for number in range(PHOTOS)], photos
 
     with (work / "frames.csv").open(encoding="utf-8-sig", newline="") as file:
-        frames = [(row["key"], float(row["position"])) for row in csv.DictReader(file)]
+        rows = list(csv.DictReader(file))
+    frames = [(row["key"], float(row["position"])) for row in rows]
     assert frames == [("cat.mp4", second) for second in range(SECONDS)], frames
+    assert all("cat" in row.get("boxes", "") for row in rows), f"the page would find no boxes in {rows}"
 
     calls = len((work / "calls").read_text().splitlines())
     assert calls == PHOTOS + SECONDS, f"got {calls} calls, want one for each photo and each second"
+
+
+def check_broken_files(shell: Shell, work: Path) -> None:
+    """Fail unless each program names a broken file, and still exports the results of the others."""
+    programs = [("detect.py", "photos/cut.JPG", "objects.csv"), ("watch.py", "videos/cut.mp4", "frames.csv")]
+
+    for program, broken, table in programs:
+        (work / broken).write_bytes(b"cut")
+        os.utime(work / broken, (1e9, 1e9))  # a scan would wait for a new file
+        (work / table).unlink()
+
+        code, output = shell.run(f"python {program}")
+        assert code != 0, output
+        assert f"  {Path(broken).name}: " in output, output
+        assert (work / table).exists(), f"{program} has written no {table}"
+    check_results(work)
 
 
 def main(home: Path) -> None:
