@@ -31,6 +31,8 @@ type statusReport struct {
 	Findings []wire.Finding `json:"findings"`
 
 	unfolded bool // every finding is printed
+	withJobs bool
+	jobs     statusJobs
 	drained  map[wire.NodeName]bool
 }
 
@@ -40,7 +42,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show an overview of the deployment and its problems",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) (err error) {
-			st := statusReport{unfolded: all}
+			st := statusReport{unfolded: all, withJobs: !check}
 			if st.Status, err = s.client.Status(ctx); err != nil {
 				return err
 			}
@@ -73,6 +75,9 @@ func (s *session) showStatus(ctx context.Context, st *statusReport) error {
 	}
 	st.drained = drainedNodes(ctx, s.client, &st.Status)
 	st.markStale()
+	if st.withJobs {
+		st.jobs = s.fetchStatusJobs(ctx, &st.Status)
+	}
 	s.printStatus(st, raft.Term, addr, time.Now())
 	return nil
 }
@@ -134,6 +139,7 @@ func (s *session) printStatus(st *statusReport, term uint64, addr string, now ti
 		s.storageTable(worstFirst(st.Storage, storageUrgency))
 		s.noteMore(len(st.Storage), "framedb storage list")
 	}
+	s.printStatusJobs(st.jobs)
 	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
 	s.printFindings(st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {

@@ -1,0 +1,65 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
+)
+
+func newFakeAPIWithBucket(t *testing.T) *fakeAPI {
+	bucket := stored("corpus", wire.PhaseReady)
+	bucket.Bodies = &wire.Bodies{Node: "node1"}
+	st := status()
+	st.Storage = append(st.Storage, bucket)
+
+	f := newFakeAPI(t)
+	f.answer("GET /v1/status", st)
+	f.answer("GET /v1/findings", []wire.Finding{})
+	return f
+}
+
+func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
+	t.Parallel()
+	var all wire.Jobs
+	for i := range statusRows + 5 {
+		all.Jobs = append(all.Jobs, wire.Job{Bucket: "corpus", Name: wire.JobName(fmt.Sprint("job", i)), JobProgress: wire.JobProgress{Done: 7}})
+	}
+	all.Jobs[statusRows+4].Failed = 2
+
+	f := newFakeAPIWithBucket(t)
+	f.answer("GET /v1/jobs", all)
+
+	got := cliFixture{api: f}.run(t, "status").stdout
+	want := regexp.MustCompile(`STATE\ncorpus +job24 .* finished with failures\ncorpus +job0 .* finished\n(?s:.*)and 5 more; see framedb job list`)
+	if !want.MatchString(got) {
+		t.Errorf("got\n%s\nwant a match for %s", got, want)
+	}
+}
+
+func TestStatusCountsNoJobsForAMonitor(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPIWithBucket(t)
+	cliFixture{api: f}.run(t, "status", "--check")
+	cliFixture{api: f}.run(t, "status", "-o", "json")
+
+	if calls := f.callsWith("GET /v1/jobs"); len(calls) > 0 {
+		t.Errorf("got the calls %q, want none", calls)
+	}
+}
+
+func TestStatusDoesNotWaitForJobs(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	f := newFakeAPIWithBucket(t)
+	f.on("GET /v1/jobs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+
+	got := cliFixture{api: f}.run(t, "status").stdout
+	if !strings.Contains(got, "the jobs take longer to count") || !strings.Contains(got, "nothing is degraded") {
+		t.Errorf("got\n%s\nwant the whole screen, with a line on the jobs", got)
+	}
+}
