@@ -218,13 +218,14 @@ docs: ## Generate docs/commands.md, docs/routes.md and docs/python-reference.md
 	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
 
 .PHONY: screenshots
-screenshots: test-tools python-agent ## Run the tutorial, and save pictures of the web page in docs/images
+screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web page in docs/images
 	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,chromium,user,screenshots}_test.go
 	python3 client/python/check.py page docs/tutorial.md \
-	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test"'
+	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test" -test.run Manual'
+	FRAMEDB_TEST_SCREENSHOTS="$(CURDIR)/.cache/screenshots.test" FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" python3 client/python/check.py models -k readme
 	mkdir -p .cache/shots
 	FRAMEDB_TEST_SHOTS="$(CURDIR)/.cache/shots" go test -count=1 -run TestPageShowsObjectsWithTheirResults ./httpapi/pagetest
-	cp .cache/shots/readme.png docs/images/job.png
+	cp .cache/shots/job-small.png docs/images/job.png
 
 .PHONY: bench
 bench: setup build ## Measure: a table with ratios against named peers (BENCH_ARGS="-h" for its flags)

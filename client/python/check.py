@@ -209,7 +209,7 @@ def bench():
 def models():
     """Run the examples with their real models. FRAMEDB_TEST_PYTHON may name a Python that has their packages."""
     python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*pythons()[-1], HERE / "models-requirements.txt")
-    options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={MODEL_TIMEOUT}"]
+    options = ["-s", "-p", "no:cacheprovider", "-o", f"faulthandler_timeout={MODEL_TIMEOUT}", *sys.argv[2:]]
     return subprocess.run([python, "-m", "pytest", *options, "tests/real_models.py"], cwd=HERE).returncode
 
 

@@ -167,7 +167,7 @@ func checkJobGrid(b *browser) {
 
 	b.checkLayout("job-small", 1140, 910)
 	b.waitUntil("the cards are loaded", cardsAreLoaded)
-	b.screenshot("readme")
+	b.screenshot("job-small")
 	b.checkLayout("job-narrow", narrowWidth, narrowHeight)
 	b.checkLayout("job-tablet", 768, 1024)
 	b.checkLayout("job-wide", wideWidth, wideHeight)

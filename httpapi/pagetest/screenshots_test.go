@@ -45,3 +45,17 @@ func TestScreenshotsOfTheManual(t *testing.T) {
 	setHeight(880)
 	b.screenshot("timeline")
 }
+
+// TestScreenshotOfTheReadme saves the README's picture. client/python/tests/real_models.py runs it after the README's
+// program. FRAMEDB_TEST_PAGE is the address that `framedb open` prints, and FRAMEDB_TEST_JOB is BUCKET/NAME.
+func TestScreenshotOfTheReadme(t *testing.T) {
+	url := os.Getenv("FRAMEDB_TEST_PAGE")
+	b := open(t, 1140, 400, "--hide-scrollbars")
+
+	b.visit(url)
+	b.waitForText("h2", "Buckets")
+	b.eval("location.hash = '#/jobs/" + os.Getenv("FRAMEDB_TEST_JOB") + "'")
+	b.waitUntil("each photo has a picture", "pictures('main') >= 4 && visible('main svg rect').length >= 4")
+	b.eval("scrollTo(0, scrollY + visible('h2').find((x) => said(x).startsWith('Results')).getBoundingClientRect().top - 76)")
+	b.screenshot("readme")
+}

@@ -3,6 +3,9 @@
 import csv
 import json
 import os
+import re
+import subprocess
+import sys
 from importlib.metadata import distribution
 from pathlib import Path
 from typing import Any
@@ -12,7 +15,8 @@ from agents import Agent
 from camera_example import check_one_person, run_stages
 from job_examples import EXAMPLES, check_embed, check_tiles, run_example, transcribe
 from jobs import Folder, link_texts
-from photos import PHOTOS, make_messy_folder
+from photos import PHOTOS, README_PHOTOS, make_messy_folder, make_readme_folder
+from readme import README
 from test_directory import home  # noqa: F401
 
 import framedb
@@ -47,6 +51,29 @@ def test_boxes_example_writes_a_row_for_each_box(
     assert rows == [
         (key.replace("=", "'="), box["label"], box["score"], box["box"]) for key in results for box in results[key]
     ]
+
+
+def test_readme_program_finds_things_in_real_photos(
+    request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HF_HOME", os.environ.get("HF_HOME") or str(Path.home() / ".cache" / "huggingface"))
+    path = os.environ["PATH"]
+    request.getfixturevalue("home")
+    make_readme_folder(tmp_path / "photos")
+
+    program = re.findall(r"```python\n(# detect.py\n.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)[0]
+    (tmp_path / "detect.py").write_text(program)
+    subprocess.run([sys.executable, "detect.py"], cwd=tmp_path, check=True)
+
+    with (tmp_path / "objects.csv").open(encoding="utf-8-sig", newline="") as file:
+        found = {(row["key"], row["label"]) for row in csv.DictReader(file)}
+    assert found >= set(README_PHOTOS.items())
+
+    if screenshots := os.environ.get("FRAMEDB_TEST_SCREENSHOTS"):  # `make screenshots` names its program
+        page = subprocess.check_output(["framedb", "open", "--no-browser"], text=True).strip()
+        job = json.loads(subprocess.check_output(["framedb", "job", "list", tmp_path / "photos", "-o", "json"]))[0]
+        env = {"PATH": path, "FRAMEDB_TEST_PAGE": page, "FRAMEDB_TEST_JOB": f"{job['bucket']}/{job['name']}"}
+        subprocess.run([screenshots, "-test.run", "Readme"], env=os.environ | env, check=True)
 
 
 def test_embed_example_finds_similar_texts(folder: Folder) -> None:
