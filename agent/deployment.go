@@ -26,7 +26,7 @@ func (a *agent) openStore(context.Context) error {
 		Advertise: announced(&a.cfg, a.cfg.RaftBind), Expect: a.cfg.Expect, MaxVoters: a.cfg.MaxVoters, Peers: a.peers, Namesakes: a.peers.namesakes, Network: network,
 		Tags: a.cfg.NodeTags, Logger: a.log, Registerer: a.metrics,
 
-		ClaimFounding: a.claimFounding(),
+		ClaimFounding: a.claimFounding(), HasClaimed: a.hasClaimed,
 	})
 	if err != nil {
 		return err

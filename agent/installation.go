@@ -12,8 +12,12 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-// installationTimeout limits one question to the API server about the installation's deployment.
-const installationTimeout = 10 * time.Second
+const (
+	// installationTimeout limits one question to the API server about the installation's deployment.
+	installationTimeout = 10 * time.Second
+	// recordInterval is how soon a deleted record returns. A founder waits longer for the agents that it cannot reach.
+	recordInterval = 30 * time.Second
+)
 
 // installation keeps the agents of a DaemonSet from founding a second deployment.
 type installation struct {
@@ -45,6 +49,13 @@ func (a *agent) claimFounding() func(context.Context, string, []wire.NodeName) e
 	}
 }
 
+// hasClaimed is raftstore.Config.HasClaimed.
+func (a *agent) hasClaimed(ctx context.Context, dataID string) bool {
+	ctx, cancel := context.WithTimeout(ctx, installationTimeout)
+	defer cancel()
+	return a.installation != nil && a.installation.api.HasClaimed(ctx, dataID)
+}
+
 // recordDeployment tells the API server in the background when this agent belongs to a deployment.
 // It needs no leader, because a deployment without one must not be replaced either.
 func (a *agent) recordDeployment(context.Context) error {
@@ -54,10 +65,14 @@ func (a *agent) recordDeployment(context.Context) error {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("record of the deployment", func() error {
-		backoff := retry.NewBackoff(time.Second, 30*time.Second)
-		for !a.tryToRecordDeployment(ctx) && backoff.Sleep(ctx) {
+		for {
+			backoff := retry.NewBackoff(time.Second, recordInterval)
+			for !a.tryToRecordDeployment(ctx) && backoff.Sleep(ctx) {
+			}
+			if !retry.Sleep(ctx, recordInterval) {
+				return nil
+			}
 		}
-		return nil
 	})
 
 	a.lifecycle.started("record of the deployment", func(stop context.Context) error {

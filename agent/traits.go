@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -102,6 +103,9 @@ func (a *agent) traits(registered *wire.Node) traits {
 
 	t := traitsOf(cmp.Or(registered, &wire.Node{}))
 	t.ephemeral = t.ephemeral || a.cfg.Ephemeral
+	if registered == nil { // a spot node that passed for permanent could get all votes
+		t.ephemeral = t.ephemeral || slices.ContainsFunc(a.store.View().Nodes(), func(n *wire.Node) bool { return n.Ephemeral })
+	}
 	t.cordoned = t.cordoned || node != nil // the Node is deleted, and this pod ends soon
 	return t
 }

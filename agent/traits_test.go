@@ -83,3 +83,21 @@ func TestAgentThatCannotReadItsNodeKeepsItsTraitsAndSaysSo(t *testing.T) {
 		t.Errorf("got %+v once it has read the node, want no finding", got)
 	}
 }
+
+func TestAgentThatHasNeverReadItsNodeIsEphemeralBesideSpotNodes(t *testing.T) {
+	t.Parallel()
+	a := newLeader(t)
+	a.cfg.Driver = config.KubernetesDriver
+	if a.traits(nil).ephemeral {
+		t.Error("got an ephemeral agent in a deployment without spot nodes")
+	}
+
+	spot := state.RegisterNode{Node: wire.Node{Name: "spot", Tags: []wire.NodeTag{"site"}, Ephemeral: true}}
+	for _, cmd := range []state.Command{state.RecordFeatureLevel{Level: state.CloudLevel}, spot} {
+		_, err := a.store.Propose(t.Context(), "", cmd)
+		agenttest.Must(t, err)
+	}
+	if !a.traits(nil).ephemeral {
+		t.Error("got a permanent agent beside a spot node")
+	}
+}

@@ -78,3 +78,18 @@ func TestClaimNamesTheAgentsWithoutData(t *testing.T) {
 	f.startAll(names(3)...)
 	f.ready(names(3)...)
 }
+
+func TestClaimOfALaterAgentMakesItTheFounder(t *testing.T) {
+	t.Parallel()
+	var a arbiter
+	a.holder.Store(new("nobody yet"))
+	f := newFleet(t, 3)
+	f.change = func(c *Config) {
+		c.Expect, c.ClaimFounding = 3, a.claim
+		c.HasClaimed = func(_ context.Context, dataID string) bool { return *a.holder.Load() == dataID }
+	}
+	f.startAll(names(3)...)
+
+	a.holder.Store(new(f.store("n2").DataID()))
+	f.ready(names(3)...)
+}

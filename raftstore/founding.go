@@ -50,18 +50,8 @@ func (m *membership) tryFound() {
 	if !m.isEligible(m.s.cfg.Expect) || len(others)+1 < m.s.cfg.Expect || !m.gossipIsStable(others) {
 		return
 	}
-	predecessors := 0
-	for predecessors < len(others) && others[predecessors].Name < m.s.cfg.Node {
-		predecessors++
-	}
-	if predecessors > maxPredecessors {
+	if !m.isFirstEligible(others) && !m.hasClaimed() {
 		return
-	}
-	first := m.callAll(m.ctx, others[:predecessors])
-	for _, p := range others[:predecessors] {
-		if reported, ok := first[p.Name]; !ok || m.isEligible(reported.Expect) {
-			return // that agent is the founder
-		}
 	}
 	reported := m.callAll(m.ctx, others)
 	for _, p := range others {
@@ -78,6 +68,28 @@ func (m *membership) tryFound() {
 	if m.claim(others) {
 		m.foundWith(m.plan(others, reported))
 	}
+}
+
+// isFirstEligible reports whether no agent with an earlier name may be the founder.
+func (m *membership) isFirstEligible(others []Peer) bool {
+	predecessors := 0
+	for predecessors < len(others) && others[predecessors].Name < m.s.cfg.Node {
+		predecessors++
+	}
+	if predecessors > maxPredecessors {
+		return false
+	}
+
+	first := m.callAll(m.ctx, others[:predecessors])
+	return !slices.ContainsFunc(others[:predecessors], func(p Peer) bool {
+		reported, ok := first[p.Name]
+		return !ok || m.isEligible(reported.Expect)
+	})
+}
+
+// hasClaimed reports whether an attempt of this node has failed after its claim. No other node gets one then.
+func (m *membership) hasClaimed() bool {
+	return m.s.cfg.HasClaimed != nil && m.s.cfg.HasClaimed(m.ctx, m.s.DataID())
 }
 
 // isEligible reports whether an agent with that Expect can be the founder. Without claims, one that

@@ -42,6 +42,8 @@ type Config struct {
 	// so for one dataID only. asked lists the other live agents, none of which has state. With it,
 	// Expect 1 makes the same checks as a higher number. A refused claim is repeated.
 	ClaimFounding func(ctx context.Context, dataID string, asked []wire.NodeName) error
+	// HasClaimed, if not nil, reports whether a claim of dataID stands. That node is then the founder, whatever its name.
+	HasClaimed func(ctx context.Context, dataID string) bool
 	// MaxVoters limits the number of voters and must be odd; 0 means DefaultMaxVoters. Other
 	// agents replicate the state without voting. More voters tolerate more failures; fewer
 	// make a write wait for fewer disks.

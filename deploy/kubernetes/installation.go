@@ -49,6 +49,7 @@ func (i *Installation) Claim(ctx context.Context, dataID string, asked []wire.No
 		return err
 	}
 	if record != nil {
+		i.forgetWait()
 		return i.checkHolder(record, dataID)
 	}
 
@@ -62,6 +63,12 @@ func (i *Installation) Claim(ctx context.Context, dataID string, asked []wire.No
 	}
 
 	return i.create(ctx, dataID, pods)
+}
+
+// HasClaimed reports whether the API server says that the claim is this data directory's.
+func (i *Installation) HasClaimed(ctx context.Context, dataID string) bool {
+	record, err := i.read(ctx)
+	return err == nil && record != nil && i.checkHolder(record, dataID) == nil
 }
 
 // CheckUnclaimed returns nil unless another data directory has claimed or recorded the deployment.
@@ -88,6 +95,12 @@ func (i *Installation) Record(ctx context.Context, dataID string) error {
 	pods, err := i.pods(ctx)
 	if err != nil {
 		return err
+	}
+
+	// A record from a pod that is being uninstalled could outlast the installation.
+	stays := func(pod corev1.Pod) bool { return pod.Spec.NodeName == string(i.Node) && pod.DeletionTimestamp == nil }
+	if !slices.ContainsFunc(pods, stays) {
+		return nil
 	}
 	return i.create(ctx, dataID, pods)
 }
@@ -162,6 +175,13 @@ func (i *Installation) hasWaited() bool {
 		i.waitingSince = time.Now()
 	}
 	return time.Since(i.waitingSince) >= absentAgentsWait
+}
+
+// forgetWait lets the wait begin anew if the record is deleted, so that agents with data can restore it.
+func (i *Installation) forgetWait() {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.waitingSince = time.Time{}
 }
 
 // create creates the record. It belongs to this agent's DaemonSet, so an uninstall deletes it.

@@ -151,3 +151,26 @@ func TestInstallationFoundsNothingWithoutTheAPIServer(t *testing.T) {
 		t.Errorf("got %v, want unavailable", err)
 	}
 }
+
+func TestInstallationKnowsWhoHasClaimed(t *testing.T) {
+	fx := newFakeFixture(t)
+	agent := fx.installation("node1")
+	if agent.HasClaimed(fx.ctx, "first") {
+		t.Error("got a claim without a record")
+	}
+
+	if err := agent.Claim(fx.ctx, "first", nil); err != nil {
+		t.Fatal(err)
+	}
+	if own, other := agent.HasClaimed(fx.ctx, "first"), agent.HasClaimed(fx.ctx, "second"); !own || other {
+		t.Errorf("got %t for the claim's directory and %t for another, want true and false", own, other)
+	}
+}
+
+func TestInstallationIsNotRecordedAfterItsUninstall(t *testing.T) {
+	fx := newFakeFixture(t)
+	agent := fx.installation("node1")
+	if err := errors.Join(agent.Record(fx.ctx, "first"), agent.CheckUnclaimed(fx.ctx, "second")); err != nil {
+		t.Errorf("got %v, want no record from an agent whose pod is gone", err)
+	}
+}

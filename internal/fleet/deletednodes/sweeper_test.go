@@ -94,6 +94,16 @@ func TestAgentIsForgottenOnceItsNodeHasBeenGoneForLong(t *testing.T) {
 	f.wantAfter(time.Second, "forgotten")
 }
 
+func TestAgentIsForgottenButNotMarkedDuringAnUpgrade(t *testing.T) {
+	f := newFixture(t, state.CloudLevel-1)
+	f.raftErr = wire.Errorf(wire.CodeUnavailable, "no leader")
+	f.wantAfter(0, "counted")
+	f.wantAfter(after, "counted")
+
+	f.raftErr = nil
+	f.wantAfter(0, "forgotten")
+}
+
 func TestWaitBeginsAgain(t *testing.T) {
 	for desc, interrupt := range map[string]func(f *fixture, on bool){
 		"the Node returns":  func(f *fixture, on bool) { f.exists["n2"] = on },
@@ -137,7 +147,7 @@ func TestAgentStaysWithoutProofOfADeletion(t *testing.T) {
 	wrongServer.exists["n1"] = false
 	onServer.Must(t, registration("n2", "process"))
 
-	for _, f := range []*fixture{wrongServer, onServer, newFixture(t, state.CloudLevel-1)} {
+	for _, f := range []*fixture{wrongServer, onServer} {
 		f.wantAfter(0, "counted")
 		f.wantAfter(after, "counted")
 	}

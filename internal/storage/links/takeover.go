@@ -162,12 +162,12 @@ func (l *link) checkSameMount(ctx context.Context, d *directory, m memory, rows 
 		return nil
 	}
 
-	// No file is known, or all have changed.
+	// No file is known, or all have changed. The roots of any two local disks are alike, so they prove nothing.
 	seen, err := d.describe()
 	if err != nil {
 		return err
 	}
-	if m.Grant != nil && m.Grant.isSameDirectory(seen) {
+	if m.Grant != nil && m.Grant.isSameDirectory(seen) && (len(rows) == 0 || l.service.mounts.isRemote(d.real)) {
 		return nil
 	}
 	if names, _ := d.top.Readdirnames(1); len(rows) == 0 && len(names) > 0 {

@@ -63,8 +63,14 @@ func takeoverNeedsTheMount(fx *fixture) {
 
 	fx.origin.Remove("a")
 	fx.origin.Mount()
-	fx.write("a") // all files have changed
-	fx.wantTakeover("n2", "n2")
+	fx.write("a") // on a disk of its own, whose root has the same inode
+	fx.wantTakeover("n2", "n1")
+
+	onNAS := fx.otherAgent("n2") // there, it means that all files have changed
+	onNAS.TakeMountsForRemote()
+	if err := onNAS.TakeOver(fx.t.Context(), "corpus"); fx.status().Node != "n2" {
+		fx.t.Errorf("got the node %s and %v on a network file system, want n2", fx.status().Node, err)
+	}
 }
 
 func takeoverOfAnEmptyLink(fx *fixture) {
