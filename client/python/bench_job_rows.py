@@ -4,7 +4,7 @@ Its arguments are `ADDRESS FOLDER NAME WORKERS SECONDS`, of which the last is th
 """
 
 import json
-import resource
+import re
 import sys
 import time
 from pathlib import Path
@@ -28,5 +28,6 @@ start = time.process_time()
 framedb.connect(address).job(folder, name, rows=True).run(wait if seconds else lambda row: None, workers=workers)
 
 busy = sum(end - began for began, end in calls) / (calls[-1][1] - min(calls)[0]) if calls else 0
-peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024
+# The peak of getrusage would include that of the parent, which has built the file.
+peak = int(re.findall(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())[0]) << 10
 print(json.dumps({"seconds": time.process_time() - start, "peak": peak, "busy": busy}))
