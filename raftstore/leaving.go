@@ -83,22 +83,21 @@ func (e voterView) pickLeaving() (wire.NodeName, changeKind) {
 	return "", ""
 }
 
-// followNodes starts a round when a node's registration changes, until the store closes.
+// followNodes calls reviewVoters whenever a node's registration changes, until the store closes.
 func (m *membership) followNodes() {
 	for m.ctx.Err() == nil {
 		view := m.s.View()
 		view.Nodes() // makes Changed watch them
-		view.FeatureLevel()
 
-		if view.Changed(m.ctx) == nil {
-			m.s.reviewVoters()
-		}
+		m.s.reviewVoters()
+		_ = view.Changed(m.ctx)
 	}
 }
 
-// reviewVoters makes a leader plan its voters now. A cordon may leave it only seconds.
+// reviewVoters makes a leader plan its voters now if a node is cordoned, which may leave it only
+// seconds. Any other change can wait for the next round.
 func (s *Store) reviewVoters() {
-	if !s.isLeader() || !s.View().HasCloud() {
+	if !s.isLeader() || !slices.ContainsFunc(s.View().Nodes(), func(n *wire.Node) bool { return n.Cordoned }) {
 		return
 	}
 
