@@ -95,3 +95,13 @@ func TestLinkedFilesCountAsNoLoss(t *testing.T) {
 		t.Errorf("got %+v, want nothing", c)
 	}
 }
+
+func TestSharedLinkStaysWithTheNodeThatHasTakenItOver(t *testing.T) {
+	d := withLinks()
+	d.storage[0].Links[0].Shared = true
+
+	const file = "links: [{bucket: one, folder: a/, origin: /data, node: dead, shared: true, exclude: ['*.tmp']}]"
+	if plan, err := planOf(t, file, d, false); err != nil || len(plan.Changes) != 0 {
+		t.Errorf("got %v and %v, want no change", plan, err)
+	}
+}

@@ -2,6 +2,7 @@ package buckets
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,7 +43,11 @@ func TestSharedLinkOutlivesItsNode(t *testing.T) {
 	d.StartReady()
 	home.Framedb("bucket create corpus", 0)
 	agenttest.Must(t, d.CatchUp())
-	first.Framedb("bucket link corpus/nas/ "+origin.Path+" --shared --exclude *.tmp", 0, "shows 12 files of n2")
+
+	// Asked by the command line, a development agent would allow the directory for good.
+	first.Change(http.MethodPost, "/v1/buckets/corpus/links", fmt.Sprintf(`{"folder": "nas/", "origin": %q, "shared": true, "exclude": ["*.tmp"]}`, origin.Path))
+	agenttest.Must(t, d.CatchUp())
+	awaitLinkOn(home, "n2")
 
 	t.Log("the node is lost during a job")
 	gate := t.TempDir()
@@ -77,4 +82,11 @@ func TestSharedLinkOutlivesItsNode(t *testing.T) {
 	d.StartReady()
 	home.Framedb("node drain n3", 0)
 	awaitLinkOn(home, "n2")
+
+	t.Log("the node returns without the mount")
+	home.Framedb("node drain n3 --undo", 0)
+	first.MustStop()
+	first.Env = nil
+	first.StartReady()
+	awaitLinkOn(home, "n3")
 }
