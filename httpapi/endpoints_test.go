@@ -203,6 +203,7 @@ func endpoints() []endpoint {
 		{method: "DELETE", route: "/v1/jobs/:bucket/:name", path: "/v1/jobs/corpus/embed", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/results", path: "/v1/jobs/corpus/embed/results", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/outcomes", path: "/v1/jobs/corpus/embed/outcomes", status: 404},
+		{method: "GET", route: "/v1/jobs/:bucket/:name/backlog", path: "/v1/jobs/corpus/embed/backlog", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/sample", path: "/v1/jobs/corpus/embed/sample?n=1", status: 404},
 		{method: "GET", route: "/v1/jobs/:bucket/:name/work", path: "/v1/jobs/corpus/embed/work", status: 404},
 		{"POST", "/v1/jobs/:bucket/:name/retry", "/v1/jobs/corpus/embed/retry", `{"version":"1"}`, nil, 404},

@@ -73,7 +73,7 @@ func TestNarrowTokenIsCheckedOnEveryRoute(t *testing.T) {
 		{"writer", "sources=*", publicRoutes + "|" + frames},
 		{"writer", "sources=other instances=*", publicRoutes + "|" + stored},
 		{"writer", "sources=other instances=other", publicRoutes},
-		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample)|jobs/:bucket/:name$))|GET /v1/sources|get-many"},
+		{"reader", "sources=* instances=*", noFrames + "|(GET|HEAD) .*(" + frames + "|/(objects|tar$|thumbnail|outcomes|:name/(results|sample|backlog)|jobs/:bucket/:name$))|GET /v1/sources|get-many"},
 		{"consumer", "sources=*", `GET /(healthz|readyz|metrics|openapi.json|v1/session|v1/consume)$`},
 	} {
 		tokens.grant(c.role, c.patterns)

@@ -2294,6 +2294,30 @@ paths:
             application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
             text/csv: {schema: {type: string}}
         default: *failure
+  /v1/jobs/{bucket}/{name}/backlog:
+    parameters: [*jobBucket, *jobName]
+    get:
+      operationId: getJobBacklog
+      tags: [jobs]
+      summary: Count the work that a job has left, for an autoscaler
+      description: >-
+        It needs no worker, and scans the links of the job's folder. All callers share one count, which stands for 10 s, or for
+        ten times as long as it has taken. The answer is `unavailable` while a link is, or if the first count takes over 2 s.
+      responses:
+        '200':
+          description: the latest count
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [left, done, failed, counted]
+                properties:
+                  left: {type: integer, description: 'objects without a result or a failure, also those in work'}
+                  done: {type: integer}
+                  failed: {type: integer}
+                  counted: {type: string, format: date-time, description: when the count began}
+                  unreachable: {type: array, items: {$ref: '#/components/schemas/FrameDBID'}, description: the members of a set that were not counted}
+        default: *failure
   /v1/jobs/{bucket}/{name}/sample:
     parameters: [*jobBucket, *jobName]
     get:

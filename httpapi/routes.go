@@ -194,6 +194,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Writer.Delete("/v1/jobs/:bucket/:name", s.jobs.RemoveJob).Narrow(s.jobs.BucketInPath),
 		web.Reader.Get("/v1/jobs/:bucket/:name/results", s.jobs.Results).Narrow(s.jobs.BucketInPath),
 		web.Reader.Get("/v1/jobs/:bucket/:name/outcomes", s.jobs.SearchOutcomes).Narrow(s.jobs.BucketInPath),
+		web.Reader.Get("/v1/jobs/:bucket/:name/backlog", s.jobs.GetBacklog).Narrow(s.jobs.BucketInPath),
 		web.Reader.Get("/v1/jobs/:bucket/:name/sample", s.jobs.Sample).Narrow(s.jobs.BucketInPath),
 		web.Writer.Get("/v1/jobs/:bucket/:name/work", s.jobs.Work).Narrow(s.jobs.BucketInPath),
 		web.Writer.Post("/v1/jobs/:bucket/:name/retry", web.Strict(s.jobs.RetryJob)).Narrow(s.jobs.BucketInPath),

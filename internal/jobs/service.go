@@ -55,8 +55,8 @@ type Config struct {
 }
 
 // Service serves the workers that connect to this agent, and coordinates the jobs whose buckets it
-// owns. It is safe for concurrent use. Each of its goroutines belongs to a connection or to a
-// coordinator, which ends with its last worker.
+// owns. It is safe for concurrent use. Each of its goroutines belongs to a connection, to a
+// coordinator, which ends with its last worker, or to the count of a backlog.
 type Service struct {
 	cfg     Config
 	metrics *metrics
@@ -68,6 +68,8 @@ type Service struct {
 
 	// workers counts the connected workers, which share the cache.
 	workers atomic.Int64
+
+	backlogs backlogs
 
 	mu     sync.Mutex
 	active map[activeKey]*coordinator // guarded by mu

@@ -75,6 +75,11 @@ func (s *Service) forwardTo(caller *http.Request, to wire.NodeName, path string,
 	return s.forward(caller, to, http.MethodPost, path+"?local", body, answer)
 }
 
+// ForwardGet is like forwardTo, for a GET.
+func (s *Service) ForwardGet(caller *http.Request, to wire.NodeName, path string, answer any) error {
+	return s.forward(caller, to, http.MethodGet, path+"?local", nil, answer)
+}
+
 // forward is like forwardTo for any method. The query of uri must prevent further forwarding.
 func (s *Service) forward(caller *http.Request, to wire.NodeName, method, uri string, body, answer any) error {
 	ctx, cancel := context.WithTimeout(caller.Context(), forwardTimeout)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net/http"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -31,6 +32,8 @@ type Config struct {
 	Features feature.Gate
 	Logger   *slog.Logger
 	Warning  string // agentparts.API.JobWarning
+	// Forward is control.Service.ForwardGet.
+	Forward func(caller *http.Request, to wire.NodeName, path string, answer any) error
 
 	Web      *web.Server
 	Guard    *objectguard.Guard

@@ -1,0 +1,63 @@
+package jobs_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/testkit/polltest"
+)
+
+func TestBacklog(t *testing.T) {
+	runCases(t, map[string]func(*fixture){
+		"has the new and changed files of a link": backlogScansLinks,
+		"is unknown while the mount is missing":   backlogNeedsTheMount,
+	})
+}
+
+// backlog asks a new Service, which has no count yet.
+func (fx *fixture) backlog() (backlog jobs.Backlog, err error) {
+	cfg := fx.serviceConfig(func(string) {})
+	cfg.Links = fx.Buckets.Links()
+	s := fx.newService(cfg)
+
+	polltest.Eventually(fx.t, func() error {
+		backlog, err = s.Backlog(fx.t.Context(), jobs.ID{Bucket: "corpus", Name: "upper"}, jobs.Scope{})
+		if strings.Contains(fmt.Sprint(err), "is being counted") {
+			return err
+		}
+		return nil
+	})
+	return backlog, err
+}
+
+func backlogScansLinks(fx *fixture) {
+	origin := fx.linkDocs("a", "b")
+	origin.WriteTwins(map[string]string{"x": "x", "y": "y"})
+	fx.connect("corpus/upper", docs).finish(4, 0, "docs/a", "docs/b", "docs/x", "docs/y")
+	fx.awaitNoWorkers("corpus/upper")
+
+	origin.WriteAll(map[string]string{"a": "a", "b": "z", "new": "new"}) // a has the same bytes
+	origin.Swap("x", "y")
+	if got, err := fx.backlog(); err != nil || got.Left != 4 || got.Done != 1 {
+		fx.t.Errorf("got %+v and %v, want 4 left and 1 done", got, err)
+	}
+
+	fx.connect("corpus/upper", docs).finish(5, 0, "docs/b", "docs/new", "docs/x", "docs/y")
+	if got, err := fx.backlog(); err != nil || got.Left != 0 || got.Done != 5 {
+		fx.t.Errorf("got %+v and %v, want 5 done", got, err)
+	}
+}
+
+func backlogNeedsTheMount(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
+
+	origin.Unmount()
+	if got, err := fx.backlog(); !errors.Is(err, wire.ErrUnavailable) {
+		fx.t.Errorf("got %+v and %v, want ErrUnavailable", got, err)
+	}
+}
