@@ -22,6 +22,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/damage"
 	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/diskspace"
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/agent/internal/sqlitedriver"
 	"github.com/framedb/framedb/client/certs"
@@ -87,6 +88,7 @@ type agent struct {
 	sqliteFiles   sqlitedb.Files
 
 	space     *spaceMonitor
+	meter     *diskspace.Meter
 	disks     *otherDisks
 	backups   *backups
 	unsaved   *unsavedResults
@@ -176,6 +178,7 @@ func (a *agent) start(ctx context.Context) error {
 		a.openDriver,
 		a.openStore,
 		a.recordDeployment,
+		a.meterDisks,
 		a.openBuckets,
 		a.openObjects,
 		a.openRecorder,

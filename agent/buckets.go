@@ -35,7 +35,7 @@ func (a *agent) openBuckets(context.Context) error {
 
 	network := a.network()
 	a.buckets = buckets.New(buckets.Config{
-		Node: a.node, Dir: a.cfg.BodiesDir, MinFree: config.StorageMinFreeOn(&a.cfg, a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
+		Node: a.node, Dir: a.cfg.BodiesDir, DiskLimit: a.storageLimit(a.cfg.BodiesDir), View: a.store.View, Dial: network.Dial,
 		Password: a.password, Cache: cache, Stores: stores, Origins: origins, Logger: a.log,
 		HasDatabase: a.hasDatabase, Features: a.features(), Embedded: a.sqliteFiles.At, Alive: a.aliveOnceRegistered, Raft: a.store,
 		Deployment: a.store.Deployment, ReceiptsDir: a.dir.Join(datadir.ReceiptsDir), AddrFlag: personal.AddrFlag(a.cfg.Personal),
@@ -92,7 +92,7 @@ func (s *spaceMonitor) measureBucket(ctx context.Context, p *wire.PersistentInst
 		if room, err := dir.Room(); err == nil && room < minRoom {
 			found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 				What:   fmt.Sprintf("bucket %s refuses large objects: its disk on node %s is full, apart from storage_min_free", p.ID, s.node),
-				Remedy: fullDiskRemedy(p), Command: shell.Join("df", "-h", dir.Path())})
+				Remedy: s.fullDiskRemedy(p, dir.Path()), Command: shell.Join("df", "-h", dir.Path())})
 		}
 	}
 

@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/actors/groups"
 	"github.com/framedb/framedb/actors/ingest"
 	"github.com/framedb/framedb/actors/ingest/intake"
-	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/frames"
 	client "github.com/framedb/framedb/client/ingest"
@@ -55,7 +54,7 @@ func (a *agent) openIngest(context.Context) error {
 	a.ingest.Service, err = ingest.New(ingest.Config{
 		Router: a.ingest.intake, Agent: a.node, SpoolDir: a.dir.Join(datadir.SpoolDir), Keeps: a.keepsDir,
 		MemoryBytes: a.cfg.IngestMemoryBytes, SpoolBytes: a.cfg.IngestSpoolBytes, SpoolAge: a.cfg.IngestSpoolAge,
-		SpoolMinFree: config.SpoolMinFree(&a.cfg), SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
+		SpoolDiskLimit: a.spoolLimit(), SyncEvery: a.cfg.IngestSyncEvery, SpillAfter: a.cfg.IngestSpillAfter,
 		FlushFor: ingestFlush, Logger: a.log, Registerer: a.metrics,
 	})
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/actors/recorder"
-	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
@@ -21,7 +20,7 @@ const recorderFlush = 2 * time.Second
 func (a *agent) openRecorder(context.Context) error {
 	pool := clusterpool.New(frames.Config{Password: a.password, Sentinels: a.sentinels, Logger: a.log}, nil)
 	a.recorder = recorder.New(recorder.Config{
-		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), MinFree: config.SpoolMinFree(&a.cfg), View: a.store.View, Store: a.objects.Store,
+		Node: a.node, Dir: a.dir.Join(datadir.RecordingDir), DiskLimit: a.spoolLimit(), View: a.store.View, Store: a.objects.Store,
 		Alive: a.alive, Logger: a.log, Registerer: a.metrics, Crashes: a.crashes, Clocks: a.clocks,
 		Cluster: func(name wire.ClusterName) (*frames.Cluster, error) { return pool.Get(a.store.View(), name) },
 		Usage: func(ctx context.Context, p *wire.PersistentInstance) (float64, float64, error) {

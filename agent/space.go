@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
@@ -42,7 +41,7 @@ const (
 type spaceMonitor struct {
 	node    wire.NodeName
 	dir     string
-	minFree func(dir string) int64
+	limitOn func(dir string) diskLimit
 	view    func() *state.View
 	objects *pool.Pool
 	locator pool.Locator
@@ -59,8 +58,7 @@ type spaceMonitor struct {
 }
 
 func (a *agent) watchSpace(context.Context) error {
-	minFree := func(dir string) int64 { return config.StorageMinFreeOn(&a.cfg, dir) }
-	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), minFree: minFree, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
+	a.space = &spaceMonitor{node: a.node, dir: a.dir.Join(datadir.StorageDir), limitOn: a.storageLimit, view: a.store.View, objects: a.objects, log: a.log, trims: a.recorder.Trims,
 		locator: a.locator(), buckets: a.buckets, local: a.storage.StorageNodeBound()}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("disk space", func() error {
@@ -92,7 +90,9 @@ func (s *spaceMonitor) disk(dir string) (sqlstore.Disk, error) {
 	if fs.Blocks == 0 { // a file system without a size
 		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
 	}
-	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: s.minFree(dir)}, nil
+
+	minFree, whyFull := s.limitOn(dir)()
+	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: minFree, WhyFull: whyFull}, nil
 }
 
 func (s *spaceMonitor) measureAll(ctx context.Context) {
@@ -151,7 +151,7 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),
-			Remedy: fullDiskRemedy(p), Command: shell.Join("df", "-h", s.dirOf(p))})
+			Remedy: s.fullDiskRemedy(p, s.dirOf(p)), Command: shell.Join("df", "-h", s.dirOf(p))})
 	}
 	if p.Bodies != nil {
 		return found, nil // its size is not that of its database
@@ -167,10 +167,13 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	return found, err
 }
 
-func fullDiskRemedy(p *wire.PersistentInstance) string {
+func (s *spaceMonitor) fullDiskRemedy(p *wire.PersistentInstance, dir string) string {
 	if findings.NeverFreesSpace(p) {
 		return fmt.Sprintf("TiDB's embedded store never frees the space of deleted objects. Enlarge the disk, or create an instance on MariaDB, "+
 			"copy with framedb object cp %s/ NEW/, and remove this one.", p.ID)
+	}
+	if _, why := s.limitOn(dir)(); why != "" {
+		return strings.ToUpper(why[:1]) + why[1:] + "."
 	}
 	return "Delete objects, or free some space on that file system."
 }

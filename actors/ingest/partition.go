@@ -240,7 +240,7 @@ func (p *partition) openSpool() (*spool.Log, error) {
 	}
 	cfg := p.service.cfg
 	log, err := spool.Open(spoolOf(cfg.SpoolDir, p.key), spool.Config{
-		MaxBytes: cfg.SpoolBytes, MaxAge: cfg.SpoolAge, MinFree: cfg.SpoolMinFree,
+		MaxBytes: cfg.SpoolBytes, MaxAge: cfg.SpoolAge, MinFree: cfg.SpoolMinFree, DiskLimit: cfg.SpoolDiskLimit,
 		SyncEvery: cfg.SyncEvery, Quota: p.service.quota, OnDamage: p.damaged, Open: cfg.open,
 	})
 	if err != nil {

@@ -50,6 +50,8 @@ type Config struct {
 	SpoolAge time.Duration
 	// SpoolMinFree is how much of the spools' disk stays free; see spool.Config.
 	SpoolMinFree int64
+	// SpoolDiskLimit, if not nil, takes its place; see spool.Config.
+	SpoolDiskLimit func() (minFree int64, whyFull string)
 	// SyncEvery trades the durability of spooled frames for speed; see spool.Config. With the
 	// default of 0, frames are synced before they are acknowledged.
 	SyncEvery time.Duration

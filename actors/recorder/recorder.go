@@ -31,7 +31,9 @@ type Config struct {
 	Dir string
 	// MinFree is how many bytes waiting segments must leave free on that disk.
 	MinFree int64
-	View    func() *state.View
+	// DiskLimit, if not nil, returns a MinFree that may change. It must not block.
+	DiskLimit func() (minFree int64, whyFull string)
+	View      func() *state.View
 	// Alive returns the nodes whose agents are alive.
 	Alive func() map[wire.NodeName]bool
 	// Store returns the objects of a persistent instance.

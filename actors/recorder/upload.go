@@ -59,7 +59,7 @@ func (r *Recorder) uploadAll(ctx context.Context, quota Quota) {
 		quota.Add(bytes - counted)
 		counted = bytes
 		used, limit := quota.Used()
-		r.evictOldest(max(used-limit/100*spoolShare, r.cfg.MinFree-r.freeBytes()))
+		r.evictOldest(max(used-limit/100*spoolShare, r.minFree()-r.freeBytes()))
 		for _, id := range r.unattended() {
 			uploaders.Go(func() {
 				if !job.Repeat(ctx, crashPause, func(ctx context.Context) { r.drain(ctx, id, true) }, r.crashed) {
@@ -358,4 +358,14 @@ func (r *Recorder) takeOldest(excess int64) (deleted []*segment) {
 		r.tidyLocked(s.folder)
 	}
 	return deleted
+}
+
+// minFree returns how many bytes waiting segments must leave free now.
+func (r *Recorder) minFree() int64 {
+	if r.cfg.DiskLimit == nil {
+		return r.cfg.MinFree
+	}
+
+	minFree, _ := r.cfg.DiskLimit()
+	return minFree
 }

@@ -51,8 +51,12 @@ func (l *Log) admit(total int64) error {
 	case l.cfg.MaxAge > 0 && d.Records > 0 && l.cfg.Now().Sub(d.Oldest) > l.cfg.MaxAge:
 		return full("the oldest frame has been in the spool since %v, longer than %v", d.Oldest.UTC(), l.cfg.MaxAge)
 	}
-	if free, err := l.cfg.free(l.dir); err == nil && l.cfg.MinFree > 0 && free-total < l.cfg.MinFree {
-		e := wire.Errorf(wire.CodeDiskFull, "%d bytes are free on the spool's disk, and %d must stay free", free, l.cfg.MinFree)
+	minFree, whyFull := l.cfg.DiskLimit()
+	if free, err := l.cfg.free(l.dir); err == nil && minFree > 0 && free-total < minFree {
+		e := wire.Errorf(wire.CodeDiskFull, "%d bytes are free on the spool's disk, and %d must stay free", free, minFree)
+		if whyFull != "" {
+			e.Message += "; " + whyFull
+		}
 		e.RetryAfter = retryDiskFull
 		return e
 	}

@@ -35,6 +35,9 @@ type Config struct {
 	// MinFree is how many bytes of the disk must stay free. Default 256 MiB. A negative value
 	// disables the check.
 	MinFree int64
+	// DiskLimit, if not nil, returns a MinFree that may change, and what has filled the disk if that is
+	// known. It must not block.
+	DiskLimit func() (minFree int64, whyFull string)
 	// SyncEvery is how long a requested sync may be delayed. Zero syncs before Append returns.
 	// A longer time is faster, but a power cut (not a process crash) loses the records
 	// appended since the last sync.
@@ -62,6 +65,10 @@ func (c *Config) applyDefaults() {
 	c.SegmentBytes = min(c.SegmentBytes, max(c.MaxBytes/8, 1))
 	if c.MinFree == 0 {
 		c.MinFree = DefaultMinFree
+	}
+	if c.DiskLimit == nil {
+		minFree := c.MinFree
+		c.DiskLimit = func() (int64, string) { return minFree, "" }
 	}
 	if c.OnDamage == nil {
 		c.OnDamage = func(Damage) {}

@@ -387,3 +387,19 @@ func readGrowing(l *Log, buf []byte, limit int) (Batch, []byte, error) {
 		buf = make([]byte, b.Need)
 	}
 }
+
+func TestAppendFollowsALimitThatChanges(t *testing.T) {
+	t.Parallel()
+	minFree := int64(16 << 20)
+	l := open(t, t.TempDir(), Config{
+		DiskLimit: func() (int64, string) { return minFree, "images have filled it" },
+		free:      func(string) (int64, error) { return 18 << 20, nil },
+	})
+	add(t, l, "taken")
+
+	minFree = 20 << 20
+	_, err := l.Append(payloads("refused"), true)
+	if wire.CodeOf(err) != wire.CodeDiskFull || !strings.HasSuffix(err.Error(), "images have filled it") {
+		t.Errorf("got %v, want disk_full with its reason", err)
+	}
+}

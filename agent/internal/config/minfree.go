@@ -8,6 +8,7 @@ import (
 	"github.com/knadh/koanf/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/framedb/framedb/agent/internal/diskspace"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -18,6 +19,9 @@ const (
 	// kubernetesMinFree is the default of both keys on Kubernetes, in percent. By default, the kubelet
 	// evicts pods when less than 10 to 15 % of its disk are free.
 	kubernetesMinFree = 20
+	// kubernetesLowestFree takes its place while FrameDB has less than its own share; see package diskspace.
+	kubernetesLowestFree = 16
+
 	maxMinFreePercent = 90
 )
 
@@ -61,6 +65,25 @@ func StorageMinFreeOn(c *Config, dir string) int64 {
 // SpoolMinFree returns ingest_spool_min_free in bytes.
 func SpoolMinFree(c *Config) int64 {
 	return max(c.IngestSpoolMinFree, shareOfDisk(c.DataDir, c.minFreePercents[spoolMinFreeKey]))
+}
+
+// StorageMinimumOn is like StorageMinFreeOn, with the exception for FrameDB's own share.
+func StorageMinimumOn(c *Config, dir string) diskspace.Minimum {
+	return diskspace.Minimum{Bytes: StorageMinFreeOn(c, dir), Lowest: c.lowestFree(storageMinFreeKey, c.StorageMinFree, dir)}
+}
+
+// SpoolMinimum is like SpoolMinFree, with that exception.
+func SpoolMinimum(c *Config) diskspace.Minimum {
+	return diskspace.Minimum{Bytes: SpoolMinFree(c), Lowest: c.lowestFree(spoolMinFreeKey, c.IngestSpoolMinFree, c.DataDir)}
+}
+
+// lowestFree returns 0 unless a key has the value of Kubernetes. It does not matter who has given that
+// value, because the chart's values and Config.YAML spell it out.
+func (c *Config) lowestFree(key string, atLeast int64, dir string) int64 {
+	if c.minFreePercents[key] != kubernetesMinFree || c.Driver != KubernetesDriver {
+		return 0
+	}
+	return max(atLeast, shareOfDisk(dir, kubernetesLowestFree))
 }
 
 // shareOfDisk returns a percentage of the file system on which a directory lies or will be created.

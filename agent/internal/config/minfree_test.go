@@ -42,6 +42,17 @@ func TestMinFreeMayBeAShareOfTheDisk(t *testing.T) {
 		}
 	}
 
+	for environ, want := range map[string][2]int64{
+		"FRAMEDB_STORAGE_MIN_FREE=20%": {0, 0},
+		"FRAMEDB_DRIVER=kubernetes":    {share(16), share(16)},
+		"FRAMEDB_DRIVER=kubernetes FRAMEDB_STORAGE_MIN_FREE=20% FRAMEDB_INGEST_SPOOL_MIN_FREE=21%": {share(16), 0},
+	} {
+		c, err := load(environ)
+		if got := [2]int64{StorageMinimumOn(&c, c.BodiesDir).Lowest, SpoolMinimum(&c).Lowest}; err != nil || got != want {
+			t.Errorf("%s: got %d, %v as the lowest; want %d", environ, got, err, want)
+		}
+	}
+
 	if c, _ := load("FRAMEDB_CONFIG=" + file); !strings.Contains(c.YAML(), "storage_min_free: 35%") {
 		t.Errorf("got\n%s\nwant the percentage", c.YAML())
 	}

@@ -1,6 +1,7 @@
 package buckets
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ type Dir struct {
 	id      wire.FrameDBID
 	node    wire.NodeName
 	marker  string
-	minFree int64
+	limit   func() (minFree int64, whyFull string)
 	buffers *buffers.Pool
 	cache   *objectcache.Cache // gives way if it is on the same disk
 
@@ -207,7 +208,9 @@ func (d *Dir) explain(err error) error {
 }
 
 func (d *Dir) diskFull() error {
-	return wire.Errorf(wire.CodeDiskFull, "the disk of bucket %s on node %s is full, apart from the agent's storage_min_free: delete objects or free disk space", d.id, d.node)
+	_, why := d.limit()
+	return wire.Errorf(wire.CodeDiskFull, "the disk of bucket %s on node %s is full, apart from the agent's storage_min_free: %s",
+		d.id, d.node, cmp.Or(why, "delete objects or free disk space"))
 }
 
 func syncDir(path string) error {

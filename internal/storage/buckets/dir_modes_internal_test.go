@@ -50,7 +50,7 @@ func TestDirBecomesReachableOnlyIfThatExposesNothingElse(t *testing.T) {
 
 func TestDirErrorsOfTheDiskNameNoBody(t *testing.T) {
 	t.Parallel()
-	dir, name := &Dir{path: t.TempDir()}, bodies.Name{1, 2, 3}
+	dir, name := &Dir{path: t.TempDir(), limit: noDiskLimit}, bodies.Name{1, 2, 3}
 	if err := os.WriteFile(filepath.Dir(dir.pathOf(name)), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func (d *Dir) Room() (int64, error) {
 	return max(free+d.cache.Reclaimable(d.path), 0), err
 }
 
-// free returns the free space beyond minFree, which may be negative.
+// free returns the free space beyond the limit, which may be negative.
 func (d *Dir) free() (int64, error) {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(d.path, &disk); err != nil {
@@ -38,7 +38,9 @@ func (d *Dir) free() (int64, error) {
 	if disk.Blocks == 0 { // a file system without a size
 		return math.MaxInt64 / 2, nil
 	}
-	return int64(disk.Bavail)*int64(disk.Bsize) - d.minFree, nil
+
+	minFree, _ := d.limit()
+	return int64(disk.Bavail)*int64(disk.Bsize) - minFree, nil
 }
 
 func (d *Dir) checkRoom(n int64) error {

@@ -52,7 +52,8 @@ func (s *Service) LimitDatabase(ctx context.Context, p *wire.PersistentInstance,
 	dir := s.Dir(p)
 	free, err := dir.free()
 	if err == nil {
-		_, err = database.SetRoom(ctx, sqlstore.Disk{Free: free + dir.minFree + dir.cache.Reclaimable(dir.path), MinFree: dir.minFree})
+		minFree, whyFull := dir.limit()
+		_, err = database.SetRoom(ctx, sqlstore.Disk{Free: free + minFree + dir.cache.Reclaimable(dir.path), MinFree: minFree, WhyFull: whyFull})
 	}
 	if err != nil && s.cfg.Logger != nil {
 		s.cfg.Logger.Warn("a new database is not limited by storage_min_free yet", "framedb_id", p.ID, "err", err)

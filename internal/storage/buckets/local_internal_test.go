@@ -227,9 +227,9 @@ func TestCacheGivesWayBeforeABodyIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := &Dir{path: t.TempDir(), cache: cache}
+	dir := &Dir{path: t.TempDir(), cache: cache, limit: noDiskLimit}
 	free, _ := dir.free()
-	dir.minFree = free + 1<<39
+	dir.limit = func() (int64, string) { return free + 1<<39, "" }
 
 	if room, err := dir.Room(); room < 1<<38 {
 		t.Errorf("got %d bytes of room and %v, want those of the cache too", room, err)

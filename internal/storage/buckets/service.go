@@ -32,9 +32,10 @@ type Config struct {
 	Node wire.NodeName
 	// Dir is the setting bodies_dir. Each bucket of this node has a folder in it.
 	Dir string
-	// MinFree is the disk space in bytes that bodies leave free.
-	MinFree int64
-	View    func() *state.View
+	// DiskLimit returns the disk space in bytes that bodies leave free now, and what has filled the disk if
+	// that is known. It must not block. Nil leaves nothing free.
+	DiskLimit func() (minFree int64, whyFull string)
+	View      func() *state.View
 	// Deployment returns the ID of this agent's deployment. ReceiptsDir, in its data directory, remembers
 	// which folders it has claimed. Only an agent needs them.
 	Deployment  func() string
@@ -92,8 +93,14 @@ const (
 	idleTimeout = time.Minute
 )
 
+func noDiskLimit() (minFree int64, whyFull string) { return 0, "" }
+
 // New returns a Service; it starts nothing.
 func New(cfg Config) *Service {
+	if cfg.DiskLimit == nil {
+		cfg.DiskLimit = noDiskLimit
+	}
+
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
@@ -207,7 +214,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 	return &Dir{
 		path:   path,
 		marker: markerOf(p),
-		id:     p.ID, node: s.cfg.Node, minFree: s.cfg.MinFree, buffers: &s.buffers, cache: s.cfg.Cache,
+		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: &s.buffers, cache: s.cfg.Cache,
 		unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// spoolReserve is what spools leave free beyond Config.MinFree, so that they cost no bucket its room.
+// spoolReserve is what spools leave free beyond Config.DiskLimit, so that they cost no bucket its room.
 const spoolReserve = 1 << 30
 
 // Spool is a file without a name, for bytes that wait to be stored. Close frees its space.
@@ -29,7 +29,9 @@ func (s *Service) Spool() (*Spool, error) {
 		file.Close()
 		return nil, err
 	}
-	return &Spool{File: file, minFree: s.cfg.MinFree + spoolReserve}, nil
+
+	minFree, _ := s.cfg.DiskLimit()
+	return &Spool{File: file, minFree: minFree + spoolReserve}, nil
 }
 
 // HasRoom reports whether the spool may grow to a size. The disk must also have room for the stored copy.

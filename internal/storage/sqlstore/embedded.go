@@ -39,8 +39,9 @@ type Embedded struct {
 
 	// These take the place of the table framedb_room, which would cost a sync each second.
 	mu        sync.Mutex
-	isLimited bool  // guarded by mu
-	room      int64 // guarded by mu
+	isLimited bool   // guarded by mu
+	room      int64  // guarded by mu
+	whyFull   string // guarded by mu
 }
 
 // NewEmbedded returns the database in a file.
@@ -82,6 +83,7 @@ func (e *Embedded) setRoom(ctx context.Context, db *sql.DB, disk Disk) (int64, e
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.isLimited, e.room = true, unused+max(disk.Free-disk.MinFree, 0)
+	e.whyFull = disk.WhyFull
 	return e.room, nil
 }
 

@@ -1,6 +1,7 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -16,6 +17,9 @@ type Disk struct {
 	Free int64
 	// MinFree is what puts must leave free.
 	MinFree int64
+	// WhyFull, if not empty, says what has filled the disk and what to do, in at most 500 bytes. It ends the
+	// error of a refused put.
+	WhyFull string
 }
 
 // framedb_room has one row with the bytes that puts may still add as rows and as parts.
@@ -68,6 +72,7 @@ func (b *Backend) SetRoom(ctx context.Context, disk Disk) (bytes int64, err erro
 		return b.embedded.setRoom(ctx, b.db, disk)
 	}
 
+	b.saveWhyFull(ctx, disk.WhyFull)
 	err = b.withRetries(ctx, "set the room", func(ctx context.Context) error {
 		const unused = "SELECT CAST(COALESCE(SUM(data_free), 0) AS SIGNED) FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = "
 		var inRows, inParts int64
@@ -112,7 +117,7 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		if b.embedded.takeRoom(n) {
 			return nil
 		}
-		return b.limits.diskFull()
+		return b.limits.diskFull(b.whyFull(ctx))
 	}
 	if b.room.take(kind, n, following) {
 		return nil
@@ -127,7 +132,7 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 		res, err = b.db.ExecContext(ctx, "UPDATE framedb_room SET refused = "+b.dialect.now+" WHERE "+b.roomIsCurrent())
 	}
 	if affected(res, err) {
-		return b.limits.diskFull()
+		return b.limits.diskFull(b.whyFull(ctx))
 	}
 	if err == nil || noSuchTable(err) {
 		b.room.mu.Lock()
@@ -138,8 +143,8 @@ func (b *Backend) reserve(ctx context.Context, kind roomKind, n, following int64
 }
 
 // diskFull returns the error for a put beyond the room that SetRoom has given.
-func (l Limits) diskFull() error {
-	remedy := "delete objects or free disk space"
+func (l Limits) diskFull(why string) error {
+	remedy := cmp.Or(why, "delete objects or free disk space")
 	if strings.Contains(l.Engine, "TiDB") {
 		remedy = "TiDB's embedded store never frees the space of deleted objects, so enlarge the disk, or move to an instance on MariaDB with framedb object cp"
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -29,7 +30,7 @@ func TestQuotaLimitsPuts(t *testing.T) {
 		return err
 	}
 	setRoom := func(free int64) {
-		if _, err := agent.SetRoom(t.Context(), sqlstore.Disk{Free: minFree + free, MinFree: minFree}); err != nil {
+		if _, err := agent.SetRoom(t.Context(), sqlstore.Disk{Free: minFree + free, MinFree: minFree, WhyFull: "logs have filled it"}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -40,7 +41,7 @@ func TestQuotaLimitsPuts(t *testing.T) {
 		}
 	}
 	setRoom(0)
-	if err := put("small", 1); !errors.Is(err, wire.ErrDiskFull) {
+	if err := put("small", 1); !errors.Is(err, wire.ErrDiskFull) || !strings.Contains(err.Error(), "logs have filled it") {
 		t.Fatalf("a small put on the full disk: %v", err)
 	}
 	store := objects.New(agent)

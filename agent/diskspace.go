@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"path/filepath"
+
+	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/datadir"
+	"github.com/framedb/framedb/agent/internal/diskspace"
+	"github.com/framedb/framedb/internal/retry"
+)
+
+// meterDisks has a goroutine of its own, because counting the files of a large bucket takes long.
+func (a *agent) meterDisks(context.Context) error {
+	a.meter = diskspace.New(diskspace.Config{
+		Dirs: map[string]diskspace.Kind{
+			filepath.Clean(a.cfg.BodiesDir):  diskspace.Objects,
+			a.dir.Join(datadir.StorageDir):   diskspace.Objects,
+			a.dir.Join(datadir.SpoolDir):     diskspace.Waiting,
+			a.dir.Join(datadir.RecordingDir): diskspace.Waiting,
+			a.dir.Join(datadir.RaftDir):      diskspace.State,
+			a.dir.Join(datadir.ProcessDir):   diskspace.State,
+			a.dir.Join(datadir.CacheDir):     diskspace.State,
+		},
+		Highest: func(dir string) int64 { return max(config.StorageMinFreeOn(&a.cfg, dir), config.SpoolMinFree(&a.cfg)) },
+	})
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("disk usage", func() error {
+		for retry.Sleep(ctx, retry.NextTick(spaceInterval)) {
+			a.meter.Update(ctx)
+		}
+		return nil
+	})
+	a.lifecycle.started("disk usage", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+	return nil
+}
+
+// diskLimit is diskspace.Disk.Limit for one setting.
+type diskLimit func() (minFree int64, whyFull string)
+
+// storageLimit returns the limit of persistent instances on the disk of a directory.
+func (a *agent) storageLimit(dir string) diskLimit {
+	return a.limitOn(dir, config.StorageMinimumOn(&a.cfg, dir))
+}
+
+// spoolLimit returns the limit of the spool, and of the segments that wait.
+func (a *agent) spoolLimit() diskLimit { return a.limitOn(a.cfg.DataDir, config.SpoolMinimum(&a.cfg)) }
+
+func (a *agent) limitOn(dir string, minimum diskspace.Minimum) diskLimit {
+	disk := a.meter.Of(dir)
+	return func() (int64, string) { return disk.Limit(minimum) }
+}
