@@ -61,6 +61,7 @@ serviceAccount:
 # To change it later, move its content there while the node's agent is stopped.
 dataHostPath: /var/lib/framedb
 # What buckets, recordings, the spool and the cache leave free, so that the kubelet evicts no pod.
+# With this value, they may go on to 16% while they have less than a tenth of the disk.
 # On a disk of their own, a size such as 1GiB is enough.
 minFree: 20%
 
