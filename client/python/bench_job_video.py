@@ -4,7 +4,7 @@ Its arguments are `FPS opencv FILE`, or `FPS framedb ADDRESS FOLDER NAME`.
 """
 
 import json
-import resource
+import re
 import sys
 import time
 from pathlib import Path
@@ -38,5 +38,5 @@ def with_framedb(fps: int, address: str, folder: str, name: str) -> int:
 if __name__ == "__main__":
     start = time.process_time()
     count = {"opencv": with_opencv, "framedb": with_framedb}[sys.argv[2]](int(sys.argv[1]), *sys.argv[3:])
-    peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    peak = int(re.findall(r"VmHWM:\s+(\d+)", Path("/proc/self/status").read_text())[0]) / 1024
     print(json.dumps({"frames": count, "seconds": time.process_time() - start, "peak": peak}))
