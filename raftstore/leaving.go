@@ -13,9 +13,10 @@ import (
 // cordon that lasts would leave acknowledged writes on a single disk.
 const minSeats = 3
 
-// hasPermanent reports whether an agent that is not ephemeral is registered, alive or not.
+// hasPermanent reports whether an agent that is not ephemeral is registered, alive or not. A cordoned one
+// does not count: if it is the last, its deletion would take the only vote along.
 func hasPermanent(nodes []*wire.Node) bool {
-	return slices.ContainsFunc(nodes, func(n *wire.Node) bool { return !n.Ephemeral && !n.Deleted })
+	return slices.ContainsFunc(nodes, func(n *wire.Node) bool { return !n.Ephemeral && !n.Deleted && !n.Cordoned })
 }
 
 // follow sets what an agent's registration says about it. node is nil if there is none.

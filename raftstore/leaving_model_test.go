@@ -101,6 +101,7 @@ func (p *pool) react(t *rapid.T) {
 
 	for _, m := range p.where((*machine).isUp) {
 		m.row = &wire.Node{Name: m.Name, Ephemeral: p.hasCloud && m.isSpot, Draining: p.hasCloud && m.isCordoned}
+		m.row.Cordoned = m.row.Draining
 	}
 	p.plan(t)
 }
@@ -157,7 +158,8 @@ func (p *pool) checkSettled(t *rapid.T) {
 	}
 
 	isPermanent := func(m *machine) bool { return m.Alive && !m.isSpot }
-	if p.count(isPermanent) > 0 && p.count(func(m *machine) bool { return m.isLiveVoter() && m.isSpot }) > 0 {
+	stays := func(m *machine) bool { return isPermanent(m) && !m.isCordoned }
+	if p.count(stays) > 0 && p.count(func(m *machine) bool { return m.isLiveVoter() && m.isSpot }) > 0 {
 		t.Fatalf("got an ephemeral voter beside a permanent agent: %+v", p.view())
 	}
 

@@ -76,6 +76,22 @@ func TestVotesLeaveEphemeralAndDrainingAgents(t *testing.T) {
 	}
 }
 
+func TestVotesReturnToEphemeralAgentsWhenTheLastPermanentOneIsCordoned(t *testing.T) {
+	t.Parallel()
+	nodes := []*wire.Node{
+		{Name: "a", Cordoned: true, Draining: true}, {Name: "b", Ephemeral: true}, {Name: "c", Ephemeral: true}, {Name: "d", Ephemeral: true},
+	}
+
+	e := servers(t, "aL+ b+ c+ d+")
+	e.Cloud = true
+	for i, node := range nodes {
+		e.Servers[i].follow(node, true, hasPermanent(nodes))
+	}
+	if got := finalVoters(t, e); got != "bcd" {
+		t.Errorf("got the voters %s, want bcd", got)
+	}
+}
+
 func TestDrainingVotersDoNotWaitForAgentsThatLag(t *testing.T) {
 	t.Parallel()
 	e := servers(t, "aL+ bV+ cV+d dV+d fV+d g+ h+")
