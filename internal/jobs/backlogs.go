@@ -18,6 +18,8 @@ const (
 	backlogPatience = 2 * time.Second
 	// backlogMemory is how long a count that is due still answers while the next one runs.
 	backlogMemory = time.Hour
+	// maxBacklogErrorRest is the longest time for which a failed count stands.
+	maxBacklogErrorRest = time.Minute
 )
 
 // backlogKey has the scope, because a narrow token counts only its own objects.
@@ -40,6 +42,14 @@ type backlogEntry struct {
 	dueAt  time.Time
 	// counting is closed when the running count ends. It is nil if there is none.
 	counting chan struct{}
+}
+
+// isStale is true for a failure as soon as it is due, because during an outage any name fails.
+func (e *backlogEntry) isStale(now time.Time) bool {
+	if e.counting != nil || now.Before(e.dueAt) {
+		return false
+	}
+	return e.err != nil || now.Sub(e.dueAt) > backlogMemory
 }
 
 // get calls start if a count is due. That must call its argument once, with the outcome.
@@ -70,7 +80,7 @@ func (b *backlogs) enter(key backlogKey) (entry *backlogEntry, counting <-chan s
 	defer b.mu.Unlock()
 
 	now := time.Now()
-	maps.DeleteFunc(b.byKey, func(_ backlogKey, e *backlogEntry) bool { return e.counting == nil && now.Sub(e.dueAt) > backlogMemory })
+	maps.DeleteFunc(b.byKey, func(_ backlogKey, e *backlogEntry) bool { return e.isStale(now) })
 	if b.byKey == nil {
 		b.byKey = map[backlogKey]*backlogEntry{}
 	}
@@ -92,9 +102,13 @@ func (b *backlogs) finish(key backlogKey, took time.Duration, backlog Backlog, e
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
+	rest := max(backlogRest, backlogRestFactor*took)
+	if err != nil {
+		rest = min(rest, maxBacklogErrorRest)
+	}
+
 	entry := b.byKey[key]
-	entry.latest, entry.err = backlog, err
-	entry.dueAt = time.Now().Add(max(backlogRest, backlogRestFactor*took))
+	entry.latest, entry.err, entry.dueAt = backlog, err, time.Now().Add(rest)
 	close(entry.counting)
 	entry.counting = nil
 

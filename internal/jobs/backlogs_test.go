@@ -61,3 +61,18 @@ func TestBacklogsForgetAnUnknownJob(t *testing.T) {
 		t.Errorf("got %v and %d entries, want ErrNotFound and none", err, len(b.byKey))
 	}
 }
+
+func TestBacklogsForgetAFailedCountSoon(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b backlogs
+		key := backlogKey{scope: "failing"}
+		b.enter(key)
+		b.finish(key, 5*time.Minute, Backlog{}, wire.Errorf(wire.CodeUnavailable, "the mount is away"))
+
+		<-time.After(maxBacklogErrorRest)
+		b.enter(backlogKey{})
+		if b.byKey[key] != nil {
+			t.Errorf("got %+v after %v, want the failure forgotten", b.byKey[key], maxBacklogErrorRest)
+		}
+	})
+}

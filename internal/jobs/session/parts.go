@@ -135,6 +135,9 @@ func (se *session) save(l *lease, answers []byte) {
 // twice. It drops those that exceed maxLateBytes, which the worker still has for the object's result.
 func (se *session) saveLater(l *lease, answers []byte) {
 	size := int64(len(answers))
+	if se.job.Results.CheckFits(l.task.Bucket, size) != nil {
+		return // no room would ever be enough
+	}
 	if se.lateBytes.Add(size) > maxLateBytes {
 		se.lateBytes.Add(-size)
 		return

@@ -39,6 +39,18 @@ func (b *fullBucket) Save(_ context.Context, _ *schedule.Task, answers []byte, c
 	return nil
 }
 
+// smallBucket can never hold more than smallBucketSize bytes.
+type smallBucket struct{ Results }
+
+const smallBucketSize = 10
+
+func (smallBucket) CheckFits(_ wire.FrameDBID, size int64) error {
+	if size > smallBucketSize {
+		return wire.Errorf(wire.CodeTooLarge, "it exceeds the bucket's size")
+	}
+	return nil
+}
+
 type standingVersion struct{ Control }
 
 func (standingVersion) IsSuperseded(context.Context, wire.FrameDBID) (bool, error) { return false, nil }
@@ -63,7 +75,7 @@ func (changingFile) Checksum(context.Context, *schedule.Task) (objects.Sum, bodi
 // holding returns a session whose worker holds a linked file, as its item 0.
 func holding(t *testing.T, bucket *fullBucket, file changingFile, hello jobwire.Hello) (*session, *lease) {
 	l := &lease{task: schedule.Task{IsLinked: true}}
-	job := Job{Control: standingVersion{}, Inputs: file, Parts: bucket}
+	job := Job{Control: standingVersion{}, Inputs: file, Parts: bucket, Results: smallBucket{}}
 
 	return &session{job: job, hello: &hello, storing: t.Context(), reading: t.Context(), leases: map[uint64]*lease{0: l}}, l
 }
@@ -102,6 +114,19 @@ func TestSavesOutlastALongOutageBeforeAPartialResult(t *testing.T) {
 		slices.Sort(bucket.saved)
 		if !slices.Equal(bucket.saved, []string{"a", "b"}) {
 			t.Errorf("got the saves %q, want a and b", bucket.saved)
+		}
+	})
+}
+
+func TestSaveThatCanNeverFitDoesNotHoldItsObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		bucket := &fullBucket{roomAt: time.Now().Add(time.Hour)}
+		se, l := holding(t, bucket, changingFile{}, jobwire.Hello{})
+
+		sendSaves(t, se, "more than the bucket's size")
+		l.lateSaves.Wait()
+		if !time.Now().Before(bucket.roomAt) {
+			t.Error("got a save that waits for room, want it dropped")
 		}
 	})
 }
