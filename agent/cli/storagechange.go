@@ -44,7 +44,7 @@ func (fl *storageFlags) addShared(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&fl.addresses, "external", "", "host:port of a TiDB or MySQL server that exists already, which FrameDB never stops; separate the nodes of one database by commas")
 	f.StringVar(&fl.external.User, "external-user", "", "user at that server (default "+wire.DefaultStorageUser+")")
-	f.StringVar(&fl.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+")")
+	f.StringVar(&fl.external.Database, "external-database", "", "database at that server (default "+wire.DefaultDatabase+"; for a bucket, framedb_NAME_IDENTITY)")
 	f.BoolVar(&fl.external.TLS, "external-tls", false, "connect to that server by TLS")
 	f.StringVar(&fl.caFile, "external-ca", "", "PEM file with the authority of that server's certificate; implies --external-tls")
 	f.StringVar(&fl.backup.Schedule, "backup", "", `when to back it up: a cron line in UTC, or "@every 6h", "@daily" and the like`)

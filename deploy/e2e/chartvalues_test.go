@@ -295,6 +295,8 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"env: {KEY: {secretKeyRef: {name: a}}}":                 "valueFrom",
 		"extraObjects: [{kind: Secret}]":                        "metadata",
 		"apply: {buckets: [{name: corpus}]}":                    "buckets",
+		"imagePullSecrets: [regcred]":                           "imagePullSecrets",
+		"origins: [{name: nas, server: a, path: /b}]":           "server",
 		"enabled: 'no'":                                         "enabled",
 	} {
 		out, err := exec.Command("helm", "template", "framedb", chart, "--values", file(t, values)).CombinedOutput()
