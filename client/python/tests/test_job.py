@@ -131,7 +131,7 @@ def test_item_decodes_a_picture(folder: Folder) -> None:
     picture = np.random.default_rng(1).integers(0, 255, (4, 6, 3), np.uint8)
     folder.put({name: cv2.imencode(name, picture)[1].tobytes() for name in (".png", ".tiff")} | {"empty": b""})
 
-    with pytest.raises(framedb.JobFailedError, match=r"empty: .*cannot decode the object"):
+    with pytest.raises(framedb.JobFailedError, match=r"empty: .*the file is empty"):
         folder.job.run(lambda item: item.numpy())
     assert [value.tolist() for value in folder.results().values()] == [picture.tolist()] * 2
 
