@@ -92,7 +92,7 @@ func (c *Client) translate(key string, err error) error {
 			f = byStatus(res.StatusCode)
 		}
 	case errors.Is(err, http.ErrSchemeMismatch):
-		f = fault{wire.CodeUnavailable, "insecure", "S3 answers in plain HTTP: set this to true, or give its port for HTTPS"}
+		f = fault{wire.CodeUnavailable, "endpoint", "S3 answers in plain HTTP: set insecure to true, or give its port for HTTPS"}
 	case errors.As(err, &untrusted):
 		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -46,7 +47,7 @@ func TestS3ErrorsAreTranslated(t *testing.T) {
 
 func TestServerWithoutTLSNamesTheSettingInsecure(t *testing.T) {
 	err := (&Client{Bucket: "b"}).translate("k", &url.Error{Op: "Get", Err: http.ErrSchemeMismatch})
-	if got := wire.AsError(err).Field; got != "insecure" {
-		t.Errorf("got the field %q in %v, want insecure", got, err)
+	if got := wire.AsError(err); got.Field != "endpoint" || !strings.Contains(got.Message, "set insecure to true") {
+		t.Errorf("got %v, want the field endpoint, and insecure as the remedy", err)
 	}
 }
