@@ -76,6 +76,7 @@ func testRemedyOfFilesThatAreLeftOut(fx remedyFixture) {
 
 func testRemedyOfALinksNode(fx remedyFixture) {
 	spec := fx.newLink()
+	spec.Shared = false // other nodes take over a shared link
 	far := spec
 	far.Node = "n4"
 	refusal := func() string {
