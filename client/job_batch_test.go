@@ -84,11 +84,13 @@ func TestJobBatchesFollowTheSharedCases(t *testing.T) {
 		t.Fatalf("got %d cases and %v", len(cases), err)
 	}
 	for _, c := range cases {
-		t.Run(c.Name, c.run)
+		t.Run(c.Name, func(t *testing.T) { c.run(t, false) })
+		t.Run(c.Name+", item by item", func(t *testing.T) { c.run(t, true) })
 	}
 }
 
-func (c batchCase) run(t *testing.T) {
+// run plays the case. An eager worker looks at its queue after each item, which must not change its calls.
+func (c batchCase) run(t *testing.T, isEager bool) {
 	var calls []batchCall
 	for _, call := range c.Calls {
 		calls = append(calls, slices.Repeat([]batchCall{call}, max(call.Times, 1))...)
@@ -110,17 +112,23 @@ func (c batchCase) run(t *testing.T) {
 
 	var sent bytes.Buffer
 	jc := &jobConn{run: run, items: newJobQueue(), out: bufio.NewWriter(&sent)}
-	want := map[uint64]string{}
-	for _, count := range c.Arrivals {
-		for range count {
-			id := uint64(len(want) + 1)
-			want[id] = fmt.Sprint("result", id)
-			jc.items.add(&JobItem{id: id}, slices.Contains(c.Alone, id), false)
-		}
-
+	work := func() {
 		for call := jc.items.take(t.Context(), run.size.get()); call != nil; call = jc.items.take(t.Context(), run.size.get()) {
 			jc.process(call)
 		}
+	}
+
+	want := map[uint64]string{}
+	for _, count := range c.Arrivals {
+		for i := range count {
+			id := uint64(len(want) + 1)
+			want[id] = fmt.Sprint("result", id)
+			jc.items.add(&JobItem{id: id}, slices.Contains(c.Alone, id), i < count-1)
+			if isEager {
+				work()
+			}
+		}
+		work()
 	}
 
 	for _, id := range c.Failed {

@@ -79,7 +79,7 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
-	if len(q.waiting) == 0 || (q.hasMore && len(q.waiting) < size) {
+	if len(q.waiting) == 0 || (q.hasMore && !q.hasFullCallLocked(size)) {
 		return nil
 	}
 	if q.waiting[0].isAlone {
@@ -105,6 +105,24 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 	q.waiting = q.waiting[len(call.items):]
 	copy(q.waiting, skipped)
 	return call
+}
+
+// hasFullCallLocked reports whether further items would leave the next call as it is. The queue must not be empty.
+func (q *jobQueue) hasFullCallLocked(size int) bool {
+	if q.waiting[0].isAlone {
+		return true
+	}
+
+	together := 0
+	for _, w := range q.waiting {
+		if !w.isAlone {
+			together++
+		}
+		if together == size {
+			return true
+		}
+	}
+	return false
 }
 
 // remove reports whether the item was still waiting.

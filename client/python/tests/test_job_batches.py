@@ -82,3 +82,21 @@ def test_batches_follow_the_shared_cases(case: dict[str, Any], caplog: Any) -> N
     warnings = [text for text in caplog.messages if " has failed:\n" not in text]
     assert len(warnings) == len(case.get("warnings", []))
     assert all(words in text for words, text in zip(case.get("warnings", []), warnings, strict=True))
+
+
+def test_batch_waits_for_more_although_a_suspect_fills_the_queue() -> None:
+    ours, theirs = socket.socketpair()
+
+    def send(n: int, more: bool) -> None:
+        theirs.sendall(encode({"op": "item", "id": n, "item": {"alone": n == 2}, "more": more}))
+
+    with theirs, contextlib.closing(Bell()) as bell:
+        signals = Signals(bell.writer, can_time_out=False)
+        with contextlib.closing(Connection(ours, {}, bell, signals, None)) as connection:
+            for n in (1, 2, 3):
+                send(n, more=True)
+            theirs.sendall(encode({"op": "progress", "progress": {"left": 4}}))
+            assert connection.take(3, connection.has_other_work) == []
+
+            send(4, more=False)
+            assert [lease.id for lease in connection.take(3, lambda: False)] == [1, 3, 4]

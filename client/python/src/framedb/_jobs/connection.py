@@ -144,19 +144,14 @@ class Connection:
 
     def take(self, batch: int, is_called_off: Callable[[], bool]) -> list[Lease]:
         """Wait for the next items. There are none once the connection has ended, or the wait is called off."""
-
-        def has_batch() -> bool:
-            return len(self._waiting) >= batch or (bool(self._waiting) and not self._expects_more)
-
         with self._changed:
             self._taken = []
-            self._wait_idle(lambda: has_batch() or is_called_off())
-            if self.has_ended or not has_batch():
+            if not (leases := self._next_batch(batch)):
+                self._wait_idle(lambda: bool(self._next_batch(batch)) or is_called_off())
+                leases = self._next_batch(batch)
+            if self.has_ended:
                 return []
 
-            first = next(iter(self._waiting.values()))
-            together = (lease for lease in self._waiting.values() if not lease.is_alone)
-            leases = [first] if first.is_alone or batch == 1 else list(islice(together, batch))
             for lease in leases:
                 del self._waiting[lease.id]
             self._taken = leases
@@ -260,6 +255,17 @@ class Connection:
         self._changed, self.has_ended = threading.Condition(), True
         with contextlib.suppress(OSError):
             os.close(self._socket.detach())
+
+    def _next_batch(self, size: int) -> list[Lease]:
+        """Return the items of the next call, or none while items that are on their way may still join it."""
+        first = next(iter(self._waiting.values()), None)
+        if first is None:
+            return []
+        if first.is_alone or size == 1:
+            return [first]
+
+        together = list(islice((lease for lease in self._waiting.values() if not lease.is_alone), size))
+        return [] if self._expects_more and len(together) < size else together
 
     def _queue(self, encoded: bytes) -> None:
         if not self.has_ended and not self.has_left:
