@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
@@ -34,7 +36,7 @@ func (a *agent) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	a.lifecycle.started("REST API", server.Shutdown)
+	a.lifecycle.started("REST API", stopAPI(a.log, server.Shutdown))
 	for _, l := range a.listeners {
 		a.background("REST API", func() error { return server.Serve(l) })
 	}
@@ -42,6 +44,25 @@ func (a *agent) serve(ctx context.Context) error {
 		a.background("S3 endpoint", func() error { return server.ServeS3(a.s3) })
 	}
 	return nil
+}
+
+// requestGrace is the part of stopTimeout in which running requests may finish.
+const requestGrace = 3 * time.Second
+
+// stopAPI returns the API's stop. A request that outlasts requestGrace, such as a long download, is cut off.
+// Its client gets an error, but the agent has not failed.
+func stopAPI(log *slog.Logger, shutdown func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, requestGrace)
+		defer cancel()
+
+		err := shutdown(ctx)
+		if errors.Is(err, context.DeadlineExceeded) {
+			log.Warn("requests were still running, and have been cut off", "after", requestGrace)
+			return nil
+		}
+		return err
+	}
 }
 
 // laterProblem is a problem of an agent that has been ready. The API keeps serving then, even if no

@@ -158,7 +158,7 @@ func New(cfg Config) (*Server, error) {
 }
 
 func (cfg *Config) newHTTPServer(h http.Handler) *http.Server {
-	return &http.Server{
+	server := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: readHeaderTimeout,
 		WriteTimeout:      web.WriteTimeout,
@@ -167,6 +167,8 @@ func (cfg *Config) newHTTPServer(h http.Handler) *http.Server {
 		ConnContext:       web.WithConn,
 		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
 	}
+	closeUnusedConnsOnShutdown(server)
+	return server
 }
 
 func (cfg *Config) dialOther(ctx context.Context, network, addr string) (net.Conn, error) {
