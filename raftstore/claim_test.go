@@ -19,7 +19,7 @@ type arbiter struct {
 
 func (a *arbiter) claim(_ context.Context, dataID string, _ []wire.NodeName) error {
 	a.holder.CompareAndSwap(nil, &dataID)
-	if *a.holder.Load() != dataID {
+	if holder := a.holder.Load(); holder == nil || *holder != dataID { // a test may just have cleared it
 		a.refusals.Add(1)
 		return errors.New("claimed")
 	}
