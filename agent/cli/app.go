@@ -27,6 +27,8 @@ type app struct {
 	chosenAddr string
 	output     format
 	timeout    time.Duration
+	// jobsWait, if not 0, replaces statusJobsWait.
+	jobsWait time.Duration
 	// terminal reports whether a reader or writer is a terminal.
 	terminal func(stream any) bool
 }

@@ -150,6 +150,7 @@ type cliFixture struct {
 	ctx      context.Context
 	// stopAfter, if positive, interrupts the command after this many lines of output.
 	stopAfter int
+	jobsWait  time.Duration
 }
 
 type writerFunc func([]byte) (int, error)
@@ -159,7 +160,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func (s cliFixture) run(t *testing.T, args ...string) outcome {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	root := newRoot(&app{program: "framedb", terminal: func(any) bool { return s.terminal }}, "v1")
+	root := newRoot(&app{program: "framedb", jobsWait: s.jobsWait, terminal: func(any) bool { return s.terminal }}, "v1")
 	root.SetIn(strings.NewReader(s.stdin))
 	root.SetErr(&errOut)
 	root.SetArgs(append([]string{"--addr", s.api.URL}, args...))

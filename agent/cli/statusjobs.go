@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,7 @@ func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJo
 		return statusJobs{}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, statusJobsWait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.jobsWait, statusJobsWait))
 	defer cancel()
 
 	all, err := s.client.Jobs(ctx, "")

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
@@ -34,7 +35,7 @@ func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
 	f := newFakeAPIWithBucket(t)
 	f.answer("GET /v1/jobs", all)
 
-	got := cliFixture{api: f}.run(t, "status").stdout
+	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
 	want := regexp.MustCompile(`STATE\ncorpus +job24 .* finished with failures\ncorpus +job0 .* finished\n(?s:.*)and 5 more; see framedb job list`)
 	if !want.MatchString(got) {
 		t.Errorf("got\n%s\nwant a match for %s", got, want)
