@@ -156,6 +156,7 @@ func redoTakesOutdatedResult(fx *fixture) {
 	fx.wantRedone("upper", `{"all":true}`, 1)
 
 	origin.Write("a", "a")
+	fx.scan()
 	fx.connect("corpus/upper", docs).finish(1, 0, "docs/a")
 }
 
