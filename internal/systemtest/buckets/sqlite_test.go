@@ -170,10 +170,12 @@ func TestSQLiteOnAFullDiskRefusesPutsAndTakesDeletes(t *testing.T) {
 
 	a.FillDisk()
 	a.AwaitOutput("status"+overTCP, 0, "corpus refuses puts", "Other files take", "of its 96 MiB")
-	wantRefusal(t, putCorpus(a, "more", 100_000), "507", "storage_min_free")
-	polltest.Eventually(t, func() error { // the database may learn the reason after the status
+
+	// The status may be that of a nearly full disk, and the database may learn the reason after it.
+	polltest.Eventually(t, func() error {
 		return agenttest.ContainsAll(fmt.Sprint(putCorpus(a, "more", 100_000)), "other files take")
 	})
+	wantRefusal(t, putCorpus(a, "more", 100_000), "507", "storage_min_free")
 
 	for i := range 9 {
 		a.Framedb(fmt.Sprint("object rm corpus/", i, overTCP), 0)
