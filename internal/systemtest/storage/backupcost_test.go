@@ -38,7 +38,7 @@ func cpuSeconds(b *testing.B, a *agenttest.Agent) (seconds float64) {
 	return seconds
 }
 
-// BenchmarkBackup backs small results up from MariaDB to S3, and restores them. Give it -benchtime 1x.
+// BenchmarkBackup backs small results up from MariaDB to S3, and restores them. Give it -benchtime 1x -timeout 0.
 func BenchmarkBackup(b *testing.B) {
 	files := b.TempDir()
 	for i := range resultsPerFolder {
@@ -47,9 +47,9 @@ func BenchmarkBackup(b *testing.B) {
 	}
 
 	_, released := agenttest.Release(b)
-	b.Run("released/10000", func(b *testing.B) { measureBackup(b, released, files, 1) })
-	b.Run("current/10000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 1) })
-	b.Run("current/100000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 10) })
+	b.Run("released/200000", func(b *testing.B) { measureBackup(b, released, files, 20) })
+	b.Run("current/200000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 20) })
+	b.Run("current/2000000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 200) })
 }
 
 func measureBackup(b *testing.B, binary, files string, folders int) {
