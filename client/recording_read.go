@@ -113,7 +113,7 @@ func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions
 	if err != nil {
 		return nil, err
 	}
-	clip := &Clip{body: res.Body, causeOfCut: func() string { return r.causeOfCut(ctx, res.Header.Get(wire.HeaderAnswer)) }}
+	clip := &Clip{body: res.Body, errorOfCut: func() error { return r.errorOfCut(ctx, res.Header.Get(wire.HeaderAnswer)) }}
 	if json.Unmarshal([]byte(res.Header.Get(wire.HeaderCovers)), &clip.Covers) != nil && !opts.NoWait {
 		res.Body.Close()
 		return nil, wire.Errorf(wire.CodeConflict, "the agent cannot wait for a recording: upgrade it")
@@ -124,24 +124,37 @@ func (r *Recording) open(ctx context.Context, req request, opts RecordingOptions
 // cutTimeout bounds the question why an answer was cut off.
 const cutTimeout = 5 * time.Second
 
-// causeOfCut asks the agent why it has stopped sending an answer.
-func (r *Recording) causeOfCut(ctx context.Context, answer string) string {
-	const unknown = "its log has the cause"
+// errorOfCut returns the error for an answer that the agent has stopped sending.
+func (r *Recording) errorOfCut(ctx context.Context, answer string) error {
+	cause, code := r.causeOfCut(ctx, answer)
+	if code == wire.CodeConflict { // the period is at fault, so another attempt cannot help
+		return wire.Errorf(wire.CodeConflict, "%s", cause)
+	}
+
+	cause = cmp.Or(cause, "its log has the cause")
+	return wire.Errorf(wire.CodeUnavailable, "the recording is incomplete, because the agent stopped sending it: %s", cause)
+}
+
+// causeOfCut asks the agent why it has stopped sending an answer. What it does not say is empty.
+func (r *Recording) causeOfCut(ctx context.Context, answer string) (string, wire.Code) {
 	if answer == "" { // an older agent
-		return unknown
+		return "", ""
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	res, err := r.get(ctx, recordingRequest(r.source, wire.Period{}).sub("cut").with("answer", answer))
 	if err != nil {
-		return unknown
+		return "", ""
 	}
 	defer res.Body.Close()
 
-	var cut struct{ Cause string }
+	var cut struct {
+		Cause string
+		Code  wire.Code
+	}
 	_ = json.NewDecoder(res.Body).Decode(&cut) // or it stays empty
-	return cmp.Or(cut.Cause, unknown)
+	return cut.Cause, cut.Code
 }
 
 // get sends a request that only ctx limits.
@@ -169,14 +182,15 @@ type Clip struct {
 	// Covers is empty with NoWait and an agent of data format 3.
 	Covers     wire.Coverage
 	body       io.ReadCloser
-	causeOfCut func() string
+	errorOfCut func() error
 }
 
-// Read returns an ErrUnavailable if the agent stops before the end.
+// Read returns an ErrUnavailable if the agent stops before the end, or an ErrConflict if the rest of the
+// period does not fit into the same video.
 func (c *Clip) Read(p []byte) (int, error) {
 	n, err := c.body.Read(p)
 	if err == io.ErrUnexpectedEOF {
-		err = wire.Errorf(wire.CodeUnavailable, "the recording is incomplete, because the agent stopped sending it: %s", c.causeOfCut())
+		err = c.errorOfCut()
 	}
 	return n, err
 }

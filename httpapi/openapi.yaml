@@ -1719,11 +1719,11 @@ paths:
       operationId: getRecordingCut
       tags: [recordings]
       summary: Say why an answer with a recording was cut off
-      description: Ask the agent that has sent the answer. It remembers its last 256 causes. For any other answer, `cause` is empty.
+      description: Ask the agent that has sent the answer. It remembers its last 256 causes. For any other answer, `cause` is empty. `code` is that of the error, and `conflict` means that the period is at fault.
       parameters:
       - {name: answer, in: query, required: true, description: the header X-Framedb-Answer of that answer, schema: {type: string}}
       responses:
-        '200': {description: the cause, content: {application/json: {schema: {type: object, required: [cause], properties: {cause: {type: string}}}}}}
+        '200': {description: the cause, content: {application/json: {schema: {type: object, required: [cause], properties: {cause: {type: string}, code: {type: string}}}}}}
         default: *failure
   /v1/recordings/{source}/marks:
     parameters: *sourcePath

@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import subprocess
 import threading
 import time
 from collections.abc import Iterable, Iterator
@@ -9,7 +10,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from agents import Agent, eventually
+from agents import Agent, eventually, program
 from test_examples import EXAMPLES, has_joined, running
 
 import framedb
@@ -175,6 +176,27 @@ def test_recording_says_why_a_clip_is_cut_off(recorder: Agent, recorded: framedb
 
     with pytest.raises(framedb.UnavailableError, match="stopped sending it: segment"):
         b"".join(db.recording("yard").mp4(start, start + 31))
+
+
+def test_clip_blames_its_period_for_a_change_within_a_middle_segment(
+    recorder: Agent, recorded: framedb.FrameDB, tmp_path: Path
+) -> None:
+    db, start = recorded, int(time.time()) - 61
+    db.map("lane")
+    recorder.run("ingestion", "set", "lane", "--record", "archive")
+    eventually(lambda: has_joined(db, "recording-lane"), "nothing records")
+
+    for second in (0, 1, 30, 31, 32, 60, 61, 90):
+        db.put("lane", np.zeros((32, 32, 3), np.uint8), time=start + second, format="png" if second == 31 else "jpeg")
+    change = f'to frames "png" at {datetime.fromtimestamp(start + 31, timezone.utc):%Y-%m-%dT%H:%M:%S}'
+
+    with pytest.raises(framedb.ConflictError, match=change):
+        b"".join(db.recording("lane").mp4(start, start + 61))
+
+    period = [f"--{flag}={text}" for flag, text in period_query(start, start + 61).items()]
+    command = [program(), "--addr", recorder.addr, "recording", "get", "lane", tmp_path / "clip.mp4", *period]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert (done.returncode, change in done.stderr, list(tmp_path.iterdir())) == (4, True, []), done.stderr
 
 
 def test_job_names_the_remedies_for_a_recording_that_is_not_in_a_bucket(recorded: framedb.FrameDB) -> None:

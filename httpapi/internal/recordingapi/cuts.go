@@ -21,6 +21,7 @@ const keptCuts = 256
 type cut struct {
 	source    wire.SourceID
 	id, cause string
+	code      wire.Code
 }
 
 // cutList has the latest cuts. It is safe for concurrent use.
@@ -37,23 +38,24 @@ func (l *cutList) add(c cut) {
 	l.cuts = slices.Delete(l.cuts, 0, max(0, len(l.cuts)-keptCuts))
 }
 
-func (l *cutList) causeOf(source wire.SourceID, id string) string {
+// find returns an empty cut for an unknown answer.
+func (l *cutList) find(source wire.SourceID, id string) cut {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	for _, c := range l.cuts {
 		if c.source == source && c.id == id {
-			return c.cause
+			return c
 		}
 	}
-	return ""
+	return cut{}
 }
 
 // abort closes the connection. The response has no length, so a regular end would pass for the whole period.
 func (s *Service) abort(ctx context.Context, c *gin.Context, r request, err error) {
 	if ctx.Err() == nil {
 		s.cfg.Logger.Warn("a recording was not sent to its end", "source", r.source, "err", err)
-		s.cuts.add(cut{r.source, c.Writer.Header().Get(wire.HeaderAnswer), err.Error()})
+		s.cuts.add(cut{r.source, c.Writer.Header().Get(wire.HeaderAnswer), err.Error(), wire.CodeOf(err)})
 		c.Writer.Flush() // the header of a short answer is still in the buffer
 	}
 	panic(http.ErrAbortHandler)
@@ -66,5 +68,9 @@ func (s *Service) Cut(c *gin.Context) (web.Reply, error) {
 		return web.Reply{}, err
 	}
 
-	return web.OK(map[string]string{"cause": s.cuts.causeOf(r.source, r.query.Get("answer"))})
+	found := s.cuts.find(r.source, r.query.Get("answer"))
+	return web.OK(struct {
+		Cause string    `json:"cause"`
+		Code  wire.Code `json:"code,omitempty"`
+	}{found.cause, found.code})
 }

@@ -102,6 +102,11 @@ func stillOf(f *ingest.Frame) video.Still {
 	return s
 }
 
+// segmentAt describes a segment that would begin with f.
+func segmentAt(f *ingest.Frame) *Segment {
+	return &Segment{Period: wire.Period{From: f.Time}, Kind: wire.RecordedFrames, Codec: stillOf(f).Encoding()}
+}
+
 // stored returns the frames of sorted segments that lie in p, without their IDs. A frame that
 // was recorded twice, because the agent died before it could acknowledge it or because its file
 // was sent again, comes once.
@@ -167,6 +172,10 @@ func (r *Reader) writeStills(ctx context.Context, w io.Writer, encoding string, 
 			position += step
 		}
 		still := stillOf(&f)
+		if still.Encoding() != encoding {
+			return errChange(&Segment{Kind: wire.RecordedFrames, Codec: encoding}, segmentAt(&f))
+		}
+
 		still.PTS, last = position, f.Time
 		if err := out.Write(still); err != nil {
 			return err

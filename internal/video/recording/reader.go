@@ -89,6 +89,7 @@ func errChange(before, after *Segment) error {
 
 // checkStills describes the first frame in p, and refuses a change of the encoding before any byte is sent.
 // A segment names only its first frame's encoding. The next one shows a change in it, so only the ends are read.
+// A change that is undone before the next segment is left to writeStills.
 func (r *Reader) checkStills(ctx context.Context, segments []Segment, p wire.Period) (first *Segment, err error) {
 	for i := range segments {
 		s := &segments[i]
@@ -120,7 +121,7 @@ func (r *Reader) checkFrames(ctx context.Context, segments []Segment, p wire.Per
 			break // the video ends there, with that error
 		}
 
-		frame := &Segment{Period: wire.Period{From: f.Time}, Kind: wire.RecordedFrames, Codec: stillOf(&f).Encoding()}
+		frame := segmentAt(&f)
 		first = cmp.Or(first, frame)
 		if frame.Codec != first.Codec {
 			return nil, errChange(first, frame)

@@ -103,7 +103,7 @@ class _Answer(Generic[T]):
         source: str,
         connection: http.client.HTTPConnection,
         response: http.client.HTTPResponse,
-        cause_of_cut: Callable[[str], str],
+        cause_of_cut: Callable[[str], tuple[str, str]],
     ) -> None:
         self._source, self._connection, self._response = source, connection, response
         self._cause_of_cut = cause_of_cut
@@ -127,7 +127,11 @@ class _Answer(Generic[T]):
             data = self._response.read(n)
         except (OSError, http.client.HTTPException) as e:
             self.close()
-            cause = self._cause_of_cut(self._response.headers.get("X-Framedb-Answer", "")) or repr(e)
+            cause, code = self._cause_of_cut(self._response.headers.get("X-Framedb-Answer", ""))
+            if code == "conflict":  # the period is at fault, so another attempt cannot help
+                raise ConflictError(cause) from None
+
+            cause = cause or repr(e)
             raise UnavailableError(f"the recording is incomplete, because the agent stopped sending it: {cause}") from e
         if len(data) < n:
             self._ended = True
@@ -200,7 +204,7 @@ class _Resumable(_Answer[Item]):
         source: str,
         connection: http.client.HTTPConnection,
         response: http.client.HTTPResponse,
-        cause_of_cut: Callable[[str], str],
+        cause_of_cut: Callable[[str], tuple[str, str]],
         reopen: Callable[[dict[str, str]], _Opened],
     ) -> None:
         super().__init__(source, connection, response, cause_of_cut)
@@ -332,18 +336,19 @@ class Recording:
         """
         return RecordingJob(self._client, self._source, name, version, fps, size, keep, bucket)
 
-    def _cause_of_cut(self, answer: str) -> str:
-        """Return why the agent has stopped sending an answer, or "" if it does not say."""
+    def _cause_of_cut(self, answer: str) -> tuple[str, str]:
+        """Return why the agent has stopped sending an answer, and the error's code. What it does not say is ""."""
         if not answer:  # an older agent
-            return ""
+            return "", ""
 
         target = f"{self._path}/cut?{urlencode({'answer': answer})}"
         try:
             connection, response = self._client.current().open("GET", target, None, {}, _CUT_TIMEOUT)
             with contextlib.closing(connection):
-                return str(json.load(response)["cause"])
+                cut = json.load(response)
         except (Error, OSError, http.client.HTTPException, ValueError):  # the agent may be gone
-            return ""
+            return "", ""
+        return str(cut["cause"]), str(cut.get("code", ""))
 
     def _reopen(self, route: str, query: dict[str, str], period: dict[str, str]) -> _Opened:
         return self._open(route, {**query, **period, "wait": "false"})
