@@ -148,8 +148,7 @@ func (st *stretch) visitSiblings(folder string) error {
 
 	var siblings []Object
 	err := st.list(folder, false, func(o Object) bool {
-		isBegun := strings.HasSuffix(o.Key, "/") && strings.HasPrefix(st.previous, o.Key)
-		if isSibling(o.Key, folder) && (o.Key > st.previous || isBegun) {
+		if isSibling(o.Key, folder) && o.Key > st.previous {
 			siblings = append(siblings, o)
 		}
 		return true
