@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -64,7 +65,31 @@ func clusterInfo(ctx context.Context, s *session, args []string) error {
 	if sentinelErr == nil {
 		d.Topology = &topology
 	}
-	return s.print(d, func() { s.printDetails(&d, sentinelErr) })
+	return s.print(d, func() {
+		if s.isDead(ctx, cluster.Status.Owner) {
+			d.markStale()
+		}
+		s.printDetails(&d, sentinelErr)
+	})
+}
+
+// isDead reports whether the agent knows that a node is dead.
+func (s *session) isDead(ctx context.Context, node wire.NodeName) bool {
+	st, err := s.client.Status(ctx)
+	return err == nil && slices.ContainsFunc(st.Members, func(m wire.Member) bool { return m.Name == node && !m.Alive })
+}
+
+// markStale replaces the good news that a dead owner has left behind by "unknown".
+func (d *clusterDetails) markStale() {
+	if st := &d.Cluster.Status; st.Phase == wire.PhaseReady {
+		st.Phase, st.Reason = phaseUnknown, ownerAway
+	}
+
+	for i := range d.Members {
+		if m := &d.Members[i]; m.Health == wire.HealthHealthy {
+			m.Health, m.Reason = healthUnknown, ownerAway
+		}
+	}
 }
 
 func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
@@ -79,7 +104,7 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 	if c.Status.Reason != "" {
 		t.row("Reason", c.Status.Reason)
 	}
-	t.row("Members", fmt.Sprintf("%d of %d ready, quorum %d", c.Status.ReadyMembers, c.Replicas, c.Quorum))
+	t.row("Members", fmt.Sprintf("%s of %d ready, quorum %d", readyMembers(c), c.Replicas, c.Quorum))
 	if c.AcrossNodes {
 		t.row("Across nodes", "on")
 	}

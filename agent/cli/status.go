@@ -25,6 +25,12 @@ var errDegraded = errors.New("the deployment is degraded")
 // phaseUnknown is shown for a stored phase that its owner cannot keep up to date.
 const phaseUnknown wire.Phase = "unknown"
 
+// healthUnknown is the same for a member's health.
+const healthUnknown wire.Health = "unknown"
+
+// ownerAway is the reason that is shown with them.
+const ownerAway = "its owner is unavailable"
+
 // statusReport is the stored status together with the agent's current findings.
 type statusReport struct {
 	wire.Status
@@ -95,7 +101,6 @@ func (st *statusReport) unavailable(node wire.NodeName) bool {
 // markStale changes a stored phase from "ready" to "unknown" if the findings contradict
 // it.
 func (st *statusReport) markStale() {
-	const ownerAway = "its owner is unavailable"
 	for i := range st.Clusters {
 		c := &st.Clusters[i]
 		fails := func(f wire.Finding) bool {
@@ -229,14 +234,18 @@ func memberRole(m *wire.Member) string {
 	return raftRole(m.Leader, m.Voter)
 }
 
+// readyMembers returns the number of ready members, or "?" if that is stale.
+func readyMembers(c *wire.Cluster) string {
+	if c.Status.Phase == phaseUnknown {
+		return "?"
+	}
+	return fmt.Sprint(c.Status.ReadyMembers)
+}
+
 func (s *session) clusterTable(clusters []wire.Cluster) {
 	t := newTable(s.out, "CLUSTER", "NODE TAG", "PHASE", "MEMBERS", "MASTER", "OWNER", "REASON")
 	for _, c := range clusters {
-		ready := fmt.Sprint(c.Status.ReadyMembers)
-		if c.Status.Phase == phaseUnknown {
-			ready = "?"
-		}
-		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%s/%d", ready, c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)
+		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%s/%d", readyMembers(&c), c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)
 	}
 	t.flush()
 }

@@ -41,8 +41,12 @@ func sizeOf(p *wire.PersistentInstance) string {
 }
 
 // readyServers returns "1/1 3/3 2/2" for PD, TiKV and TiDB, or one fraction for a single
-// server.
+// server. It returns "?" if the stored counts are stale.
 func readyServers(p *wire.PersistentInstance) string {
+	if p.Status.Phase == phaseUnknown {
+		return "?"
+	}
+
 	have, want := p.Status.Ready, p.Replicas
 	if isSingleServer(p) {
 		ready, _ := countServers(p)

@@ -1,0 +1,32 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
+	t.Parallel()
+	f, st := newFakeAPI(t), status()
+	st.Members[0].Alive = false // the owner of the cluster cameras and the instance archive
+	f.answer("GET /v1/status", st)
+
+	for line, wants := range map[string][]string{
+		"status":               {"archive node-1 unknown tidb ? "},
+		"cluster info cameras": {"Phase unknown", "Members ? of 3 ready", "node-0 redis master unknown", ownerAway},
+
+		// Programs get what the owner has observed last.
+		"cluster info cameras -o json": {`"phase": "` + string(wire.PhaseReady), `"health": "` + string(wire.HealthHealthy)},
+	} {
+		o := cliFixture{api: f}.run(t, strings.Fields(line)...)
+		got := strings.Join(strings.Fields(o.stdout), " ")
+
+		for _, want := range wants {
+			if o.code != 0 || !strings.Contains(got, want) {
+				t.Errorf("%s: got exit code %d and\n%s%s\nwant %q", line, o.code, o.stdout, o.stderr, want)
+			}
+		}
+	}
+}
