@@ -206,7 +206,7 @@ If its files are really gone, give --force.`,
 		}),
 	}
 
-	cmd.Flags().BoolVar(&scan.Force, "force", false, "accept an origin that has none of its former files")
+	cmd.Flags().BoolVar(&scan.Force, "force", false, "accept an origin that has none of its previous files")
 	return cmd
 }
 

@@ -58,7 +58,7 @@ func (a *app) bucketRepair() *cobra.Command {
 		Short: "Replace a damaged database, and keep all that can be read",
 		Long: `Replace the damaged database of a bucket. The new one gets each row that can be read,
 and each large object. The backups then add what is missing, the newest first. The
-former database is kept. The bucket answers no call until its rows are copied.
+previous database is kept. The bucket answers no call until its rows are copied.
 
 The command names the objects that are gone, and those that may be back in an older
 version. It exits with 1 unless it knows that all objects are as before. Run the jobs

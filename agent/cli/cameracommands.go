@@ -23,12 +23,12 @@ func (a *app) cameraAdd() *cobra.Command {
 	var add wire.AddCamera
 	cmd := &cobra.Command{
 		Use:   "add SOURCE URL",
-		Short: "Add a camera, whose frames programs can then take",
-		Long: `Add a camera, whose frames programs can then take. URL begins with rtsp, rtmp or http (JPEG,
-MJPEG, FLV, MPEG-TS, HLS), each also with TLS. The source is mapped with consumer groups, and
-moves when its node drains or dies. If there is no cluster, one is created.
+		Short: "Add a camera, whose frames programs can then consume",
+		Long: `Add a camera, whose frames programs can then consume. URL begins with rtsp, rtmp or http
+(JPEG, MJPEG, FLV, MPEG-TS, HLS), each also with TLS. The source is mapped with consumer groups,
+and moves when its node drains or dies. If there is no cluster, one is created.
 
-The command waits for the first picture. If none comes, it prints the cause and exits with 5.
+The command waits for the first frame. If none comes, it prints the cause and exits with 5.
 The camera stays, and an agent keeps trying.
 
 Without --pixels, the frames are raw pixels in shared memory if they fit, and JPEGs otherwise.`,

@@ -59,8 +59,8 @@ FRAMEDB_ID, FRAMEDB_SOURCE, FRAMEDB_ORIGIN, FRAMEDB_KEY, FRAMEDB_TIME and FRAMED
 environment. If the command fails, the frame is redelivered after a second, and then
 after two. After three failures it counts as failed. With -o json, each line describes one frame.
 
-With --exec and --forward, the group is a stage. What the command prints is JSON, which is laid
-over the frame's meta, and the frame goes on to the source GROUP.ORIGIN. If it prints nothing,
+With --exec and --forward, the group is a stage. What the command prints is JSON, which is merged
+into the frame's meta, and the frame is forwarded to the source GROUP.ORIGIN. If it prints nothing,
 the frame is only acknowledged.
 
 With --until-end, the command exits when each source has had the end of a run, such as the
@@ -84,7 +84,7 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 	f.IntVar(&o.count, "count", 0, "exit after this many frames")
 	f.BoolVar(&o.options.UntilEnd, "until-end", false, "exit when each source has had the end of a run")
 	f.BoolVar(&o.options.Spread, "spread", false, "let several consumers of the group process frames of one source concurrently")
-	f.BoolVar(&o.options.Forward, "forward", false, "hand each frame on, with the output of --exec as its meta")
+	f.BoolVar(&o.options.Forward, "forward", false, "forward each frame, with the output of --exec as its meta")
 	f.DurationVar(&o.options.AckWithin, "ack-within", 0, "redeliver a frame to another consumer if it is not acknowledged in this time (default: never)")
 	f.StringVar(&o.tag, "node-tag", "", "the node tag to read from (default: all tags, one copy of each source)")
 	f.BoolVar(&o.jpeg, "jpeg", false, "turn raw pixels into JPEGs, with the ffmpeg in PATH")

@@ -162,8 +162,8 @@ func (a *app) jobRetry() *cobra.Command {
 	var version string
 	cmd := &cobra.Command{
 		Use:   "retry BUCKET|DIRECTORY NAME",
-		Short: "Let a job try its failed objects again",
-		Long: "Let a job try its failed objects again, also those that have killed their workers.\n\n" +
+		Short: "Retry the failed objects of a job",
+		Long: "Retry the failed objects of a job, also those that have killed their workers.\n\n" +
 			"Running workers try them now, and otherwise the next run does.",
 		ValidArgsFunction: a.completeJob,
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
@@ -181,7 +181,7 @@ func (a *app) jobRetry() *cobra.Command {
 			})
 		}),
 	}
-	cmd.Flags().StringVar(&version, "version", "", "go back to this version, which the job has had; workers of any other stop")
+	cmd.Flags().StringVar(&version, "version", "", "roll back to this earlier version of the job; workers of other versions stop")
 	return cmd
 }
 

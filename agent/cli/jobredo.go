@@ -15,8 +15,8 @@ func (a *app) jobRedo() *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "redo BUCKET|DIRECTORY NAME [KEY...]",
-		Short: "Let a job compute some results again",
-		Long: "Let a job compute some results again.\n\n" +
+		Short: "Recompute some results of a job",
+		Long: "Recompute some results of a job.\n\n" +
 			"It deletes the results of the inputs with these keys, which are those of job results.\n" +
 			"Running workers compute them now, and otherwise the next run does.",
 		Example:           "  framedb job redo ./docs words cat.txt rates.txt\n  framedb job redo corpus words --all",

@@ -32,19 +32,19 @@ the object is stdin. FRAMEDB_BUCKET and FRAMEDB_KEY name the object. In a job on
 DIRECTORY, FRAMEDB_KEY is relative to that.
 
 With --after, the objects are the results of that earlier job on the same DIRECTORY or
-BUCKET. With --source, an argument {source} gets the path of the file with which the first
-job has begun. The result is then computed again when that file changes.
+BUCKET. With --source, an argument {source} gets the path of the first job's input
+file. The result is then computed again when that file changes.
 
 The path is a temporary copy if the command could change the stored file, as root and
 the agent's user can, or cannot reach it, as in most containers.
 
-Start it as often, and on as many nodes, as you like. It ends when the objects of its
-start are done, with the exit code 1 if some have failed. While the command fails for all
+Start it as often, and on as many nodes, as you like. It ends when the objects that existed
+at its start are done, with the exit code 1 if some have failed. While the command fails for all
 objects, it pauses and counts none as failed; after --max-outage it stops. Ctrl-C, SIGTERM and
---timeout end the commands and fail no object; the next run goes on from there.
+--timeout end the commands and fail no object; the next run resumes from there.
 
-A command that an API has refused exits with 75, or fails with the status 429 or 503 or a line
-Retry-After on stderr, as curl -fsS does. That is no attempt, and the job finds the API's rate.`
+To report a rate limit, a command exits with 75, or fails with the status 429 or 503 or a line
+Retry-After on stderr, as curl -fsS does. That does not count as an attempt, and the job slows down.`
 
 // jobRunFlags are the flags of job run.
 type jobRunFlags struct {
@@ -97,11 +97,11 @@ func (a *app) jobRun() *cobra.Command {
 	addKindFlag(cmd, &fl.Kind, "process only")
 	f.StringArrayVar(&fl.Include, "include", nil, "process only the objects whose names match this pattern, such as '*.txt'; may be repeated")
 	f.StringArrayVar(&fl.Exclude, "exclude", nil, "leave out the objects whose names match this pattern; may be repeated")
-	f.BoolVar(&fl.Follow, "follow", false, "go on with objects that arrive later, until interrupted")
+	f.BoolVar(&fl.Follow, "follow", false, "also process objects that arrive later, until interrupted")
 	f.DurationVar(&fl.Timeout, "object-timeout", 0, "end a command after this long, which fails that attempt (default: never)")
 	f.DurationVar(&fl.MaxOutage, "max-outage", 0, "stop when all commands have failed for this long; if given, it also applies at the start (default 2m)")
 	f.IntVar(&fl.Limit, "limit", 0, "process at most this many objects, as a trial, and keep their results")
-	f.StringVar(&fl.contentType, "content-type", "", "the form of the results, such as text/plain or application/json")
+	f.StringVar(&fl.contentType, "content-type", "", "the content type of the results, such as text/plain or application/json")
 	f.StringVar(&fl.after, "after", "", "process the results of this job, in place of the files")
 	f.BoolVar(&fl.source, "source", false, "give an argument {source} the path of the first job's input")
 	f.BoolVar(&fl.unguarded, "unguarded", false,

@@ -119,8 +119,8 @@ func (a *app) jobMove() *cobra.Command {
 		Short: "Keep the results of a directory that has moved",
 		Long: `Keep the results of a directory that has moved. Its jobs continue at the new path.
 
-The command moves no file. A result counts again if its file has kept its bytes. That of a
-quick call for a large file also needs its time, which mv, cp -a and rsync -a keep.`,
+The command moves no file. A result counts again if its file has kept its bytes. If the call was
+quick and the file is large, the modification time must stay too, as with mv, cp -a and rsync -a.`,
 		Example: "  mv photos /mnt/disk/photos\n  framedb job move ./photos /mnt/disk/photos",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.namedOrPersonal().run(moveJobs)(cmd, args)

@@ -19,10 +19,10 @@ import (
 
 const jobWorkersHelp = `Start copies of a program that runs a job, such as one for each GPU.
 
-Each copy gets its own of the --gpus in CUDA_VISIBLE_DEVICES, and a share of the cores
+Each copy gets its share of the --gpus in CUDA_VISIBLE_DEVICES, and a share of the cores
 in OMP_NUM_THREADS, unless that is set. Its lines begin with its number.
 
-A copy is started again if a signal has killed it, or if it has stopped as broken, as
+A copy is restarted if a signal has killed it, or if it has stopped as broken, as
 long as any copy returns results. The command ends when all copies have, with the exit
 code 1 if one has failed. Ctrl-C, SIGTERM and --timeout send SIGTERM to the copies,
 which then store their finished results.`
@@ -58,7 +58,7 @@ func (a *app) jobWorkers() *cobra.Command {
 
 	f := cmd.Flags()
 	f.IntVarP(&copies.Count, "copies", "n", 0, "how many copies run (default: one for each of the --gpus, or 1)")
-	f.StringSliceVar(&copies.GPUs, "gpus", nil, "the GPUs that the copies share out, such as 0,1,2,3")
+	f.StringSliceVar(&copies.GPUs, "gpus", nil, "the GPUs to divide among the copies, such as 0,1,2,3")
 	return cmd
 }
 

@@ -32,10 +32,10 @@ Files that already have the same bytes are skipped. An incomplete file is named
 its checksum is verified. Small objects of a directory arrive together, in tars
 from the agent.
 
-A linked file has no checksum. Its copy gets its time of modification, and is
+A linked file has no checksum. Its copy gets its modification time, and is
 skipped while it has the same size and time.
 
-FILE may be a symbolic link, a device or a pipe. Below a directory, a link in the
+FILE may be a symbolic link, a device or a pipe. Below a directory, a symlink in the
 place of an object's file is replaced, and a device or a pipe is an error.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",

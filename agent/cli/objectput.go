@@ -40,7 +40,7 @@ appended to KEY. A file goes to a KEY that ends with a slash under its own name.
 object becomes visible only when it is complete.
 
 In a directory, an object that already exists with the same bytes and metadata is
-skipped, so a repeated put sends only what differs. Links to files are followed.
+skipped, so a repeated put sends only what differs. Symlinks to files are followed.
 Anything else that is not a file is left out, and the command then fails. The
 content type is guessed from the name unless it is given.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +

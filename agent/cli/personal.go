@@ -62,10 +62,10 @@ func (a *app) openCommand() *cobra.Command {
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "open",
-		Short: "Print the address of the web page, and open it",
-		Long: `Print the address of the web page, and open it in a browser.
+		Short: "Print the address of the web UI, and open it",
+		Long: `Print the address of the web UI, and open it in a browser.
 
-It is the page of your personal agent, unless --addr, ` + client.EnvAddr + ` or ` + client.EnvSocket + `
+It is the web UI of your personal agent, unless --addr, ` + client.EnvAddr + ` or ` + client.EnvSocket + `
 names another. The personal agent's address has a secret, and changes at each start.
 The browser is the program in BROWSER, or else xdg-open if there is a display.`,
 		RunE: func(cmd *cobra.Command, args []string) error {

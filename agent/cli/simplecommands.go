@@ -35,7 +35,7 @@ func (a *app) simpleCommands() []simpleCommand {
 	return []simpleCommand{
 		{group: "backup", use: "targets", short: "List the agent's backup targets", run: listAll(api.BackupTargets, (*session).targetTable)},
 
-		{group: "bucket", use: "list", aliases: "ls", short: "List the buckets with their bytes, places and copies, and their links",
+		{group: "bucket", use: "list", aliases: "ls", short: "List the buckets with their sizes, locations and copies, and their links",
 			long: "COPIES is what FrameDB knows of. It cannot count those of a store or a database.", run: listBuckets},
 		{group: "bucket", use: "remove NAME...", aliases: "rm delete", short: "Remove buckets with their objects",
 			long:     "The name of a set stands for all its members.\n" + removalHelp,
@@ -68,7 +68,7 @@ func (a *app) simpleCommands() []simpleCommand {
 
 		{group: "job", use: "list [BUCKET|DIRECTORY]", aliases: "ls", short: "List the jobs with their counts",
 			long: "A job that is not running costs a listing of its inputs and results.", complete: a.completeFrom(1, bucketNames, nil), run: listJobs},
-		{group: "job", use: "status BUCKET|DIRECTORY NAME", aliases: "show info", short: "Show a job's counts, its objects in work and its failures", complete: a.completeJob, run: showJob},
+		{group: "job", use: "status BUCKET|DIRECTORY NAME", aliases: "show info", short: "Show a job's counts, its objects in progress and its failures", complete: a.completeJob, run: showJob},
 		{group: "job", use: "prune BUCKET|DIRECTORY NAME", short: "Delete the results and failures of inputs that are gone",
 			long: "It also deletes what an older version or content has left for an input that fails now.\n" +
 				"A job never deletes them by itself.", complete: a.completeJob, question: "Delete the results of the deleted inputs (%s)?",
