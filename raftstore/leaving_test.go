@@ -92,6 +92,24 @@ func TestVotesReturnToEphemeralAgentsWhenTheLastPermanentOneIsCordoned(t *testin
 	}
 }
 
+// A deleted node stays registered while it has the only copy of a bucket.
+func TestVotesIgnoreAPermanentAgentWhoseNodeIsDeleted(t *testing.T) {
+	t.Parallel()
+	nodes := []*wire.Node{
+		{Name: "a", Ephemeral: true}, {Name: "b", Ephemeral: true}, {Name: "c", Ephemeral: true}, {Name: "d", Ephemeral: true},
+		{Name: "f", Deleted: true},
+	}
+
+	e := servers(t, "aL+ bV+ cVx d+ fx")
+	e.Cloud = true
+	for i, node := range nodes {
+		e.Servers[i].follow(node, true, hasPermanent(nodes))
+	}
+	if got := finalVoters(t, e); got != "abd" {
+		t.Errorf("got the voters %s, want abd", got)
+	}
+}
+
 func TestDrainingVotersDoNotWaitForAgentsThatLag(t *testing.T) {
 	t.Parallel()
 	e := servers(t, "aL+ bV+ cV+d dV+d fV+d g+ h+")

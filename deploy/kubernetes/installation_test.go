@@ -174,3 +174,40 @@ func TestInstallationIsNotRecordedAfterItsUninstall(t *testing.T) {
 		t.Errorf("got %v, want no record from an agent whose pod is gone", err)
 	}
 }
+
+func TestInstallationIsNotRecordedByAPodThatIsEnding(t *testing.T) {
+	fx := newFakeFixture(t)
+	pod := &corev1.Pod{Spec: corev1.PodSpec{NodeName: "node1"}, ObjectMeta: metav1.ObjectMeta{
+		Name: "agent", Namespace: fx.cfg.Namespace, Labels: map[string]string{"app": "framedb-agent"}, DeletionTimestamp: new(metav1.Now()),
+	}}
+	if err := fx.fake.Tracker().Add(pod); err != nil {
+		t.Fatal(err)
+	}
+
+	agent := fx.installation("node1")
+	if err := errors.Join(agent.Record(fx.ctx, "first"), agent.CheckUnclaimed(fx.ctx, "second")); err != nil {
+		t.Errorf("got %v, want no record", err)
+	}
+}
+
+func TestInstallationWaitsAgainAfterItsRecordIsDeleted(t *testing.T) {
+	fx := newFakeFixture(t)
+	fx.addAgentPod("node1", true)
+	fx.addAgentPod("node2", true)
+
+	agent := fx.installation("node1")
+	agent.waitingSince = time.Now().Add(-absentAgentsWait)
+	if err := fx.installation("node2").Record(fx.ctx, "with data"); err != nil {
+		t.Fatal(err)
+	}
+	if err := agent.Claim(fx.ctx, "empty", nil); !errors.Is(err, wire.ErrConflict) {
+		t.Fatalf("got %v, want a conflict", err)
+	}
+
+	if err := fx.client.ConfigMaps(fx.cfg.Namespace).Delete(fx.ctx, deploymentRecord, metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	if err := agent.Claim(fx.ctx, "empty", nil); err == nil || !strings.Contains(err.Error(), "agents of node2,") {
+		t.Errorf("got %v, want it to wait for node2", err)
+	}
+}

@@ -32,6 +32,14 @@ func TestLimitGivesFrameDBItsShareAndNeverLessThanTheLowest(t *testing.T) {
 	}
 }
 
+// With the higher minimum, each start of an agent would delete the oldest video that waits.
+func TestLimitIsTheLowestUntilTheFirstCount(t *testing.T) {
+	var d Disk
+	if got, _ := d.Limit(Minimum{Bytes: 20 * percent, Lowest: 16 * percent}); got != 16*percent {
+		t.Errorf("got %d %%, want 16 %%", got/percent)
+	}
+}
+
 // fixture has real files on an imagined disk of 64 MiB.
 type fixture struct {
 	t     *testing.T
