@@ -14,7 +14,8 @@ import (
 func (p *Planner) DataOnlyOn(v *state.View, name wire.NodeName) (instances []*wire.PersistentInstance) {
 	for _, in := range v.PersistentInstances() {
 		hasFiles := in.Bodies != nil && in.Bodies.Node == name
-		hasDatabase := p.nodeBound && in.External == nil && in.Status.Owner == name
+		isOnOwnersDisk := in.InAgentPod() || (p.nodeBound && in.External == nil)
+		hasDatabase := isOnOwnersDisk && in.Status.Owner == name
 		if (hasFiles || hasDatabase) && in.Status.Phase != wire.PhaseRemoving {
 			instances = append(instances, in)
 		}

@@ -82,3 +82,22 @@ func TestDrainWaitsForASharedLinkOnlyIfAgentsTakeItOver(t *testing.T) {
 		t.Errorf("got %+v, want the link pending", status)
 	}
 }
+
+func TestDataOnlyOnNamesTheDatabaseInAnAgentsPod(t *testing.T) {
+	s := newSite(t, 1)
+	for id, bodies := range map[wire.FrameDBID]*wire.Bodies{
+		"in-pod":  {Store: "ceph", Identity: "0123456789abcdef", Engine: wire.EngineMariaDB},
+		"on-tidb": {Store: "ceph", Identity: "fedcba9876543210"},
+	} {
+		s.Must(t, state.CreateStorage{ID: id, Password: "its-own", Spec: wire.StorageSpec{NodeTag: "site", Exclusive: true, Bodies: bodies}},
+			state.AssignOwner{Item: state.Item{Storage: id}, Owner: "n1"})
+	}
+
+	planner := NewPlanner("kubernetes", s.members, nil)
+	if got := planner.DataOnlyOn(s.View(), "n1"); len(got) != 1 || got[0].ID != "in-pod" {
+		t.Errorf("got %v, want only the bucket in-pod", got)
+	}
+	if got := planner.DataOnlyOn(s.View(), "n2"); len(got) > 0 {
+		t.Errorf("got %v on another node, want nothing", got)
+	}
+}

@@ -35,7 +35,7 @@ func RemainingWork(st *wire.Status, name wire.NodeName) string {
 	if me.Leader && others(func(m *wire.Member) bool { return m.Voter }) {
 		parts = append(parts, "the leadership")
 	}
-	hasPermanent := slices.ContainsFunc(st.Members, func(m wire.Member) bool { return !m.Ephemeral && !m.Deleted })
+	hasPermanent := slices.ContainsFunc(st.Members, func(m wire.Member) bool { return !m.Ephemeral && !m.Deleted && !m.Cordoned })
 	if me.Voter && others(func(m *wire.Member) bool { return !m.Voter && (!m.Ephemeral || !hasPermanent) }) {
 		parts = append(parts, "a vote")
 	}

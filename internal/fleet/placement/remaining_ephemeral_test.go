@@ -21,3 +21,14 @@ func TestDrainWaitsOnlyForAnAgentThatMayTakeTheVote(t *testing.T) {
 		}
 	}
 }
+
+func TestDrainOfTheLastPermanentNodeWaitsForItsVoteOnceItIsCordoned(t *testing.T) {
+	st := wire.Status{Members: []wire.Member{
+		{Name: "n1", Alive: true, Voter: true, Draining: true, Cordoned: true},
+		{Name: "n2", Alive: true, Ephemeral: true},
+	}}
+
+	if got := RemainingWork(&st, "n1"); got != "a vote" {
+		t.Errorf("got %q, want a vote", got)
+	}
+}
