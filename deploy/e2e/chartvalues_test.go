@@ -297,13 +297,27 @@ func TestChartRefusesBadValues(t *testing.T) {
 		"apply: {buckets: [{name: corpus}]}":                    "buckets",
 		"imagePullSecrets: [regcred]":                           "imagePullSecrets",
 		"origins: [{name: nas, server: a, path: /b}]":           "server",
-		"enabled: 'no'":                                         "enabled",
+		"minFree: 10":                                "minFree: 10 bytes",
+		"resources: {limits: {memory: 2GiB}}":        "resources.limits.memory",
+		"volumeMounts: [{name: s3, mountPath: /s3}]": "there is no volume s3",
+		"enabled: 'no'":                              "enabled",
 	} {
 		out, err := exec.Command("helm", "template", "framedb", chart, "--values", file(t, values)).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s; want an error with %q", values, err, out, want)
 		}
 	}
+}
+
+func TestChartTakesUnusualValuesThatWork(t *testing.T) {
+	t.Parallel()
+	objects := renderChart(t, chart, `
+minFree: 1048576
+resources: {requests: null, limits: {cpu: 2, memory: 2G}}
+origins: [{name: nas, emptyDir: {}}]
+volumeMounts: [{name: data, mountPath: /tmp, subPath: tmp}, {name: origin-nas, mountPath: /mnt/nas}]
+`)
+	checkValue(t, "resources", valueAt(podSpecOf(objects[agentSet]), "containers", 0, "resources"), "limits: {cpu: 2, memory: 2G}")
 }
 
 func TestChartWorksAsADependency(t *testing.T) {
@@ -366,6 +380,29 @@ func TestChartWarnsOfAnOpenAPI(t *testing.T) {
 		if strings.Contains(notes, "the API is open") != wantOpen || !strings.Contains(notes, "arm64") {
 			t.Errorf("%s: got\n%s\nwant a note on arm64, and a warning: %v", flags, notes, wantOpen)
 		}
+	}
+}
+
+func TestChartWarnsOfAnOriginThatAVariableHides(t *testing.T) {
+	t.Parallel()
+	for env, wantWarning := range map[string]bool{
+		"{}":                          false,
+		"{FRAMEDB_ORIGINS: null}":     false,
+		"{FRAMEDB_ORIGINS: /origins}": false,
+		"{FRAMEDB_ORIGINS: '/mnt,/origins/nas/photos'}": false,
+		"{FRAMEDB_ORIGINS: '/mnt,/origins/nas2'}":       true,
+	} {
+		notes := notesOf(t, chart, "--values", file(t, "origins: [{name: nas, emptyDir: {}}]\nenv: "+env))
+		if strings.Contains(notes, "no link can show /origins/nas,") != wantWarning {
+			t.Errorf("%s: got\n%s\nwant a warning: %v", env, notes, wantWarning)
+		}
+	}
+}
+
+func TestChartNamesTheTolerationsOfItsJob(t *testing.T) {
+	t.Parallel()
+	if notes := notesOf(t, chart, "--values", file(t, allObjects)); !strings.Contains(notes, "apply.tolerations") {
+		t.Errorf("got\n%s\nwant a note on apply.tolerations", notes)
 	}
 }
 

@@ -1,4 +1,6 @@
 {{- if include "framedb.enabled" . }}
+{{- include "framedb.checkSizes" . }}
+{{- include "framedb.checkMounts" . }}
 {{- $secrets := dict "tls" .Values.tlsSecret "gossip" .Values.gossipSecret "tokens" .Values.tokensSecret "redis-tls" .Values.redisTLSSecret }}
 {{- /* helm upgrade --reuse-values lacks the values that are newer than the installed chart. */}}
 {{- $dataHostPath := .Values.dataHostPath | default "/var/lib/framedb" | clean }}
