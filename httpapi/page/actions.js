@@ -66,7 +66,7 @@ export const drainNode = (m, undo = false) => runAction({
 	text: undo ? 'It can get clusters again.' : 'It takes no new work, and other nodes take over what they can, including its placed sources. Stored frames do not move.',
 	line: () => `framedb node drain ${m.name}${undo ? ' --undo' : ''}`, confirm: undo ? 'End the drain' : 'Drain the node',
 	done: () => change('PUT', `v1/nodes/${path(m.name)}/drain`, { draining: !undo }),
-	success: () => (undo ? `${m.name} takes work again.` : `${m.name} is being drained.`),
+	success: () => (undo ? `${m.name} takes work again${m.cordoned ? ' once Kubernetes has uncordoned it' : ''}.` : `${m.name} is being drained.`),
 });
 export const removeNode = (name) => runAction({
 	title: `Remove ${name}?`, text: 'Only for a node that is gone for good. If it comes back, it registers again.',

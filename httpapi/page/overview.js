@@ -165,7 +165,12 @@ function nodeState(m, drained) {
 	return state('ok', m.leader ? 'alive, leader' : 'alive');
 }
 
+function nodeMarks(m) {
+	const marks = [m.ephemeral && 'ephemeral', m.deleted ? 'deleted' : m.cordoned && 'cordoned'].filter(Boolean);
+	return marks.length > 0 && h('small.reason', marks.join(', '));
+}
+
 const nodes = (status, drained) => h('section', h('h2', 'Nodes'), h('div.panel', table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => [
-	m.name, nodeState(m, drained), h('span.names', m.tags.join(', ')),
+	m.name, [nodeState(m, drained), nodeMarks(m)], h('span.names', m.tags.join(', ')),
 	m.alive ? button(m.draining ? 'End the drain' : 'Drain', () => drainNode(m, m.draining), { kind: 'quiet', needs: 'admin', label: `${m.draining ? 'End the drain of' : 'Drain'} ${m.name}` })
 		: button('Remove', () => removeNode(m.name), { kind: 'quiet', needs: 'admin', label: `Remove ${m.name}` })]))));

@@ -147,9 +147,10 @@ func TestPageActionsConfirmAndApply(t *testing.T) {
 	b.eval("(window.realFetch = fetch, true)")
 	b.eval(`(window.fetch = async (url, options) => {
 		const response = await realFetch(url, options);
-		return String(url).endsWith('v1/status') ? new Response((await response.text()).replace('"alive":true', '"alive":false'), response) : response;
+		return String(url).endsWith('v1/status') ? new Response((await response.text()).replace('"alive":true', '"alive":false,"ephemeral":true,"cordoned":true'), response) : response;
 	}, true)`)
 	b.waitForText("td .state", "off")
+	b.waitForText("td .reason", "ephemeral, cordoned")
 	b.eval("(window.fetch = realFetch, true)")
 	b.waitForText("td .state", "drained")
 
