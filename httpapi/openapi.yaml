@@ -3790,7 +3790,7 @@ components:
         draining: {type: boolean, description: The node takes no further work.}
         cordoned: {type: boolean, description: 'Kubernetes has cordoned the node or is about to remove it, so it is draining.'}
         drain_requested: {type: boolean, description: A user has also drained the cordoned node. That drain outlasts the cordon.}
-        ephemeral: {type: boolean, description: 'The node may vanish without a warning. It votes only while no permanent agent is registered, and gets a bucket only when it is named.'}
+        ephemeral: {type: boolean, description: 'The node may vanish without a warning. It votes only while each permanent agent is cordoned or gone, and gets a bucket only when it is named.'}
         control_plane: {type: boolean, description: "The node has the taint of Kubernetes' control plane, and gets a bucket only when it is named."}
         deleted: {type: boolean, description: 'The agent is dead, and Kubernetes has had no such node for forget_deleted_after.'}
         version: {type: string}

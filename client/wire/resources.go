@@ -170,7 +170,7 @@ type Node struct {
 	// DrainRequested is true if a user has also drained a Cordoned node. That drain outlasts the cordon.
 	DrainRequested bool `json:"drain_requested,omitempty"`
 	// Ephemeral is true if the node may vanish without a warning, as a spot instance does. It votes
-	// only while no permanent agent is registered, and gets a bucket only when it is named.
+	// only while each permanent agent is cordoned or gone, and gets a bucket only when it is named.
 	Ephemeral bool `json:"ephemeral,omitempty"`
 	// ControlPlane is true if the node has the taint of Kubernetes' control plane. It gets a bucket
 	// only when it is named.
