@@ -41,6 +41,7 @@ func TestBodyThroughItsLife(t *testing.T) {
 		"FailedPutSparesItsCommit":       testFailedPutSparesABodyThatMayBeCommitted,
 		"ReadyBucketGetsNoEmptyHalf":     testReadyBucketGetsNoEmptyHalf,
 		"CheckCreatesNoTable":            testCheckCreatesNoTable,
+		"WritesGoOnBesideADamagedPage":   testIntactKeysAreWrittenBesideADamagedPage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

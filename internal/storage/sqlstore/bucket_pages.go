@@ -79,9 +79,9 @@ func (b *Backend) sparePages(ctx context.Context, key objects.Key) error {
 		return nil
 	}
 
+	// In Exec of a prepared SELECT, the driver waits for column definitions that MariaDB sends only once.
 	return b.withRetries(ctx, "look", func(ctx context.Context) error {
-		_, err := b.stmt.stat.ExecContext(ctx, []byte(key), string(key))
-		return err
+		return drain(b.stmt.stat.QueryContext(ctx, []byte(key), string(key)))
 	})
 }
 
