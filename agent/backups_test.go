@@ -115,3 +115,21 @@ func TestScheduledBackupReportsDamage(t *testing.T) {
 		t.Errorf("backup %q, %v", name, err)
 	}
 }
+
+func TestBackupTargetIsNoPathUnlessTheAgentIsPersonal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	if err := backup.InitDirectory(dir); err != nil {
+		t.Fatal(err)
+	}
+	b, err := newBackups([]backup.Target{{Name: "disk", Directory: dir}}, backup.Config{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+
+	_, err = b.Repository(wire.BackupTargetName(dir))
+	if wire.CodeOf(err) != wire.CodeNotFound || !strings.Contains(err.Error(), "backup_targets") {
+		t.Errorf("got %v, want a refusal that names backup_targets", err)
+	}
+}

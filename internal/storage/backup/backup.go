@@ -18,7 +18,7 @@ type Options struct {
 	// Selection chooses the objects. The zero value selects all.
 	Selection Selection
 	// SkipDamaged omits damaged and unreadable objects, and counts them in the Summary. Otherwise such an
-	// object fails the backup, unless the damage is in its metadata.
+	// object fails the backup.
 	SkipDamaged bool
 	// Links are left out. The Summary lists each selected one as skipped.
 	Links Links

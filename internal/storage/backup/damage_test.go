@@ -192,7 +192,7 @@ func TestBackupTakesNoRowThatIsCutOff(t *testing.T) {
 	expect(t, store, "row", whole)
 }
 
-func TestBackupSkipsAnObjectWithDamagedMetadata(t *testing.T) {
+func TestBackupSkipsDamagedMetadataOnlyOnRequest(t *testing.T) {
 	t.Parallel()
 	repo := open(t, target(startS3(t)))
 	store, rdb := newRedis(t)
@@ -201,7 +201,12 @@ func TestBackupSkipsAnObjectWithDamagedMetadata(t *testing.T) {
 	}
 	rdb.HSet(t.Context(), wire.ObjectPrefix+"bad", "size", "?")
 	rdb.Set(t.Context(), wire.ObjectPrefix+"worse", "no hash", 0)
-	if r := mustBackUp(t, repo, store, "one"); r.Objects != 2 || r.SkippedDamaged != 2 || len(r.FirstSkipped) != 2 {
-		t.Errorf("%+v", r)
+
+	_, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "failed"})
+	wantCode(t, "a backup that would lack two objects", err, wire.CodeCorrupt, "")
+
+	r, err := repo.Backup(t.Context(), source, store, backup.Options{Name: "one", SkipDamaged: true})
+	if err != nil || r.Objects != 2 || r.SkippedDamaged != 2 || len(r.FirstSkipped) != 2 {
+		t.Errorf("got %+v and %v, want two objects, and the names of the two others", r, err)
 	}
 }

@@ -84,6 +84,13 @@ func (d directory) put(ctx context.Context, key string, data []byte, ifAbsent bo
 			return err
 		}
 
+		// Simultaneous pieces have all counted on the same free space.
+		if isPieceKey(key) {
+			if err := checkRoom(root, 0); err != nil {
+				return err
+			}
+		}
+
 		if ifAbsent {
 			return commitHead(root, incoming, key)
 		}

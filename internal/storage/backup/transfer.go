@@ -151,7 +151,7 @@ func (br *backupRun) transfer(ctx context.Context, it item) error {
 	case code == wire.CodeCorrupt && ours && br.mayCarryOver(it):
 		br.damaged.add(it.info, err)
 		return nil
-	case code == wire.CodeCorrupt && (br.opts.SkipDamaged || lacksMetadata(it.info)):
+	case code == wire.CodeCorrupt && br.opts.SkipDamaged:
 		br.skipped.add(key, err)
 	case br.opts.SkipDamaged && ours && br.failsAlone(ctx, it, err):
 		br.skipped.add(key, wire.Errorf(wire.CodeCorrupt, "it cannot be read: %v", err))
