@@ -115,6 +115,9 @@ Run it on the agent's machine. It needs no agent, and can be repeated.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := expandHome(args[0])
 			if err == nil {
+				err = a.refuseLinkedDirectory(cmd, path)
+			}
+			if err == nil {
 				err = backup.InitDirectory(path)
 			}
 			if err == nil {

@@ -2,6 +2,9 @@ package cli
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,7 +60,7 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 		{"list nobody", "", "", exitNotFound},
 	} {
 		o := cliFixture{api: f}.run(t, append([]string{"backup"}, strings.Fields(c.args)...)...)
-		calls := f.callsWith("")
+		calls := slices.DeleteFunc(f.callsWith(""), func(call string) bool { return call == "GET /v1/findings" })
 		if o.code != c.code || c.prints != "" && o.stdout+o.stderr != c.prints || c.requests != "" && calls[len(calls)-1] != c.requests {
 			t.Errorf("%s: exit %d, asked %s\n%s%s", c.args, o.code, calls[len(calls)-1], o.stdout, o.stderr)
 		}
@@ -75,5 +78,56 @@ func TestBackupCommandsSendRequestsAndPrintResults(t *testing.T) {
 	}
 	if o := (cliFixture{api: f, terminal: true}).run(t, "backup", "create", "archive", "--target", "s3"); !strings.Contains(o.stderr, "backing up [===============               ] 1 KiB/2 KiB 1/2 objects") {
 		t.Errorf("the bar: %q", o.stderr)
+	}
+}
+
+func TestBackupCreateNamesTheDamageOfItsInstance(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPI(t)
+	f.on("POST /v1/framedbs/archive/backups", lines(`{"result":`+backupRow+`,"sent":1024}}`+"\n"))
+	f.answer("GET /v1/findings", []wire.Finding{
+		{Grade: wire.GradeWrong, Storage: "archive", What: "its database is damaged", Remedy: "Repair it.", Command: "framedb bucket repair archive"},
+		{Grade: wire.GradeWrong, Storage: "other", What: "another one is damaged"},
+		{Grade: wire.GradeWrong, Storage: "archive", What: "it has no schedule", Notice: true},
+	})
+
+	o := cliFixture{api: f}.run(t, "backup", "create", "archive", "--target", "s3")
+	if o.code != exitOK || !strings.Contains(o.stderr, "warning: its database is damaged") || !strings.Contains(o.stderr, "framedb bucket repair archive") {
+		t.Errorf("got exit code %d and %q, want 0 and the damage with its remedy", o.code, o.stderr)
+	}
+	if strings.Count(o.stderr, "warning") > 1 {
+		t.Errorf("got %q, want no notice, and nothing about another instance", o.stderr)
+	}
+}
+
+func TestBackupInitRefusesADirectoryThatALinkShows(t *testing.T) {
+	t.Parallel()
+	top := t.TempDir()
+	for _, dir := range []string{"home/photos/below", "usb"} {
+		must(os.MkdirAll(filepath.Join(top, dir), 0o700))
+	}
+	must(os.Symlink(filepath.Join(top, "home/photos"), filepath.Join(top, "alias")))
+
+	row := stored("corpus", wire.PhaseReady)
+	row.Links = make([]wire.Link, 1)
+	row.Links[0].Origin = filepath.Join(top, "home/photos")
+	f := newFakeAPI(t)
+	f.answer("GET /v1/storage", []wire.PersistentInstance{row})
+
+	for dir, want := range map[string]int{"home/photos": exitUsage, "home/photos/below": exitUsage, "home": exitUsage, "alias": exitUsage, "usb": exitOK} {
+		o := cliFixture{api: f}.run(t, "backup", "init", filepath.Join(top, dir))
+		_, err := os.Stat(filepath.Join(top, dir, "framedb-backups"))
+		if o.code != want || (err == nil) != (want == exitOK) {
+			t.Errorf("%s: got exit code %d, %q and for its folder %v, want %d, and a folder only after a success", dir, o.code, o.stderr, err, want)
+		}
+	}
+}
+
+func TestBackupInitNeedsNoAgent(t *testing.T) {
+	t.Parallel()
+	absent := "unix://" + filepath.Join(t.TempDir(), "absent")
+
+	if o := (cliFixture{api: newFakeAPI(t)}).run(t, "backup", "init", t.TempDir(), "--addr", absent); o.code != exitOK {
+		t.Errorf("got exit code %d and %q, want 0", o.code, o.stderr)
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // progressBar returns functions that draw and erase a progress bar.
@@ -29,10 +31,17 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 		Example: "  framedb backup create archive\n  framedb backup create corpus --name before-upgrade --prefix crops/",
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
+		s.noteOutages(ctx, wire.FrameDBID(args[0]))
+
 		draw, done := s.progressBar("backing up")
 		report, err := s.client.CreateBackup(ctx, wire.FrameDBID(args[0]), in, draw)
 		done()
-		return s.result(report, err, func() {
+		if err != nil {
+			return err
+		}
+
+		defer s.warnOfFindings(ctx, wire.FrameDBID(args[0]))
+		return s.print(report, func() {
 			s.backupTable([]wire.Backup{report.Backup}, false)
 			s.note("%s uploaded; any other data was already stored", formatBytes(report.Sent))
 			if report.Links > 0 {
@@ -44,6 +53,17 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
 	cmd.Flags().BoolVar(&in.SkipDamaged, "skip-damaged", false, "skip damaged objects instead of failing")
 	return cmd
+}
+
+// warnOfFindings follows a backup, which can succeed although it has met damage: it takes the bytes of a
+// damaged object from an earlier backup, and lists around a damaged page.
+func (s *session) warnOfFindings(ctx context.Context, id wire.FrameDBID) {
+	all, _ := s.client.Findings(ctx) // the backup exists, with or without them
+	for _, f := range all {
+		if f.Storage == id && !f.Notice {
+			s.note("warning: %s. %s", printable(f.What), printable(findings.Advice(&f)))
+		}
+	}
 }
 
 func (a *app) backupRestore() *cobra.Command {
@@ -66,6 +86,8 @@ has restored all others.`,
 			}
 			in.To = directory.Bucket
 		}
+
+		s.noteOutages(ctx, cmp.Or(in.To, wire.FrameDBID(args[0])))
 
 		draw, done := s.progressBar("restoring")
 		report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)

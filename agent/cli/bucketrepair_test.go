@@ -88,3 +88,16 @@ func TestRepairRestoresTheNewestBackupFromBeforeTheRebuild(t *testing.T) {
 		t.Errorf("got the calls\n%s\nwant only the backup new restored", calls)
 	}
 }
+
+func TestRebuildAsksOnlyForAHealthyBucket(t *testing.T) {
+	t.Parallel()
+	for phase, wantsQuestion := range map[wire.Phase]bool{wire.PhaseReady: true, wire.PhaseDegraded: false} {
+		api := repairAPI(t, wire.StorageStatus{Phase: phase}, 8, wire.BucketRebuild{Salvage: &wire.BucketSalvage{}})
+		got := cliFixture{api: api, terminal: true, stdin: "n\n"}.run(t, "bucket", "adopt", "corpus", "--rebuild")
+
+		asks, rebuilds := strings.Contains(got.stderr, "Rebuild it?"), len(api.callsWith("POST")) > 0
+		if asks != wantsQuestion || rebuilds == wantsQuestion {
+			t.Errorf("%s: got %+v and a rebuild: %v, want a question: %v, and otherwise a rebuild", phase, got, rebuilds, wantsQuestion)
+		}
+	}
+}

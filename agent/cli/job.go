@@ -42,6 +42,7 @@ func listJobs(ctx context.Context, s *session, args []string) error {
 		return err
 	}
 
+	s.noteOutages(ctx, target.Bucket)
 	all, err := s.client.Jobs(ctx, target.Bucket)
 	if err := s.result(notNil(all.Jobs), err, func() { s.jobTable(all.Jobs...) }); err != nil {
 		return err

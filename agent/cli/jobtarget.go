@@ -110,6 +110,9 @@ func (s *session) linkedTarget(ctx context.Context, arg string) (jobTarget, erro
 // job returns the job of the arguments BUCKET|DIRECTORY NAME.
 func (s *session) job(ctx context.Context, args []string) (*client.Job, jobTarget, error) {
 	target, err := s.target(ctx, args[0])
+	if err == nil {
+		s.noteOutages(ctx, target.Bucket)
+	}
 	return s.client.JobOn(wire.Directory(target), wire.JobName(args[1])), target, err
 }
 

@@ -27,7 +27,10 @@ func (s *session) openObjects(ctx context.Context, id wire.FrameDBID) (objectSto
 
 	row, err := s.client.PersistentInstance(ctx, id)
 	switch {
-	case errors.Is(err, wire.ErrForbidden), err == nil && row.Bodies != nil:
+	case errors.Is(err, wire.ErrForbidden):
+		return indirect, nil
+	case err == nil && row.Bodies != nil:
+		s.noteOutage(&row)
 		return indirect, nil
 	case errors.Is(err, wire.ErrUnavailable), errors.Is(err, wire.ErrTimeout):
 		return objectStore{}, err

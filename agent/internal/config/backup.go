@@ -158,8 +158,8 @@ func CheckBackupDirectory(c *Config, dir string, origins []string) error {
 	}
 
 	for _, origin := range origins {
-		if links.LiesIn(dir, origin) || links.LiesIn(origin, dir) {
-			return refuse("%s overlaps %s, whose files links show, and where FrameDB never writes: give a directory beside it", dir, origin)
+		if err := links.CheckBeside(dir, origin); err != nil {
+			return err
 		}
 	}
 	for _, own := range []string{c.DataDir, c.BodiesDir} {

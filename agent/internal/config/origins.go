@@ -138,6 +138,10 @@ func OriginsOf(c *Config) links.OriginsConfig {
 		}
 	}
 
+	if c.Personal { // its backup targets are in no configuration
+		origins.ReservedName = backup.OwnFolder
+	}
+
 	const serviceAccount = "/var/run/secrets"
 	origins.Reserved = append(SecretFiles(c), c.DataDir, c.BodiesDir, c.Kubeconfig, serviceAccount)
 	for _, t := range c.BackupTargets {

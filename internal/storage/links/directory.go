@@ -41,6 +41,8 @@ type directory struct {
 	reserved []fs.FileInfo
 	watch    *watch
 	listings *listings
+	// reservedName is that of OriginsConfig.
+	reservedName string
 	// heedsCase is the latest directory that was found to tell upper from lower case.
 	heedsCase *os.Root
 
@@ -124,6 +126,9 @@ func isAtOrAbove(dir string, dirInfo fs.FileInfo, path string) bool {
 }
 
 func (d *directory) isReserved(info fs.FileInfo) bool {
+	if d.reservedName != "" && info.Name() == d.reservedName {
+		return true
+	}
 	return slices.ContainsFunc(d.reserved, func(own fs.FileInfo) bool { return os.SameFile(own, info) })
 }
 

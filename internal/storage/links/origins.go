@@ -32,6 +32,8 @@ type OriginsConfig struct {
 	// LeavesOutReserved allows an origin that contains reserved directories, and does not show those.
 	// All secrets must lie in them.
 	LeavesOutReserved bool
+	// ReservedName, if not empty, makes each directory of that name a reserved one that is not shown.
+	ReservedName string
 	// FollowsFiles lets a link that this agent has granted follow each symbolic link to a file, unless that is reserved.
 	FollowsFiles bool
 }
@@ -45,6 +47,7 @@ type Origins struct {
 	reserved    []string
 	// reservedDirs finds the agent's directories under any name, as in a second mount.
 	reservedDirs []fs.FileInfo
+	reservedName string
 	followsFiles bool
 }
 
@@ -53,7 +56,7 @@ type Origins struct {
 // Errors: those of s3client.New.
 func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 	o := &Origins{isDev: cfg.Dev, readers: map[string]*s3client.Reader{}, reserved: []string{"/proc", "/sys", "/dev"}}
-	o.followsFiles = cfg.FollowsFiles
+	o.followsFiles, o.reservedName = cfg.FollowsFiles, cfg.ReservedName
 	for _, dir := range cfg.Directories {
 		o.directories = append(o.directories, filepath.Clean(dir))
 	}
@@ -104,6 +107,16 @@ func LiesIn(path, dir string) bool {
 	return contains(dir, path) || contains(realPath(dir), realPath(path))
 }
 
+// CheckBeside returns an ErrInvalidArgument with Field "directory" if dir, to which FrameDB is to write,
+// overlaps an origin.
+func CheckBeside(dir, origin string) error {
+	if !LiesIn(dir, origin) && !LiesIn(origin, dir) {
+		return nil
+	}
+	return wire.InField("directory", wire.Errorf(wire.CodeInvalidArgument,
+		"%s overlaps %s, whose files links show, and where FrameDB never writes: give a directory beside it", dir, origin))
+}
+
 // contains reports whether inner is outer, or lies below it. Both are clean and absolute.
 func contains(outer, inner string) bool {
 	return inner == outer || strings.HasPrefix(inner, strings.TrimSuffix(outer, "/")+"/")
@@ -139,7 +152,7 @@ func (o *Origins) openDirectory(node wire.NodeName, path string, isGranted bool)
 	if err != nil {
 		return nil, explainRoot(node, path, err)
 	}
-	d.node, d.reserved = node, o.reservedDirs
+	d.node, d.reserved, d.reservedName = node, o.reservedDirs, o.reservedName
 
 	switch reserved := o.reservedAround(d); {
 	case reserved != "":

@@ -136,7 +136,7 @@ func (d *directory) holderOfFile(real string) (*directory, string) {
 	if name, isOwn := d.nameOfPath(real); isOwn {
 		if _, why := d.hidesPath(name); why == "" {
 			if d.plain == nil {
-				d.plain = &directory{root: d.root, reserved: d.reserved, watch: d.watch, listings: d.listings}
+				d.plain = &directory{root: d.root, reserved: d.reserved, reservedName: d.reservedName, watch: d.watch, listings: d.listings}
 			}
 			return d.plain, name
 		}

@@ -108,10 +108,11 @@ func TestRepairOfDamagedPagesInMariaDB(t *testing.T) {
 	// A write to the page would make MariaDB refuse all others.
 	a.Framedb("object rm corpus/rows/100", 1, "is damaged")
 	a.Framedb("object put corpus/rows/100 "+agenttest.File(t, "new"), 1, "is damaged")
+	agenttest.Must(t, putRow(a, "later", []byte("in no backup"), "later")) // its page is intact
 	if got := readable(a); len(got) < len(want)-80 || len(got) == len(want) || got["rows/100-large"] == "" {
 		t.Errorf("got %d of %d objects, want all but the small ones of a page", len(got), len(want))
 	}
-	a.Framedb("backup create corpus --name partial --prefix rows/1 --skip-damaged", 0)
+	a.Framedb("backup create corpus --name partial --prefix rows/1 --skip-damaged", 0, "the database of bucket corpus is damaged")
 	polltest.Eventually(t, func() error {
 		return agenttest.ContainsAll(a.Metrics(), `framedb_bucket_database_damaged{bucket="corpus"} 1`, "framedb_problems 1")
 	})

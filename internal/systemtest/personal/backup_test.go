@@ -52,6 +52,7 @@ func TestResultsSurviveADamagedPageAndALostDisk(t *testing.T) {
 
 	agenttest.Must(t, os.Mkdir(u.path("usb"), 0o700))
 	u.run("backup create ./docs --target ./docs/backups", 2, "overlaps")
+	u.run("backup init ./docs", 2, "overlaps")
 	follow(u.run("backup create ./docs --target ./usb", 2, "is not mounted"), "framedb backup init", 0)
 	object("put", "rows/1 ./docs/0.txt", 0)
 	object("put", "rows/10 ./docs/0.txt", 0)
@@ -104,4 +105,8 @@ func TestBackupIsRestoredAtAnotherPathByThePrintedCommand(t *testing.T) {
 	advice := u.run("backup list ./new --target ./usb", 0, " newest --to ")
 	u.run(strings.Join(remedytest.Args(t, advice, "framedb backup restore"), " "), 0)
 	u.run("job run ./new"+countWords, 0, summary+"words 1 0 0 0")
+
+	// Backups are never inputs.
+	u.write("usb/a.txt", "one")
+	u.run("job run ./usb"+countWords, 0, summary+"words 1 0 0 1")
 }

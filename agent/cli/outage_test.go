@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+)
+
+func TestCommandsSayThatTheirBucketIsDown(t *testing.T) {
+	t.Parallel()
+	const want = "waiting for bucket corpus, which is degraded: its server does not run\n"
+
+	row := wire.PersistentInstance{ID: "corpus", Status: wire.StorageStatus{Phase: wire.PhaseDegraded, Reason: "its server does not run"}}
+	row.Bodies = &wire.Bodies{Node: "node1", Set: "site"}
+	f := newFakeAPI(t)
+	serve := func() {
+		f.answer("GET /v1/storage", []wire.PersistentInstance{row})
+		f.answer("GET /v1/storage/corpus", row)
+	}
+
+	serve()
+	for _, line := range []string{
+		"job results corpus words", "job results site words", "job status corpus words", "job list corpus", "object stat corpus/a",
+		"backup create corpus --target s3", "backup restore gone b --to corpus --target s3",
+	} {
+		if o := (cliFixture{api: f}).run(t, strings.Fields(line)...); !strings.HasPrefix(o.stderr, want) {
+			t.Errorf("%s: got %q, want %q first", line, o.stderr, want)
+		}
+	}
+	if o := (cliFixture{api: f}).run(t, "job", "results", "other", "words"); strings.Contains(o.stderr, "waiting") {
+		t.Errorf("got %q, want nothing about another bucket", o.stderr)
+	}
+
+	row.Status.Ready.TiDB = 1
+	serve()
+	if o := (cliFixture{api: f}).run(t, "job", "results", "corpus", "words"); strings.Contains(o.stderr, "waiting") {
+		t.Errorf("got %q, want nothing about a degraded bucket whose database answers", o.stderr)
+	}
+}
