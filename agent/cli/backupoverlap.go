@@ -3,12 +3,12 @@ package cli
 import (
 	"context"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/storage/links"
 )
 
 // refuseLinkedDirectory keeps backup init from writing among the files of a link. Without an answer it
@@ -27,11 +27,9 @@ func (a *app) refuseLinkedDirectory(cmd *cobra.Command, dir string) error {
 
 	for _, bucket := range buckets {
 		for _, link := range bucket.Links {
-			if _, _, isS3 := link.S3(); isS3 {
-				continue
-			}
-			if err := links.CheckBeside(dir, link.Origin); err != nil {
-				return err
+			if _, _, isS3 := link.S3(); !isS3 && (isWithin(dir, link.Origin) || isWithin(link.Origin, dir)) {
+				return wire.InField("directory", wire.Errorf(wire.CodeInvalidArgument,
+					"%q overlaps %q, whose files bucket %s shows: give a directory beside it", dir, link.Origin, bucket.ID))
 			}
 		}
 	}
@@ -44,4 +42,24 @@ func hasPersonalData() bool {
 		_, err = os.Stat(string(home))
 	}
 	return err == nil
+}
+
+// isWithin reports whether a path leads to a directory or below it. Both must exist on this machine.
+func isWithin(path, dir string) bool {
+	outer, errOuter := os.Stat(dir)
+	path, errPath := filepath.Abs(path)
+	path, errReal := filepath.EvalSymlinks(path)
+	if errOuter != nil || errPath != nil || errReal != nil {
+		return false
+	}
+
+	for {
+		if info, err := os.Stat(path); err == nil && os.SameFile(info, outer) {
+			return true
+		}
+		if path == filepath.Dir(path) {
+			return false
+		}
+		path = filepath.Dir(path)
+	}
 }
