@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/deadpeer"
 )
 
 // statusPath is the endpoint for an agent's identity and the member list, without the
@@ -80,7 +81,24 @@ func (a *agents) socketAgent(path string) *agent {
 	}
 }
 
-func newTransport(dial func(ctx context.Context, network, addr string) (net.Conn, error)) *http.Transport {
+type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// deadPeerLimit is how long an agent's machine may answer nothing on one connection. The guard does not
+// notice that behind a load balancer, where its probe reaches another agent.
+const deadPeerLimit = 20 * time.Second
+
+// watched ends each connection of dial whose agent's machine is gone.
+func watched(dial dialFunc) dialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dial(ctx, network, addr)
+		if err == nil {
+			deadpeer.Watch(c, deadPeerLimit)
+		}
+		return c, err
+	}
+}
+
+func newTransport(dial dialFunc) *http.Transport {
 	return &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 64, IdleConnTimeout: time.Minute, ExpectContinueTimeout: time.Minute}
 }
 

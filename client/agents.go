@@ -65,12 +65,14 @@ func newAgents(cfg Config) (a *agents, err error) {
 		return a, a.usePersonal(cfg)
 	}
 	if a.http == nil {
-		transport := newTransport(dial)
+		transport := newTransport(watched(dial))
 		if ca := cmp.Or(cfg.CAFile, os.Getenv(EnvCACert)); ca != "" {
 			a.scheme = "https"
-			if transport.DialTLSContext, err = certs.DialTLS(ca, contactTimeout, cfg.Logger); err != nil {
+			dialTLS, err := certs.DialTLS(ca, contactTimeout, cfg.Logger)
+			if err != nil {
 				return nil, err
 			}
+			transport.DialTLSContext = watched(dialTLS)
 		}
 		a.ownHTTP, a.http = true, &http.Client{Transport: transport}
 	}

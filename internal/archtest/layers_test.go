@@ -16,7 +16,7 @@ var (
 	subjects = []string{"internal/storage", "internal/video", "internal/jobs", "internal/frames", "internal/fleet"}
 	// basics belong to no subject.
 	basics = []string{
-		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog",
+		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
 		"internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
 		"internal/yamlfile",
@@ -38,7 +38,8 @@ var carried = []string{
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",
-	"internal/buffers", "internal/clocks", "internal/personal", "internal/reach", "internal/retry", "internal/textfile", "internal/units",
+	"internal/buffers", "internal/clocks", "internal/deadpeer", "internal/personal", "internal/reach", "internal/retry", "internal/textfile",
+	"internal/units",
 }
 
 // layer lists the FrameDB packages that a directory tree may import, besides itself.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/internal/deadpeer"
 	"github.com/framedb/framedb/internal/retry"
 )
 
@@ -25,7 +26,7 @@ func WatchBusyPeer(r *http.Request) (stop func()) {
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for retry.Sleep(ctx, time.Second) {
-			if isSilent(tcp, peerTimeout) {
+			if deadpeer.IsSilent(tcp, peerTimeout) {
 				tcp.SetLinger(0)
 				tcp.Close()
 				return

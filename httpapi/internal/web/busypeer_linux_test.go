@@ -6,25 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/framedb/framedb/internal/testkit/conntest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
-
-// vanish makes a socket drop all packets, as if its machine were gone.
-func vanish(c *net.TCPConn) (err error) {
-	raw, err := c.SyscallConn()
-	if err != nil {
-		return err
-	}
-
-	drop := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}}
-	raw.Control(func(fd uintptr) {
-		err = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &drop)
-	})
-	return err
-}
 
 // With data in flight the kernel sends no keepalives, and would go on for a quarter of an hour.
 func TestBusyPeerIsCutIfItsMachineIsGone(t *testing.T) {
@@ -48,7 +33,7 @@ func TestBusyPeerIsCutIfItsMachineIsGone(t *testing.T) {
 	defer conn.Close()
 
 	defer WatchBusyPeer(new(http.Request).WithContext(WithConn(t.Context(), conn)))()
-	must(vanish(peer.(*net.TCPConn)))
+	conntest.Deafen(t, peer)
 	_, err = conn.Write([]byte("item"))
 	must(err)
 

@@ -14,7 +14,4 @@ func peerUID(*net.UnixConn) (uint32, error) { return 0, errors.ErrUnsupported }
 // setUserTimeout is unsupported on this platform.
 func setUserTimeout(*net.TCPConn, time.Duration) {}
 
-// isSilent is unsupported on this platform.
-func isSilent(*net.TCPConn, time.Duration) bool { return false }
-
 func peerGroups(*net.UnixConn) []uint32 { return nil }

@@ -13,9 +13,11 @@ from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
+from typing import cast
 
 from .._errors import Error
 from .._fork import register
+from .._transport.dead_peer import check_peer
 from .._transport.http import Agent
 from .bar import Bar
 from .signals import STOP_SIGNALS, Signals
@@ -88,13 +90,7 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float, warn: Cal
     if warning := response.headers.get("Framedb-Job-Warning"):
         warn(warning)
 
-    s: socket.socket = connection.sock
-    if not agent.address.socket:  # an idle worker would never notice that its agent's machine has died
-        s.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in (("TCP_KEEPIDLE", 10), ("TCP_KEEPINTVL", 2), ("TCP_KEEPCNT", 5)):
-            if hasattr(socket, name):
-                s.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
-    return s
+    return cast(socket.socket, connection.sock)
 
 
 class Connection:
@@ -339,6 +335,7 @@ class Connection:
                     self._hear_bell()
                 elif events & selectors.EVENT_READ:
                     self._receive(parser)
+            check_peer(self._socket)
             if self._bar:
                 self._bar.draw()
             if on_tick := self.on_tick:

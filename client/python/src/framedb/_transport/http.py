@@ -15,6 +15,7 @@ from typing import Any, TypeAlias
 from urllib.parse import unquote
 
 from .._errors import Error, UnavailableError, error_from_json
+from .dead_peer import keep_alive
 from .patience import patient_response
 from .settings import Address, Settings, dial_unix, read_token
 
@@ -94,6 +95,7 @@ def dial(a: Address, ca_file: str, timeout: float) -> socket.socket:
     try:
         s.settimeout(timeout)
         s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        keep_alive(s)
         if not a.tls:
             return s
         context = ssl.create_default_context(cafile=ca_file or None)

@@ -9,6 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from .dead_peer import check_peer
+
 _LONGEST_WAIT = 11 * 60.0  # an agent gives a store ten minutes
 
 
@@ -27,9 +29,11 @@ class _PatientReader(io.RawIOBase):
         while True:
             try:
                 return self._sock.recv_into(buffer)
-            except TimeoutError:
-                if time.monotonic() > self._deadline or not self._is_alive():
+            except TimeoutError as e:
+                is_lost = e.errno is not None  # the kernel has given the connection up
+                if is_lost or time.monotonic() > self._deadline or not self._is_alive():
                     raise
+                check_peer(self._sock)
 
     def close(self) -> None:
         self._file.close()
