@@ -24,11 +24,15 @@ func isDrained(v *state.View, c *wire.Cluster, nodeBound bool) bool {
 	return registered && n.Draining && StaysOnNode(c, nodeBound) && isUnused(v, c.Name)
 }
 
-// ExplainMaintenance rewrites, in place, the findings that are expected while a drained node is
-// off. It keeps their sentences, which programs may match. A node that is still in use keeps its findings.
+// ExplainMaintenance rewrites, in place, the findings that are expected while a drained or an ephemeral
+// node is off. It keeps their sentences, which programs may match. A node that is still in use keeps its findings.
 func ExplainMaintenance(v *state.View, status *wire.Status, list []wire.Finding) []wire.Finding {
 	nodeBound := IsNodeBound(status.Driver)
 	for _, m := range status.Members {
+		if m.Ephemeral && !m.Alive && !m.Voter && len(v.StorageOwnedBy(m.Name)) == 0 && !isNeeded(v, m.Name, nodeBound) {
+			explainEphemeral(list, &m)
+		}
+
 		// On Kubernetes, the agent outlives the eviction of its node's other pods.
 		if !m.Draining || (m.Alive && nodeBound) {
 			continue
@@ -71,6 +75,15 @@ func explainAgent(f *wire.Finding, m *wire.Member, hasData bool) {
 
 	f.Remedy += " When it is back, end the drain."
 	f.Command = fmt.Sprintf("framedb node drain %s --undo", m.Name)
+}
+
+func explainEphemeral(list []wire.Finding, m *wire.Member) {
+	for i := range list {
+		if f := &list[i]; f.What == m.Gone() {
+			f.Notice = true
+			f.Remedy = "It is ephemeral, and nothing needs it. On Kubernetes, it is forgotten after its Node. Elsewhere, remove it."
+		}
+	}
 }
 
 func explainCluster(f *wire.Finding, node wire.NodeName) {

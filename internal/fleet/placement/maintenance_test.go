@@ -173,3 +173,28 @@ func TestMaintenanceKeepsOtherProblems(t *testing.T) {
 		}
 	}
 }
+
+func TestLostEphemeralAgentIsANoticeUnlessItIsNeeded(t *testing.T) {
+	for _, c := range []struct {
+		story  string
+		member wire.Member
+		want   bool
+	}{
+		{"", wire.Member{Name: "spot", Ephemeral: true}, true},
+		{"", wire.Member{Name: "spot"}, false},
+		{"", wire.Member{Name: "spot", Ephemeral: true, Voter: true}, false},
+		{"map", wire.Member{Name: "n1", Ephemeral: true}, false},
+		{"database drain", wire.Member{Name: "n1", Ephemeral: true}, false},
+	} {
+		s := newSite(t, 0)
+		for step := range strings.FieldsSeq(c.story) {
+			s.change(step)
+		}
+
+		status := &wire.Status{Driver: "process", Leader: "n2", Members: []wire.Member{c.member}}
+		got := ExplainMaintenance(s.View(), status, findings.OfStatus(status, nil))
+		if len(got) != 1 || got[0].Notice != c.want {
+			t.Errorf("after %q with %+v: got %+v, want one finding with Notice %t", c.story, c.member, got, c.want)
+		}
+	}
+}
