@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-// resultsPerFolder is the unit of BenchmarkBackup's sizes.
+// resultsPerFolder is the unit of BenchmarkBackup's sizes. All folders have the same results.
 const resultsPerFolder = 10_000
 
 // procField returns a number in a file of a process, by its index after a marker.
@@ -47,6 +47,8 @@ func BenchmarkBackup(b *testing.B) {
 	}
 
 	_, released := agenttest.Release(b)
+	b.Run("released/10000", func(b *testing.B) { measureBackup(b, released, files, 1) })
+	b.Run("current/10000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 1) })
 	b.Run("released/200000", func(b *testing.B) { measureBackup(b, released, files, 20) })
 	b.Run("current/200000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 20) })
 	b.Run("current/2000000", func(b *testing.B) { measureBackup(b, agenttest.Binary(), files, 200) })
