@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import av
 import cv2
 import numpy as np
 import pytest
@@ -85,12 +86,11 @@ def test_object_file_lets_a_video_library_seek(objects: framedb.Objects, tmp_pat
         writer.write(np.full((64, 64, 3), 5 * n, np.uint8))
     writer.release()
     objects.put("file/a.mp4", tmp_path / "a.mp4")  # its index is at its end
-    with objects.open("file/a.mp4") as file:
-        video = cv2.VideoCapture(file, cv2.CAP_FFMPEG, [])
+    with objects.open("file/a.mp4") as file, av.open(file) as video:
         for n in (40, 10):
-            video.set(cv2.CAP_PROP_POS_FRAMES, n)
-            assert abs(video.read()[1].mean() - 5 * n) < 5
-        video.release()
+            video.seek(n * av.time_base // 25)
+            frame = next(frame for frame in video.decode(video=0) if round(frame.time * 25) == n)
+            assert abs(frame.to_ndarray(format="bgr24").mean() - 5 * n) < 5
 
 
 def test_object_file_never_mixes_versions(objects: framedb.Objects) -> None:

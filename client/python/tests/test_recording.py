@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, timezone
 from pathlib import Path
 
+import av
 import cv2
 import numpy as np
 import pytest
@@ -79,10 +80,8 @@ def test_example_keeps_one_picture_and_clip_of_a_visit(
     assert archive.stat(clip).expires
     assert np.array_equal(cv2.imdecode(np.frombuffer(archive.get(still), np.uint8), cv2.IMREAD_COLOR), picture)
     assert archive.stat(clip).content_type == "video/mp4"
-    with archive.open(clip) as file:
-        video = cv2.VideoCapture(file, cv2.CAP_FFMPEG, [])
-        shown = [round(video.retrieve()[1].mean() / 7) for _ in iter(video.grab, False)]
-        video.release()
+    with archive.open(clip) as file, av.open(file) as video:
+        shown = [round(frame.to_ndarray(format="bgr24").mean() / 7) for frame in video.decode(video=0)]
     assert shown == list(range(10, 30))
 
 
