@@ -61,6 +61,10 @@ func (s *Scheduler) sendProbes(hungry []*worker) {
 func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func(*worker) *task) {
 	for active := slices.Clone(workers); len(active) > 0; {
 		active = slices.DeleteFunc(active, func(w *worker) (isServed bool) {
+			if w.room() <= 0 {
+				return true
+			}
+
 			for range max(min(w.batch, w.room()), s.Stretch) {
 				if !w.process.mayStart() {
 					return true
@@ -84,7 +88,11 @@ func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func
 }
 
 func (s *Scheduler) nextAgain(w *worker) *task {
-	i := slices.IndexFunc(s.again, func(t *task) bool { return s.mayTry(w, t) })
+	hasOwn := s.ownQueue(w) != nil
+	i := slices.IndexFunc(s.again, func(t *task) bool {
+		mayWait := hasOwn && s.isForeignSurplus(w, t)
+		return !mayWait && s.mayTry(w, t)
+	})
 	if i < 0 {
 		return nil
 	}
@@ -92,6 +100,13 @@ func (s *Scheduler) nextAgain(w *worker) *task {
 	t := s.again[i]
 	s.again = slices.Delete(s.again, i, i+1)
 	return t
+}
+
+// isForeignSurplus reports whether a task lies on another node, and was only given back. A quick worker
+// gives tasks back each time that it slows down, and they must not cross the network for that.
+func (s *Scheduler) isForeignSurplus(w *worker, t *task) bool {
+	node := s.buckets[t.Bucket].node
+	return node != "" && node != w.node && t.latest.by == nil && !t.Alone
 }
 
 // mayTry keeps a task from a process in which it has failed, while another one can try it.
@@ -106,9 +121,17 @@ func (s *Scheduler) mayTry(w *worker, t *task) bool {
 }
 
 func (s *Scheduler) nextOwn(w *worker) *task {
+	if b := s.ownQueue(w); b != nil {
+		return b.pop()
+	}
+	return nil
+}
+
+// ownQueue returns a bucket of the worker's node with tasks that no worker has had, or nil.
+func (s *Scheduler) ownQueue(w *worker) *bucket {
 	for _, b := range s.ordered {
 		if b.node == w.node && len(b.fresh) > 0 && !w.avoids(b) {
-			return b.pop()
+			return b
 		}
 	}
 	return nil

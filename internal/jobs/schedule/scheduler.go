@@ -133,7 +133,7 @@ type Scheduler struct {
 	ordered []*bucket // as they were added
 	workers []*worker // as they have joined
 	byID    map[WorkerID]*worker
-	again   []*task // queued tasks that a worker has had; they go first
+	again   []*task // queued tasks that a worker has had; most go first, see nextAgain
 	parked  []*task
 	offers  uint64
 	plan    Plan
