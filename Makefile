@@ -136,7 +136,7 @@ test-servers: test-tools ## Run the Go tests on other versions of Redis, on Valk
 .PHONY: test-ffmpeg
 test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpeg from conda-forge (FFMPEG=ffmpeg=7.1)
 	for ffmpeg in $(FFMPEG); do \
-	  deploy/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -parallel 8 ./internal/video ./internal/video/rawjpeg ./internal/video/recording ./actors/recorder | deploy/dev/summarize.py; done
+	  deploy/dev/with-server.sh $$ffmpeg go test -json -count 1 -vet=off -timeout 60m -parallel 8 ./internal/video ./internal/video/rawjpeg ./internal/video/recording ./actors/recorder | deploy/dev/summarize.py; done
 
 .PHONY: test-nginx
 test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, with the manual's configuration

@@ -84,7 +84,7 @@ func testSecondConnection(t *testing.T, quirks videotest.Quirks) {
 			t.Errorf("got picture %d after %d, want each once", next.numbers[0], last)
 		}
 		if !next.from.After(previous.from) {
-			t.Errorf("got a segment from %v after one from %v", next.from, previous.from)
+			t.Errorf("got picture %d at %v, want it after picture %d at %v", next.numbers[0], next.from, previous.numbers[0], previous.from)
 		}
 	}
 	if folders != 2 {

@@ -216,7 +216,7 @@ func (j jobBench) processMany(n int) jobCost {
 func (j jobBench) reportNothingToDo(name string, n int) {
 	var ours, listings []float64
 	for range min(j.rounds, 3) {
-		ours = append(ours, j.runJob(j.order("many", 1, 1), 0).Seconds)
+		ours = append(ours, j.runJob(j.order("many", 1, 32), 0).Seconds)
 		listings = append(listings, j.timeListing(n).Seconds())
 	}
 
