@@ -6,12 +6,11 @@ import (
 	"github.com/framedb/framedb/internal/jobs/schedule"
 )
 
-func TestSurplusOfASlowedWorkerWaitsForItsNode(t *testing.T) {
+// withSurplus has worker 1 on n1, which has just given back most of its node's 30 objects.
+func withSurplus() *world {
 	w := newWorld("n1", "n2")
 	w.offer("n1", "a", 30, false)
-	w.offer("n2", "b", 10, false)
 	w.Join(1, schedule.Worker{Node: "n1", Batch: 1, Proven: true}, nil)
-	w.Join(2, schedule.Worker{Node: "n2", Batch: 1, Proven: true}, nil)
 	w.Pace(1, 30)
 	w.settle()
 
@@ -22,6 +21,14 @@ func TestSurplusOfASlowedWorkerWaitsForItsNode(t *testing.T) {
 		w.Return(lease.Worker, lease.Ref)
 	}
 	w.settle()
+	return w
+}
+
+func TestSurplusOfASlowedWorkerWaitsForItsNode(t *testing.T) {
+	w := withSurplus()
+	w.offer("n2", "b", 10, false)
+	w.Join(2, schedule.Worker{Node: "n2", Batch: 1, Proven: true}, nil)
+	w.settle()
 
 	for i := range 10 {
 		if key := w.step(2, false); key[0] != 'b' {
@@ -30,6 +37,41 @@ func TestSurplusOfASlowedWorkerWaitsForItsNode(t *testing.T) {
 	}
 	if key := w.step(2, false); key != w.recalled[0].Key {
 		t.Errorf("got %q once the node has nothing left, want %s, which was given back", key, w.recalled[0].Key)
+	}
+}
+
+func TestSurplusFillsWhatTheOwnQueueCannot(t *testing.T) {
+	w := withSurplus()
+	w.offer("n2", "b", 1, false)
+	w.Join(2, schedule.Worker{Node: "n2", Batch: 1, Proven: true}, nil)
+	w.settle()
+
+	if got, want := w.Holds(2), schedule.UsualAhead(1); got != want {
+		t.Errorf("got %d tasks from one plan, want %d", got, want)
+	}
+}
+
+func TestSurplusGoesFirstOnTrial(t *testing.T) {
+	w := withSurplus()
+	w.offer("n2", "b", 10, false)
+	w.join(2, "n2", 1)
+
+	if key := w.step(2, false); key[0] != 'a' {
+		t.Errorf("got %s, want an object that was given back", key)
+	}
+}
+
+func TestObjectsOfAWorkerThatLeftGoFirst(t *testing.T) {
+	w := newWorld("n1", "n2")
+	w.offer("n1", "a", 10, false)
+	w.offer("n2", "b", 10, false)
+	w.join(1, "n1", 1)
+	w.Leave(1)
+	w.Join(2, schedule.Worker{Node: "n2", Batch: 1, Proven: true}, nil)
+	w.settle()
+
+	if key := w.step(2, false); key != "a0" {
+		t.Errorf("got %s, want a0", key)
 	}
 }
 

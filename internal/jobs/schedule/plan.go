@@ -20,6 +20,7 @@ func (s *Scheduler) Plan() Plan {
 	given := map[*worker][]Task{}
 	s.share(hungry, given, s.nextAgain)
 	s.share(hungry, given, s.nextOwn)
+	s.share(hungry, given, s.nextAgain) // for those whose own queue has just run out
 	s.share(hungry, given, s.nextForeign)
 
 	for _, w := range hungry {
@@ -88,7 +89,8 @@ func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func
 }
 
 func (s *Scheduler) nextAgain(w *worker) *task {
-	hasOwn := s.ownQueue(w) != nil
+	// On trial, the former holder would take the task again, and with it the process's only allowance.
+	hasOwn := w.process.proven && s.ownQueue(w) != nil
 	i := slices.IndexFunc(s.again, func(t *task) bool {
 		mayWait := hasOwn && s.isForeignSurplus(w, t)
 		return !mayWait && s.mayTry(w, t)
@@ -102,11 +104,11 @@ func (s *Scheduler) nextAgain(w *worker) *task {
 	return t
 }
 
-// isForeignSurplus reports whether a task lies on another node, and was only given back. A quick worker
-// gives tasks back each time that it slows down, and they must not cross the network for that.
+// isForeignSurplus reports whether a task lies on another node, and was only recalled. That happens each
+// time that a quick worker slows down, and its tasks must not cross the network for that.
 func (s *Scheduler) isForeignSurplus(w *worker, t *task) bool {
 	node := s.buckets[t.Bucket].node
-	return node != "" && node != w.node && t.latest.by == nil && !t.Alone
+	return node != "" && node != w.node && t.recalled && t.latest.by == nil
 }
 
 // mayTry keeps a task from a process in which it has failed, while another one can try it.
