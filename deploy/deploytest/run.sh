@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh [compose] [systemd] builds the last commit and the latest release, and tests both engines or the given one.
+# run.sh [compose] [systemd] builds the last commit and the release of data format 5, and tests both engines or the given one.
 # Each test runs in a lab of its own. With DEPLOY_HERE=1 it uses this machine's Docker and systemd instead,
 # and installs and removes packages, so set that only on a machine that you can throw away.
 set -euo pipefail
