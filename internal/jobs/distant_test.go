@@ -42,6 +42,7 @@ func TestJobOnDistantObjects(t *testing.T) {
 		"stores nothing for bytes that have changed":   distantJobComparesStamps,
 		"gives no range of another version":            distantJobRefusesOtherVersion,
 		"blames no object for a refused key":           distantJobWaitsForItsKey,
+		"blames no object for a brief refusal":         distantJobOutlastsABriefRefusal,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -323,6 +324,24 @@ func distantJobComparesStamps(l *lake) {
 	if reads["old"] < 2 || reads["new"] < 4 {
 		l.t.Errorf("got the reads %v, want both versions of the late objects, and the new one of the others", reads)
 	}
+}
+
+// The key works again by the time that the agent lists the bucket, to learn whose fault the refusal is.
+func distantJobOutlastsABriefRefusal(l *lake) {
+	texts, results := numbered(2, smallSize)
+	l.linkObjects(texts)
+
+	hasRefused := map[string]*atomic.Bool{http.MethodGet: {}, http.MethodHead: {}}
+	l.watch(func(w http.ResponseWriter, r *http.Request) bool {
+		isRefused := isForObject(r) && !hasRefused[r.Method].Swap(true)
+		if isRefused {
+			s3test.Refuse(w, http.StatusForbidden, "InvalidAccessKeyId", "unknown access key")
+		}
+		return isRefused
+	})
+
+	l.runWords(client.JobOptions{}, ignoreRead)
+	l.wantResults("corpus/words", results)
 }
 
 func distantJobWaitsForItsKey(l *lake) {

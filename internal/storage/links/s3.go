@@ -69,6 +69,16 @@ func (t *s3Tree) stat(ctx context.Context, name string) (file, error) {
 	if _, listErr := t.hasObjects(ctx); listErr != nil {
 		return file{}, listErr
 	}
+
+	// The agent's key may have been refused as a whole, until just before that listing.
+	if errors.Is(err, wire.ErrForbidden) {
+		o, exists, err = t.reader.Stat(ctx, t.prefix+name)
+		t.watch.progress()
+	}
+
+	if exists {
+		return t.fileOf(o), nil
+	}
 	if err == nil {
 		return file{}, errMissing
 	}
@@ -102,24 +112,28 @@ func (t *s3Tree) openIf(ctx context.Context, f file, off, n int64, isVersion fun
 		return nil, errChanged
 	}
 
-	body, err := openLasting(ctx, func(ctx context.Context) (io.ReadCloser, error) {
+	get := func(ctx context.Context) (io.ReadCloser, error) {
+		defer t.watch.progress()
+
 		return t.reader.Open(ctx, s3client.Section{
 			Key: t.prefix + f.name, Size: f.size, Offset: off, Length: n,
 			IsVersion: func(o s3client.Object) bool { return isVersion(t.fileOf(o)) },
 		})
-	})
-	t.watch.progress()
-	if err == nil {
-		return body, nil
 	}
+	body, err := openLasting(ctx, get)
 
-	// A refusal is about this object only if the bucket can be listed.
+	// A refusal is about this object only if the bucket can be listed, and it is refused again after that.
 	if errors.Is(err, wire.ErrForbidden) {
 		if _, listErr := t.hasObjects(ctx); listErr != nil {
 			return nil, listErr
 		}
+		body, err = openLasting(ctx, get)
 	}
-	return nil, t.explainObject(ctx, f.name, err)
+
+	if err != nil {
+		return nil, t.explainObject(ctx, f.name, err)
+	}
+	return body, nil
 }
 
 func (t *s3Tree) walk(ctx context.Context, dir string, v visitor) error {
