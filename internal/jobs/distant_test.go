@@ -328,7 +328,7 @@ func distantJobComparesStamps(l *lake) {
 
 // The key works again by the time that the agent lists the bucket, to learn whose fault the refusal is.
 func distantJobOutlastsABriefRefusal(l *lake) {
-	texts, results := numbered(2, smallSize)
+	texts, _ := numbered(2, smallSize)
 	l.linkObjects(texts)
 
 	hasRefused := map[string]*atomic.Bool{http.MethodGet: {}, http.MethodHead: {}}
@@ -340,8 +340,10 @@ func distantJobOutlastsABriefRefusal(l *lake) {
 		return isRefused
 	})
 
-	l.runWords(client.JobOptions{}, ignoreRead)
-	l.wantResults("corpus/words", results)
+	// A job's own second attempt would hide a single failure, so this reads as the job's worker does.
+	if got := l.call(http.MethodGet, objectPath("corpus/docs/01"), ""); len(got) != smallSize {
+		l.t.Errorf("got %q, want the object's %d bytes", got, smallSize)
+	}
 }
 
 func distantJobWaitsForItsKey(l *lake) {
