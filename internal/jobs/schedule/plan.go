@@ -89,7 +89,8 @@ func (s *Scheduler) share(workers []*worker, given map[*worker][]Task, next func
 }
 
 func (s *Scheduler) nextAgain(w *worker) *task {
-	// On trial, the former holder would take the task again, and with it the process's only allowance.
+	// A process on trial may hold only a few tasks. If this worker skipped a recalled task, the worker
+	// that gave it back would get it again, and this one would stay idle.
 	hasOwn := w.process.proven && s.ownQueue(w) != nil
 	i := slices.IndexFunc(s.again, func(t *task) bool {
 		mayWait := hasOwn && s.isForeignSurplus(w, t)
