@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // statusJobsWait bounds how long `status` waits for the jobs, whose counts cost a listing of their folders.
@@ -17,14 +18,16 @@ const statusJobsWait = 3 * time.Second
 // statusJobs is what the status screen says of the jobs.
 type statusJobs struct {
 	list []wire.Job
+	// unreachable has the buckets and sets whose jobs are missing from list.
+	unreachable []wire.FrameDBID
 	// areLate is true if they were not counted in time.
 	areLate bool
 }
 
 // fetchStatusJobs returns no error, because `status` is needed most when something is broken, and its findings name that.
 func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJobs {
-	isReadyBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && p.Status.Phase == wire.PhaseReady }
-	if !slices.ContainsFunc(st.Storage, isReadyBucket) {
+	isServingBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && findings.Answers(&p) }
+	if !slices.ContainsFunc(st.Storage, isServingBucket) {
 		return statusJobs{}
 	}
 
@@ -32,7 +35,8 @@ func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJo
 	defer cancel()
 
 	all, err := s.client.Jobs(ctx, "")
-	return statusJobs{list: all.Jobs, areLate: err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)}
+	areLate := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	return statusJobs{list: all.Jobs, unreachable: all.Unreachable, areLate: areLate}
 }
 
 func (s *session) printStatusJobs(jobs statusJobs) {
@@ -44,11 +48,15 @@ func (s *session) printStatusJobs(jobs statusJobs) {
 		s.jobTable(worstFirst(jobs.list, jobUrgency)...)
 		s.noteMore(len(jobs.list), "framedb job list")
 	}
+
+	if len(jobs.unreachable) > 0 {
+		fmt.Fprintf(s.out, "\nthe jobs of %s cannot be counted; see framedb job list %s\n", join(jobs.unreachable), jobs.unreachable[0])
+	}
 }
 
 func jobUrgency(j *wire.Job) int {
 	switch {
-	case j.Failed > 0 || j.Stopped != "" || j.Paused != "":
+	case j.Failed > 0 || j.Stopped != "" || j.Paused != "" || len(j.Unreachable) > 0:
 		return 2
 	case j.Left > 0 || j.Workers > 0:
 		return 1

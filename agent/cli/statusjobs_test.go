@@ -64,3 +64,50 @@ func TestStatusDoesNotWaitForJobs(t *testing.T) {
 		t.Errorf("got\n%s\nwant the whole screen, with a line on the jobs", got)
 	}
 }
+
+func TestStatusKeepsJobsThatNeedAttention(t *testing.T) {
+	t.Parallel()
+	for want, job := range map[string]wire.Job{
+		"stopped: no model":   {Stopped: "no model"},
+		"paused: disk full":   {JobProgress: wire.JobProgress{Paused: "disk full"}},
+		"unreachable: site-b": {Unreachable: []wire.FrameDBID{"site-b"}},
+	} {
+		finished := make([]wire.Job, statusRows)
+		f := newFakeAPIWithBucket(t)
+		f.answer("GET /v1/jobs", wire.Jobs{Jobs: append(finished, job)})
+
+		got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+		if !strings.Contains(got, want) {
+			t.Errorf("got\n%s\nwant a job with %q", got, want)
+		}
+	}
+}
+
+func TestStatusNamesBucketsWhoseJobsAreMissing(t *testing.T) {
+	t.Parallel()
+	f := newFakeAPIWithBucket(t)
+	f.answer("GET /v1/jobs", wire.Jobs{Unreachable: []wire.FrameDBID{"corpus"}})
+
+	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	if want := "the jobs of corpus cannot be counted; see framedb job list corpus"; !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant %q", got, want)
+	}
+}
+
+func TestStatusShowsJobsOfADegradedBucketThatAnswers(t *testing.T) {
+	t.Parallel()
+	bucket := stored("corpus", wire.PhaseDegraded)
+	bucket.Bodies = &wire.Bodies{Node: "node1"}
+	bucket.Status.Ready.TiDB = 1
+	st := status()
+	st.Storage = append(st.Storage, bucket)
+
+	f := newFakeAPIWithBucket(t)
+	f.answer("GET /v1/status", st)
+	f.answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{{Bucket: "corpus", Name: "words"}}})
+
+	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	if !strings.Contains(got, "words") {
+		t.Errorf("got\n%s\nwant the job words", got)
+	}
+}
