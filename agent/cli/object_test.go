@@ -444,3 +444,17 @@ func serveOn(t *testing.T, s *http.Server) string {
 	})
 	return "http://" + l.Addr().String()
 }
+
+// A local folder may have the name of a bucket.
+func TestObjectPutArgumentsAreNotSwappedIfBothExist(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, folder := range []string{"corpus/docs", "new/docs"} {
+		if err := os.MkdirAll(folder, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	if areSwapped("corpus/docs/", "new/docs") {
+		t.Error("got swapped arguments, want a put of new/docs")
+	}
+}
