@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -103,13 +104,18 @@ type piece struct {
 func piecesOf(t *testing.T, r *Recorder) (pieces []piece, folders int) {
 	seen := map[*folder]bool{}
 	for _, s := range r.waiting {
-		data, err := os.ReadFile(s.path)
+		file, err := os.Open(s.path)
 		check(t, err)
+		defer file.Close()
 
-		content, err := recording.ScanVideo(bytes.NewReader(data), s.zero, s.ended)
+		// With B-frames, a connection's first timestamp is 5 s early until the upload's scan replaces it.
+		content, stamped, err := s.scan(file)
 		if errors.Is(err, recording.ErrEmpty) {
 			continue
 		}
+		check(t, err)
+
+		data, err := io.ReadAll(io.NewSectionReader(stamped, 0, content.Bytes))
 		check(t, err)
 
 		pieces, seen[s.folder] = append(pieces, piece{content.From, numbersIn(t, data)}), true
