@@ -200,7 +200,7 @@ func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataL
 			reason := "its processes and files had vanished"
 			if loss.From != "" {
 				reason = fmt.Sprintf("its data was on node %s", loss.From)
-				f.Remedy = fmt.Sprintf("Send again what is still needed. If node %s returns, look for the data below process in its data directory.", loss.From)
+				f.Remedy = fmt.Sprintf("Send again what is still needed. If node %s returns, look for the data in the folder process/ of its data directory.", loss.From)
 			} else {
 				f.Remedy = "Send again what is still needed, and check the disk of the node's data directory."
 			}

@@ -105,7 +105,11 @@ func TestTCPAndUnixServeSameAPI(t *testing.T) {
 func TestPasswordIsServedOnlyOnUnixSocket(t *testing.T) {
 	a := newAPI(t)
 	sameJSON(t, fetch(t, a.unix(), "http://agent/v1/credentials").want(t, 200).body, `{"password":"`+password+`"}`)
-	fetch(t, http.DefaultClient, a.tcp()+"/v1/credentials").want(t, 403).refused(t, wire.CodeForbidden, "")
+	overTCP := fetch(t, http.DefaultClient, a.tcp()+"/v1/credentials").want(t, 403)
+	overTCP.refused(t, wire.CodeForbidden, "")
+	if got := overTCP.failure(t).Message; !strings.Contains(got, "FRAMEDB_PASSWORD_FILE") {
+		t.Errorf("got %q, want the remedy", got)
+	}
 	http.DefaultClient.CloseIdleConnections()
 	a.do("GET", "/v1/credentials", "", "X-Forwarded-For", "127.0.0.1", "X-Real-Ip", "127.0.0.1").want(t, 403)
 	if strings.Contains(a.log.String(), password) {

@@ -12,7 +12,9 @@ import (
 // Credentials is the only route that returns a password.
 func (s *Service) Credentials(c *gin.Context) (web.Reply, error) {
 	if !web.Trusted(c.Request) {
-		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "only root and the agent's own user may read credentials, and only on the agent's unix socket")
+		return web.Reply{}, wire.Errorf(wire.CodeForbidden,
+			"only root and the agent's own user may read credentials, and only on the agent's unix socket: "+
+				"set FRAMEDB_PASSWORD_FILE to a file that holds the password")
 	}
 	if s.cfg.Web.IsNarrow(c.Request) {
 		return web.Reply{}, wire.Errorf(wire.CodeForbidden, "a narrow token gets no password, because a password opens all sources and instances")

@@ -216,7 +216,8 @@ func PrefixInQuery(c *gin.Context, s *Scope) error {
 func BriefOnly(c *gin.Context, _ *Scope) error {
 	q, _ := QueryOf(c)
 	if brief, _ := ParseFlag(q, "brief"); !brief {
-		return wire.Errorf(wire.CodeForbidden, "a narrow token may only ask with ?brief")
+		return wire.Errorf(wire.CodeForbidden,
+			"a narrow token may not read the status of the whole deployment: use a token without limits, or ask with ?brief")
 	}
 	return nil
 }
