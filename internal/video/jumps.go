@@ -39,7 +39,7 @@ func (w *jumpWatch) check(c *clock, arrival, pts time.Duration) (isStray, hasJum
 
 	w.isAfterStray = false
 	w.believed++
-	if pts < w.pts {
+	if w.believed > 1 && pts < w.pts {
 		w.behind++
 		w.hasReordered = true
 		return false, w.behind > maxBFrames

@@ -25,6 +25,7 @@ func TestJumpWatchFindsWhatOneOffsetCannotHold(t *testing.T) {
 		"one stray at the start":     {strays(2, 1), never},
 		"two strays":                 {strays(50, 2), 51},
 		"a stray first packet":       {strays(0, 1), 2},
+		"all before zero":            {from(0, -time.Hour), never},
 		"3 s ahead":                  {from(50, 3*time.Second), 51},
 		"ahead at the start":         {from(3, 10*time.Minute), 4},
 		"3 s back":                   {from(50, -3*time.Second), 51},

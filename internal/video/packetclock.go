@@ -73,7 +73,10 @@ func (p *packetClock) read(lines *bufio.Reader, c clock) error {
 		ticks = line.pts
 
 		arrival, pts := arrivalNow(), ticksToDuration(ticks)
-		if ticks < 0 { // it may also have no PTS
+
+		// B-frames may lie just before the start. A PTS far before it means that ffmpeg counts from a stray one.
+		isLeading := pts < 0 && pts > -maxSkew
+		if ticks == noTimestamp || isLeading {
 			continue
 		}
 		if first.IsZero() {

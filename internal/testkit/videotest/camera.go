@@ -76,6 +76,8 @@ type Quirks struct {
 	BFrames BFrames
 	// JoinsAt, if it is not nil, makes each session begin that many pictures after a keyframe. It may be negative.
 	JoinsAt *int
+	// Strays are the pictures that are stamped an hour late, counted from the start of the first session. It needs JoinsAt.
+	Strays []int
 	// RefuseTCP is the status with which it refuses TCP. It then offers UDP.
 	RefuseTCP  int
 	SHA256     bool // the only digest that it accepts
@@ -246,6 +248,7 @@ func (c *Camera) play(h handler, stream *gortsplib.ServerStream, encode encodeFu
 	tick := time.NewTicker(interval / 2)
 	defer tick.Stop()
 	var held picture // see Unstamped
+	firstJoin := -1
 	for n := 0; ; {
 		select {
 		case <-h.stopped:
@@ -259,7 +262,9 @@ func (c *Camera) play(h handler, stream *gortsplib.ServerStream, encode encodeFu
 			if n%c.rate == 0 && c.switched.Load() != nil {
 				c.pictures = *c.switched.Swap(nil)
 			}
-			h.letJoin(n)
+			if hasJoined := h.letJoin(n); hasJoined && firstJoin < 0 {
+				firstJoin = n
+			}
 
 			// A picture can be sent only after its capture, so B-frames delay all others.
 			next := c.pictures[n%len(c.pictures)]
@@ -281,7 +286,7 @@ func (c *Camera) play(h handler, stream *gortsplib.ServerStream, encode encodeFu
 				packets = packets[:len(packets)-1]
 			}
 			ahead := c.Ahead.Load()
-			if take(&c.Stray) {
+			if take(&c.Stray) || (firstJoin >= 0 && slices.Contains(c.quirks.Strays, n-firstJoin)) {
 				ahead += 3600
 			}
 			for _, p := range packets {

@@ -27,10 +27,10 @@ func (h handler) OnResponse(conn *gortsplib.ServerConn, _ *base.Response) {
 }
 
 // letJoin lets a waiting session begin, if picture n is the one for that.
-func (h handler) letJoin(n int) {
+func (h handler) letJoin(n int) (hasJoined bool) {
 	count := len(h.pictures)
 	if h.quirks.JoinsAt == nil || !h.pictures[(n+count-*h.quirks.JoinsAt)%count].isKeyframe {
-		return
+		return false
 	}
 
 	select {
@@ -39,6 +39,8 @@ func (h handler) letJoin(n int) {
 		case <-joined:
 		case <-h.stopped:
 		}
+		return true
 	default:
+		return false
 	}
 }
