@@ -332,6 +332,6 @@ def final_error(error: Error, uncertain: bool) -> Error:
         return UnavailableError(
             f"cannot reach FrameDB: {error.message}",
             remedy="start an agent with `framedb agent --dev --data-dir DIR`, or give the address of one in "
-            "FRAMEDB_ADDR; FRAMEDB_ADDR=personal starts your personal agent",
+            "FRAMEDB_ADDR; the address `personal` starts your own agent",
         )
     return error
