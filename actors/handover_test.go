@@ -334,3 +334,32 @@ func (w *writers) expectAll(master *redis.Client) {
 		w.t.Errorf("%d of %d acknowledged writes are lost, from %s to %s", len(lost), len(w.acked), lost[0], lost[len(lost)-1])
 	}
 }
+
+// A Sentinel that is late to learn of a failover sends the new master the same command as this test.
+func TestMasterThatFollowsItsReplicaIsReinstated(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	patient := spec(2)
+	patient.DownAfter = 600_000 // so that Sentinel starts no failover
+	fx := newFixture(t, newMachine(t)).start()
+	fx.create("alpha", patient)
+	master := fx.redisOf(fx.member(fx.ready("alpha").Status.Master))
+	replica := fx.member("alpha-redis-node-1")
+	copies := fx.redisOf(replica)
+
+	replicate := func(key string) {
+		t.Helper()
+		eventually(t, func() error { return master.Set(t.Context(), key, "pixels", 0).Err() })
+		eventually(t, func() error { return copies.Get(t.Context(), key).Err() })
+	}
+
+	replicate("before")
+	if err := master.Do(t.Context(), "REPLICAOF", replica.Host, replica.Port).Err(); err != nil {
+		t.Fatal(err)
+	}
+	replicate("after")
+
+	if got, err := master.Get(t.Context(), "before").Result(); got != "pixels" {
+		t.Errorf("got %q, %v; want the value from before the cycle", got, err)
+	}
+}

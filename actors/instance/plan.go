@@ -82,6 +82,7 @@ func MakePlan(in Input) Plan {
 	if in.Seen.Err == nil {
 		p.keepPaused()
 		p.demote()
+		p.breakCycle()
 		p.unfence()
 		p.configure()
 		if !p.planTLS() {

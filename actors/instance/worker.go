@@ -214,6 +214,8 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 	case Follow:
 		w.redirect(ctx, in, a.Master)
 		return w.demoteFormerMaster(ctx, a)
+	case reinstate:
+		return w.reinstateMaster(ctx, a)
 	case Restart:
 		past.RestartAt = in.Now
 		return w.cfg.Driver.Restart(ctx, a.Member)
