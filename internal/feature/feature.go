@@ -23,6 +23,7 @@ const (
 	Links                         // data format 7: links, the adoption of buckets, and further settings of jobs
 	SQLite                        // data format 8: buckets in SQLite
 	Cloud                         // data format 9: ephemeral, cordoned and deleted nodes
+	Checkpoints                   // data format 10: the checkpoints of jobs
 
 	end
 )
