@@ -13,8 +13,8 @@ import pyarrow.parquet as pq
 import pytest
 
 from framedb._encoding.forms import decode, encode
-from framedb._jobs import result_rows
-from framedb._jobs import table as job_table
+from framedb._jobs.readers import result_rows
+from framedb._jobs.readers import table as job_table
 
 COLUMNS = {"n": [1, 2], "text": ["a", "ü"]}
 each_table = pytest.mark.parametrize("table", [pa.table(COLUMNS), pd.DataFrame(COLUMNS)], ids=["pyarrow", "pandas"])

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from framedb._jobs.connection import Bell, Connection
-from framedb._jobs.signals import Signals
+from framedb._jobs.executor.signals import Signals
+from framedb._jobs.workers.connection import Bell, Connection
 from framedb._transport import dead_peer
 from framedb._transport.patience import patient_response
 

@@ -67,5 +67,10 @@ def test_import_of_the_package_leaves_slow_modules_for_later() -> None:
     assert "framedb._jobs.job" in loaded
 
     slow = {"asyncio", "av", "cv2", "multiprocessing", "numpy", "PIL", "pyarrow", "zipfile"}
-    ours = {"framedb._encoding.decode", "framedb._encoding.forms", "framedb._jobs.worker", "framedb._storage.local"}
+    ours = {
+        "framedb._encoding.decode",
+        "framedb._encoding.forms",
+        "framedb._jobs.workers.worker",
+        "framedb._storage.local",
+    }
     assert not loaded & (slow | ours)

@@ -12,11 +12,11 @@ import pytest
 from agents import ROOT
 
 from framedb import JobItem
-from framedb._jobs.connection import Bell, Connection
-from framedb._jobs.run import Run
-from framedb._jobs.signals import Signals
+from framedb._jobs.executor.signals import Signals
 from framedb._jobs.wire import Parser, encode
-from framedb._jobs.worker import _Worker
+from framedb._jobs.workers.connection import Bell, Connection
+from framedb._jobs.workers.run import Run
+from framedb._jobs.workers.worker import _Worker
 
 CASES = json.loads((ROOT / "client" / "testdata" / "batches.json").read_text())
 NO_CLIENT: Any = None  # the items bring their bytes

@@ -20,9 +20,9 @@ from jobs import Folder
 
 import framedb
 from framedb import JobCounts, JobItem
-from framedb._jobs.connection import Lease
-from framedb._jobs.fingerprint import fingerprint
-from framedb._jobs.run import Turns
+from framedb._jobs.checkpoints.fingerprint import fingerprint
+from framedb._jobs.workers.connection import Lease
+from framedb._jobs.workers.run import Turns
 
 
 class RefusedError(Exception):
@@ -139,8 +139,8 @@ def test_run_refuses_a_bad_limit_or_outage(folder: Folder, option: dict[str, Any
 def test_ctrl_c_waits_for_the_calls_in_progress(folder: Folder) -> None:
     folder.fill(6)
     worker = folder.start("""
-        import framedb._jobs.threads
-        framedb._jobs.threads.STOP_GRACE = 0
+        import framedb._jobs.workers.threads
+        framedb._jobs.workers.threads.STOP_GRACE = 0
         def function(item):
             os.write(1, b"waiting\\n")
             return os.read(0, 1)

@@ -25,10 +25,10 @@ from jobs import Folder
 import framedb
 from framedb._encoding import names
 from framedb._encoding.forms import decode, encode
-from framedb._jobs import export as job_export
-from framedb._jobs import export_parquet
-from framedb._jobs import table as job_table
-from framedb._jobs.result_rows import Result, ResultRows
+from framedb._jobs.readers import export as job_export
+from framedb._jobs.readers import export_parquet
+from framedb._jobs.readers import table as job_table
+from framedb._jobs.readers.result_rows import Result, ResultRows
 
 CASES = json.loads((ROOT / "client" / "testdata" / "csv.json").read_text(encoding="utf-8"))
 BOX = {"score": 0.75, "label": "cat", "box": {"xmin": 1, "ymin": 2, "xmax": 3, "ymax": 4}}

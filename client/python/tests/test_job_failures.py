@@ -24,8 +24,8 @@ from test_local import flip_bit
 
 import framedb
 from framedb import JobCounts, JobItem
-from framedb._jobs import results as job_results
-from framedb._jobs import worker as job_worker
+from framedb._jobs.readers import results as job_results
+from framedb._jobs.workers import worker as job_worker
 from framedb._transport import http, settings
 
 LARGE = random.Random(1).randbytes(300_000)
@@ -388,7 +388,7 @@ def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, 
     folder.put({f"{i:02}": LARGE[:120_000] for i in range(97)})
     code = """
         import ctypes
-        from framedb._jobs import connection as job_connection
+        from framedb._jobs.workers import connection as job_connection
         receive, pauses = job_connection.Connection._receive, [10]
         def late_receive(connection, parser):
             if pauses and connection.has_worked:

@@ -26,10 +26,10 @@ from PIL import Image
 import framedb
 from framedb._encoding import npz
 from framedb._encoding.forms import decode, encode
-from framedb._jobs import connection as job_connection
-from framedb._jobs import results as job_results
-from framedb._jobs import table as job_table
 from framedb._jobs import wire as job_wire
+from framedb._jobs.readers import results as job_results
+from framedb._jobs.readers import table as job_table
+from framedb._jobs.workers import connection as job_connection
 
 NAN, VECTOR = float("nan"), np.array([0.1, float("nan")], np.float32)
 COLUMNS = {"n": [1, 2], "text": ["a", "ü"]}

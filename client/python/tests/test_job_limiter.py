@@ -16,8 +16,8 @@ from typing import Any
 import pytest
 
 import framedb
-from framedb._jobs.limiter import Limiter, Permit
-from framedb._jobs.refusals import retry_after
+from framedb._jobs.executor.limiter import Limiter, Permit
+from framedb._jobs.executor.refusals import retry_after
 
 
 def error_with(**fields: Any) -> Exception:

@@ -13,9 +13,9 @@ from agents import eventually
 from jobs import Folder
 
 from framedb._encoding.forms import encode
-from framedb._jobs.connection import Bell, Connection, Lease
-from framedb._jobs.signals import Signals
+from framedb._jobs.executor.signals import Signals
 from framedb._jobs.wire import Parser
+from framedb._jobs.workers.connection import Bell, Connection, Lease
 
 
 def test_quick_worker_that_is_killed_repeats_no_call(folder: Folder) -> None:

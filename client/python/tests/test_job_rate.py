@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from framedb._jobs.rate import Call, Rate
+from framedb._jobs.executor.rate import Call, Rate
 
 LIMITS = json.loads((Path(__file__).parents[2] / "testdata" / "rates.json").read_text())
 CASES = [{**case, "retry_after": is_sent} for case in LIMITS for is_sent in case["retry_after"]]

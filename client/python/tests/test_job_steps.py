@@ -13,7 +13,7 @@ from jobs import Folder, link_texts
 
 import framedb
 from framedb import JobCounts, JobItem
-from framedb._jobs import part_worker
+from framedb._jobs.workers import part_worker
 from framedb._storage.objects import Objects
 
 

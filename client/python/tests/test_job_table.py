@@ -12,7 +12,7 @@ import pytest
 
 import framedb
 from framedb._encoding.forms import encode
-from framedb._jobs import table as job_table
+from framedb._jobs.readers import table as job_table
 
 
 def table_of(values: list[Any], columns: list[str] | None = None, folder: str = "") -> Any:

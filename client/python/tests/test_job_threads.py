@@ -117,8 +117,8 @@ def test_thread_that_hangs_keeps_its_place_and_holds_up_nothing(folder: Folder) 
 def test_signal_lets_threads_finish_and_blames_nothing(folder: Folder, number: int) -> None:
     folder.fill(2)
     worker = folder.start("""
-        import framedb._jobs.threads
-        framedb._jobs.threads.TERM_GRACE = 1000
+        import framedb._jobs.workers.threads
+        framedb._jobs.workers.threads.TERM_GRACE = 1000
         def function(item):
             os.write(1, b"waiting\\n")
             return os.read(0, 1)

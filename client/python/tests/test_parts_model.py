@@ -29,7 +29,10 @@ WORKERS, FRAMES = 3, 60
 # It logs each call that succeeds. At its last call, it waits for the test to end it.
 WORKER = """
 import itertools, os, random, sys, threading, time, framedb
-from framedb._jobs import limiter, part_answers, part_health, threads
+from framedb._jobs.executor import limiter
+from framedb._jobs.checkpoints import part_answers
+from framedb._jobs.workers import part_health
+from framedb._jobs.workers import threads
 
 part_answers.SAVE_INTERVAL, threads.TERM_GRACE = 0, 3600
 part_health.RESTS, part_health.FIRST_PROBE_PAUSE, limiter._FIRST_REST = (0, 0), 0.001, 0.001

@@ -22,7 +22,7 @@ from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
-from framedb._jobs import part_health, part_worker
+from framedb._jobs.workers import part_health, part_worker
 
 
 class RefusedError(Exception):
@@ -424,7 +424,8 @@ def test_saved_parts_are_discarded(db: framedb.FrameDB, folder: Folder, job: fra
 def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, workers: int) -> None:
     put(folder, range(1000))
     worker = folder.start(f"""
-        from framedb._jobs import part_answers, threads
+        from framedb._jobs.checkpoints import part_answers
+        from framedb._jobs.workers import threads
         part_answers.SAVE_INTERVAL = threads.TERM_GRACE = 3600
 
         def function(row):
@@ -445,7 +446,7 @@ def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, wo
 def test_rows_are_saved_while_a_call_lasts(folder: Folder, job: framedb.RowJob) -> None:
     put(folder, range(3))
     worker = folder.start(f"""
-        from framedb._jobs import part_answers
+        from framedb._jobs.checkpoints import part_answers
 
         def function(row):
             if row["prompt"] == 2:

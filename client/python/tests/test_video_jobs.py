@@ -26,9 +26,9 @@ from test_examples import has_joined, remove_groups
 from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
-from framedb._jobs import part_health
 from framedb._jobs import wire as job_wire
-from framedb._jobs.run import Run
+from framedb._jobs.workers import part_health
+from framedb._jobs.workers.run import Run
 
 WRAP = 1 << 33
 

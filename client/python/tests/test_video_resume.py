@@ -15,7 +15,7 @@ from jobs import Folder
 from videos import make, number
 
 import framedb
-from framedb._jobs import part_worker
+from framedb._jobs.workers import part_worker
 
 TIME = 1e9
 SIZE = 200_000  # too large to go with its item

@@ -28,7 +28,7 @@ type unfitError struct{ error }
 
 var errTooLarge = unfitError{fmt.Errorf("it has a value of more than %s", units.FormatSize(maxValue))}
 
-// splitter makes rows of the results of one job, as Python's _jobs/result_rows.py does.
+// splitter makes rows of the results of one job, as Python's _jobs/readers/result_rows.py does.
 type splitter struct {
 	// tuples has the lengths of the lists that have had values of several kinds. Later lists of those lengths count
 	// as tuples too, although a null or an empty list may hide their kinds.

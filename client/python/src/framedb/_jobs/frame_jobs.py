@@ -24,7 +24,7 @@ from .wire import Message, older_agent
 
 if TYPE_CHECKING:
     from .frames import JobFrame
-    from .parts import PartKind
+    from .inputs.parts import PartKind
 
 T = TypeVar("T")
 
@@ -93,7 +93,7 @@ class FrameJob(Job):
         return frames
 
     def _part_kind(self) -> PartKind:
-        from .video import FrameParts
+        from .inputs.video import FrameParts
 
         fill = self._fields.get("fill", False)
         return FrameParts(self.name, self.version, self.fps, self.size or "", fill, self._is_ordered)
@@ -190,7 +190,7 @@ class RecordingJob:
         self, columns: Sequence[str] | None = None, *, start: When = None, end: When = None, partial: bool = False
     ) -> Any:
         """Return a `pyarrow.Table` with a row for each result: `key`, `origin`, `time`, `version` and its fields."""
-        from .table import join
+        from .readers.table import join
 
         return join(
             (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial)), "", columns
@@ -206,8 +206,8 @@ class RecordingJob:
         partial: bool = False,
     ) -> int:
         """Write the rows of `table` to a file, as `Job.export` does."""
-        from .export import export
-        from .result_rows import ResultRows
+        from .readers.export import export
+        from .readers.result_rows import ResultRows
 
         results = (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial))
         return export(ResultRows(results, "", columns), path)

@@ -16,15 +16,15 @@ from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
 from .chain import warn_of_earlier_steps
+from .checkpoints.fingerprint import fingerprint
 from .directory import Directory, check_exists, names_directory, suggesting_directory
-from .fingerprint import fingerprint
 from .item import JobItem
-from .results import SCAN_WAIT, read_results, read_sample
+from .readers.results import SCAN_WAIT, read_results, read_sample
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
 if TYPE_CHECKING:
-    from .parts import PartKind
+    from .inputs.parts import PartKind
 
 T = TypeVar("T")
 Kind = Literal["image", "video", "audio"]
@@ -267,8 +267,8 @@ class Job:
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
         superseded) and UnavailableError.
         """
-        from .run import Run
-        from .threads import work
+        from .workers.run import Run
+        from .workers.threads import work
 
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
@@ -412,7 +412,7 @@ class Job:
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
         It logs a warning if objects are left or have failed.
         """
-        from .table import join
+        from .readers.table import join
 
         return join(self._read_results(warn=True, partial=partial), self.bucket, columns, files=bool(self.directory))
 
@@ -428,8 +428,8 @@ class Job:
         Memory does not grow with the results. The file is replaced when it is complete. It logs a warning if objects
         are left or have failed.
         """
-        from .export import export
-        from .result_rows import ResultRows
+        from .readers.export import export
+        from .readers.result_rows import ResultRows
 
         return export(
             ResultRows(self._read_results(warn=True, partial=partial), self.bucket, columns, bool(self.directory)), path

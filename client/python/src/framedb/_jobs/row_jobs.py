@@ -14,7 +14,7 @@ from .row import JobRow
 from .wire import Message
 
 if TYPE_CHECKING:
-    from .parts import PartKind
+    from .inputs.parts import PartKind
 
 
 class RowJob(Job):
@@ -54,7 +54,7 @@ class RowJob(Job):
         return rows
 
     def _part_kind(self) -> PartKind:
-        from .row_parts import RowParts
+        from .inputs.row_parts import RowParts
 
         return RowParts(self.name)
 

@@ -25,13 +25,13 @@ from array import array
 from collections.abc import Callable, Iterable, Iterator
 from hashlib import blake2b
 
-from .._errors import Error
-from .._storage.objects import Objects
+from ..._errors import Error
+from ..._storage.objects import Objects
+from ..inputs.parts import Part, PartKind
+from ..item import JobItem
+from ..rows import Rows
+from ..wire import Message
 from .hashtable import HashTable
-from .item import JobItem
-from .parts import Part, PartKind
-from .rows import Rows
-from .wire import Message
 
 SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
 

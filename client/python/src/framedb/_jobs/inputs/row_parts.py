@@ -8,14 +8,14 @@ import logging
 from collections.abc import Generator
 from typing import Any
 
-from .._encoding.answers import encode_answer
-from .._encoding.forms import ANSWERS, split_result
-from .._encoding.npz import to_npy
-from .bar import printable
-from .item import JobItem
+from ..._encoding.answers import encode_answer
+from ..._encoding.forms import ANSWERS, split_result
+from ..._encoding.npz import to_npy
+from ..bar import printable
+from ..item import JobItem
+from ..row import JobRow
 from .parts import Part
 from .records import read_records
-from .row import JobRow
 
 _log = logging.getLogger("framedb")
 

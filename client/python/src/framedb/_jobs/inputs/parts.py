@@ -12,8 +12,8 @@ from collections.abc import Generator
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from .item import JobItem
-from .wire import Message
+from ..item import JobItem
+from ..wire import Message
 
 
 @dataclass(slots=True, eq=False)

@@ -10,18 +10,18 @@ import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
 
-from .._errors import InvalidArgumentError
-from .causes import TIMED_OUT, cause_of
+from ..._errors import InvalidArgumentError
+from ..causes import TIMED_OUT, cause_of
+from ..checkpoints.part_answers import Answers
+from ..executor.part_calls import MAX_HANGING, Call, Caller, CallTimeoutError, Pool
+from ..executor.signals import Signals, Terminated, TimedOut
+from ..inputs.parts import Part, PartKind
+from ..item import JobItem
+from ..wire import Message
 from .connection import Connection
-from .item import JobItem
-from .part_answers import Answers
-from .part_calls import MAX_HANGING, Call, Caller, CallTimeoutError, Pool
 from .part_failures import Failures
 from .part_health import Health
-from .parts import Part, PartKind
 from .run import ReorderedError, Run
-from .signals import Signals, Terminated, TimedOut
-from .wire import Message
 
 _log = logging.getLogger("framedb")
 

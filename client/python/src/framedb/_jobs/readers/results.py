@@ -8,11 +8,11 @@ import weakref
 from collections.abc import Callable, Generator, Iterator
 from urllib.parse import parse_qs, urlencode
 
-from .._errors import ConflictError, Error, NotFoundError, error_from_json
-from .._transport.client import Backoff, Client, final_error, is_transient
-from .._transport.http import NoResponseError
-from .item import JobItem
-from .wire import Message, Parser, has_feature, older_agent
+from ..._errors import ConflictError, Error, NotFoundError, error_from_json
+from ..._transport.client import Backoff, Client, final_error, is_transient
+from ..._transport.http import NoResponseError
+from ..item import JobItem
+from ..wire import Message, Parser, has_feature, older_agent
 
 SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
 _PIECE = 256 << 10

@@ -13,7 +13,7 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, TypeVar
 
-from .._fork import register
+from ..._fork import register
 
 T = TypeVar("T")
 

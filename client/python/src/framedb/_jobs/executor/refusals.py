@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any
 
-from .._errors import Error
+from ..._errors import Error
 
 _STATUSES = (429, 503)
 _MAX_CAUSES = 8

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from .parts import Part
-from .wire import Message
+from ..inputs.parts import Part
+from ..wire import Message
 
 _MAX_CAUSES, _MAX_NAMED = 3, 30
 _MAX_CAUSE = 400  # characters, if there are several; the agent keeps 2 KiB of a message

@@ -10,10 +10,10 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from .._encoding.forms import check_batch
-from .._errors import InvalidArgumentError
-from .parts import Part, PartKind
-from .run import Run, check_order
+from ..._encoding.forms import check_batch
+from ..._errors import InvalidArgumentError
+from ..inputs.parts import Part, PartKind
+from ..workers.run import Run, check_order
 from .signals import Terminated, TimedOut
 
 MAX_HANGING = 1000  # threads whose calls have timed out

@@ -9,14 +9,14 @@ from collections.abc import Callable, Iterable, Iterator
 from pathlib import PurePosixPath
 from typing import IO, Any, cast
 
-from .._encoding import forms
-from .._encoding.answers import decode_answer
-from .._encoding.delimited import DelimitedReader
-from .._encoding.jsonl import read_jsonl
-from .._encoding.lines import MAX_ROW, TOO_LARGE, Lines, Record
-from .._errors import InvalidArgumentError
-from .._optional import required
-from .item import JobItem
+from ..._encoding import forms
+from ..._encoding.answers import decode_answer
+from ..._encoding.delimited import DelimitedReader
+from ..._encoding.jsonl import read_jsonl
+from ..._encoding.lines import MAX_ROW, TOO_LARGE, Lines, Record
+from ..._errors import InvalidArgumentError
+from ..._optional import required
+from ..item import JobItem
 
 _GZIP, _PARQUET = b"\x1f\x8b", b"PAR1"
 _WORKBOOKS = (b"PK\3\4", b"\xd0\xcf\x11\xe0")

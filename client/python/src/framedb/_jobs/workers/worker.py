@@ -13,20 +13,20 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mappi
 from dataclasses import dataclass
 from typing import Any
 
-from .._encoding.forms import BYTES, encode, is_file, table_library
-from .._errors import Error, InvalidArgumentError, UnavailableError, error_from_json
-from .._transport.client import Backoff, final_error, is_transient
-from .._transport.http import Agent, NoResponseError
-from .bad_input import is_bad_input
-from .bar import Bar, printable
-from .causes import TIMED_OUT, cause_of, clip
+from ..._encoding.forms import BYTES, encode, is_file, table_library
+from ..._errors import Error, InvalidArgumentError, UnavailableError, error_from_json
+from ..._transport.client import Backoff, final_error, is_transient
+from ..._transport.http import Agent, NoResponseError
+from ..bad_input import is_bad_input
+from ..bar import Bar, printable
+from ..causes import TIMED_OUT, cause_of, clip
+from ..executor.limiter import Permit
+from ..executor.signals import Signals, Terminated, TimedOut
+from ..item import JobItem
+from ..rows import Rows, collect
+from ..wire import MAX_DATA, Message
 from .connection import Bell, Connection, Lease, upgrade
-from .item import JobItem
-from .limiter import Permit
-from .rows import Rows, collect
 from .run import ProcessParts, ReorderedError, Run, check_order
-from .signals import Signals, Terminated, TimedOut
-from .wire import MAX_DATA, Message
 
 _log = logging.getLogger("framedb")
 
@@ -315,7 +315,7 @@ class _Worker:
         if not isinstance(value, (Coroutine, AsyncGenerator)):
             return value
 
-        from .tasks import iterate, wait_for
+        from ..executor.tasks import iterate, wait_for
 
         def is_unwanted() -> bool:
             return self._connection.has_ended or all(lease.is_revoked for lease in leases)

@@ -11,16 +11,16 @@ import traceback
 from collections.abc import Callable, Iterator
 from typing import Any, TypeAlias
 
-from .._errors import Error
-from .._transport.client import Client
-from .._transport.http import Agent
-from .bar import printable
+from ..._errors import Error
+from ..._transport.client import Client
+from ..._transport.http import Agent
+from ..bar import printable
+from ..executor.limiter import MAX_OUTAGE, Limiter
+from ..executor.signals import Signals
+from ..executor.trial import Trial
+from ..item import JobItem
+from ..wire import Message
 from .connection import Connection, Lease
-from .item import JobItem
-from .limiter import MAX_OUTAGE, Limiter
-from .signals import Signals
-from .trial import Trial
-from .wire import Message
 
 _log = logging.getLogger("framedb")
 

@@ -7,20 +7,20 @@ import math
 from collections.abc import Callable, Iterable, Iterator
 from hashlib import blake2b
 
-from .._encoding.forms import SKIPPED
-from .._errors import Error
-from .._video.losses import DamagedVideoError
-from . import part_answers
-from .bar import Bar
-from .causes import cause_of
+from ..._encoding.forms import SKIPPED
+from ..._errors import Error
+from ..._video.losses import DamagedVideoError
+from ..bar import Bar
+from ..causes import cause_of
+from ..checkpoints import part_answers
+from ..checkpoints.part_answers import Answers, Saver
+from ..executor.signals import Signals
+from ..inputs.parts import PartKind
+from ..item import JobItem
+from ..wire import MAX_DATA, Message
 from .connection import Connection, Lease
-from .item import JobItem
-from .part_answers import Answers, Saver
 from .part_loop import PartLoop, PartWork
-from .parts import PartKind
 from .run import Run
-from .signals import Signals
-from .wire import MAX_DATA, Message
 
 # Answers that have taken this many seconds are saved before their result. That is dropped if its file has changed.
 WORTH_SAVING = 0.25

@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Any
 
-from .._errors import InvalidArgumentError, invalid
-from .._storage.destination import open_destination
+from ..._errors import InvalidArgumentError, invalid
+from ..._storage.destination import open_destination
 from .result_rows import ORIGIN_COLUMNS, ResultRows, Row, column_name
 
 _MAX_COLUMNS = 16384  # the most that spreadsheets open

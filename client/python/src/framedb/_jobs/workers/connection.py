@@ -15,14 +15,14 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import cast
 
-from .._errors import Error
-from .._fork import register
-from .._transport.dead_peer import check_peer
-from .._transport.http import Agent
-from .bar import Bar
-from .signals import STOP_SIGNALS, Signals
-from .starter import PROGRESS, tell_starter
-from .wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
+from ..._errors import Error
+from ..._fork import register
+from ..._transport.dead_peer import check_peer
+from ..._transport.http import Agent
+from ..bar import Bar
+from ..executor.signals import STOP_SIGNALS, Signals
+from ..starter import PROGRESS, tell_starter
+from ..wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
 
 MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bounds the items.
 

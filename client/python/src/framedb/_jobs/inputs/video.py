@@ -10,14 +10,14 @@ from datetime import datetime, timezone
 from typing import Any
 from urllib.parse import urlencode
 
-from .._encoding.boxes import from_detections, is_detections
-from .._encoding.forms import FRAMES, as_meta, with_lists
-from .._errors import InvalidArgumentError, NotFoundError, UnavailableError
-from .._transport.client import path
-from .._values import meta_text, parse_time
-from .._video.period import period_query
-from .frames import JobFrame, Segment, read_frames
-from .item import JobItem
+from ..._encoding.boxes import from_detections, is_detections
+from ..._encoding.forms import FRAMES, as_meta, with_lists
+from ..._errors import InvalidArgumentError, NotFoundError, UnavailableError
+from ..._transport.client import path
+from ..._values import meta_text, parse_time
+from ..._video.period import period_query
+from ..frames import JobFrame, Segment, read_frames
+from ..item import JobItem
 from .parts import Part
 
 _MAX_META = 64 << 10  # bytes of JSON

@@ -10,9 +10,9 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
-from .._encoding.forms import ANSWERS, FRAMES, JSON, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
-from .._encoding.names import with_names
-from .._errors import invalid
+from ..._encoding.forms import ANSWERS, FRAMES, JSON, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
+from ..._encoding.names import with_names
+from ..._errors import invalid
 
 Result: TypeAlias = tuple[str, str, str, bytes]
 """A result's bucket, its input's key, its content type and its bytes."""

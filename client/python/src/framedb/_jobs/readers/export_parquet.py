@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import IO, Any
 
-from .._optional import required
+from ..._optional import required
 from .columns import to_column
 from .result_rows import ResultRows
 from .table import Piece, TableBuilder

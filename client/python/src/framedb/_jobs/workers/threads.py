@@ -10,14 +10,14 @@ import signal
 import threading
 import time
 
-from .bar import Bar
-from .causes import TIMED_OUT
+from ..bar import Bar
+from ..causes import TIMED_OUT
+from ..executor.signals import Signals
+from ..inputs.parts import PartKind
+from ..wire import Message
 from .connection import Bell
 from .part_worker import processing_parts
-from .parts import PartKind
 from .run import Run
-from .signals import Signals
-from .wire import Message
 from .worker import Runner
 
 _log = logging.getLogger("framedb")

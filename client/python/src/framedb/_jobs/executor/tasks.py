@@ -7,7 +7,7 @@ import threading
 from collections.abc import AsyncGenerator, Awaitable, Callable, Generator
 from typing import Any
 
-from .._fork import register
+from ..._fork import register
 from .signals import TimedOut
 
 _TICK = 0.1  # seconds between two looks at whether a task is still wanted

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Sequence
 from itertools import chain
 from typing import Any, TypeAlias
 
-from .._errors import InvalidArgumentError
-from .._optional import required
+from ..._errors import InvalidArgumentError
+from ..._optional import required
 from .columns import conform, is_void, to_column, widen
 from .result_rows import FIRST_KEY, ORIGIN_COLUMNS, Origin, Result, ResultRows, Row, column_name
 

@@ -8,7 +8,7 @@ from itertools import accumulate, repeat
 from operator import attrgetter
 from typing import Any
 
-from .._optional import required
+from ..._optional import required
 
 _NONE = type(None)
 _LAYOUT = attrgetter("shape", "dtype")

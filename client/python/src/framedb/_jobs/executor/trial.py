@@ -5,7 +5,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 
-from .wire import Message
+from ..wire import Message
 
 _TICK = 0.2  # seconds between two looks at whether a place is still wanted
 

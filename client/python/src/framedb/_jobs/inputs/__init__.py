@@ -1,0 +1,1 @@
+"""Splits a job's objects into the parts that its function gets."""

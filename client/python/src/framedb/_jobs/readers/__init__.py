@@ -1,0 +1,1 @@
+"""Read a job's results as values, as a table or into a file."""
