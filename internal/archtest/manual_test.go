@@ -35,16 +35,16 @@ func anchorsOf(page string) (anchors []string) {
 	return anchors
 }
 
-// designPages returns the paths of all files named DESIGN.md.
-func designPages(t *testing.T) (pages []string) {
+// pagesBelow returns the paths of the files below root whose names end in suffix.
+func pagesBelow(t *testing.T, root, suffix string) (pages []string) {
 	t.Helper()
-	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case d.IsDir() && (d.Name() == ".cache" || d.Name() == ".git"):
 			return fs.SkipDir
-		case d.Name() == "DESIGN.md":
+		case strings.HasSuffix(d.Name(), suffix):
 			pages = append(pages, path)
 		}
 		return nil
@@ -57,9 +57,7 @@ func designPages(t *testing.T) (pages []string) {
 
 func TestManualHasNoDeadLinks(t *testing.T) {
 	t.Parallel()
-	pages, _ := filepath.Glob("../../docs/*.md")
-	details, _ := filepath.Glob("../../docs/details/*.md")
-	pages = slices.Concat(pages, details, designPages(t))
+	pages := slices.Concat(pagesBelow(t, "../../docs", ".md"), pagesBelow(t, "../..", "DESIGN.md"))
 	for _, page := range append(pages, "../../README.md", "../../.github/SECURITY.md", "../../.github/CONTRIBUTING.md") {
 		for _, link := range markdownLink.FindAllStringSubmatch(readPage(t, page), -1) {
 			file, anchor, _ := strings.Cut(link[1], "#")
