@@ -159,7 +159,7 @@ test-tidb: setup ## Run the tests of persistent instances on the tidb-server in 
 	deploy/dev/test-tidb.sh
 
 .PHONY: test-replicated
-test-replicated: setup ## Follow docs/replication.md on three servers that lose disks and power (sudo); kill nodes of Galera and SeaweedFS during puts
+test-replicated: setup ## Follow docs/operations/high-availability.md on three servers that lose disks and power (sudo); kill nodes of Galera and SeaweedFS during puts
 	@deploy/dev/with-server.sh garage=2.2.0 deploy/deploytest/replicated.sh
 	@deploy/dev/require.sh /usr/lib/galera/libgalera_smm.so galera-4
 	deploy/dev/with-server.sh seaweedfs go test -count 1 -timeout 30m -v -parallel 1 -tags replicated -skip TestRecipe ./internal/systemtest/replicated
@@ -213,14 +213,14 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	@python3 client/python/check.py lint
 
 .PHONY: docs
-docs: ## Generate docs/commands.md, docs/routes.md and docs/python-reference.md
+docs: ## Generate docs/reference/commands.md, docs/reference/routes.md and docs/reference/python-api.md
 	python3 client/python/reference.py
 	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
 
 .PHONY: screenshots
 screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web page in docs/images
 	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,chromium,user,screenshots}_test.go
-	python3 client/python/check.py page docs/tutorial.md \
+	python3 client/python/check.py page docs/cameras/tutorial.md \
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test" -test.run Manual'
 	FRAMEDB_TEST_SCREENSHOTS="$(CURDIR)/.cache/screenshots.test" FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" python3 client/python/check.py models -k readme
 	mkdir -p .cache/shots

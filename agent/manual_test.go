@@ -12,7 +12,7 @@ import (
 
 func TestVersionNamesTheDataFormatOfTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../docs/upgrading.md")
+	page, err := os.ReadFile("../docs/operations/upgrading.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
 
-// TestCommandReferenceMatchesHelp keeps docs/commands.md equal to the help of the commands.
+// TestCommandReferenceMatchesHelp keeps docs/reference/commands.md equal to the help of the commands.
 func TestCommandReferenceMatchesHelp(t *testing.T) {
 	root := cli.NewRoot("")
 	AddCommands(root)
@@ -23,7 +23,7 @@ func TestCommandReferenceMatchesHelp(t *testing.T) {
 		}
 	}
 	describeCommand(&page, root)
-	goldentest.Check(t, "../docs/commands.md", page.String())
+	goldentest.Check(t, "../docs/reference/commands.md", page.String())
 }
 
 func describeCommand(page *strings.Builder, cmd *cobra.Command) {

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/goldentest"
 )
 
-// TestRouteReferenceMatchesOpenAPI keeps docs/routes.md equal to openapi.yaml and the routes' roles.
+// TestRouteReferenceMatchesOpenAPI keeps docs/reference/routes.md equal to openapi.yaml and the routes' roles.
 func TestRouteReferenceMatchesOpenAPI(t *testing.T) {
 	a := newAPI(t)
 	doc := document(t, a)
@@ -21,7 +21,7 @@ func TestRouteReferenceMatchesOpenAPI(t *testing.T) {
 		roles[ginParam.ReplaceAllString(route, "{$1}")] = role
 	}
 	var page strings.Builder
-	fmt.Fprintf(&page, "# REST routes\n\nThis page is generated from [openapi.yaml](../httpapi/openapi.yaml); `make docs` updates it. "+
+	fmt.Fprintf(&page, "# REST routes\n\nThis page is generated from [openapi.yaml](../../httpapi/openapi.yaml); `make docs` updates it. "+
 		"Every agent serves that document, with all schemas and responses, at `/openapi.json`.\n\n%s\nRequired parameters and fields are **bold**.\n", doc.Info.Description)
 	listed := 0
 	for _, tag := range doc.Tags {
@@ -40,7 +40,7 @@ func TestRouteReferenceMatchesOpenAPI(t *testing.T) {
 	if listed != len(roles) {
 		t.Errorf("%d of %d routes have a tag that openapi.yaml declares", listed, len(roles))
 	}
-	goldentest.Check(t, "../docs/routes.md", page.String())
+	goldentest.Check(t, "../docs/reference/routes.md", page.String())
 }
 
 func fieldName(name string, required bool) string {

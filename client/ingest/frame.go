@@ -162,7 +162,7 @@ type Level struct {
 // Promise is the kind of guarantee that a [Level] gives.
 type Promise string
 
-// The promises. See docs/promises.md for what each of them survives.
+// The promises. See docs/reference/guarantees.md for what each of them survives.
 const (
 	// Received: the frame is in the agent's memory, and is lost if the agent dies.
 	Received Promise = "received"

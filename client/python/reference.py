@@ -1,4 +1,4 @@
-"""Writes docs/python-reference.md from the docstrings of the package's public names. `make docs` runs it.
+"""Writes docs/reference/python-api.md from the docstrings of the package's public names. `make docs` runs it.
 
 An argument names another file.
 """
@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any
 
 HERE = Path(__file__).resolve().parent
-PAGE = HERE.parents[1] / "docs" / "python-reference.md"
+PAGE = HERE.parents[1] / "docs" / "reference" / "python-api.md"
 
 HEAD = """# Python API reference
 
 This page is generated from the docstrings of the package `framedb`; `make docs` updates it.
-[Jobs](jobs.md) and [Python](python.md) have examples."""
+[Jobs](../jobs/quickstart.md) and [Python](../cameras/python.md) have examples."""
 
 
 class Elided:

@@ -56,13 +56,13 @@ func TestSettingsMatchRedis(t *testing.T) {
 // The manual lists every settable parameter.
 func TestSettingsAreDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/clusters.md")
+	page, err := os.ReadFile("../../docs/store/clusters.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range wire.SettableParameters() {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/clusters.md does not name %s", name)
+			t.Errorf("docs/store/clusters.md does not name %s", name)
 		}
 	}
 }

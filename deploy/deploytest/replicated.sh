@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# replicated.sh [FLAG...] tests docs/replication.md and deploy/replicated in the lab. garage must be in PATH.
+# replicated.sh [FLAG...] tests docs/operations/high-availability.md and deploy/replicated in the lab. garage must be in PATH.
 # A flag such as -events=power-cut,server-1 chooses what happens to the servers.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -19,7 +19,7 @@ trap 'rm -rf "$files"' EXIT
 chmod 755 "$files"
 
 deploy/dev/step.sh replicated-test "Building the tests" go test -c -vet=off -tags replicated -o "$files/test" ./internal/systemtest/replicated
-cp -r --parents deploy/package deploy/replicated docs/replication.md "$files"
+cp -r --parents deploy/package deploy/replicated docs/operations/high-availability.md "$files"
 cp -L "$(command -v garage)" "$files"
 mkfs.ext4 -q -E lazy_itable_init=0 "$files/empty-disk" 6G >/dev/null
 

@@ -79,7 +79,7 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 
 	d.finally("rm -rf /srv/framedb-deploytest")
 	d.fillFolder("/srv/framedb-deploytest/docs")
-	d.follow("servers.md", "Link a folder", "/srv/data", "/srv/framedb-deploytest")
+	d.follow("operations/servers.md", "Link a folder", "/srv/data", "/srv/framedb-deploytest")
 	d.wantLinked()
 
 	d.giveWork("bucket")
@@ -107,7 +107,7 @@ func TestSystemdFollowsTheManual(t *testing.T) {
 	d.run("! systemctl restart framedb && echo refused", "refused")
 	d.run("sed -i /loud/d /etc/framedb/agent.yaml && systemctl restart framedb")
 
-	d.follow("servers.md", "Remove", "apt purge", "apt purge -y")
+	d.follow("operations/servers.md", "Remove", "apt purge", "apt purge -y")
 	d.await("! pgrep -u framedb && echo none", "none")
 	d.run("test -d /var/lib/framedb/raft -a ! -e /etc/framedb/agent.yaml")
 

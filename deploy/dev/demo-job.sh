@@ -14,13 +14,13 @@ show() {
 trap 'bin/framedb bucket remove "$bucket" >/dev/null' EXIT
 
 show bucket link "$bucket/manual/" docs
-show job run "$bucket/manual/" words --include links.md --include tutorial.md --content-type application/json -- wc -w
+show job run "$bucket/manual/" words --include buckets.md --include clusters.md --include tutorial.md --content-type application/json -- wc -w
 
 echo "\$ framedb job results $bucket words"
 got=$(bin/framedb job results "$bucket" words)
 echo "$got"
 
-want=$(for page in details/links.md links.md tutorial.md; do
+want=$(for page in cameras/tutorial.md store/buckets.md store/clusters.md; do
   echo "{\"key\":\"manual/$page\",\"value\":$(wc -w <"docs/$page")}"
 done)
 if [[ $got != "$want" ]]; then

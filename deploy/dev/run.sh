@@ -48,7 +48,7 @@ EOF
 s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
 [[ -z $s3_url ]] || cat <<EOF
 
-S3 clients can read and write the buckets too (docs/s3.md). These lines point the AWS CLI at the agent:
+S3 clients can read and write the buckets too (docs/store/s3.md). These lines point the AWS CLI at the agent:
 
     export AWS_ENDPOINT_URL=$s3_url AWS_DEFAULT_REGION=us-east-1 AWS_ACCESS_KEY_ID=any AWS_SECRET_ACCESS_KEY=any
     aws s3 ls

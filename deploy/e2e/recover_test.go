@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestRecipeRecoversFromLostVoters runs the commands of docs/recovery.md. One voter and one reader of
+// TestRecipeRecoversFromLostVoters runs the commands of docs/operations/disaster-recovery.md. One voter and one reader of
 // four agents survive, and a new node waits.
 func TestRecipeRecoversFromLostVoters(t *testing.T) {
 	all := []labNode{1, 2, 3, 4}
@@ -84,7 +84,7 @@ func splitByVote(t *testing.T, all []labNode) (voters []labNode, reader labNode)
 // recoveryRecipe returns the manual's commands, apart from the first block, which names the nodes.
 func recoveryRecipe(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/recovery.md")
+	page, err := os.ReadFile("../../docs/operations/disaster-recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # prepare.sh DIR ADDRESS ADDRESS ADDRESS makes the secrets of a new deployment, and a folder for each of its servers:
-# DIR/server-1 and so on. DIR itself gets what stays with you. docs/replication.md has all steps.
+# DIR/server-1 and so on. DIR itself gets what stays with you. docs/operations/high-availability.md has all steps.
 set -euo pipefail
 [ $# = 4 ] || { echo "usage: prepare.sh DIR ADDRESS ADDRESS ADDRESS" >&2; exit 2; }
 here=$(dirname "$(realpath "$0")")

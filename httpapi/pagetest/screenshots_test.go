@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestScreenshotsOfTheManual saves the pictures of docs/page.md. `make screenshots` runs it at the
+// TestScreenshotsOfTheManual saves the pictures of docs/operations/web-ui.md. `make screenshots` runs it at the
 // end of the tutorial, with the address of the tutorial's agent in FRAMEDB_TEST_PAGE.
 func TestScreenshotsOfTheManual(t *testing.T) {
 	const threeCars = "['red', 'green', 'blue'].every((label) => visible('svg text').some((x) => said(x) === label && x.getBoundingClientRect().left > 40))"

@@ -32,7 +32,7 @@ const (
 const Latest = end - 1
 
 // DataFormat returns the newest data format that an agent of a level knows. It returns 0 for a level
-// that only a later version knows. docs/upgrading.md names versions by their format.
+// that only a later version knows. docs/operations/upgrading.md names versions by their format.
 func DataFormat(level Level) int {
 	switch {
 	case level > Latest:

@@ -13,4 +13,4 @@ def test_reference_is_up_to_date(tmp_path: Path) -> None:
     page = (tmp_path / "page").read_text(encoding="utf-8")
 
     assert "**`Job.run(" in page
-    assert (ROOT / "docs/python-reference.md").read_text(encoding="utf-8") == page, "run make docs"
+    assert (ROOT / "docs/reference/python-api.md").read_text(encoding="utf-8") == page, "run make docs"

@@ -18,7 +18,7 @@ import framedb
 
 pytestmark = pytest.mark.slow
 
-MANUAL = Path(__file__).parents[3] / "docs" / "recording.md"
+MANUAL = Path(__file__).parents[3] / "docs" / "cameras" / "recording.md"
 START = 1798192800  # 2026-12-25T10:00:00Z
 SECONDS = [*range(60), *range(120, 130)]  # in between, the detector was down
 SEEN = [n for n in SECONDS if not 10 <= n < 30]  # at the other times, nobody was there

@@ -15,7 +15,7 @@ import (
 )
 
 // A site has the bucket corpus, with objects, a job's results and a backup, and an operator who
-// follows docs/recovery.md.
+// follows docs/operations/disaster-recovery.md.
 type site struct {
 	t *testing.T
 	// agent has the bucket, and takes the operator's commands.
@@ -146,7 +146,7 @@ func (s *site) wantWhole() {
 // The pairs replace text in the commands.
 func (s *site) follow(section string, pairs ...string) {
 	s.t.Helper()
-	page, err := os.ReadFile(agenttest.RepoPath(s.t, "docs/recovery.md"))
+	page, err := os.ReadFile(agenttest.RepoPath(s.t, "docs/operations/disaster-recovery.md"))
 	agenttest.Must(s.t, err)
 
 	_, text, _ := strings.Cut(string(page), "\n## "+section+"\n")

@@ -22,7 +22,7 @@ type step struct{ where, commands string }
 // steps returns the blocks below a heading of the manual, with the addresses of the lab.
 func (r *recipe) steps(heading string) (steps []step) {
 	r.t.Helper()
-	page, err := os.ReadFile(filepath.Join(*files, "docs/replication.md"))
+	page, err := os.ReadFile(filepath.Join(*files, "docs/operations/high-availability.md"))
 	agenttest.Must(r.t, err)
 
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")

@@ -20,7 +20,7 @@ import (
 
 var events = flag.String("events", "", "the events to test, separated by commas; the default is all")
 
-// recipe is three servers that were set up as docs/replication.md says.
+// recipe is three servers that were set up as docs/operations/high-availability.md says.
 type recipe struct {
 	t       *testing.T
 	servers []*server
