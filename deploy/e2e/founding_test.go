@@ -119,8 +119,12 @@ func awaitReadiness(t *testing.T, n labNode, reason *regexp.Regexp) (match strin
 	return match
 }
 
-// TestUpgradeRestartsNoRedis upgrades the latest release, which has no record of its deployment.
-func TestUpgradeRestartsNoRedis(t *testing.T) {
+func TestUpgradeRestartsNoRedis(t *testing.T) { checkUpgradeKeepsRedis(t) }
+
+// Data format 7 has no record of its deployment. run.sh chooses that release by the test's name.
+func TestUpgradeFromFormat7RecordsTheDeployment(t *testing.T) { checkUpgradeKeepsRedis(t) }
+
+func checkUpgradeKeepsRedis(t *testing.T) {
 	must(t, "label", "nodes", "--all", "framedb="+tag)
 	createAgentsNamespace(t)
 	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release,"+labValues)

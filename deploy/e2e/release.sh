@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# release.sh DIR puts the latest release into DIR: its chart as deploy/helm, and its agent as the image DIR/image.tar.
+# release.sh NAME DIR puts a release into DIR: its chart as deploy/helm, and its agent as the image DIR/image.tar.
+# NAME is "latest", or one such as "format7".
 set -euo pipefail
-out=$1
+name=$1 out=$2
 cd "$(dirname "$0")/../.."
-commit=$(sed -n 's/.*latestRelease *= "\(.*\)".*/\1/p' internal/testkit/agenttest/release.go)
+commit=$(sed -n 's/.*'"$name"'Release *= "\(.*\)".*/\1/p' internal/testkit/agenttest/release.go)
 
 mkdir "$out"
 git archive "$commit" | tar -x -C "$out"

@@ -56,8 +56,6 @@ KUBELAB_IMAGES+=" $work/camera.tar"
 if [ -n "${E2E_SHELL:-}" ]; then lab shell "${start_lab[@]}" bash; exit; fi
 if [ -n "${E2E_SLOW:-}" ]; then
   ../dev/require.sh /sbin/mkfs.ext4 e2fsprogs >&2 || fail "the nodes' small disks need mkfs.ext4"
-  ./release.sh "$work/release" >&2
-  export E2E_RELEASE=$work/release KUBELAB_IMAGES="$KUBELAB_IMAGES $work/release/image.tar"
   if (($# == 0)); then
     mapfile -t all < <(grep -lx '//go:build e2e && slow' ./*_test.go | xargs sed -n 's/^func \(Test[A-Za-z0-9]*\)(.*/\1/p')
     set -- "${all[@]}"
@@ -68,7 +66,14 @@ if [ -n "${E2E_SLOW:-}" ]; then
     grep -q "^func $test(" ./*_test.go || fail "there is no test $test"
     disk=
     if [ "$test" = TestBucketsOutliveTheirAgents ]; then disk=2G; fi # it fills one
-    KUBELAB_DISK=$disk lab "$test" "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run "^$test\$" || failed+=("$test")
+
+    release=latest
+    if [[ $test = *Format7* ]]; then release=format7; fi
+    export E2E_RELEASE=$work/release-$release
+    [ -d "$E2E_RELEASE" ] || ./release.sh $release "$E2E_RELEASE" >&2
+
+    KUBELAB_DISK=$disk KUBELAB_IMAGES="$KUBELAB_IMAGES $E2E_RELEASE/image.tar" \
+      lab "$test" "${start_lab[@]}" "$work/e2e.test" -test.timeout 35m -test.v -test.run "^$test\$" || failed+=("$test")
   done
   ((${#failed[@]} == 0)) || { echo "e2e: FAILED: ${failed[*]}" >&2; exit 1; }
   exit

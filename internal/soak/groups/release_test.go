@@ -23,10 +23,11 @@ type released struct {
 	build  func(testing.TB) (tree, binary string)
 }
 
-var latestRelease = released{"Latest", 7, agenttest.Release}
+var latestRelease = released{"Latest", 9, agenttest.Release}
 
 // olderReleases put a test into the second ring.
 var olderReleases = []released{
+	{"Format7", 7, agenttest.Format7Release},
 	{"Format6", 6, agenttest.Format6Release},
 	{"Format5", 5, agenttest.Format5Release},
 	{"Format4", 4, agenttest.Format4Release},

@@ -114,9 +114,13 @@ func TestFormerAgentLeavesTheFolderOfARunningAdopterAlone(t *testing.T) {
 	wantAllObjects(heir)
 }
 
+// Data format 7 leaves no claim in the folder.
 func TestFormerAgentLeavesTheFolderOfAStoppedAdopterAlone(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	eachRelease(t, checkStoppedAdopter)
+}
+
+func checkStoppedAdopter(t *testing.T, released string) {
 	former, heir := twoDeployments(t, released)
 	former.MustStop()
 	adoptAndPut(heir)

@@ -78,15 +78,19 @@ func wantReadable(a *agenttest.Agent, want map[objects.Key]string) {
 	}
 }
 
-// The release fills the bucket and makes the backup.
+// The release fills the bucket and makes the backup, which has no packs in data format 7.
 func TestRepairOfDamagedPagesInMariaDB(t *testing.T) {
 	t.Parallel()
+	eachRelease(t, checkRepairInMariaDB)
+}
+
+func checkRepairInMariaDB(t *testing.T, released string) {
 	s3 := s3test.Start(t)
 	s3.MakeBucket("backups")
 	a := agenttest.New(t, "FRAMEDB_CONFIG="+agenttest.File(t, fmt.Sprintf(
 		"backup_targets:\n- {name: s3, endpoint: '%s', bucket: backups, access_key_file: %s, secret_key_file: %s, insecure: true}\n",
 		s3.Endpoint, s3.AccessKeyFile, s3.SecretKeyFile)))
-	_, a.Binary = agenttest.Release(t)
+	a.Binary = released
 	a.StartReady()
 
 	a.Framedb("bucket create corpus", 0)

@@ -195,7 +195,7 @@ func eachWriter(t *testing.T, story func(s *site, isOlder bool)) {
 	eachVersion(t, func(t *testing.T, writer string, isOlder bool) { story(newSite(t, writer), isOlder) })
 }
 
-// eachVersion runs a test with the command of this version, of the latest release, and of data format 6.
+// eachVersion runs a test with the command of this version, of the latest release, and of data formats 7 and 6.
 // isOlder marks the last, whose buckets have their database outside their folder.
 func eachVersion(t *testing.T, test func(t *testing.T, binary string, isOlder bool)) {
 	t.Parallel()
@@ -204,14 +204,24 @@ func eachVersion(t *testing.T, test func(t *testing.T, binary string, isOlder bo
 		t.Parallel()
 		test(t, agenttest.Binary(), false)
 	})
-	t.Run("released", func(t *testing.T) {
-		t.Parallel()
-		_, binary := agenttest.Release(t)
-		test(t, binary, false)
-	})
+	eachRelease(t, func(t *testing.T, binary string) { test(t, binary, false) })
 	t.Run("format6", func(t *testing.T) {
 		t.Parallel()
 		_, binary := agenttest.Format6Release(t)
 		test(t, binary, true)
+	})
+}
+
+// eachRelease runs a test with the command of the latest release, and with that of data format 7.
+func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
+	t.Run("released", func(t *testing.T) {
+		t.Parallel()
+		_, binary := agenttest.Release(t)
+		test(t, binary)
+	})
+	t.Run("format7", func(t *testing.T) {
+		t.Parallel()
+		_, binary := agenttest.Format7Release(t)
+		test(t, binary)
 	})
 }

@@ -54,10 +54,11 @@ func TestBucketsBeginWhenTheLastAgentIsUpgraded(t *testing.T) {
 	agenttest.Must(t, checkCorpus(last, "a", noiseSize))
 }
 
-func TestBucketOfTheLatestReleaseOutlastsARollingUpgrade(t *testing.T) {
+func TestBucketOfAReleaseOutlastsARollingUpgrade(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
-	checkRollingUpgrade(t, released, func(*agenttest.Agent) {})
+	eachRelease(t, func(t *testing.T, released string) {
+		checkRollingUpgrade(t, released, func(*agenttest.Agent) {})
+	})
 }
 
 func TestBucketOfFormat6OutlastsARollingUpgrade(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"github.com/framedb/framedb/internal/testkit/linktest"
 )
 
-// The released agent has the bucket and the files. The other node reads them through it, and keeps copies.
+// An agent of data format 7 has the bucket and the files. The other node reads them through it, and keeps copies.
 func TestJobFollowsTheBytesOnTwoNodesAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	_, released := agenttest.Release(t)
+	_, released := agenttest.Format7Release(t)
 	current := agenttest.Binary()
 
 	origin := linktest.NewOrigin(t)

@@ -2,8 +2,8 @@ package jobs
 
 import "github.com/framedb/framedb/internal/testkit/agenttest"
 
-// checkCallsAtRelease shows that a released agent, which has two objects, refuses only what needs the agent.
-func checkCallsAtRelease(old *agenttest.Agent) {
+// checkCallsAtFormat7 shows that an agent of data format 7, which has two objects, refuses only what needs the agent.
+func checkCallsAtFormat7(old *agenttest.Agent) {
 	current := agenttest.Binary()
 	refusedOnce := agenttest.File(old.T, `mkdir "$0.refused" && exit 75; cat`)
 	wantOutput(old, current, "job run corpus/docs/ trial --limit 1 -- sh "+refusedOnce, "trial 1 1 0 1")

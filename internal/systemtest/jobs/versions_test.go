@@ -39,15 +39,29 @@ func startBeside(t *testing.T, released string) (old, upgraded *agenttest.Agent)
 	return old, upgraded
 }
 
-// The released agent coordinates at first, and the new one after its upgrade.
 func TestJobRunWorksBesideTheRelease(t *testing.T) {
 	t.Parallel()
 	_, released := agenttest.Release(t)
+
+	checkJobsAcrossUpgrade(t, released, func(old *agenttest.Agent) {
+		wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --limit 1 -- cat", "trial 1 1 0 1")
+		wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --max-outage 1h -- cat", "trial 2 0 0 1")
+	})
+}
+
+func TestJobRunWorksBesideFormat7(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Format7Release(t)
+	checkJobsAcrossUpgrade(t, released, checkCallsAtFormat7)
+}
+
+// checkJobsAcrossUpgrade lets a released agent coordinate, calls beforeUpgrade, and then upgrades that agent.
+func checkJobsAcrossUpgrade(t *testing.T, released string, beforeUpgrade func(old *agenttest.Agent)) {
 	old, upgraded := startBeside(t, released)
 
 	current := agenttest.Binary()
 	wantOutput(upgraded, current, "job run corpus/docs/ some --exclude *.jpg -- cat", "some 1 0 0 1")
-	checkCallsAtRelease(old)
+	beforeUpgrade(old)
 
 	old.Kill()
 	old.Binary = current

@@ -12,7 +12,8 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "784e3b9b"
+	latestRelease  = "15408590"
+	format7Release = "784e3b9b" // the last one without SQLite, the claims of folders, packs in backups, and row jobs
 	format6Release = "2fc0204c" // the last one without links, and without a bucket's folder and records
 	format5Release = "75797e62" // the last one without buckets
 	format4Release = "e7f8fc0e" // the last one without named data and placed mappings
@@ -33,6 +34,12 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
+}
+
+// Format7Release is like [Release], for the last release of data format 7.
+func Format7Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format7Release)
 }
 
 // Format6Release is like [Release], for the last release of data format 6.

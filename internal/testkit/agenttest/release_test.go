@@ -12,7 +12,9 @@ import (
 func TestReleasesAreBuilt(t *testing.T) {
 	tiertest.Wide(t)
 
-	for _, commit := range []string{latestRelease, format6Release, format5Release, format4Release, format3Release, format1Release} {
+	for _, commit := range []string{
+		latestRelease, format7Release, format6Release, format5Release, format4Release, format3Release, format1Release,
+	} {
 		_, binary := built(t, commit)
 		out, err := exec.Command(binary, "--help").CombinedOutput()
 		if err := cmp.Or(err, ContainsAll(string(out), "agent")); err != nil {
