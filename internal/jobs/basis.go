@@ -43,7 +43,30 @@ func (b basis) write(user map[string]string, t *schedule.Task) {
 	user[b.sum] = t.Sum.String()
 	if t.Content != (objects.Sum{}) {
 		user[b.bytes] = fileRecord{t.Content, t.Size, t.Changed}.String()
+	} else if target := targetOf(t.Changed); target != "" {
+		user[b.targetKey()] = target
 	}
+}
+
+// targetKey names the metadata for the target of a symlink, in a result that has no fileRecord.
+func (b basis) targetKey() string { return b.sum + "-target" }
+
+func targetOf(changed int64) string {
+	if target := bodies.TargetOf(changed); target != 0 {
+		return strconv.FormatUint(uint64(target), 16)
+	}
+	return ""
+}
+
+// hasOtherTarget is false if either target is unknown, as after the scan of an older agent.
+func (b basis) hasOtherTarget(result, object *bodies.Entry) bool {
+	now := targetOf(object.Changed)
+	if now == "" {
+		return false
+	}
+
+	recorded := result.User[b.targetKey()]
+	return recorded != "" && recorded != now
 }
 
 // record returns false if the result has none.
@@ -69,7 +92,7 @@ func (b basis) match(result, object *bodies.Entry) (matches, isOpen bool) {
 
 	switch {
 	case !hasRecord || !object.Linked:
-		return hasSum, false
+		return hasSum && !b.hasOtherTarget(result, object), false
 	case hasSum && r.changed == object.Changed:
 		return true, false
 	case r.size != object.Size:

@@ -3,6 +3,8 @@ package bodies
 import (
 	"context"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/framedb/framedb/client/objects"
 )
 
@@ -27,9 +29,25 @@ type LinkedFile struct {
 	Modified int64
 	Stamp    objects.Sum
 	// Changed is the file's ctime in nanoseconds since 1970. It is 0 if that is the time of its last write, or unknown.
+	// Behind a symlink, it is the value of WithTarget. Only its equality has a meaning.
 	Changed int64
 	// Content is the true checksum of the file with this Stamp and Changed. It is zero until somebody has asked for it.
 	Content objects.Sum
+}
+
+// WithTarget returns the Changed of a file behind a symlink. The files of a tar share a few ctimes, so the ctime
+// alone misses a symlink that gets another target. The value has the sign bit, 31 bits of the target's hash, and
+// 32 bits that also follow the ctime.
+func WithTarget(ctime int64, target string) int64 {
+	return int64(1<<63 | xxh3.HashString(target)<<32 | xxh3.HashStringSeed(target, uint64(ctime))>>32)
+}
+
+// TargetOf returns the part of a Changed that stands for the target of a symlink, or 0 for any other file.
+func TargetOf(changed int64) uint32 {
+	if changed >= 0 {
+		return 0
+	}
+	return uint32(changed >> 32)
 }
 
 // FileState tells apart the files that may have one name and one stamp. It is zero for a file in S3.

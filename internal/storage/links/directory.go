@@ -213,6 +213,8 @@ type found struct {
 	dir  *os.Root
 	base string
 	info fs.FileInfo
+	// target is the real path, if the name is a symbolic link. Only find sets it.
+	target string
 }
 
 // lookUp examines a name, which may be anything. It does not ask whether the link shows it.
@@ -227,19 +229,22 @@ func (d *directory) lookUp(name string) (found, error) {
 	if err == nil {
 		err = d.checkSpelling(dir, base)
 	}
-	return found{dir, base, info}, err
+	return found{dir: dir, base: base, info: info}, err
 }
 
 // find follows a symbolic link only to a file that a scan would show under its own name, unless the
 // directory is following others.
 func (d *directory) find(name string) (found, error) {
-	for range maxSymlinks {
+	for followed := range maxSymlinks {
 		dirName, base := path.Split(name)
 		if _, why := d.hidesPath(name); why != "" || base == "" {
 			break
 		}
 
 		f, err := d.lookUp(name)
+		if followed > 0 {
+			f.target = path.Join(d.real, name)
+		}
 		if err != nil || f.info.Mode().IsRegular() {
 			return f, err
 		}
@@ -288,7 +293,7 @@ func (d *directory) stat(_ context.Context, name string) (file, error) {
 	if err != nil {
 		return file{}, d.explain(name, err)
 	}
-	return fileOf(name, f.info), nil
+	return d.withTarget(fileOf(name, f.info), f.target), nil
 }
 
 func isMissing(err error) bool {

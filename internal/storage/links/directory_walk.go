@@ -153,7 +153,7 @@ func (d *directory) examine(ctx context.Context, dir *os.Root, dirName, base str
 	case !info.Mode().IsRegular():
 		v.leaveOut(name, wire.LeftOutSpecial)
 	default:
-		return false, d.visitValid(fileOf(name, info), v)
+		return false, d.visitValid(d.withTarget(fileOf(name, info), ""), v)
 	}
 	return false, nil
 }

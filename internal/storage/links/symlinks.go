@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
@@ -30,6 +31,8 @@ type following struct {
 
 	// plain is the origin itself, without following. loose is the latest result of openAny. Both may be nil.
 	plain, loose *directory
+	// realParent is the real path of parent, the latest directory that withTarget has resolved.
+	parent, realParent string
 }
 
 // openFollowed checks each directory as the origin was checked.
@@ -169,7 +172,29 @@ func (d *directory) findTarget(name string) (found, error) {
 	if err == nil && !f.info.Mode().IsRegular() {
 		err = errMissing
 	}
+	f.target = real
 	return f, err
+}
+
+// withTarget makes a file's state depend on where its name leads. target is that of found.
+func (d *directory) withTarget(f file, target string) file {
+	if target == "" && len(d.followed) > 0 { // a directory on the way may be a symbolic link
+		if parent := path.Join(d.real, path.Dir(f.name)); parent != d.parent {
+			d.parent, d.realParent = parent, realPath(parent)
+		}
+		if d.realParent != d.parent {
+			target = path.Join(d.realParent, path.Base(f.name))
+		}
+	}
+	if target == "" {
+		return f
+	}
+
+	if own, isOwn := d.nameOfPath(target); isOwn { // the origin may move
+		target = own
+	}
+	f.state.Changed = bodies.WithTarget(f.state.Changed, target)
+	return f
 }
 
 // openTarget opens the directory to which a symbolic link leads. It returns errMissing unless that is followed.
