@@ -12,21 +12,28 @@ import (
 	"github.com/framedb/framedb/client"
 )
 
-const rootHelp = `FrameDB runs your model on the files of a folder, on videos, and on live cameras and
-their past. A job on a directory needs no setup. Your personal agent starts by itself,
-and keeps the results:
+const rootHelp = `FrameDB is a store that keeps videos, images and text on the node that processes them:
+in memory with Redis, or on disk with TiDB, MariaDB or SQLite. Start an agent, which is
+its server. Without --data-dir, this agent deletes all data when it stops:
+
+  framedb agent --dev --data-dir ~/framedb
+
+Create a cluster in memory or a bucket on disk, and write and read either by its name:
+
+  framedb cluster create hot
+  framedb bucket create archive
+  framedb object put archive/clips/1.mp4 1.mp4
+  framedb object cp archive/clips/ hot/clips/
+
+A job runs your program on each file of a directory, and needs no setup. Your personal
+agent starts by itself, and keeps the results:
 
   framedb job run ./texts words --content-type application/json -- wc -w
   framedb job results ./texts words
   framedb open
 
-Everything else needs an agent: give --addr personal, or start one. Without --data-dir,
-that deletes all results when it stops:
-
-  framedb agent --dev --data-dir ~/framedb
-
-Link a folder into a bucket, without a copy. A job runs your program on each file, and
-stores the results in that bucket:
+On any other agent, link the folder into a bucket, without a copy. The job stores its
+results in that bucket:
 
   framedb bucket link corpus/texts/ ./texts
   framedb job run corpus/texts/ words --content-type application/json -- wc -w
@@ -63,7 +70,7 @@ func NewRoot(version string) *cobra.Command {
 func newRoot(a *app, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "framedb",
-		Short:         "Run your models on stored files and live cameras",
+		Short:         "Store large data on the node that processes it, and run your models there",
 		Long:          rootHelp,
 		Version:       version,
 		SilenceErrors: true,
