@@ -29,6 +29,7 @@ LATER_PAGES = [
     "docs/store/instances.md",
     "docs/store/links.md",
     "docs/store/mappings.md",
+    "docs/store/quickstart.md",
     "docs/store/s3.md",
 ]
 

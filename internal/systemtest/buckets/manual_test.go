@@ -11,7 +11,7 @@ import (
 
 func TestManualProgramWritesAndReadsByID(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(agenttest.RepoPath(t, "docs/operations/servers.md"))
+	page, err := os.ReadFile(agenttest.RepoPath(t, "docs/store/quickstart.md"))
 	agenttest.Must(t, err)
 
 	_, rest, _ := strings.Cut(string(page), "```go\n")

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 )
 
-// This follows "From one server to three" in docs/details/servers.md.
+// This follows "From one server to three" in docs/operations/servers.md.
 func TestStandaloneAgentKeepsItsDataWhenOthersJoin(t *testing.T) {
 	t.Parallel()
 	d := agenttest.NewDeployment(t, 1)
