@@ -58,12 +58,12 @@ func (a *agent) askReady(ctx context.Context, addr string) (int, http.Header) {
 
 // redisAnswers reports whether a member of a cluster responds on its port.
 func (a *agent) redisAnswers(ctx context.Context, member *wire.Instance) bool {
-	_, err := a.sentinels.Using(member.TLS).Role(ctx, wire.Endpoint{Host: member.Host, Port: member.Port})
+	_, err := a.sentinels.Using(member.TLS).Of(member.Cluster).Role(ctx, wire.Endpoint{Host: member.Host, Port: member.Port})
 	return err == nil
 }
 
 // sentinelAnswers reports whether the Sentinel beside a member names a master.
 func (a *agent) sentinelAnswers(ctx context.Context, member *wire.Instance) bool {
-	reports := a.sentinels.Using(member.TLS).Ask(ctx, []wire.Endpoint{{Host: member.Host, Port: member.SentinelPort}})
+	reports := a.sentinels.Using(member.TLS).Of(member.Cluster).Ask(ctx, []wire.Endpoint{{Host: member.Host, Port: member.SentinelPort}})
 	return reports[0].Err == nil
 }

@@ -42,7 +42,7 @@ func New(cfg Config) (*Client, error) {
 	c.locations = newLocationCache(c)
 	c.authority = redisdial.NewAuthority(authorityTTL, c.fetchAuthority)
 	c.opened = pool.New(pool.Config{
-		Locator: c.locations, RefreshAddress: c.locations.RefreshAddress,
+		Locator: c.locations, RefreshAddress: c.locations.RefreshAddress, Relocate: c.locations.Relocate,
 		Authority: c.authority, Directory: directory{c}, Logger: cfg.Logger,
 	})
 	return c, nil

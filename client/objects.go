@@ -23,7 +23,8 @@ import (
 // and the ID of any member both select its current master. The store connects directly to
 // Redis or the database, through a unix socket if it is local, and follows failovers
 // within a call. It gets the address and password from an agent, and refreshes them after
-// a failure or 30 seconds.
+// a failure or 30 seconds. It follows the name: after a removal its calls return ErrNotFound, until
+// an instance has that name again.
 //
 // The store of a bucket goes through an agent instead, and needs no password; see
 // [Client.Transport]. So does the store of a token that is limited to some instances, and that
@@ -156,6 +157,26 @@ func (p *locationCache) Locate(ctx context.Context, id wire.FrameDBID) (pool.Pla
 	return at.location, nil
 }
 
+// Relocate asks an agent for the location, without making concurrent calls of Locate wait. If no agent
+// gives an answer, the cached location stays.
+func (p *locationCache) Relocate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
+	location, err := p.client.locate(ctx, id)
+	if err != nil && !pool.IsGone(err) {
+		return pool.Place{}, err
+	}
+
+	at := p.entry(id)
+	at.mu.Lock()
+	at.location, at.fetched, at.valid = location, time.Now(), err == nil
+	at.mu.Unlock()
+
+	// A member's entry would bring the former addresses back.
+	for _, member := range location.Members {
+		p.Doubt(member.ID)
+	}
+	return location, err
+}
+
 // entry returns the cache entry for id, creating it if necessary.
 func (p *locationCache) entry(id wire.FrameDBID) *locationEntry {
 	p.mu.Lock()
@@ -267,6 +288,7 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 		ID: row.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: row.Exclusive,
 		User: wire.DefaultStorageUser, Database: wire.DefaultDatabase,
 	}
+	pool.SetManaged(&place, row.External == nil)
 	if row.External != nil {
 		place.User, place.Database, place.TLS, place.CA = row.External.User, row.External.Database, row.External.TLS, row.External.CA
 		if row.External.Fallbacks != "" {

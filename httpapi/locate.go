@@ -76,6 +76,7 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		ID: p.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: p.Exclusive, Passwords: control.StoragePasswords(v, p.ID, l.Password),
 		User: wire.DefaultStorageUser, Database: wire.DefaultDatabase,
 	}
+	pool.SetManaged(&place, p.External == nil)
 	if p.External != nil {
 		place.User, place.Database, place.TLS, place.CA = p.External.User, p.External.Database, p.External.TLS, p.External.CA
 		if p.External.Fallbacks != "" {

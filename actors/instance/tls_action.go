@@ -70,7 +70,7 @@ func (w *worker) useTLS(state wire.TLSState) {
 	if past := &w.cfg.Record.past.tls; past.stepAt.IsZero() {
 		past.stepAt = w.now()
 	}
-	w.cfg.Sentinels = w.cfg.Sentinels.Using(state)
+	w.cfg.Sentinels = w.cfg.Sentinels.Using(state).Of(w.cfg.Cluster)
 	dialer := w.cfg.Sentinels.Dialer()
 	dialer.AllowExpired = true
 	w.cfg.Record.conns.use(dialer)

@@ -60,7 +60,7 @@ func (w *watch) stop() {
 
 func (w *watch) listen(to watchTargets) {
 	w.to = to
-	sentinels := w.cfg.Sentinels.Using(to.tls)
+	sentinels := w.cfg.Sentinels.Using(to.tls).Of(w.cfg.Cluster)
 	var ctx context.Context
 	ctx, w.cancel = context.WithCancel(w.jobs.Context())
 	if len(to.sentinels) > 0 {

@@ -97,7 +97,7 @@ func (c *Client) command(ctx context.Context, s wire.Endpoint, args ...string) e
 }
 
 func (c *Client) do(ctx context.Context, s wire.Endpoint, args ...string) error {
-	cn, done, err := c.conns.acquire(c.dialer, s)
+	cn, done, err := c.conns.acquire(c.target(s))
 	if err != nil {
 		return err
 	}

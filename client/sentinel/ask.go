@@ -80,7 +80,7 @@ type poll struct {
 func (c *Client) poll(ctx context.Context, sentinels []wire.Endpoint, replicas bool) *poll {
 	p := &poll{ctx: ctx, total: len(sentinels), pending: len(sentinels), answers: make(chan Report, len(sentinels))}
 	for _, s := range sentinels {
-		cn, done, err := c.conns.acquire(c.dialer, s)
+		cn, done, err := c.conns.acquire(c.target(s))
 		if err != nil {
 			p.answers <- Report{Sentinel: s, Err: err}
 			continue

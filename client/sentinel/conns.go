@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 // idleAfter is how long an unused connection stays open. A shorter time causes more dials;
@@ -31,8 +32,9 @@ type conns struct {
 
 // target is a server and the way to dial it.
 type target struct {
-	server wire.Endpoint
-	dialer redisdial.Dialer
+	server  wire.Endpoint
+	dialer  redisdial.Dialer
+	cluster wire.ClusterName // empty accepts a server of any cluster
 }
 
 // conn is the connection to one server, which may have to be dialled yet.
@@ -51,14 +53,13 @@ func newConns(password string) *conns {
 }
 
 // acquire returns the connection to a server. It is not closed as idle until done is called.
-func (c *conns) acquire(dialer redisdial.Dialer, server wire.Endpoint) (cn *conn, done func(), err error) {
+func (c *conns) acquire(to target) (cn *conn, done func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, nil, wire.Errorf(wire.CodeUnavailable, "the Sentinel client is closed")
 	}
 	c.sweepLocked(time.Now())
-	to := target{server, dialer}
 	cn = c.byServer[to]
 	if cn == nil {
 		cn = &conn{target: to, password: c.password, lock: make(chan struct{}, 1)}
@@ -130,7 +131,7 @@ func (cn *conn) use(ctx context.Context, f func(*resp.Conn) error) error {
 
 func (cn *conn) try(ctx context.Context, f func(*resp.Conn) error) error {
 	if cn.live == nil {
-		live, err := dial(ctx, cn.dialer, cn.server, cn.password)
+		live, err := dial(ctx, cn.target, cn.password)
 		if err != nil {
 			return err
 		}
@@ -147,21 +148,36 @@ func (cn *conn) try(ctx context.Context, f func(*resp.Conn) error) error {
 }
 
 // dial connects and authenticates, within stepTimeout.
-func dial(ctx context.Context, dialer redisdial.Dialer, server wire.Endpoint, password string) (*resp.Conn, error) {
+func dial(ctx context.Context, to target, password string) (*resp.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	nc, err := dialer.Dial(ctx, "tcp", addr(server))
+	nc, err := to.dialer.Dial(ctx, "tcp", addr(to.server))
 	if err != nil {
 		return nil, err
 	}
 	c := resp.NewConn(nc)
 	end := c.Within(ctx, stepTimeout)
-	_, err = c.Login(password)
+	err = to.login(c, password)
 	if !end() || err != nil {
 		c.Close()
 		return nil, errors.Join(err, ctx.Err())
 	}
 	return c, nil
+}
+
+// login authenticates, and checks in the same round trip that the server belongs to the cluster.
+func (to target) login(c *resp.Conn, password string) error {
+	if to.cluster == "" {
+		_, err := c.Login(password)
+		return err
+	}
+
+	replies, err := c.Login(password, []string{"INFO", "server"})
+	if err != nil {
+		return err
+	}
+	info, _ := replies[0].(string)
+	return serverid.CheckRedis(info, to.cluster)
 }
 
 // broken reports whether err is a connection error rather than an error reply.

@@ -85,7 +85,7 @@ func (c *Client) FailoverAsAgent(ctx context.Context, sentinels []wire.Endpoint)
 // dialAsAgent returns a connection that is logged in as failoverUser. It sets a new
 // password each time, so no password has to be stored or rotated.
 func (c *Client) dialAsAgent(ctx context.Context, s wire.Endpoint) (*resp.Conn, error) {
-	conn, err := dial(ctx, c.dialer, s, c.conns.password)
+	conn, err := dial(ctx, c.target(s), c.conns.password)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,8 @@ type Client struct {
 	log       *slog.Logger
 	conns     *conns
 	dialer    redisdial.Dialer
-	pingAfter time.Duration // defaultPingAfter, shortened in tests
+	cluster   wire.ClusterName // see Of
+	pingAfter time.Duration    // defaultPingAfter, shortened in tests
 }
 
 // New makes a client; it does not dial.
@@ -64,6 +65,16 @@ func (c *Client) Using(state wire.TLSState) *Client {
 	using.dialer.TLS = state
 	return &using
 }
+
+// Of returns a client for one cluster. It treats a server of another cluster, which may have inherited a
+// port, as unavailable. Closing either client closes the other.
+func (c *Client) Of(cluster wire.ClusterName) *Client {
+	of := *c
+	of.cluster = cluster
+	return &of
+}
+
+func (c *Client) target(server wire.Endpoint) target { return target{server, c.dialer, c.cluster} }
 
 // Dialer returns the dialer with which the client connects.
 func (c *Client) Dialer() redisdial.Dialer { return c.dialer }
@@ -155,7 +166,7 @@ func (c *Client) confirm(ctx context.Context, reports []Report) (Report, error) 
 //
 // Errors: ErrUnavailable, ctx.Err().
 func (c *Client) Role(ctx context.Context, server wire.Endpoint) (wire.Role, error) {
-	cn, done, err := c.conns.acquire(c.dialer, server)
+	cn, done, err := c.conns.acquire(c.target(server))
 	if err != nil {
 		return wire.RoleUnknown, err
 	}

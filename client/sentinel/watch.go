@@ -106,7 +106,7 @@ func (c *Client) watchOne(ctx context.Context, s wire.Endpoint, channels []strin
 // subscribe subscribes to the channels and calls handle for each event, until the connection
 // fails or ctx ends.
 func (c *Client) subscribe(ctx context.Context, s wire.Endpoint, channels []string, handle func(event)) error {
-	conn, err := dial(ctx, c.dialer, s, c.conns.password)
+	conn, err := dial(ctx, c.target(s), c.conns.password)
 	if err != nil {
 		return err
 	}

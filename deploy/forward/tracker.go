@@ -34,6 +34,8 @@ type Config struct {
 	// through it.
 	TLS wire.TLSState `json:"tls,omitempty"`
 	CA  string        `json:"ca,omitempty"`
+	// Cluster keeps the forwarder from servers of another cluster that have inherited these addresses.
+	Cluster wire.ClusterName `json:"cluster,omitempty"`
 }
 
 // master represents one member's period as the master.
@@ -134,7 +136,7 @@ func (t *tracker) reload() error {
 		authority := redisdial.NewAuthority(0, func(context.Context) (string, error) { return cfg.CA, nil })
 		t.client = sentinel.New(sentinel.Config{Password: cfg.Password, Authority: authority})
 	}
-	t.cfg, t.client = cfg, t.client.Using(cfg.TLS)
+	t.cfg, t.client = cfg, t.client.Using(cfg.TLS).Of(cfg.Cluster)
 	return nil
 }
 

@@ -143,7 +143,7 @@ func (d *Driver) updateForwarder(c *cluster, members []*member) error {
 }
 
 func (d *Driver) forwarderConf(c *cluster, members []*member) []byte {
-	f := forwarderFile{Listen: c.forwarder.Endpoint, Config: forward.Config{Password: d.Password()}}
+	f := forwarderFile{Listen: c.forwarder.Endpoint, Config: forward.Config{Password: d.Password(), Cluster: c.name}}
 	f.TLS, f.CA = d.forwarderTLS(c.name)
 	for _, m := range members {
 		f.Members = append(f.Members, m.redis(d).Endpoint)

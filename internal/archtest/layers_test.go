@@ -17,7 +17,7 @@ var (
 	// basics belong to no subject.
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
-		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach",
+		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/serverid",
 		"internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
 		"internal/yamlfile",
 	}
@@ -38,7 +38,7 @@ var carried = []string{
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",
-	"internal/buffers", "internal/clocks", "internal/deadpeer", "internal/personal", "internal/reach", "internal/retry", "internal/textfile",
+	"internal/buffers", "internal/clocks", "internal/deadpeer", "internal/personal", "internal/reach", "internal/serverid", "internal/retry", "internal/textfile",
 	"internal/units",
 }
 

@@ -53,7 +53,7 @@ func (s *Service) sentinelsFor(members []*wire.Instance) *sentinel.Client {
 	if len(members) == 0 {
 		return s.cfg.Sentinels
 	}
-	return s.cfg.Sentinels.Using(members[0].TLS)
+	return s.cfg.Sentinels.Using(members[0].TLS).Of(members[0].Cluster)
 }
 
 // unavailable wraps a Sentinel error with the cluster's name. A timeout also counts as

@@ -157,6 +157,14 @@ func (c *Client) Redis(ctx context.Context) (*redis.Client, error) {
 	return rdb, err
 }
 
+// clusterOf returns the name that the members' servers must have. The client's own name may be any label.
+func clusterOf(members []wire.Instance) wire.ClusterName {
+	if len(members) == 0 {
+		return ""
+	}
+	return members[0].Cluster
+}
+
 func sentinelsOf(members []wire.Instance) []wire.Endpoint {
 	var eps []wire.Endpoint
 	for _, m := range members {

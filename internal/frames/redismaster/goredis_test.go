@@ -56,7 +56,7 @@ func TestLinkLeaksNothingAfterFailedLogins(t *testing.T) {
 	for cause, password := range map[string]string{"wrong password": "wrong", "restarted server": redistest.Password} {
 		newFailingLink := func(t *testing.T) (*link, *redistest.Server) {
 			s := redistest.Start(t)
-			l := newLink(s.Endpoint, password, 1, redisdial.Dialer{}.Dial)
+			l := newLink("", s.Endpoint, password, 1, redisdial.Dialer{}.Dial)
 			t.Cleanup(func() { l.close(true) })
 			return l, s
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 const (
@@ -36,6 +37,7 @@ var errClosed = errors.New("the connection to the master was closed")
 // link is a bounded pool of connections to one master. All of them are verified to reach
 // the same server process.
 type link struct {
+	cluster  wire.ClusterName
 	master   wire.Endpoint
 	runID    string // identifies the server process
 	password string
@@ -60,9 +62,9 @@ type link struct {
 
 type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-func newLink(master wire.Endpoint, password string, size int, connect dialFunc) *link {
+func newLink(cluster wire.ClusterName, master wire.Endpoint, password string, size int, connect dialFunc) *link {
 	return &link{
-		master: master, password: password, connect: connect,
+		cluster: cluster, master: master, password: password, connect: connect,
 		slots: make(chan struct{}, size), inUse: map[*Conn]struct{}{},
 	}
 }
@@ -208,7 +210,7 @@ func (l *link) close(now bool) {
 	l.rdb, l.tcpRDB = nil, nil
 }
 
-// dial connects by socket, or by TCP if that is "". It verifies that the server is a master and
+// dial connects by socket, or by TCP if that is "". It verifies that the server is a master of the cluster, and
 // returns its run ID.
 func (l *link) dial(ctx context.Context, socket string) (*Conn, string, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
@@ -235,6 +237,10 @@ func (l *link) dial(ctx context.Context, socket string) (*Conn, string, error) {
 		return nil, "", fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	info, _ := replies[1].(string)
+	if err := serverid.CheckRedis(info, l.cluster); err != nil {
+		c.Close()
+		return nil, "", fmt.Errorf("connect to %s: %w", addr, err)
+	}
 	return &Conn{Conn: c, socket: socket}, InfoField(info, "run_id"), nil
 }
 

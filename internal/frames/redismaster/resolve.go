@@ -35,11 +35,30 @@ func (c *Client) master(ctx context.Context) (*link, error) {
 	}
 	l, err := c.findReachableMaster(ctx)
 	if err != nil {
-		c.recheckTLS()
-		return nil, err
+		return nil, c.noteMiss(err)
 	}
 	c.log.Debug("found the master", "master", l.master, "socket", l.socket())
 	return l, c.adopt(l)
+}
+
+// Follower is a Directory that looks for a cluster which is no longer at its members' addresses.
+type Follower interface {
+	// Missed is called whenever no master is found. It must not block. An error ends the retries.
+	Missed() error
+}
+
+// noteMiss has the cluster's state checked after a failed lookup. It returns err, or a final error.
+func (c *Client) noteMiss(err error) error {
+	c.recheckTLS()
+	follower, follows := c.cfg.Directory.(Follower)
+	if !follows {
+		return err
+	}
+
+	if end := follower.Missed(); end != nil {
+		return Final(end)
+	}
+	return err
 }
 
 // currentLink returns the current link, or nil. It discards a lost link.
@@ -91,7 +110,7 @@ func (c *Client) findMaster(ctx context.Context) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := newLink(master, c.cfg.Password, c.cfg.PoolSize, c.dial)
+	l := newLink(clusterOf(members), master, c.cfg.Password, c.cfg.PoolSize, c.dial)
 	first, runID, err := l.dial(ctx, "")
 	if err != nil {
 		return nil, err

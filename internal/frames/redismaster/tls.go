@@ -23,7 +23,7 @@ const recheckInterval = time.Second
 func (c *Client) sentinels() *sentinel.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.cfg.Sentinels.Using(c.tls)
+	return c.cfg.Sentinels.Using(c.tls).Of(clusterOf(c.members))
 }
 
 // dial connects to a member in the cluster's current TLS state.

@@ -105,7 +105,7 @@ func (b *backend) enterSpace(ctx context.Context) (*instance, database, error) {
 	hidden, err := o.backend.Hidden(ctx)
 	if err != nil {
 		b.leave(o, err)
-		return nil, nil, b.explain(err)
+		return nil, nil, b.explain(b.pool.causeOf(o, err))
 	}
 	return o, hidden.(database), nil
 }
@@ -119,7 +119,7 @@ func call[T any](ctx context.Context, b *backend, f func(database) (T, error)) (
 	defer func() { b.leave(o, err) }()
 
 	result, err = f(db)
-	return result, b.explain(err)
+	return result, b.explain(b.pool.causeOf(o, err))
 }
 
 func (b *backend) Hidden(context.Context) (objects.Backend, error) {
@@ -157,7 +157,7 @@ func (b *backend) open(ctx context.Context, key objects.Key, f func(database) (o
 	b.observe(key, err)
 	if err != nil {
 		b.leave(o, err)
-		return nil, b.explain(err)
+		return nil, b.explain(b.pool.causeOf(o, err))
 	}
 	return &object{Object: obj, backend: b, from: o}, nil
 }

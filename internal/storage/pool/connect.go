@@ -68,7 +68,7 @@ func (p *Pool) openMemory(o *instance, place Place) {
 		password = place.Passwords[0]
 	}
 	cluster := frames.New(frames.Config{
-		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.cfg.Directory, Logger: p.cfg.Logger,
+		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.directoryOf(o), Logger: p.cfg.Logger,
 	}, place.Cluster, place.Members)
 	o.backend = redisstore.New(redisstore.Config{Master: cluster, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
 	o.members, o.close = cluster.SetMembers, cluster.Close
@@ -103,7 +103,7 @@ func (p *Pool) openStorage(ctx context.Context, o *instance, place Place) error 
 func (p *Pool) login(ctx context.Context, o *instance, server sqlstore.Server, place Place) error {
 	cfg := sqlstore.Config{
 		PoolSize: p.cfg.MaxConns, Exclusive: place.Exclusive, Patience: p.cfg.Patience, Logger: p.cfg.Logger,
-		Route: o.route, Bucket: place.bucket,
+		Route: o.route, Guard: p.guardOf(o, place), Bucket: place.bucket,
 	}
 	b, err := sqlstore.OpenServer(ctx, server, cfg)
 	if err != nil && server.Socket != "" && !errors.Is(err, wire.ErrForbidden) && ctx.Err() == nil {

@@ -38,8 +38,13 @@ type Place struct {
 	// File is the SQLite database of a bucket, in place of an address. Only an agent opens it.
 	File string
 
-	bucket *bodies.Bucket // set by Pool.locate
+	bucket  *bodies.Bucket // set by Pool.locate
+	managed bool           // see SetManaged
 }
+
+// SetManaged says whether FrameDB runs the database at a place. If so, each new connection checks its identity.
+// It is not a method, because Place is public.
+func SetManaged(p *Place, managed bool) { p.managed = managed }
 
 // Locator finds instances. It is asked on every call, so it should answer from memory.
 //
@@ -63,6 +68,14 @@ type Doubter interface {
 	Doubt(id wire.FrameDBID)
 }
 
+// name returns the ID of the whole instance, which outlasts any member.
+func (p *Place) name() wire.FrameDBID {
+	if p.Kind == wire.KindMemory {
+		return wire.FrameDBID(p.Cluster)
+	}
+	return p.ID
+}
+
 // key returns the place's key in the pool. Places with the same key share connections.
 func (p *Place) key() string {
 	if p.Kind == wire.KindMemory {
@@ -74,7 +87,7 @@ func (p *Place) key() string {
 // same reports whether connections opened for p also serve q. It ignores Members, because
 // an open cluster is updated in place.
 func (p *Place) same(q *Place) bool {
-	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive && p.bucket.Same(q.bucket) &&
+	return slices.Equal(p.Passwords, q.Passwords) && p.Exclusive == q.Exclusive && p.bucket.Same(q.bucket) && p.managed == q.managed &&
 		p.sameServers(q) && p.File == q.File && p.Socket == q.Socket && p.User == q.User && p.Database == q.Database && p.TLS == q.TLS && p.CA == q.CA
 }
 

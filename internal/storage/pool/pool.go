@@ -50,6 +50,9 @@ type Config struct {
 	// RefreshAddress is set for a Locator with a cache. It fetches an instance's active address, which
 	// the next Locate returns. Unlike Doubt, it does not make concurrent calls of Locate wait.
 	RefreshAddress func(ctx context.Context, id wire.FrameDBID)
+	// Relocate is set for a Locator with a cache. It is Locate without the cache, which it updates.
+	// The pool calls it when a connection fails or reaches another instance. It requires Directory.
+	Relocate func(ctx context.Context, id wire.FrameDBID) (Place, error)
 }
 
 // defaultOpenTimeout limits the time to open an instance, including retries.
@@ -76,7 +79,7 @@ type Pool struct {
 type instance struct {
 	key   string
 	ready chan struct{} // closed when backend or err is set
-	// route and unfollow are set at creation if the database has several addresses.
+	// route is set at creation if the address of the database may change, and unfollow if it has several.
 	route    *sqlconn.Route
 	unfollow context.CancelFunc
 	// These fields are set before ready is closed.
@@ -96,6 +99,9 @@ type instance struct {
 	since   time.Time // when the last user left
 	timer   *time.Timer
 	retired bool // removed from the pool; its last user closes it
+
+	relocating bool  // see missed
+	gone       error // the Locator's error, once it has said that the instance was removed
 }
 
 // New makes a pool; it opens nothing.
@@ -186,6 +192,9 @@ func (p *Pool) takeLocked(place Place) (*instance, error) {
 		}
 		o = &instance{key: key, place: place, ready: make(chan struct{})}
 		p.open[key] = o
+		if place.managed && p.cfg.Relocate != nil {
+			o.route = sqlconn.NewRoute(place.Address)
+		}
 		p.followLocked(o)
 		p.work.Go(func() { p.connect(o, place) })
 	}

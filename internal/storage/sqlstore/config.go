@@ -41,6 +41,8 @@ type Config struct {
 
 	// Route, if not nil, leads the connections of OpenServer in place of the server's address.
 	Route *sqlconn.Route
+	// Guard, if not nil, checks the connections of OpenServer.
+	Guard *sqlconn.Guard
 	// Bucket, if not nil, makes the database that of a bucket, which is always Exclusive.
 	Bucket *bodies.Bucket
 

@@ -37,14 +37,19 @@ func (s Server) config() *mysql.Config {
 }
 
 // complete returns cfg with the connector for s.
-func (s Server) complete(cfg Config) (_ Config, err error) {
+func (s Server) complete(cfg Config) (Config, error) {
 	if s.embedded != nil {
 		cfg.Connector, cfg.embedded = s.embedded.file, s.embedded
 		return cfg, nil
 	}
 
-	cfg.Connector, err = connectorOf(cfg.Route.Lead(s.config()))
-	return cfg, err
+	connector, err := connectorOf(cfg.Route.Lead(s.config()))
+	if err != nil {
+		return cfg, err
+	}
+
+	cfg.Connector = cfg.Guard.Protect(connector)
+	return cfg, nil
 }
 
 // bare returns a Backend that has not connected, and has no prepared statements.
