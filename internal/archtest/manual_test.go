@@ -73,3 +73,16 @@ func TestManualHasNoDeadLinks(t *testing.T) {
 		}
 	}
 }
+
+func TestManualIndexListsEveryPage(t *testing.T) {
+	t.Parallel()
+	const docs = "../../docs/"
+	index := readPage(t, docs+"README.md")
+
+	for _, page := range pagesBelow(t, docs, ".md") {
+		name := strings.TrimPrefix(page, docs)
+		if name != "README.md" && !strings.Contains(index, "]("+name+")") {
+			t.Errorf("got no link to %s in docs/README.md, want one under its subject", name)
+		}
+	}
+}
