@@ -2323,7 +2323,7 @@ paths:
     get:
       operationId: getJobSample
       tags: [jobs]
-      summary: Stream some of the inputs that a job would have, for a trial
+      summary: Stream some of the inputs that a job would have, as a sample
       description: The job need not exist, and nothing is stored. The body is like that of the results.
       parameters:
       - {name: n, in: query, required: true, description: how many, schema: {type: integer, minimum: 1, maximum: 10000}}

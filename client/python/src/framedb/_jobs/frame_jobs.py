@@ -75,7 +75,7 @@ class FrameJob(Job):
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]
-        """Return up to `n` frames for a trial: the first ones of as many objects as there are. It stores nothing."""
+        """Return up to `n` frames as a sample: the first ones of as many objects as there are. It stores nothing."""
         from .frames import read_frames
 
         frames: list[JobFrame] = []
@@ -176,7 +176,7 @@ class RecordingJob:
         return total
 
     def sample(self, n: int = 10, *, start: When = None, end: When = None) -> list[JobFrame]:
-        """Return up to `n` frames for a trial. It stores nothing."""
+        """Return up to `n` frames as a sample. It stores nothing."""
         return [frame for frames in self._each(lambda job: job.sample(n), start, end) for frame in frames][:n]
 
     def results(self, *, start: When = None, end: When = None, partial: bool = False) -> Iterator[tuple[str, Any]]:

@@ -318,7 +318,7 @@ class Job:
         return {**end, "progress": progress, "failures": [*own, *stored.values()][:10]}
 
     def sample(self, n: int = 10) -> list[JobItem]:
-        """Return up to `n` of the job's objects for a trial. It stores nothing, and creates no job.
+        """Return up to `n` of the job's objects as a sample. It stores nothing, and creates no job.
 
         They are spread over the folder, and the same each time. Links are scanned first. Raises NotFoundError if
         there are none.

@@ -39,7 +39,7 @@ class RowJob(Job):
         return counts
 
     def sample(self, n: int = 10) -> list[JobRow]:  # type: ignore[override]
-        """Return up to `n` rows for a trial: the first ones of as many objects as there are. It stores nothing."""
+        """Return up to `n` rows as a sample: the first ones of as many objects as there are. It stores nothing."""
         rows: list[JobRow] = []
         items, kind = self._sample(n, {}), self._part_kind()
 
