@@ -166,7 +166,7 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 	jobs := jobapi.New(jobapi.Config{
 		Node: cfg.Node, View: func() *state.View { return cfg.Store.View() }, Alive: s.control.Alive, Buckets: cfg.Agent.Buckets, Logger: cfg.Logger,
 		Store: func(id wire.FrameDBID) *objects.Store { return cfg.Objects.Store(id) }, Web: s.web, Guard: guard, Stopping: s.stopping,
-		Features: cfg.features(), Warning: cfg.Agent.JobWarning, Forward: s.control.ForwardGet,
+		Features: cfg.features(), Warning: cfg.Agent.JobWarning, Forward: s.control.ForwardGet, IsPersonal: cfg.Agent.IsPersonal,
 	})
 	ingest := ingestapi.New(ingestapi.Config{
 		Node: cfg.Node, Store: cfg.Store, Ingest: adaptIngest(cfg.Ingest), Logger: cfg.Logger, Web: s.web, Control: s.control,

@@ -124,6 +124,9 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 	if err := s.checkNewRun(id, join, first.Scope, members); err != nil {
 		return nil, nil, err
 	}
+	if err := s.returnToVersion(id, join, members); err != nil {
+		return nil, nil, err
+	}
 	if err := s.inherit(id, &join.Definition, first.Scope, live); err != nil {
 		return nil, nil, err
 	}

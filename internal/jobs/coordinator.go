@@ -67,8 +67,6 @@ type worker struct {
 	joined uint64 // by coordinator.clock
 	paused string // why its agent cannot store results
 	told   *wire.JobProgress
-	// fingerprint is that of its function, until that has been compared with the job's.
-	fingerprint string
 
 	// troubledAt says when the worker has last failed to use each bucket, until it stores a result there.
 	troubledAt map[wire.FrameDBID]time.Time
@@ -221,7 +219,6 @@ func (c *coordinator) join(conn *notes.Conn, join *joinRequest) *worker {
 	}
 
 	w := &worker{id: schedule.WorkerID(c.clock), conn: conn, follow: join.Follow, joined: c.clock}
-	w.fingerprint = join.Definition.Fingerprint
 	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
@@ -233,7 +230,6 @@ func (c *coordinator) join(conn *notes.Conn, join *joinRequest) *worker {
 	}
 
 	c.tellLocked(w, c.summaryLocked().JobProgress)
-	c.compareFunctionLocked(w)
 	c.settleLocked()
 	return w
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -37,6 +38,8 @@ type definition struct {
 	Version string `json:"version"`
 	// Fingerprint is that of the function with which the version has begun, or empty.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Functions has what a warning needs to name the difference between two functions. An older agent drops it.
+	Functions functions.History `json:"functions,omitempty"`
 	// Stopped says why the last run has stopped a worker as broken. The next run clears it.
 	Stopped string `json:"stopped,omitempty"`
 	// Former has the superseded versions, the oldest first.
@@ -86,7 +89,7 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 		return d, err
 	}
 	d.Fingerprint = hello.Fingerprint
-	return d, cmp.Or(checkVersion(d.Version), checkFingerprint(d.Fingerprint))
+	return d, checkVersion(d.Version)
 }
 
 // isSameWork reports whether the workers of both definitions do the same.
@@ -262,6 +265,5 @@ func (b bucket) confirm(ctx context.Context, id ID, wanted definition) (definiti
 	}
 
 	wanted.Former, wanted.FormerFrames = stored.Former, stored.FormerFrames
-	wanted.Fingerprint = stored.Fingerprint
 	return wanted, stored.refuses(id, &wanted)
 }

@@ -28,6 +28,13 @@ func (p *pass) correctExpiries() {
 	b, mistimed := p.c.service.bucket(p.member.ID), p.mistimed
 	p.mistimed = nil
 
+	if p.definition.Parts {
+		for _, one := range mistimed {
+			saved, _ := b.savedOf(p.ctx, p.definition.Name, one.input.Key)
+			b.expireSaved(p.ctx, saved, one.input.Expires)
+		}
+	}
+
 	for some := range slices.Chunk(mistimed, renewedAtOnce) {
 		if b.renewSmall(p.ctx, some) {
 			continue

@@ -2,72 +2,117 @@ package jobs
 
 import (
 	"context"
-	"regexp"
+	"errors"
 	"slices"
-	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
-var fingerprintPattern = regexp.MustCompile(`^([-\w]{1,40}:\w{1,64})?$`)
+// metaFunction has the functions.Authors of a result or of saved answers.
+const metaFunction = "job-function"
 
-func checkFingerprint(fingerprint string) error {
-	if !fingerprintPattern.MatchString(fingerprint) {
-		return wire.InField("fingerprint", wire.Errorf(wire.CodeInvalidArgument, "%.120q is not allowed: give METHOD:HASH, or nothing", fingerprint))
-	}
-	return nil
+func authorsOf(entry *bodies.Entry) functions.Authors {
+	return functions.ParseAuthors(entry.User[metaFunction])
 }
 
-// hasFunctionChanged is false for the fingerprints of two methods, which say nothing about each other.
-func hasFunctionChanged(stored, brought string) bool {
-	storedMethod, _, _ := strings.Cut(stored, ":")
-	broughtMethod, _, _ := strings.Cut(brought, ":")
-	return stored != brought && storedMethod == broughtMethod
+// function returns what a job knows of an author. An unknown one is taken for the version's first.
+func (d *definition) function(fingerprint string) functions.Function {
+	if fingerprint == functions.Unknown {
+		fingerprint = d.Fingerprint
+	}
+
+	f, _ := d.Functions.Find(fingerprint, d.Version)
+	return f
 }
 
 // fingerprintAfter returns the fingerprint that a job has once a worker has brought one. The stored one stays
-// as long as the version has results, so that each run with the changed function is warned.
+// as long as the version has answers, because it stands for those that name no function.
 func (b bucket) fingerprintAfter(ctx context.Context, d *definition, brought string) (string, error) {
 	switch {
 	case brought == "":
 		return d.Fingerprint, nil
-	case !hasFunctionChanged(d.Fingerprint, brought):
+	case !functions.HasChanged(d.Fingerprint, brought):
 		return brought, nil
 	}
 
-	hasResults, err := b.hasResultsOf(ctx, d)
-	if hasResults || err != nil {
+	hasAnswers, err := b.mayHaveAnswers(ctx, d.Name, []string{d.Version}, pageSize)
+	if hasAnswers || err != nil {
 		return d.Fingerprint, err
 	}
 	return brought, nil
 }
 
-// hasResultsOf looks at one page. If that has only results of other versions, later ones may be of this.
-func (b bucket) hasResultsOf(ctx context.Context, d *definition) (bool, error) {
-	page, err := b.list(ctx, jobwire.ResultsFolder(d.Name), "", pageSize)
-	isOfVersion := func(result bodies.Entry) bool { return d.isOfVersion(&result) }
-	return len(page) == pageSize || slices.ContainsFunc(page, isOfVersion), err
+// mayHaveAnswers reports whether one of the versions has a result or a saved answer. It is also true if a folder
+// has limit objects of other versions.
+func (b bucket) mayHaveAnswers(ctx context.Context, name wire.JobName, versions []string, limit int) (bool, error) {
+	for _, folder := range append(partsFolders(name), jobwire.ResultsFolder(name)) {
+		seen := 0
+		for entry, err := range b.objects(ctx, folder, "", nil) {
+			if err != nil {
+				return false, err
+			}
+
+			seen++
+			isAnswer := slices.Contains(versions, entry.User[metaVersion]) && len(authorsOf(entry)) > 0
+			if isAnswer || seen == limit {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
 }
 
-// compareFunctionLocked tells a worker once how many results are kept from before a change of its function.
-// It waits for the counts of all buckets that answer.
-func (c *coordinator) compareFunctionLocked(w *worker) {
-	if w.fingerprint == "" || slices.ContainsFunc(c.scanners, func(sc *scanner) bool { return !sc.isCounted && sc.trouble == "" }) {
-		return
-	}
+// recordFunction adds a function to the history in a job's definition.
+func (b bucket) recordFunction(ctx context.Context, name wire.JobName, f functions.Function) error {
+	for {
+		stored, err := b.definition(ctx, name)
+		if err != nil {
+			return err
+		}
+		if _, isKnown := stored.Functions.Find(f.Fingerprint, f.Version); isKnown {
+			return nil
+		}
 
-	var kept int64
-	for _, sc := range c.scanners {
-		if hasFunctionChanged(sc.fingerprint, w.fingerprint) {
-			kept += sc.counted.Done
+		stored.Functions = stored.Functions.With(f)
+		if err := b.swapDefinition(ctx, stored.definition, stored.name); !errors.Is(err, wire.ErrPrecondition) {
+			return err
+		}
+	}
+}
+
+// mixture collects the authors of the results that a reader gets.
+type mixture struct {
+	definition *definition
+	authors    functions.Authors
+	last       string // the metadata of the previous result, which is usually that of the next
+}
+
+func (m *mixture) add(result *bodies.Entry) {
+	named := result.User[metaFunction]
+	isRepeated := named == m.last && m.authors != nil
+
+	if !isRepeated && m.definition.isOfVersion(result) {
+		m.authors, m.last = m.authors.With(authorsOf(result)...), named
+	}
+}
+
+// summary returns nil unless two authors differ.
+func (m *mixture) summary() *jobwire.Mixture {
+	var all []string
+	isMixed := false
+
+	for i, a := range m.authors {
+		for _, b := range m.authors[:i] {
+			names, differ := functions.Compare(m.definition.function(a), m.definition.function(b))
+			all, isMixed = functions.Union(all, names), isMixed || differ
 		}
 	}
 
-	w.fingerprint = ""
-	if kept > 0 {
-		w.conn.Send(notes.Note{Kind: notes.Changed, Kept: kept})
+	if !isMixed {
+		return nil
 	}
+	return &jobwire.Mixture{Differences: all}
 }

@@ -44,7 +44,7 @@ type fixture struct {
 }
 
 // runCases gives each case a fixture. They share a database server.
-func runCases(t *testing.T, cases map[string]func(*fixture)) {
+func runCases(t *testing.T, cases map[string]func(*fixture), changes ...func(*httpapi.Config)) {
 	t.Parallel()
 	database := mysqltest.Start(t, "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0")
 
@@ -52,7 +52,12 @@ func runCases(t *testing.T, cases map[string]func(*fixture)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			fx := &fixture{t: t, database: database}
-			fx.API = apitest.StartWith(t, func(cfg *httpapi.Config) { fx.config = *cfg })
+			fx.API = apitest.StartWith(t, func(cfg *httpapi.Config) {
+				for _, change := range changes {
+					change(cfg)
+				}
+				fx.config = *cfg
+			})
 			fx.files, fx.spool = fx.Bucket("corpus", database), fx.Buckets.Spool
 			test(fx)
 		})

@@ -42,6 +42,8 @@ type selection struct {
 	withPartial bool
 	// earlier, if not nil, counts what the earlier steps of a chain lack.
 	earlier *lack
+	// mixture gets each result that a reader is sent.
+	mixture *mixture
 	// comparison may be nil. The stamp then decides for a linked file that nobody has compared yet.
 	comparison *comparison
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // The workers of a job with Parts call their function for each row or frame of an object. The agent keeps what they
-// save, and never reads it. jobwire/parts.go has the keys.
+// save, and reads only which functions it names. jobwire/parts.go has the keys.
 
 // savedIDLength is the greatest length of what follows savedPrefix in a key.
 const savedIDLength = 36
@@ -45,7 +45,7 @@ func mayHavePartial(name wire.JobName, input objects.Key) bool {
 	return len(partialKey(name, input)) <= objects.MaxKey
 }
 
-// partsFolders returns the folders with the answers for objects that have no result.
+// partsFolders returns the folders with partial results and with saved answers.
 func partsFolders(name wire.JobName) []string {
 	return []string{jobwire.PartialFolder(name), jobwire.SavedFolder(name)}
 }
@@ -80,7 +80,11 @@ func (d *definition) refusesRows(id ID, wanted *definition) error {
 
 // discardParts deletes the saved answers and the partial results of a job for which isDoomed is true.
 func (b bucket) discardParts(ctx context.Context, name wire.JobName, isDoomed func(*bodies.Entry) bool) error {
-	for _, folder := range partsFolders(name) {
+	return b.discardIn(ctx, partsFolders(name), isDoomed)
+}
+
+func (b bucket) discardIn(ctx context.Context, folders []string, isDoomed func(*bodies.Entry) bool) error {
+	for _, folder := range folders {
 		doomed := func(yield func(*bodies.Entry, error) bool) {
 			for entry, err := range b.objects(ctx, folder, "", nil) {
 				if (err != nil || isDoomed(entry)) && !yield(entry, err) {
@@ -103,7 +107,12 @@ func (b bucket) discardFormerParts(ctx context.Context, d *definition) error {
 		return nil
 	}
 
-	return b.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool {
+	folders := partsFolders(d.Name)
+	if b.service.keepsAnswers() {
+		folders = []string{jobwire.PartialFolder(d.Name)}
+	}
+
+	return b.discardIn(ctx, folders, func(entry *bodies.Entry) bool {
 		return entry.User[metaVersion] != d.Version && !d.isPartialOfRecording(entry)
 	})
 }
@@ -112,7 +121,7 @@ func (d *definition) isPartialOfRecording(entry *bodies.Entry) bool {
 	return d.isOnRecordings() && strings.HasPrefix(string(entry.Key), jobwire.PartialFolder(d.Name))
 }
 
-// pruneParts deletes the parts that no worker will use: those of inputs that are gone or done, and those of other
+// pruneParts deletes the parts that the present work does not need: those of inputs that are gone or done, and those of other
 // versions. Without force, it keeps those of linked files.
 func (s selection) pruneParts(ctx context.Context, force bool) error {
 	d := s.definition

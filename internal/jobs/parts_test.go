@@ -101,7 +101,7 @@ func testSavedParts(fx *fixture) {
 	}
 
 	fx.connect("corpus/ask", rows).finish(1, 0, "docs/a")
-	fx.wantParts()
+	fx.wantParts(want...)
 
 	var definition struct{ Format string }
 	must(fx.t, json.Unmarshal(fx.call(http.MethodGet, objectPath("corpus/results/ask.json"), ""), &definition))
@@ -167,7 +167,7 @@ func testSavedFramesOfSwappedFile(fx *fixture) {
 
 	fx.awaitNoWorkers("corpus/ask")
 	fx.connect("corpus/ask", frames).finish(1, 0, "docs/a")
-	fx.wantParts()
+	fx.wantParts("saved")
 }
 
 func testRepairedFile(fx *fixture) {
@@ -228,7 +228,7 @@ func testInterruptedDiscard(fx *fixture) {
 	fx.put("corpus/results/ask.partial/docs/a", "half", wire.HeaderMetaPrefix+"job-version", "1")
 	second.JobSelection = onlyA // so that it gets a coordinator of its own
 	fx.connect("corpus/ask", second).finish(1, 0)
-	fx.wantParts()
+	fx.wantParts("A")
 }
 
 func testDiscardedParts(fx *fixture) {
@@ -238,13 +238,13 @@ func testDiscardedParts(fx *fixture) {
 		w.failPartly(false)
 		w.finish(0, 1)
 		fx.awaitNoWorkers("corpus/ask")
-		fx.wantParts("half", "saved")
 	}
 	prune := func() { fx.call(http.MethodPost, "/v1/jobs/corpus/ask/prune", "") }
 
 	fx.putDocs("a")
 	leaveParts("1")
 	leaveParts("2")
+	fx.wantParts("half", "saved", "saved")
 	prune()
 	fx.wantParts("half", "saved")
 
@@ -254,6 +254,7 @@ func testDiscardedParts(fx *fixture) {
 
 	fx.putDocs("a")
 	leaveParts("2")
+	fx.wantParts("half", "saved")
 	fx.call(http.MethodDelete, "/v1/jobs/corpus/ask", "")
 	fx.wantParts()
 }
@@ -312,7 +313,7 @@ func testLongestKeyOfVideo(fx *fixture) {
 
 	fx.awaitNoWorkers("corpus/ask")
 	fx.connect("corpus/ask", frames).finish(1, 0, "docs/"+name)
-	fx.wantParts()
+	fx.wantParts("saved")
 }
 
 func testPartsOfMissingFile(fx *fixture) {

@@ -181,10 +181,6 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	}
 	p.scanner.survey = sel.survey
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
-	p.fingerprint = p.definition.Fingerprint
-	for _, w := range p.c.workers {
-		p.c.compareFunctionLocked(w)
-	}
 	if p.owed > 0 {
 		p.cleanSince = 0 // the workers that wait for another bucket now wait for this one too
 	}

@@ -80,7 +80,9 @@ func (s selection) redoParts(ctx context.Context, inputs []objects.Key, all bool
 		}
 	}
 
-	err := s.bucket.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool { return isRedone[ownerOfParts(d.Name, entry.Key)] })
+	err := s.bucket.discardParts(ctx, d.Name, func(entry *bodies.Entry) bool {
+		return d.isRedonePart(entry) && isRedone[ownerOfParts(d.Name, entry.Key)]
+	})
 	if err != nil {
 		return err
 	}
@@ -92,9 +94,16 @@ func (s selection) redoParts(ctx context.Context, inputs []objects.Key, all bool
 	})
 }
 
+// isRedonePart spares the answers of other versions. A damaged object may be of this one, and may be repaired.
+func (d *definition) isRedonePart(entry *bodies.Entry) bool {
+	return entry.Damaged || d.isOfVersion(entry)
+}
+
 // redoPartsOfLaterStep is redoParts for all inputs, also those that an earlier step has yet to store again.
 func (s selection) redoPartsOfLaterStep(ctx context.Context) error {
-	err := s.bucket.discardParts(ctx, s.definition.Name, func(entry *bodies.Entry) bool { return s.scope.Allows(entry.Key) })
+	err := s.bucket.discardParts(ctx, s.definition.Name, func(entry *bodies.Entry) bool {
+		return s.definition.isRedonePart(entry) && s.scope.Allows(entry.Key)
+	})
 	if err != nil {
 		return err
 	}

@@ -53,6 +53,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 
 	var missing int64
 	var earlier lack
+	mixed := &mixture{definition: &job.definition}
 	gap := slices.IndexFunc(job.unreachable, func(bucket wire.FrameDBID) bool { return string(bucket) >= lastBucket })
 	for _, member := range job.members {
 		if gap >= 0 && member.ID > job.unreachable[gap] {
@@ -62,6 +63,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		sel := s.selectionOf(job, member, scope)
 		sel.missing, sel.withPartial = &missing, withPartial
 		sel.earlier, sel.comparison = &earlier, sel.bucket.compareIfPossible()
+		sel.mixture = mixed
 		if string(member.ID) < lastBucket {
 			continue
 		} else if string(member.ID) == lastBucket {
@@ -79,7 +81,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 
 	progress := &wire.JobProgress{Left: missing}
 	earlier.addTo(progress)
-	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress})
+	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress, Mixture: mixed.summary()})
 }
 
 // sendResults reads the next page while the caller takes one. Each needs about as long as the other.
@@ -137,6 +139,7 @@ func (s selection) readResults(ctx context.Context, pages chan<- []*jobwire.Mess
 			return err
 		}
 
+		s.mixture.add(result)
 		page = append(page, result)
 		if !result.HasBody {
 			inline += result.Size

@@ -64,8 +64,6 @@ type scanner struct {
 	isCounted bool
 	counted   counts
 	tallied   schedule.Tally
-	// fingerprint is that of the bucket's definition at that count.
-	fingerprint string
 	// survey belongs to that count. It is nil while the listing lacks the files of a first scan.
 	survey *survey
 	// latest is the bucket as errUnlinkedLocked has last seen it. That looks at the links of watchedFolder.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
@@ -73,13 +74,18 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		return session.Job{}, err
 	}
 
+	function, err := functions.Of(hello, d.Version)
+	if err != nil {
+		return session.Job{}, err
+	}
+
 	// A job on frames also works without saved parts, as it must until all agents know them.
 	d.Parts = hello.Rows || (hello.Parts && s.cfg.Features.Allows(feature.SQLite))
 	d.Format = d.format()
 
-	results := &workerResults{Worker: w, service: s, definition: &d, keepMS: hello.KeepMS}
+	results := &workerResults{Worker: w, service: s, definition: &d, function: function, keepMS: hello.KeepMS}
 	job := session.Job{
-		Control: &workerControl{Worker: w, service: s, definition: &d},
+		Control: &workerControl{Worker: w, service: s, definition: &d, function: function},
 		Inputs:  workerInputs{service: s},
 		Results: results,
 
@@ -96,6 +102,7 @@ type workerControl struct {
 	Worker
 	service    *Service
 	definition *definition
+	function   functions.Function
 }
 
 var _ session.Control = (*workerControl)(nil)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
@@ -46,22 +47,42 @@ func (w workerParts) Find(ctx context.Context, id wire.FrameDBID, tasks []*sched
 		}
 
 		for _, t := range page {
-			var found session.FoundParts
-			_, found.HasPartial = stored[partialKey(w.name(), t.Key)]
-			if previous := stored[w.results.keyOf(t)]; w.results.definition.mayReuse(&previous) {
-				found.Previous = string(previous.Key)
-			}
-
+			var saved []*bodies.Entry
 			if !hasNoSaves {
-				found.Saved, err = w.findSaved(ctx, t)
+				saved, err = b.savedOf(ctx, w.name(), t.Key)
+			}
+			if err == nil {
+				all[t.Ref], err = w.prepare(ctx, t, stored, saved)
 			}
 			if err != nil {
 				return nil, err
 			}
-			all[t.Ref] = found
 		}
 	}
 	return all, nil
+}
+
+// prepare says where a task's earlier answers are, and makes sure that they outlive its result.
+func (w workerParts) prepare(
+	ctx context.Context, t *schedule.Task, stored map[objects.Key]bodies.Entry, saved []*bodies.Entry,
+) (found session.FoundParts, err error) {
+	d, previous := w.results.definition, stored[w.results.keyOf(t)]
+
+	_, found.HasPartial = stored[partialKey(w.name(), t.Key)]
+	if d.mayReuse(&previous) {
+		found.Previous, found.PreviousFunctions = string(previous.Key), previous.User[metaFunction]
+	}
+	if slices.ContainsFunc(saved, d.isOfVersion) {
+		found.Saved = w.prefixOfSaved(ctx, t)
+	}
+
+	found.Kept = w.results.service.keepsAnswers()
+	if !found.Kept {
+		return found, nil
+	}
+
+	w.bucket(t.Bucket).expireSaved(ctx, saved, t.Expires)
+	return found, w.rescue(ctx, t, &previous, saved)
 }
 
 // resultKeys returns the keys of the tasks' partial results, and of their outdated ones.
@@ -75,14 +96,11 @@ func (w workerParts) resultKeys(tasks []*schedule.Task) (keys []objects.Key) {
 	return keys
 }
 
-// findSaved returns the prefix of a task's saved answers, or "" if it has none.
-func (w workerParts) findSaved(ctx context.Context, t *schedule.Task) (string, error) {
+// prefixOfSaved returns the prefix of the saved answers that hold for a task's file as it is.
+func (w workerParts) prefixOfSaved(ctx context.Context, t *schedule.Task) string {
 	prefix := savedPrefix(w.name(), t.Key)
-	if isEmpty, err := w.bucket(t.Bucket).isEmpty(ctx, prefix); isEmpty || err != nil {
-		return "", err
-	}
 	if !w.isBoundToCtime(t) {
-		return prefix, nil
+		return prefix
 	}
 
 	// The listing may be older than a swap. A file that cannot be examined fails when it is read.
@@ -90,7 +108,7 @@ func (w workerParts) findSaved(ctx context.Context, t *schedule.Task) (string, e
 	if state, err := w.results.service.cfg.Links.State(ctx, t.Bucket, t.Key, t.Sum); err == nil {
 		changed = state.Changed
 	}
-	return prefix + ctimeInKey(changed), nil
+	return prefix + ctimeInKey(changed)
 }
 
 // isBoundToCtime reports whether a task's saved answers are offered only while its file keeps its ctime. Another video
@@ -104,6 +122,12 @@ func ctimeInKey(changed int64) string { return fmt.Sprintf("%016x", uint64(chang
 func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error {
 	opts := w.results.swapOptions(t, contentSaved)
 	opts.Old, opts.Expires = bodies.Name{}, t.Expires
+
+	authors := functions.AuthorsOfSaved(answers, w.results.function.Fingerprint)
+	opts.User[metaFunction] = authors.String()
+	if len(authors) > 0 {
+		w.results.recordFunction(ctx, t.Bucket)
+	}
 
 	id := fmt.Sprintf("%011x%.9s", time.Now().UnixMilli(), rand.Text())
 	if w.isBoundToCtime(t) {
@@ -141,11 +165,13 @@ func (w workerParts) StorePartial(
 func (w workerParts) Discard(ctx context.Context, t *schedule.Task) {
 	b := w.bucket(t.Bucket)
 
-	var partialErr error
+	var partialErr, savedErr error
 	if mayHavePartial(w.name(), t.Key) {
 		partialErr = b.store().Delete(ctx, partialKey(w.name(), t.Key), objects.Condition{})
 	}
-	_, savedErr := b.deleteAll(ctx, b.objects(ctx, savedPrefix(w.name(), t.Key), "", nil))
+	if !b.service.keepsAnswers() {
+		_, savedErr = b.deleteAll(ctx, b.objects(ctx, savedPrefix(w.name(), t.Key), "", nil))
+	}
 
 	if err := errors.Join(ignore(partialErr, wire.ErrNotFound), savedErr); err != nil && ctx.Err() == nil {
 		b.service.cfg.Logger.Warn("the saved parts of a finished object stay until the job is pruned", "job", w.results.Job, "error", err)

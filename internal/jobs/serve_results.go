@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/functions"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
@@ -25,9 +26,12 @@ type workerResults struct {
 	Worker
 	service    *Service
 	definition *definition
+	function   functions.Function
 	keepMS     int64 // see jobwire.Hello
 	// marked has the buckets whose definitions are known to have ReadsSource.
 	marked sync.Map
+	// recorded has those whose definitions are known to have the function.
+	recorded sync.Map
 }
 
 var _ session.Results = (*workerResults)(nil)
@@ -38,6 +42,8 @@ func (w *workerResults) Store(
 	if err := w.markSource(ctx, t); err != nil {
 		return err
 	}
+
+	w.recordFunction(ctx, t.Bucket)
 	return w.swap(ctx, t.Bucket, w.keyOf(t), w.swapOptions(t, contentType), result, size, check)
 }
 
@@ -66,6 +72,8 @@ func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, siz
 	}
 	defer done()
 
+	w.recordFunction(ctx, bucket)
+
 	var swaps []bodies.SmallSwap
 	for _, r := range choose() {
 		if err := w.markSource(ctx, r.Task); err != nil {
@@ -92,6 +100,17 @@ func (w *workerResults) markSource(ctx context.Context, t *schedule.Task) error 
 	return err
 }
 
+// recordFunction precedes each answer that is stored. An error holds up no answer, and the next one tries again.
+func (w *workerResults) recordFunction(ctx context.Context, bucket wire.FrameDBID) {
+	if _, isRecorded := w.recorded.Load(bucket); isRecorded || w.function.Fingerprint == "" {
+		return
+	}
+
+	if w.service.bucket(bucket).recordFunction(ctx, w.Job.Name, w.function) == nil {
+		w.recorded.Store(bucket, true)
+	}
+}
+
 func (w *workerResults) keyOf(t *schedule.Task) objects.Key {
 	return objects.Key(jobwire.ResultsFolder(w.Job.Name)) + t.Key
 }
@@ -104,6 +123,12 @@ func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies
 	inputBasis().write(opts.User, t)
 	if t.HasReadSource {
 		sourceBasis().write(opts.User, t.Source)
+	}
+
+	if len(t.Authors) > 0 {
+		opts.User[metaFunction] = functions.Authors{}.With(t.Authors...).String()
+	} else if w.function.Fingerprint != "" {
+		opts.User[metaFunction] = w.function.Fingerprint
 	}
 
 	if t.Node == w.service.cfg.Node {

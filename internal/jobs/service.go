@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
@@ -47,6 +48,8 @@ type Config struct {
 	// Spool returns a file for a result that cannot be stored at once.
 	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate
+	// IsPersonal is true for a user's own agent.
+	IsPersonal bool
 	// Links may be nil.
 	Links  *links.Service
 	Logger *slog.Logger
@@ -70,6 +73,8 @@ type Service struct {
 	workers atomic.Int64
 
 	backlogs backlogs
+	// comparisons has the listings that compare a worker's function with those of the results.
+	comparisons singleflight.Group
 
 	mu     sync.Mutex
 	active map[activeKey]*coordinator // guarded by mu

@@ -32,6 +32,8 @@ type Config struct {
 	Features feature.Gate
 	Logger   *slog.Logger
 	Warning  string // agentparts.API.JobWarning
+	// IsPersonal is that of agentparts.API.
+	IsPersonal bool
 	// Forward is control.Service.ForwardGet.
 	Forward func(caller *http.Request, to wire.NodeName, path string, answer any) error
 
@@ -55,7 +57,7 @@ func New(cfg Config) *Service {
 	s.jobs = jobs.New(jobs.Config{
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,
-		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize,
+		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize, IsPersonal: cfg.IsPersonal,
 	})
 	return s
 }

@@ -42,7 +42,7 @@ const (
 	OpRecall   Op = "recall"   // ID; another worker is idle, so return this item unless it has started
 	OpRevoke   Op = "revoke"   // ID; the worker has lost this item, and its answer will be ignored
 	OpProgress Op = "progress" // Progress
-	OpChanged  Op = "changed"  // Kept; the function has changed under the same version
+	OpChanged  Op = "changed"  // Kept, Mixture; the function has changed under the same version
 	OpEnd      Op = "end"      // Progress, Stored, Failures; Message if the worker is stopped as broken
 	OpError    Op = "error"    // Error
 )
@@ -69,6 +69,10 @@ type Message struct {
 	OutageMS int64 `json:"outage_ms,omitempty"`
 	// Kept counts the results from before a change of the function.
 	Kept int64 `json:"kept,omitempty"`
+	// Mixture is also in the end of a reader's results, if those come from functions that differ.
+	Mixture *Mixture `json:"mixture,omitempty"`
+	// Functions, in the first message of a result, has the fingerprints of its answers. The default is the worker's.
+	Functions []string `json:"functions,omitempty"`
 
 	// Partial, in the first message of a result, says that parts are missing. With Message, the object then fails.
 	Partial *Partial `json:"partial,omitempty"`
@@ -104,6 +108,8 @@ type Hello struct {
 	MaxOutageMS int64 `json:"max_outage_ms,omitempty"`
 	// Fingerprint is "METHOD:HASH" of the function's source, or empty.
 	Fingerprint string `json:"fingerprint,omitempty"`
+	// Function, if not nil, also covers what the function reads.
+	Function *Function `json:"function,omitempty"`
 	// Process is the same random text for the workers that share a function, such as the threads of one
 	// program. They pause and stop together.
 	Process string `json:"process,omitempty"`

@@ -6,8 +6,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// An object has parts if a worker calls its function for each of its rows or frames. Until the object has a
-// result, the answers lie in two more folders, in which no reader of results looks:
+// An object has parts if a worker calls its function for each of its rows or frames. The answers also
+// lie in two more folders, in which no reader of results looks:
 //
 //	results/NAME.saved/HASH/ID           some answers for the object whose key has this hash
 //	results/NAME.saved/SOURCE/HASH/ID    the same for an object of a source, so that tokens can bound it
@@ -30,6 +30,10 @@ type Parts struct {
 	Saved string `json:"saved,omitempty"`
 	// Previous is the key of the result for an earlier content of the object, if its answers may be used again.
 	Previous string `json:"previous,omitempty"`
+	// PreviousFunctions has the fingerprints of the answers in that result, separated by commas.
+	PreviousFunctions string `json:"previous_functions,omitempty"`
+	// Kept is true if saved answers outlive the result. The worker then saves each answer, however quick its call was.
+	Kept bool `json:"kept,omitempty"`
 }
 
 // Partial describes a result in which parts are missing.

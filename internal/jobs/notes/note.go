@@ -46,7 +46,6 @@ const (
 	Recall   Kind = "recall"   // Ref
 	Revoke   Kind = "revoke"   // Ref
 	Progress Kind = "progress" // Progress
-	Changed  Kind = "changed"  // Kept
 	End      Kind = "end"      // Progress; Reason, Ref and Cause if the worker is broken
 	Error    Kind = "error"    // Error
 	Activity Kind = "activity" // Activity
@@ -80,8 +79,6 @@ type Note struct {
 	HasChanged bool `json:"has_changed,omitempty"`
 	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
 	Ahead int `json:"ahead,omitempty"`
-	// Kept counts the results from before a change of the worker's function.
-	Kept int64 `json:"kept,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *JobActivity     `json:"activity,omitempty"`

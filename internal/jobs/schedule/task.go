@@ -57,6 +57,8 @@ type Task struct {
 	Source *Task `json:"source,omitempty"`
 	// HasReadSource is true if the result depends on the Source. Only a session sets it, after the call.
 	HasReadSource bool `json:"-"`
+	// Authors has the fingerprints of the answers in the result, if the worker names them. A session sets it too.
+	Authors []string `json:"-"`
 	// OldResult names the version of the outdated result, if there is one.
 	OldResult string `json:"old_result,omitempty"`
 

@@ -153,6 +153,7 @@ func (se *session) taskOfResult(l *lease) (*schedule.Task, error) {
 		l.basis.hasReadSource = l.basis.hasSource
 	}
 	b, task := l.basis, l.task
+	task.Authors = l.authors
 	se.mu.Unlock()
 
 	if b.task != nil {

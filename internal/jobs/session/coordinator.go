@@ -15,6 +15,12 @@ import (
 // stayAttached connects the worker with the job's coordinator, and with each of its successors.
 func (se *session) stayAttached() {
 	defer close(se.detached)
+
+	// This precedes the join, so that the worker warns before its first call.
+	if changed := se.job.CompareFunction(se.storing); changed != nil {
+		se.out.Push(outgoing{message: changed})
+	}
+
 	pause := retry.NewBackoff(100*time.Millisecond, time.Second)
 
 	for attempts := 1; ; attempts++ {
@@ -176,8 +182,6 @@ func (se *session) obey(n notes.Note) {
 		se.tellLocked(n.Progress)
 	case n.Kind == notes.Assign && !se.isEnding:
 		se.assignLocked(n.Tasks, n.IsShared)
-	case n.Kind == notes.Changed:
-		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpChanged, Kept: n.Kept}})
 	case n.Kind == notes.Recall && held != nil:
 		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpRecall, ID: held.id}})
 	case n.Kind == notes.Revoke && held != nil:

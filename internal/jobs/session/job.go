@@ -39,6 +39,8 @@ type Job struct {
 type Control interface {
 	// Dial connects to the job's coordinator. hasMoved reports whether another agent should coordinate by now.
 	Dial(ctx context.Context) (conn *notes.Conn, hasMoved func() bool, err error)
+	// CompareFunction returns an OpChanged if the job keeps answers of another function, and otherwise nil.
+	CompareFunction(ctx context.Context) *jobwire.Message
 	// JoinNote returns the first note of a connection, with the job's definition. It does not block.
 	JoinNote(notes.JoinRequest) notes.Note
 	// Allows reports whether the worker's token allows an object. It does not block.

@@ -18,7 +18,7 @@ import (
 // maxLateBytes bounds the saved answers that have waited for their bucket for longer than storePatience.
 const maxLateBytes = 64 << 20
 
-// Parts keeps the answers for the rows or frames of objects that have no result yet.
+// Parts keeps the answers for the rows or frames of objects.
 type Parts interface {
 	// Find says where the earlier answers for a bucket's tasks are.
 	Find(ctx context.Context, bucket wire.FrameDBID, tasks []*schedule.Task) (map[schedule.Ref]FoundParts, error)
@@ -26,7 +26,7 @@ type Parts interface {
 	Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error
 	// StorePartial is like Results.Store, for a result in which parts are missing. It replaces any such result.
 	StorePartial(ctx context.Context, t *schedule.Task, p *jobwire.Partial, contentType string, result io.Reader, size int64, check func() error) error
-	// Discard deletes the saved answers and the partial result of a task. What it leaves only takes room.
+	// Discard deletes what a task no longer needs beside its result. What it leaves only takes room.
 	Discard(ctx context.Context, t *schedule.Task)
 }
 
@@ -73,13 +73,14 @@ func (se *session) findParts(items []*lease) ([]*lease, map[*lease]*jobwire.Part
 
 		for _, l := range leases {
 			if err != nil {
-				se.settle(l, notes.Note{Kind: notes.Drop, Reason: "saved parts cannot be listed: " + wire.AsError(err).Message})
+				se.settle(l, notes.Note{Kind: notes.Drop, Reason: "earlier answers cannot be listed or kept: " + wire.AsError(err).Message})
 				continue
 			}
 
 			own := found[l.task.Ref]
 			parts[l] = &own.Parts
-			l.hasParts.Store(own.Saved != "" || own.HasPartial)
+			l.keepsSaved.Store(own.Kept)
+			l.hasParts.Store(own.HasPartial || (own.Saved != "" && !own.Kept))
 		}
 	}
 	return slices.DeleteFunc(items, func(l *lease) bool { return parts[l] == nil }), parts
@@ -122,7 +123,9 @@ func (se *session) acceptSave(id uint64) *lease {
 
 // save holds up the worker's messages for at most storePatience.
 func (se *session) save(l *lease, answers []byte) {
-	l.hasParts.Store(true)
+	if !l.keepsSaved.Load() {
+		l.hasParts.Store(true)
+	}
 	began := time.Now()
 
 	isOpen := se.saveWhile(l, answers, func() bool { return time.Since(began) < storePatience })

@@ -101,10 +101,14 @@ type lease struct {
 	isShared bool // see notes.Note.IsShared
 	// hasParts is true if there may be saved answers or a partial result to discard.
 	hasParts atomic.Bool
+	// keepsSaved is true if its saved answers stay beside its result.
+	keepsSaved atomic.Bool
 	// lateSaves counts the goroutines of saveLater.
 	lateSaves sync.WaitGroup
 	// partial is set before a result is stored, unless that is whole.
 	partial *partialResult
+	// authors is set with it, and has the Functions of the result's first message.
+	authors []string
 	distantInput
 	// The remaining fields are guarded by session.mu.
 	isRunning bool

@@ -66,6 +66,7 @@ func (se *session) accept(m *jobwire.Message) *lease {
 	}
 
 	l.isAnswered, l.partial = true, partialOf(m)
+	l.authors = m.Functions
 	se.stores.Add(1)
 	return l
 }

@@ -1,0 +1,109 @@
+package jobs
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
+
+// Saved answers outlive results and versions. Only redo, prune, remove and their input's expiry delete them.
+
+// keepsAnswers is false while an agent may discard saved answers, so that saving all of them would be wasted.
+func (s *Service) keepsAnswers() bool { return s.cfg.Features.Allows(feature.Checkpoints) }
+
+// savedOf returns the objects with an input's saved answers, of all versions.
+func (b bucket) savedOf(ctx context.Context, name wire.JobName, input objects.Key) (saved []*bodies.Entry, err error) {
+	for entry, err := range b.objects(ctx, savedPrefix(name, input), "", nil) {
+		if err != nil {
+			return nil, err
+		}
+		saved = append(saved, entry)
+	}
+	return saved, nil
+}
+
+// expireSaved gives saved answers the expiry of their input. Like correctExpiries, it holds up no work for an error.
+func (b bucket) expireSaved(ctx context.Context, saved []*bodies.Entry, expires time.Time) {
+	input := &bodies.Entry{Info: objects.Info{Expires: expires}}
+	for _, entry := range saved {
+		if !entry.Expires.Equal(expires) {
+			b.renew(ctx, pair{input, entry})
+		}
+	}
+}
+
+// isOnlyCopy reports whether the answers in a result were not saved before it. That is so for a result of data
+// format 9, and after a prune.
+func isOnlyCopy(result *bodies.Entry, saved []*bodies.Entry) bool {
+	return !slices.ContainsFunc(saved, func(entry *bodies.Entry) bool {
+		return entry.User[metaVersion] == result.User[metaVersion] && !entry.Modified.After(result.Modified)
+	})
+}
+
+// rescue saves the rows of another version's result, which the task's result will replace. A worker does that
+// itself for its own version. A repeated call stores nothing twice.
+func (w workerParts) rescue(ctx context.Context, t *schedule.Task, result *bodies.Entry, saved []*bodies.Entry) error {
+	d := w.results.definition
+	isOfOtherVersion := result.User[metaVersion] != "" && !d.isOfVersion(result)
+	if !d.Rows || !isOfOtherVersion || !isOnlyCopy(result, saved) {
+		return nil
+	}
+
+	err := w.copyToSaved(ctx, t, result)
+	if errors.Is(err, wire.ErrNotFound) || errors.Is(err, wire.ErrCorrupt) {
+		return nil // nothing is left to keep
+	}
+	return err
+}
+
+func (w workerParts) copyToSaved(ctx context.Context, t *schedule.Task, result *bodies.Entry) error {
+	r, err := w.bucket(t.Bucket).store().Get(ctx, result.Key, objects.GetOptions{IfMatch: []objects.Sum{result.Sum}})
+	if err != nil {
+		return ignore(err, wire.ErrPrecondition) // another worker has replaced it, after its own rescue
+	}
+	defer r.Close()
+
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
+	opts.ContentType, opts.User = contentSaved, result.User
+	id := objects.SumOf([]byte(result.User[metaVersion] + " " + result.Sum.String()))
+
+	pieces := bufio.NewScanner(r)
+	pieces.Buffer(nil, jobwire.MaxSave)
+	pieces.Split(splitSaves)
+
+	for i := 0; pieces.Scan(); i++ {
+		key := objects.Key(fmt.Sprintf("%s00%.16s%06d", savedPrefix(w.name(), t.Key), id.String(), i))
+		piece := bytes.NewReader(pieces.Bytes())
+
+		// The scanner also yields what it has got before an error, and that must not be stored.
+		err := w.results.swap(ctx, t.Bucket, key, opts, piece, piece.Size(), pieces.Err)
+		if ignore(err, wire.ErrPrecondition) != nil {
+			return err
+		}
+	}
+	return pieces.Err()
+}
+
+// splitSaves is a bufio.SplitFunc for as many whole lines as fit a save, which workers read into memory.
+func splitSaves(data []byte, atEOF bool) (advance int, token []byte, err error) {
+	isFull := len(data) >= jobwire.MaxSave
+	if len(data) == 0 || (!isFull && !atEOF) {
+		return 0, nil, nil
+	}
+
+	if end := bytes.LastIndexByte(data, '\n'); end >= 0 {
+		data = data[:end+1]
+	}
+	return len(data), data, nil
+}
