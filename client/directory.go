@@ -49,9 +49,10 @@ func (c *Client) FindDirectory(ctx context.Context, path string) (wire.Directory
 }
 
 // MoveDirectory gives a directory the bucket that it had at its former path. The results of its files
-// count again if those have kept their sizes and times. It moves no file.
+// count again if those have kept their sizes and times. It moves no file. The buckets of the directories
+// below it follow. If only those have any, it returns the first.
 //
-// Errors: those of LinkDirectory; ErrNotFound (from has no bucket); ErrConflict (to has another).
+// Errors: those of LinkDirectory; ErrNotFound (from has no bucket); ErrConflict (to has results of its own).
 func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Directory, error) {
 	in, err := existingDirectory(to)
 	if err != nil {
@@ -61,13 +62,17 @@ func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Direc
 		return wire.Directory{}, err
 	}
 
-	// The former path may have become a symbolic link to the new one.
-	if _, err := c.findDirectory(ctx, wire.LinkDirectory{Path: in.MovedFrom}); errors.Is(err, wire.ErrNotFound) {
-		in.MovedFrom = realPath(in.MovedFrom)
-	} else if err != nil {
+	if _, err := c.findDirectory(ctx, wire.LinkDirectory{Path: in.MovedFrom}); err != nil && !errors.Is(err, wire.ErrNotFound) {
 		return wire.Directory{}, err
 	}
-	return c.linkDirectory(ctx, in)
+
+	// The former path may have become a symbolic link to the new one, so it is first tried as it is.
+	moved, err := c.linkDirectory(ctx, in)
+	if real := realPath(in.MovedFrom); errors.Is(err, wire.ErrNotFound) && real != in.MovedFrom {
+		in.MovedFrom = real
+		return c.linkDirectory(ctx, in)
+	}
+	return moved, err
 }
 
 func (c *Client) findDirectory(ctx context.Context, in wire.LinkDirectory) (wire.Directory, error) {

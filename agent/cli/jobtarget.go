@@ -120,7 +120,8 @@ func (a *app) jobMove() *cobra.Command {
 	return &cobra.Command{
 		Use:   "move OLD NEW",
 		Short: "Keep the results of a directory that has moved",
-		Long: `Keep the results of a directory that has moved. Its jobs continue at the new path.
+		Long: `Keep the results of a directory that has moved. Its jobs continue at the new path, and so do those
+of the directories below it. NEW must have no results of its own.
 
 The command moves no file. A result counts again if its file has kept its bytes. If the call was
 quick and the file is large, the modification time must stay too, as with mv, cp -a and rsync -a.`,
@@ -139,5 +140,5 @@ func moveJobs(ctx context.Context, s *session, args []string) error {
 	}
 
 	moved, err := s.client.MoveDirectory(ctx, from, to)
-	return s.result(moved, err, func() { fmt.Fprintln(s.out, printable("the jobs of "+args[0]+" continue in "+moved.Path)) })
+	return s.result(moved, err, func() { fmt.Fprintln(s.out, printable("the jobs of "+args[0]+" continue in "+args[1])) })
 }

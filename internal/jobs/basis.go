@@ -91,7 +91,12 @@ func (b basis) match(result, object *bodies.Entry) (matches, isOpen bool) {
 	r, hasRecord := b.record(result)
 
 	switch {
-	case !hasRecord || !object.Linked:
+	case !object.Linked:
+		return hasSum || (hasRecord && r.content == sumOf(object)), false
+	case !hasRecord && !hasSum && isOfStoredInput(result):
+		isKnown := object.Content != objects.Sum{}
+		return isKnown && result.User[b.sum] == object.Content.String(), !isKnown
+	case !hasRecord:
 		return hasSum && !b.hasOtherTarget(result, object), false
 	case hasSum && r.changed == object.Changed:
 		return true, false
@@ -101,6 +106,11 @@ func (b basis) match(result, object *bodies.Entry) (matches, isOpen bool) {
 		return r.content == object.Content, false
 	}
 	return hasSum, true
+}
+
+// isOfStoredInput reports whether an outcome is known to name a true checksum, and no stamp. A failure does not say.
+func isOfStoredInput(outcome *bodies.Entry) bool {
+	return outcome.User[metaLinked] == "" && outcome.User[metaState] == ""
 }
 
 // hasBasis reports whether a result or a failure is for the present bytes of all that its call has read.

@@ -115,11 +115,11 @@ func testExpiryOfSaved(fx *fixture) {
 	fx.putDocs("a")
 	fx.answerRows("1", "one")
 
-	fx.put("corpus/docs/a?ttl=2h", "a")
+	fx.put("corpus/docs/a", "a", wire.HeaderTTL, "7200")
 	fx.connect("corpus/ask", rows).finish(1, 0)
 	wantExpiries(1)
 
-	fx.put("corpus/docs/a?ttl=1h", "other bytes")
+	fx.put("corpus/docs/a", "other bytes", wire.HeaderTTL, "3600")
 	fx.answerRows("1", "two")
 	wantExpiries(2)
 }

@@ -79,6 +79,8 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		return session.Job{}, err
 	}
 
+	s.adoptFolder(w.Job, &d)
+
 	// A job on frames also works without saved parts, as it must until all agents know them.
 	d.Parts = hello.Rows || (hello.Parts && s.cfg.Features.Allows(feature.SQLite))
 	d.Format = d.format()

@@ -10,8 +10,11 @@ import (
 )
 
 func (w *workerControl) CompareFunction(ctx context.Context) *jobwire.Message {
-	if _, err := w.home(); err != nil || w.function.Fingerprint == "" {
+	if w.function.Fingerprint == "" {
 		return nil
+	}
+	if _, err := w.home(); err != nil {
+		return nil // the join reports it
 	}
 
 	// The threads of a program connect together, and share one listing.

@@ -74,6 +74,9 @@ func (s *Service) CheckFolder(ctx context.Context, id ID, folder string) error {
 		return err
 	}
 
+	if s.isNamedBy(id, &job.definition, folder) {
+		return nil
+	}
 	if stored := job.definition.Folder; strings.TrimSuffix(stored, "/") != strings.TrimSuffix(folder, "/") {
 		return wire.InField("folder", wire.Errorf(wire.CodeConflict,
 			"job %s processes the folder %q, not %.300q: give that folder, or another name", id.Name, stored, folder))

@@ -6,7 +6,6 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -58,28 +57,6 @@ func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Dir
 	bucket := dirbucket.Name(s.cfg.Node, in.Path, s.isTakenForDirectory)
 	_, err := s.CreateLink(c, bucket, spec)
 	return wire.Directory{Path: in.Path, Bucket: bucket, Folder: spec.Folder}, err
-}
-
-// moveDirectory points the link of a directory's former path at its new one.
-func (s *Service) moveDirectory(c *gin.Context, from, to string) (wire.Directory, error) {
-	if err := checkDirectoryPath("moved_from", from); err != nil {
-		return wire.Directory{}, err
-	}
-
-	moved, link := s.directoryAt(from)
-	if link == nil {
-		return moved, errNoJobs("moved_from", from)
-	}
-	if other, otherLink := s.directoryAt(to); otherLink != nil && other.Bucket != moved.Bucket {
-		return moved, wire.InField("path", wire.Errorf(wire.CodeConflict,
-			"%q has a bucket of its own already: delete that with its results by framedb%s bucket remove %s, and repeat this command",
-			to, personal.AddrFlag(s.cfg.IsPersonal), other.Bucket))
-	}
-
-	spec := link.LinkSpec
-	spec.Origin, moved.Path = to, to
-	_, err := s.CreateLink(c, moved.Bucket, spec)
-	return moved, err
 }
 
 // directoryAt returns a nil link if the directory has no bucket.

@@ -2,6 +2,7 @@ package jobapi
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -36,8 +37,10 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 		return room.Reader(result), room.Release, err
 	}
 
+	warning := cmp.Or(s.jobs.FindResultsElsewhere(c.Request.Context(), id, scopeOf(c)), s.warningFor(id.Bucket))
+
 	defer web.WatchBusyPeer(c.Request)()
-	return s.upgrade(c, jobwire.Protocol, s.warningFor(id.Bucket), func(conn net.Conn, in *bufio.Reader) {
+	return s.upgrade(c, jobwire.Protocol, warning, func(conn net.Conn, in *bufio.Reader) {
 		ctx, cancel := context.WithCancel(s.cfg.Stopping)
 		defer cancel()
 		defer context.AfterFunc(web.Revoked(c), cancel)()

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
@@ -48,6 +49,20 @@ func Find(all []*wire.PersistentInstance, node wire.NodeName, dir string) (wire.
 		}
 	}
 	return wire.Directory{}, false
+}
+
+// Below returns the buckets of a node's directory and of the directories below it, in the order of their paths.
+func Below(all []*wire.PersistentInstance, node wire.NodeName, dir string) (found []*wire.PersistentInstance) {
+	for _, p := range all {
+		link := LinkOf(p)
+		isBelow := link != nil && strings.HasPrefix(link.Origin+"/", strings.TrimSuffix(dir, "/")+"/")
+		if isBelow && link.Node == node && p.Status.Phase != wire.PhaseRemoving {
+			found = append(found, p)
+		}
+	}
+
+	slices.SortFunc(found, func(a, b *wire.PersistentInstance) int { return strings.Compare(LinkOf(a).Origin, LinkOf(b).Origin) })
+	return found
 }
 
 // Name returns a name for the bucket of a node's directory, such as "photos-1f0c93ab". It skips the

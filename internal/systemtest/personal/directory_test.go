@@ -70,6 +70,45 @@ func TestDirectoryThatHasMovedKeepsItsResults(t *testing.T) {
 	u.run("job results ./new words", 0, `{"key":"a.txt","value":1}`)
 }
 
+func TestDirectoryThatHasMovedIsFoundByItsFirstRun(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	u.write("old/a.txt", "one")
+	u.write("unrelated/a.txt", "two")
+	u.run("job run ./old"+countWords, 0)
+	agenttest.Must(t, os.Rename(u.path("old"), u.path("new")))
+
+	for _, command := range []string{"job run ./unrelated" + countWords, "job run ./new other -- false"} {
+		if out, _ := u.try(command, 0); strings.Contains(out, "have results under") {
+			t.Errorf("%s: got %q, want no warning", command, out)
+		}
+	}
+
+	warning := u.run("job run ./new"+countWords, 0, "these files have results under "+u.path("old"))
+	u.run(regexp.MustCompile(`job remove \S+ words`).FindString(warning), 0)
+	u.run(regexp.MustCompile(`job move \S+ [^\s"]+`).FindString(warning), 0)
+	u.run("job run ./new"+countWords, 0, summary+"words 1 0 0 0")
+}
+
+func TestDirectoryFollowsItsRenamedParent(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	for _, dir := range []string{"old/a", "old/deep/b", "old/gone", "older"} {
+		u.write(dir+"/a.json", dir)
+		u.run("job run ./"+dir+countWords, 0)
+	}
+	agenttest.Must(t, os.RemoveAll(u.path("old/gone")))
+	agenttest.Must(t, os.Rename(u.path("old"), u.path("new")))
+	agenttest.Must(t, os.Symlink("new", u.path("old")))
+	u.write("new/er/a.json", "it is not the directory older")
+
+	u.run("job move ./old ./new", 0)
+	for _, dir := range []string{"new/a", "new/deep/b", "older"} {
+		u.run("job run ./"+dir+countWords, 0, summary+"words 1 0 0 0")
+	}
+	u.run("job move ./older ./new/a", 4, "has a bucket of its own")
+}
+
 func TestDirectoryThatWasReplacedIsAcceptedByThePrintedCommand(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "data")
