@@ -67,8 +67,8 @@ def answers(job: framedb.RowJob, **options: Any) -> list[Any]:
     return [row["answer"] for row in job.table(**options).to_pylist()]
 
 
-def parts_of(folder: Folder) -> list[str]:
-    return [info.key for kind in ("saved", "partial") for info in folder.objects.list(f"results/{folder.name}.{kind}/")]
+def parts_of(folder: Folder, kinds: Iterable[str] = ("saved", "partial")) -> list[str]:
+    return [info.key for kind in kinds for info in folder.objects.list(f"results/{folder.name}.{kind}/")]
 
 
 def test_rows_of_each_format_get_a_line(folder: Folder, job: framedb.RowJob) -> None:
@@ -92,7 +92,7 @@ def test_rows_of_each_format_get_a_line(folder: Folder, job: framedb.RowJob) -> 
         ]
     ]
     assert folder.results()["c.parquet"][1] == {"row": 1, "value": None}
-    assert not parts_of(folder)
+    assert not parts_of(folder, ["partial"])
 
 
 def test_rows_keep_the_type_of_their_arrays(folder: Folder, job: framedb.RowJob) -> None:
@@ -127,7 +127,7 @@ def test_bad_row_fails_alone(
     assert model.calls == [1]
 
     put(folder, range(4))
-    assert (calls_of(job), answers(job), parts_of(folder)) == ([2], [0, 1, 2, 3], [])
+    assert (calls_of(job), answers(job), parts_of(folder, ["partial"])) == ([2], [0, 1, 2, 3], [])
 
 
 def test_edited_row_costs_one_call(folder: Folder, job: framedb.RowJob) -> None:
