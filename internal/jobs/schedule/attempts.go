@@ -19,6 +19,9 @@ func (a attempt) isOpen() bool { return a.by.workers > 0 && a.by.goodStart < a.a
 // isKnownBad reports whether the object's failure in an earlier run was its own.
 func (t *task) isKnownBad() bool { return t.Retry && !t.Unproven }
 
+// mayBeNews reports whether a failure of the object may say something about its worker.
+func (t *task) mayBeNews() bool { return t.latest.by == nil && !t.isKnownBad() }
+
 func (t *task) hasFailedOn(p *process) bool {
 	return slices.ContainsFunc(t.attempts, func(a attempt) bool { return a.by == p })
 }
@@ -33,7 +36,7 @@ func (s *Scheduler) Fail(id WorkerID, ref Ref, cause Cause) {
 	// An object that has failed before says nothing about this worker. If that was on a broken one,
 	// a worker that has never succeeded must still be able to name it.
 	p := w.process
-	isNews := t.latest.by == nil && !t.isKnownBad() && (p.proven || !t.Retry)
+	isNews := t.mayBeNews() && (p.proven || !t.Retry)
 
 	s.clock++
 	cause.Node = w.node

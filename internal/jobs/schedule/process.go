@@ -50,6 +50,8 @@ type doubt struct {
 	probe   *task // the latest
 	probes  int   // how many have failed
 	probeAt time.Time
+	// lastProbes counts those of endOutage.
+	lastProbes int
 }
 
 const (
@@ -149,9 +151,29 @@ func (s *Scheduler) noteFailure(p *process, t *task, isNews bool) {
 		d.probes++
 
 		if patience := cmp.Or(p.maxOutage, Patience); d.probes >= minProbes && s.now.Sub(d.since) >= patience {
-			s.stop(p, fmt.Sprintf("every object has failed on this worker for %v. If the objects are at fault, the next run names them", patience))
+			s.endOutage(p, patience)
 		}
 	}
+}
+
+// endOutage stops a process whose probes have failed for too long. If few objects are untried, they are probed
+// first, without pauses. A later run then knows all of them, and so does not take their failures for an outage.
+func (s *Scheduler) endOutage(p *process, patience time.Duration) {
+	untried := slices.DeleteFunc(s.queuedTasks(), func(t *task) bool { return !t.mayBeNews() })
+	isSupplied := slices.ContainsFunc(s.ordered, func(b *bucket) bool { return b.supplying })
+	isNearEnd := !isSupplied && len(untried)+p.doubt.lastProbes < MaxStreak
+
+	if isNearEnd && len(untried) > 0 {
+		p.doubt.probeAt = s.now
+		p.doubt.lastProbes++
+		return
+	}
+
+	remedy := "exclude them, or catch the error in the function"
+	if isNearEnd {
+		remedy = "the next run names them"
+	}
+	s.stop(p, fmt.Sprintf("every object has failed on this worker for %v. If the objects are at fault, %s", patience, remedy))
 }
 
 // reviewProcesses ends the doubts that cannot be settled, and the processes that have never worked.
@@ -210,7 +232,7 @@ func (s *Scheduler) probe(w *worker) *task {
 	}
 
 	usable := slices.DeleteFunc(s.queuedTasks(), func(t *task) bool { return w.avoids(s.buckets[t.Bucket]) })
-	untried := slices.DeleteFunc(slices.Clone(usable), func(t *task) bool { return t.latest.by != nil || t.isKnownBad() })
+	untried := slices.DeleteFunc(slices.Clone(usable), func(t *task) bool { return !t.mayBeNews() })
 
 	switch {
 	case len(untried) > 0:
