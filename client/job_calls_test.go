@@ -78,7 +78,7 @@ func TestRefusalOfReadsTheStatusAndRetryAfter(t *testing.T) {
 		header string
 		want   time.Duration
 	}{
-		{429, "", 0}, {503, "7", 7 * time.Second}, {403, "0.5", time.Second / 2}, {429, "NaN", 0}, {429, "-1", 0},
+		{429, "", 0}, {529, "", 0}, {503, "7", 7 * time.Second}, {403, "0.5", time.Second / 2}, {429, "NaN", 0}, {429, "-1", 0},
 		{429, "Wed, 21 Oct 2015 07:28:00 GMT", 0}, {500, "", none}, {202, "7", none},
 	} {
 		got, err := time.Duration(none), client.RefusalOf(&http.Response{StatusCode: c.status, Header: http.Header{"Retry-After": {c.header}}})

@@ -35,11 +35,15 @@ func (e *RefusedError) Error() string {
 // Unwrap returns Err.
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// RefusalOf returns a *[RefusedError] for a response with the status 429 or 503, or with another error and the
+// statusOverloaded is what Anthropic's API sends instead of 503.
+const statusOverloaded = 529
+
+// RefusalOf returns a *[RefusedError] for a response with the status 429, 503 or 529, or with another error and the
 // header Retry-After. Otherwise it returns nil.
 func RefusalOf(res *http.Response) error {
 	after := strings.TrimSpace(res.Header.Get("Retry-After"))
-	isRefusal := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable
+	isRefusal := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable ||
+		res.StatusCode == statusOverloaded
 	if !isRefusal && (after == "" || res.StatusCode < http.StatusBadRequest) {
 		return nil
 	}

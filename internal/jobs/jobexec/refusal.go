@@ -13,8 +13,8 @@ import (
 const exitRefused = 75
 
 var (
-	// refusedStatus matches how curl, wget and the common libraries name the statuses 429 and 503.
-	refusedStatus = regexp.MustCompile(`(?i)\b(returned error:|HTTP Error|HTTP/[\d.]+|status code|Error code:) (429|503)\b|\b429\W+Too Many Requests|\b503\W+Service Unavailable`)
+	// refusedStatus matches how curl, wget and the common libraries name the statuses 429, 503 and 529.
+	refusedStatus = regexp.MustCompile(`(?i)\b(returned error:|HTTP Error|HTTP/[\d.]+|status code|Error code:) (429|503|529)\b|\b429\W+Too Many Requests|\b503\W+Service Unavailable`)
 	retryAfter    = regexp.MustCompile(`(?im)^\W*Retry-After: *(\d{1,9})\s*$`)
 )
 

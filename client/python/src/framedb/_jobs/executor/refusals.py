@@ -11,14 +11,19 @@ from typing import Any
 
 from ..._errors import Error
 
-_STATUSES = (429, 503)
+_STATUSES = (429, 503, 529)
 _MAX_CAUSES = 8
+
+# An error within a stream has the status 200, and some of AWS's services throttle with 400.
+_AWS_CODES = ("throttlingexception", "provisionedthroughputexceededexception", "serviceunavailableexception")
+_ANTHROPIC_CODES = ("overloaded_error", "rate_limit_error")
 
 
 def retry_after(error: BaseException) -> float | None:
     """Return the seconds that a refusal asks to wait, 0 if it names none, and None for any other error.
 
-    A refusal has the status 429 or 503, or the header Retry-After. It may be the cause of another exception.
+    A refusal has the status 429, 503 or 529, the header Retry-After, or one of the codes above. It may be the cause
+    of another exception.
     """
     cause: BaseException | None = error
     for _ in range(_MAX_CAUSES):
@@ -35,10 +40,26 @@ def retry_after(error: BaseException) -> float | None:
 def _read(error: BaseException) -> float | None:
     """Look at the error itself, as for urllib and aiohttp, and at its response, as for the others."""
     holders = (error, getattr(error, "response", None))
+    if isinstance(holders[1], dict) and (seconds := _read_botocore(holders[1])) is not None:
+        return seconds
+
     for holder in holders:
         if (seconds := _header(getattr(holder, "headers", None))) is not None:
             return seconds
-    return 0.0 if any(_status(holder) in _STATUSES for holder in holders) else None
+    if any(_status(holder) in _STATUSES for holder in holders):
+        return 0.0
+
+    match getattr(error, "body", None):
+        case {"error": {"type": code}} if code in _ANTHROPIC_CODES:
+            return 0.0
+    return None
+
+
+def _read_botocore(response: dict[str, Any]) -> float | None:
+    metadata, code = response.get("ResponseMetadata", {}), response.get("Error", {}).get("Code")
+    if metadata.get("HTTPStatusCode") in _STATUSES or str(code).lower() in _AWS_CODES:
+        return _header(metadata.get("HTTPHeaders")) or 0.0
+    return None
 
 
 def _status(holder: Any) -> int | None:
