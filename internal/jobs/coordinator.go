@@ -250,7 +250,11 @@ func (c *coordinator) report(w *worker, n notes.Note) {
 	c.scheduler.SetTime(time.Now())
 	switch n.Kind {
 	case notes.Start:
-		c.scheduler.Start(w.id, n.Refs, time.Now())
+		if n.More {
+			c.scheduler.StartMore(w.id, n.Refs, time.Now())
+		} else {
+			c.scheduler.Start(w.id, n.Refs, time.Now())
+		}
 	case notes.Answer:
 		c.scheduler.Answer(w.id, n.Ref)
 	case notes.Stored:

@@ -29,7 +29,7 @@ type Op string
 // What a worker sends.
 const (
 	OpHello  Op = "hello"  // Hello; the first message
-	OpStart  Op = "start"  // IDs; the worker is about to process these items, and no others
+	OpStart  Op = "start"  // IDs; the worker is about to process these items, and without More no others; Data to save at a crash
 	OpResult Op = "result" // ID, ContentType, Data; More if further data of this result follows
 	OpFail   Op = "fail"   // ID, Message, Traceback; Final if a further call would be wasted; BadInput
 	OpReturn Op = "return" // ID, without blame; Changed if the object has, or Message if it cannot be reached

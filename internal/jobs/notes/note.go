@@ -24,7 +24,7 @@ const (
 
 // What a worker's agent reports. Each calls the method of schedule.Scheduler that has its name.
 const (
-	Start   Kind = "start"   // Refs
+	Start   Kind = "start"   // Refs; with More it calls StartMore
 	Answer  Kind = "answer"  // Ref
 	Stored  Kind = "stored"  // Ref
 	Saved   Kind = "saved"   // Ref
@@ -71,6 +71,8 @@ type Note struct {
 	Ref   schedule.Ref    `json:"ref,omitzero"`
 	Refs  []schedule.Ref  `json:"refs,omitempty"`
 	Tasks []schedule.Task `json:"tasks,omitempty"`
+	// More adds the Refs to those that have started. An older coordinator blames a crash only on these.
+	More bool `json:"more,omitempty"`
 	// IsShared says that another coordinator may have finished the Tasks since they were listed.
 	IsShared bool           `json:"is_shared,omitempty"`
 	Cause    schedule.Cause `json:"cause,omitzero"`

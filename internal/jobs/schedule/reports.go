@@ -13,13 +13,23 @@ func (s *Scheduler) Start(id WorkerID, refs []Ref, now time.Time) {
 		return
 	}
 
-	w.stuck = false
 	for _, t := range w.started {
 		if t.worker == w && t.phase == running {
 			t.phase = held
 		}
 	}
-	w.started = nil
+	s.StartMore(id, refs, now)
+}
+
+// StartMore is like Start, but the tasks that are running stay so.
+func (s *Scheduler) StartMore(id WorkerID, refs []Ref, now time.Time) {
+	w := s.byID[id]
+	if w == nil {
+		return
+	}
+
+	w.stuck = false
+	w.started = slices.DeleteFunc(w.started, func(t *task) bool { return t.worker != w || t.phase != running })
 
 	s.clock++
 	for _, ref := range refs {

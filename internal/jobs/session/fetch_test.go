@@ -82,7 +82,7 @@ func TestPrefetchIsBoundedInBytes(t *testing.T) {
 			close(inputs.outcomes)
 
 			inputs.want(t, 1, "at first")
-			se.start([]uint64{0})
+			se.start(&jobwire.Message{IDs: []uint64{0}})
 			inputs.want(t, 3, "after the first has started")
 			se.settle(se.leases[1], notes.Note{Kind: notes.Return})
 			inputs.want(t, 4, "after the second is returned")
@@ -109,7 +109,7 @@ func TestPrefetchKeepsToTheRoomOfTheCache(t *testing.T) {
 		se := fetching(t, inputs, jobwire.Hello{}, slices.Repeat([]int64{1 << 20}, 8)...)
 
 		inputs.want(t, 2, "at first")
-		se.start([]uint64{0, 1, 2})
+		se.start(&jobwire.Message{IDs: []uint64{0, 1, 2}})
 		inputs.want(t, 2, "while those are in progress")
 		close(inputs.outcomes)
 		inputs.want(t, 2, "while the batch fills its room")

@@ -107,6 +107,21 @@ func (se *session) takeSave(m *jobwire.Message) error {
 	return nil
 }
 
+// saveOnCrash saves the data of a dead worker's last start, with which that marks the parts in progress. So the
+// next worker learns which row or frame may have killed it.
+func (se *session) saveOnCrash() {
+	m := se.lastStart
+	if m == nil || len(m.Data) == 0 || len(m.IDs) == 0 || se.job.Parts == nil {
+		return
+	}
+
+	if l := se.acceptSave(m.IDs[0]); l != nil {
+		defer se.stores.Done()
+		defer time.AfterFunc(CrashGrace, se.stopStoring).Stop()
+		se.saveWhile(l, m.Data, func() bool { return true })
+	}
+}
+
 // acceptSave registers a store. It returns nil if the answers are not wanted.
 func (se *session) acceptSave(id uint64) *lease {
 	se.mu.Lock()

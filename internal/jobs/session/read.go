@@ -32,6 +32,7 @@ func (se *session) read() {
 		if _, hasCode := errors.AsType[*wire.Error](err); hasCode {
 			se.fail(err)
 		} else if err != nil {
+			se.saveOnCrash()
 			se.end(ending{hasCrashed: true})
 			return
 		}
@@ -80,7 +81,7 @@ func (se *session) handle(m *jobwire.Message) error {
 	case jobwire.OpSave:
 		return se.takeSave(m)
 	case jobwire.OpStart:
-		se.start(m.IDs)
+		se.start(m)
 	case jobwire.OpResult:
 		return se.takeResult(m)
 	case jobwire.OpFail, jobwire.OpReturn:
@@ -97,27 +98,36 @@ func (se *session) handle(m *jobwire.Message) error {
 	return nil
 }
 
-func (se *session) start(ids []uint64) {
+func (se *session) start(m *jobwire.Message) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
-	for _, l := range se.watch.running {
-		l.isRunning = false
+	// A worker that prepares items ahead is never idle, so its pace is reviewed here.
+	if se.hasRunningLocked() && se.pace.recent.results > 0 {
+		se.pace.noteBusy(false, time.Now())
+		se.reportPaceLocked()
 	}
-	se.watch.running, se.watch.hanging = nil, nil
+
+	if !m.More {
+		for _, l := range se.watch.running {
+			l.isRunning = false
+		}
+	}
+	se.watch.running = slices.DeleteFunc(se.watch.running, func(l *lease) bool { return !l.isRunning })
+	se.watch.hanging, se.lastStart = nil, m
 
 	var refs []schedule.Ref
-	for _, id := range ids {
+	for _, id := range m.IDs {
 		if l := se.leases[id]; l != nil && !l.isAnswered && !l.isRunning {
 			l.isRunning = true
-			l.basis.started, l.basis.batch = time.Now(), len(ids)
+			l.basis.started, l.basis.batch = time.Now(), len(m.IDs)
 			se.watch.running = append(se.watch.running, l)
 			refs = append(refs, l.task.Ref)
 		}
 	}
 
 	queue.Signal(se.advanced)
-	se.reportLocked(notes.Note{Kind: notes.Start, Refs: refs})
+	se.reportLocked(notes.Note{Kind: notes.Start, Refs: refs, More: m.More})
 	se.restartWatchLocked()
 	se.reviewPaceLocked()
 }
@@ -138,7 +148,13 @@ func (se *session) reviewPaceLocked() {
 	se.pace.noteBusy(isBusy && !se.awaitsFetchLocked(), time.Now())
 
 	// The first result of a batch has taken the time of all.
-	if !isBusy && se.pace.review() {
+	if !isBusy {
+		se.reportPaceLocked()
+	}
+}
+
+func (se *session) reportPaceLocked() {
+	if se.pace.review() {
 		se.reportLocked(notes.Note{Kind: notes.Pace, Ahead: se.pace.ahead})
 	}
 }

@@ -62,9 +62,10 @@ type session struct {
 	// advanced has an element if the worker has started or lost an item, or a prefetch has ended.
 	advanced    chan struct{}
 	resultBytes *semaphore.Weighted
-	lateBytes   atomic.Int64  // see maxLateBytes
-	stream      *resultStream // the result of which more will come; only the reader uses it
-	unsaved     []byte        // the same for saved answers
+	lateBytes   atomic.Int64     // see maxLateBytes
+	stream      *resultStream    // the result of which more will come; only the reader uses it
+	unsaved     []byte           // the same for saved answers
+	lastStart   *jobwire.Message // only the reader uses it
 	// ended gets the first reason to end the session.
 	ended chan ending
 	// detached is closed when the session follows no coordinator any more.
