@@ -20,19 +20,18 @@ type batchSize struct {
 	hasWarned   bool
 }
 
-// failedBatch is a batch whose items are tried one by one.
+// failedBatch is a batch whose halves are tried. It may itself lie within a half of another.
 type failedBatch struct {
-	size  int
-	cause error
-	open  map[uint64]bool // the IDs of those that have not succeeded yet
+	size   int
+	cause  error
+	within batchHalf
+	open   int // the items that have not succeeded yet
 }
 
-func newFailedBatch(items []*JobItem, cause error) failedBatch {
-	failed := failedBatch{size: len(items), cause: cause, open: map[uint64]bool{}}
-	for _, item := range items {
-		failed.open[item.id] = true
-	}
-	return failed
+// batchHalf is the zero value for an item whose batch has not failed.
+type batchHalf struct {
+	of       *failedBatch
+	isSecond bool
 }
 
 func (b *batchSize) get() int {
@@ -41,20 +40,19 @@ func (b *batchSize) get() int {
 	return b.size
 }
 
-// noteSuccess follows a call that has succeeded. failed is its worker's latest batch that has not.
-func (b *batchSize) noteSuccess(items []*JobItem, failed failedBatch) {
+// noteSuccess follows a call that has succeeded.
+func (b *batchSize) noteSuccess(call *jobCall) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if failed.open[items[0].id] {
-		delete(failed.open, items[0].id)
-		if len(failed.open) == 0 {
+	for failed := call.half.of; failed != nil; failed = failed.within.of {
+		failed.open -= len(call.items)
+		if failed.open == 0 {
 			b.halveLocked(failed)
 		}
-		return
 	}
 
-	if len(items) >= b.size {
+	if call.half.of == nil && len(call.items) >= b.size {
 		b.good++
 	}
 	if b.good >= goodBatches {
@@ -62,7 +60,7 @@ func (b *batchSize) noteSuccess(items []*JobItem, failed failedBatch) {
 	}
 }
 
-func (b *batchSize) halveLocked(failed failedBatch) {
+func (b *batchSize) halveLocked(failed *failedBatch) {
 	b.size, b.good = min(b.size, failed.size/2), 0
 	if !b.hasWarned {
 		b.hasWarned = true

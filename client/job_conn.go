@@ -43,8 +43,7 @@ type jobConn struct {
 	// hasLeft is set before bye is sent.
 	hasLeft atomic.Bool
 	// part is the buffer for results that are streamed.
-	part        []byte
-	failedBatch failedBatch
+	part []byte
 	// moving is closed when the worker should go back to its own agent, after its call.
 	moving chan struct{}
 	// working ends when no further call begins on this connection.

@@ -86,22 +86,12 @@ func (jc *jobConn) process(call *jobCall) {
 		return
 	}
 
-	if err == errReordered {
-		jc.run.size.endBatches()
-	} else if err != nil && len(call.items) > 1 {
-		jc.failedBatch = newFailedBatch(call.items, err)
-	}
-
 	if err != nil {
-		for _, item := range slices.Backward(call.items) {
-			if len(call.items) == 1 || item.excuse() != nil || !jc.items.tryAlone(item) {
-				jc.giveUp(call, item, err)
-			}
-		}
+		jc.splitOrGiveUp(call, err)
 		return
 	}
 
-	jc.run.size.noteSuccess(call.items, jc.failedBatch)
+	jc.run.size.noteSuccess(call)
 	share := time.Since(began) / time.Duration(len(call.items))
 	for i, item := range call.items {
 		err := jc.sendResult(call, item, results[i], jc.run.opts.Timeout-share)
@@ -111,6 +101,29 @@ func (jc *jobConn) process(call *jobCall) {
 			jc.giveUp(call, item, err)
 		} else {
 			jc.spendPlace(item, nil)
+		}
+	}
+}
+
+// splitOrGiveUp follows a call that has failed. A batch is tried again in two halves.
+func (jc *jobConn) splitOrGiveUp(call *jobCall, err error) {
+	size := len(call.items)
+	var first, second batchHalf
+	if err == errReordered {
+		jc.run.size.endBatches()
+	} else {
+		failed := &failedBatch{size: size, cause: err, within: call.half, open: size}
+		first, second = batchHalf{of: failed}, batchHalf{of: failed, isSecond: true}
+	}
+
+	for i, item := range slices.Backward(call.items) {
+		half := first
+		if i >= size/2 {
+			half = second
+		}
+
+		if size == 1 || item.excuse() != nil || !jc.items.putBack(item, half) {
+			jc.giveUp(call, item, err)
 		}
 	}
 }

@@ -22,6 +22,7 @@ type jobQueue struct {
 type queuedItem struct {
 	*JobItem
 	isAlone bool
+	half    batchHalf
 }
 
 // jobCall is one call of a job's function.
@@ -30,6 +31,7 @@ type jobCall struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	items  []*JobItem
+	half   batchHalf
 	// held has the IDs that are not revoked. It is guarded by jobQueue.mu.
 	held map[uint64]bool
 
@@ -42,7 +44,7 @@ func newJobQueue() *jobQueue { return &jobQueue{added: make(chan struct{}, 1)} }
 
 func (q *jobQueue) add(item *JobItem, isAlone, hasMore bool) {
 	q.mu.Lock()
-	q.waiting, q.hasMore = append(q.waiting, queuedItem{item, isAlone}), hasMore
+	q.waiting, q.hasMore = append(q.waiting, queuedItem{JobItem: item, isAlone: isAlone}), hasMore
 	q.mu.Unlock()
 
 	select {
@@ -86,14 +88,14 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 		size = 1
 	}
 
-	call := &jobCall{held: map[uint64]bool{}}
+	call := &jobCall{half: q.waiting[0].half, held: map[uint64]bool{}}
 	call.ctx, call.cancel = context.WithCancelCause(ctx)
 	q.current = call
 
 	// A quick worker's queue is long, so only its head is touched.
 	var skipped []queuedItem
 	seen := 0
-	for ; seen < len(q.waiting) && len(call.items) < size; seen++ {
+	for ; seen < len(q.waiting) && len(call.items) < size && q.waiting[seen].half == call.half; seen++ {
 		if w := q.waiting[seen]; w.isAlone && len(call.items) > 0 {
 			skipped = append(skipped, w)
 		} else {
@@ -109,7 +111,7 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 
 // hasFullCallLocked reports whether further items would leave the next call as it is. The queue must not be empty.
 func (q *jobQueue) hasFullCallLocked(size int) bool {
-	if q.waiting[0].isAlone {
+	if q.waiting[0].isAlone || q.waiting[0].half.of != nil {
 		return true
 	}
 
@@ -159,14 +161,14 @@ func (q *jobQueue) holds(item *JobItem) bool {
 	return q.current.held[item.id]
 }
 
-// tryAlone puts an item of the current call first. It returns false if that is revoked.
-func (q *jobQueue) tryAlone(item *JobItem) bool {
+// putBack puts an item of the current call first. It returns false if that is revoked.
+func (q *jobQueue) putBack(item *JobItem, half batchHalf) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	if !q.current.held[item.id] {
 		return false
 	}
-	q.waiting = slices.Insert(q.waiting, 0, queuedItem{item, true})
+	q.waiting = slices.Insert(q.waiting, 0, queuedItem{JobItem: item, half: half})
 	return true
 }

@@ -13,8 +13,10 @@ import pytest
 import time_limits
 from agents import ROOT, Agent
 from jobs import BUCKET, Folder, new_folder
+from numbered import KINDS, Numbered
 
 import framedb
+from framedb._jobs.workers import part_health
 
 _SOURCE = str(ROOT / "client" / "python" / "src")
 _REAL_LIMITS = time_limits.extend()
@@ -138,3 +140,13 @@ def folder(db: framedb.FrameDB, job_bucket: None) -> Iterator[Folder]:
     """A folder of the test's own in a bucket, with its job."""
     with new_folder(db) as folder:
         yield folder
+
+
+@pytest.fixture(params=KINDS)
+def inputs(
+    request: pytest.FixtureRequest, db: framedb.FrameDB, folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> Numbered:
+    """A job of each kind, whose rows and frames are tried again without a pause."""
+    monkeypatch.setattr(part_health, "RESTS", (0.0, 0.0))
+    monkeypatch.setattr(part_health, "FIRST_PROBE_PAUSE", 0.0)
+    return Numbered(db, folder, request.param, tmp_path)

@@ -13,10 +13,11 @@ from agents import ROOT
 
 from framedb import JobItem
 from framedb._jobs.executor.signals import Signals
+from framedb._jobs.run import Run
 from framedb._jobs.wire import Parser, encode
 from framedb._jobs.workers.connection import Bell, Connection
-from framedb._jobs.workers.run import Run
-from framedb._jobs.workers.worker import _Worker
+from framedb._jobs.workers.file_loop import FileLoop
+from framedb._jobs.workers.turns import Turns
 
 CASES = json.loads((ROOT / "client" / "testdata" / "batches.json").read_text())
 NO_CLIENT: Any = None  # the items bring their bytes
@@ -71,7 +72,7 @@ def test_batches_follow_the_shared_cases(case: dict[str, Any], caplog: Any) -> N
         answers = threads.submit(be_agent, theirs, case)
         signals = Signals(bell.writer, can_time_out=False)
         with contextlib.closing(Connection(ours, run.hello(), bell, signals, None)) as connection:
-            _Worker(run, connection, signals, is_at_home=True).run()
+            FileLoop(run, Turns(), connection, signals).run(is_at_home=True)
 
     assert [len(items) for items in got] == [call.get("size") or len(call["items"]) for call in calls]
     assert got == [call.get("items", items) for call, items in zip(calls, got, strict=True)]

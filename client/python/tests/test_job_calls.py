@@ -22,7 +22,7 @@ import framedb
 from framedb import JobCounts, JobItem
 from framedb._jobs.checkpoints.fingerprint import fingerprint
 from framedb._jobs.workers.connection import Lease
-from framedb._jobs.workers.run import Turns
+from framedb._jobs.workers.turns import Turns
 
 
 class RefusedError(Exception):

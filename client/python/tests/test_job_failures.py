@@ -25,6 +25,7 @@ from test_local import flip_bit
 import framedb
 from framedb import JobCounts, JobItem
 from framedb._jobs.readers import results as job_results
+from framedb._jobs.workers import file_worker, loop
 from framedb._jobs.workers import worker as job_worker
 from framedb._transport import http, settings
 
@@ -69,7 +70,7 @@ def test_broken_worker_stops_with_the_traceback(folder: Folder) -> None:
         (lambda items: "abcd" if items[0].text() == "000" else [1 / int(item.text()) for item in items], "type str"),
     ],
 )
-def test_failed_batch_is_tried_one_by_one(folder: Folder, function: Any, words: str) -> None:
+def test_failed_batch_fails_only_its_bad_item(folder: Folder, function: Any, words: str) -> None:
     folder.fill(4)
     with pytest.raises(framedb.JobFailedError, match=words):
         folder.job.run(function, batch=4)
@@ -103,7 +104,7 @@ def test_batch_that_is_too_large_is_halved(folder: Folder, caplog: Any) -> None:
         return [None] * len(items)
 
     assert folder.job.run(function, batch=4).done == 70
-    assert sizes[:6] == [4, 1, 1, 1, 1, 2]
+    assert sizes[:4] == [4, 2, 2, 2]
     assert sum(size > 2 for size in sizes) <= 2  # how many batches are full depends on the bucket's speed
     assert (caplog.text.count("batches are halved"), "MemoryError: CUDA" in caplog.text) == (1, True)
 
@@ -377,7 +378,7 @@ def test_worker_returns_to_its_own_socket(remote: framedb.FrameDB, db: framedb.F
 
     with pytest.MonkeyPatch.context() as patch, pytest.raises(SystemExit):  # noqa: PT012
         patch.setattr(job_worker, "upgrade", watched_upgrade)
-        patch.setattr(job_worker, "_HOME_INTERVAL", 0.01)
+        patch.setattr(loop, "_HOME_INTERVAL", 0.01)
         job.run(function, follow=True)
     assert (families, len(folder.results())) == ([socket.AF_INET, socket.AF_UNIX], 1)
 
@@ -404,7 +405,7 @@ def test_worker_that_reads_nothing_for_long_is_not_cut(remote: framedb.FrameDB, 
 
 def test_result_that_cannot_be_decoded_is_named(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
     folder.fill(1)
-    monkeypatch.setattr(job_worker, "encode", lambda value: ("application/json", b"{"))  # as another language may
+    monkeypatch.setattr(file_worker, "encode", lambda value: ("application/json", b"{"))  # as another language may
     folder.job.run(lambda item: None)
 
     for read in (folder.results, folder.job.table):

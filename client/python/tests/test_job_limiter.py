@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import email.message
 import email.utils
 import math
@@ -10,10 +9,12 @@ import random
 import threading
 import time
 import urllib.error
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from agents import eventually
 
 import framedb
 from framedb._jobs.executor.limiter import Limiter, Permit
@@ -174,17 +175,15 @@ def test_limiter_takes_the_place_of_a_call_that_is_unwanted() -> None:
     assert limiter.acquire(["next"], bool)
 
 
-def test_limiter_serves_tasks_in_their_order() -> None:
+def test_limiter_serves_calls_in_their_order() -> None:
     limiter, order = narrow_limiter(), []
 
-    async def call(number: int) -> None:
-        with await limiter.acquire_async([f"task {number}"], bool):
-            order.append(number)
-            await asyncio.sleep(0)
-            order.append(number)
+    def call(number: int) -> None:
+        with limiter.acquire([f"call {number}"], bool):
+            order.append((number, limiter.calls_in_progress()))
 
-    async def main() -> None:
-        await asyncio.gather(*map(call, range(3)))
-
-    asyncio.run(main())
-    assert order == [0, 0, 1, 1, 2, 2]
+    with ThreadPoolExecutor(3) as threads, limiter.acquire(["first"], bool):
+        for number in range(3):
+            threads.submit(call, number)
+            eventually(lambda number=number: len(limiter._queue) > number, "the call does not wait")
+    assert order == [(0, 1), (1, 1), (2, 1)]

@@ -147,12 +147,12 @@ def test_row_depends_on_its_number_and_source_once_it_has_read_them(folder: Fold
         calls.append(prompt := row["prompt"])
         return {"answer": row.number if prompt == "n" else row.source.size if prompt == "s" else -1}
 
-    for prompts, wanted in ("nsxn", "nsxn"), ("nsxny", "sy"), ("ysxnn", "sn"):
+    for prompts, wanted in ("nxns", "nxns"), ("nxnys", "ys"), ("xynns", "ns"):
         calls: list[str] = []
         put(folder, prompts)
         job.run(function)
         assert calls == list(wanted)
-    assert answers(job) == [-1, 5 * len('{"prompt": "n"}\n'), -1, 3, 4]
+    assert answers(job) == [-1, -1, 2, 3, 5 * len('{"prompt": "n"}\n')]
 
 
 def test_pickled_row_depends_on_its_number(folder: Folder, job: framedb.RowJob) -> None:
@@ -339,7 +339,7 @@ def test_batch_of_rows_is_split_and_halved(folder: Folder, job: framedb.RowJob) 
         return [{"answer": row["prompt"]} for row in rows]
 
     job.run(function, batch=8)
-    assert (sizes, answers(job)) == ([8, *[1] * 8, 4, 4], list(range(16)))
+    assert (sizes, answers(job)) == ([8, 4, 4, 4, 4], list(range(16)))
 
 
 @pytest.mark.slow

@@ -27,8 +27,8 @@ from videos import B_FRAMES, NOISE, OPEN_GOP, ffmpeg, make, number
 
 import framedb
 from framedb._jobs import wire as job_wire
+from framedb._jobs.run import Run
 from framedb._jobs.workers import part_health
-from framedb._jobs.workers.run import Run
 
 WRAP = 1 << 33
 
@@ -99,7 +99,7 @@ def test_frame_that_fails_fails_alone(db: framedb.FrameDB, folder: Folder, tmp_p
     bad = 1
     with pytest.raises(framedb.JobFailedError, match=r"v\.mp4: the frame at 0\.520 s: ZeroDivisionError"):
         job.run(function)
-    assert calls == [(0, True), *[(1, False)] * 3, (2, True), (3, False)]
+    assert calls == [(0, True), (1, False), (1, True), (1, True), (2, True), (3, False)]
     assert job.table(partial=True)["n"].to_pylist() == [0, 2, 3]
 
     bad, calls = -1, []

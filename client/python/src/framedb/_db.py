@@ -273,6 +273,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         exclude: str | Sequence[str] = ...,
         fps: float,
         size: str | None = ...,
+        resume: bool = ...,
     ) -> FrameJob: ...
 
     def job(
@@ -286,6 +287,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         exclude: str | Sequence[str] = (),
         fps: float | None = None,
         size: str | None = None,
+        resume: bool = True,
         rows: bool = False,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
@@ -307,17 +309,20 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         is the input with which the chain has begun.
 
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
-        for 0. `size`, such as "640x360", scales them. Both belong to the version.
+        for 0. `size`, such as "640x360", scales them. Both belong to the version. With `resume=False`, a video
+        starts again after an error or an interruption, so that a tracker or a counter sees all its frames in a row.
         With `rows`, they are tables in JSONL, CSV, TSV or Parquet, or an earlier job's results, and it gets their rows.
         """
         if fps is None and size is not None:
             raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
+        if fps is None and not resume:
+            raise invalid("resume", "it applies to the videos of a job with fps: give fps too, or leave it out")
         if rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
         client = self._client_for_directories() if names_directory(folder) else self._client
         if fps is not None:
-            return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size)
+            return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size, resume=resume)
         return (RowJob if rows else Job)(client, folder, name, version, include, exclude, kind)
 
     def _client_for_directories(self) -> Client:
@@ -637,6 +642,7 @@ def job(
     exclude: str | Sequence[str] = ...,
     fps: float,
     size: str | None = ...,
+    resume: bool = ...,
 ) -> FrameJob: ...
 
 
@@ -650,10 +656,11 @@ def job(
     exclude: str | Sequence[str] = (),
     fps: float | None = None,
     size: str | None = None,
+    resume: bool = True,
     rows: bool = False,
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
     options["rows"] = rows
-    found: Job = connect().job(folder, name, kind=kind, **options)
+    found: Job = connect().job(folder, name, kind=kind, resume=resume, **options)
     return found

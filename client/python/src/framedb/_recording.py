@@ -325,6 +325,7 @@ class Recording:
         version: str | int = DEFAULT_VERSION,
         keep: float | timedelta | None = None,
         bucket: str | None = None,
+        resume: bool = True,
     ) -> RecordingJob:
         """Return a job that calls a function for the recorded frames. The source may be a pattern, such as "gate-*".
 
@@ -332,9 +333,9 @@ class Recording:
 
         `fps`, `size` and `version` are as in `FrameDB.job`. The results are those of the source "people.gate", like
         a stage's. They outlive the video for `keep` seconds, by default as long as that stage's, or 30 days.
-        `bucket` takes only the part of the recording that is stored there.
+        `bucket` takes only the part of the recording that is stored there. `resume=False` applies to each segment.
         """
-        return RecordingJob(self._client, self._source, name, version, fps, size, keep, bucket)
+        return RecordingJob(self._client, self._source, name, version, fps, size, keep, bucket, resume)
 
     def _cause_of_cut(self, answer: str) -> tuple[str, str]:
         """Return why the agent has stopped sending an answer, and the error's code. What it does not say is ""."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import traceback
 
 from .._errors import Error
+from .executor.pool import CallTimeoutError
 from .wire import Message
 
 TIMED_OUT = {"message": "it took longer than the timeout"}
@@ -14,6 +15,9 @@ _MAX_TEXT = 16 << 10  # characters of a message or a traceback; the agent keeps 
 
 def cause_of(error: BaseException) -> Message:
     """Return the message of an exception, and its traceback from the user's function on."""
+    if isinstance(error, CallTimeoutError):
+        return dict(TIMED_OUT)
+
     frames = error.__traceback__
     while frames and str(frames.tb_frame.f_globals.get("__name__")).startswith("framedb."):
         frames = frames.tb_next

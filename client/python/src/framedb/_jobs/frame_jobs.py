@@ -41,16 +41,16 @@ class FrameJob(Job):
     frame's `position` or `time`, and the function's dict as `meta`. `table` has a row for each.
     """
 
-    _has_parts = _is_ordered = True
+    _has_parts = _is_ordered = _resumes = True
 
-    def __init__(self, *arguments: Any, fps: float, size: str | None) -> None:
+    def __init__(self, *arguments: Any, fps: float, size: str | None, resume: bool = True) -> None:
         super().__init__(*arguments)
         if isinstance(fps, bool) or not isinstance(fps, (int, float)) or not 0 <= fps <= _MAX_FPS:
             raise invalid("fps", f"{fps!r:.100} is out of range: give up to {_MAX_FPS}, or 0 for all frames")
         if size is not None and not (isinstance(size, str) and re.fullmatch("[1-9][0-9]{0,3}x[1-9][0-9]{0,3}", size)):
             raise invalid("size", f'{size!r:.100} is not a size: give one such as "640x360"')
 
-        self.fps, self.size = fps, size
+        self.fps, self.size, self._resumes = fps, size, bool(resume)
         self._fields: Message = {}  # of one call on a recording
 
     def run(self, function: Callable[[Any], Any], *, ordered: bool = True, **options: Any) -> JobCounts:
@@ -58,7 +58,7 @@ class FrameJob(Job):
 
         It gets a `JobFrame`, and returns a dict or None. With `batch`, it gets a list of up to that many frames of one
         object, and returns a list of the same length. An object's calls follow each other, as a tracker needs.
-        With `ordered=False`, `workers` of them run at the same time.
+        With `ordered=False`, `workers` of them run at the same time, and with `prepare` a batch may span objects.
 
         A frame that fails, fails alone, and damage costs the frames up to the next keyframe. The object then counts as
         failed, and `partial=True` reads its other frames. Finished frames are saved every few seconds.
@@ -96,7 +96,7 @@ class FrameJob(Job):
         from .inputs.video import FrameParts
 
         fill = self._fields.get("fill", False)
-        return FrameParts(self.name, self.version, self.fps, self.size or "", fill, self._is_ordered)
+        return FrameParts(self.name, self.version, self.fps, self.size or "", fill, self._is_ordered, self._resumes)
 
     def _hello(self) -> Message:
         return {**super()._hello(), "frames": {"fps": self.fps, "size": self.size or ""}, **self._fields}
@@ -126,8 +126,10 @@ class RecordingJob:
         size: str | None,
         keep: float | timedelta | None,
         bucket: str | None,
+        resume: bool = True,
     ) -> None:
-        self._model = _BucketJob(client, f"{bucket or 'any'}/{_FOLDER}", name, version, (), fps=fps, size=size)
+        folder = f"{bucket or 'any'}/{_FOLDER}"
+        self._model = _BucketJob(client, folder, name, version, (), fps=fps, size=size, resume=resume)
         self._client, self._bucket = client, bucket
         self._keep_ms = 0 if keep is None else _lifetime("keep", keep)
         self.cameras, self.name, self.version, self.fps, self.size = cameras, name, str(version), fps, size

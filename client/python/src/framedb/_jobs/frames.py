@@ -7,6 +7,7 @@ import json
 import re
 import struct
 from collections.abc import Callable, Generator, Iterator
+from copy import deepcopy
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from functools import cached_property, partial
@@ -52,12 +53,11 @@ class JobFrame(FrameData):
     """Seconds after the object's first frame."""
     number: int
     """Counts the frames of the object that the job selects, from 0."""
-    restarted: bool
-    """True if the frame does not follow the last one that this worker has had."""
     meta: Any
     """What a recorded frame's writer has given it, or None."""
 
     _fingerprint = b""  # only the frames of a linked video have one
+    _has_read_restarted = False
 
     def __init__(self, key: str, width: int, height: int, convert: Callable[[], Any]) -> None:
         self.key = self.source = self.origin = key
@@ -65,6 +65,24 @@ class JobFrame(FrameData):
         self.time, self.position, self.restarted, self.meta = None, 0.0, False, None
         self.number = 0
         self._convert: Callable[[], Any] | None = convert
+
+    @property
+    def restarted(self) -> bool:
+        """True if the frame does not follow the last one that this worker has had, or if that call has failed."""
+        self._has_read_restarted = True
+        return bool(self.__dict__["restarted"])  # pickles have it under this name
+
+    @restarted.setter
+    def restarted(self, value: bool) -> None:
+        self.__dict__["restarted"] = value
+
+    def _copy(self, follows: bool) -> JobFrame:
+        """Return the frame for one attempt. Unlike `copy.copy`, it converts no pixels."""
+        frame = JobFrame.__new__(JobFrame)
+        frame.__dict__.update(self.__dict__, meta=deepcopy(self.meta))
+        if not follows:
+            frame.restarted = True
+        return frame
 
     @cached_property
     def data(self) -> memoryview:  # type: ignore[override]

@@ -34,6 +34,7 @@ _log = logging.getLogger("framedb")
 _MAX_SAMPLE = 10_000
 _MAX_TIMEOUT = 365 * 24 * 3600  # seconds
 _MAX_WORKERS = 1024  # each is a connection
+_MAX_CRASHES = 3  # as in the agent
 _MAX_LIMIT = 1_000_000_000
 
 
@@ -231,11 +232,29 @@ class Job:
         max_outage: float | None = ...,
     ) -> JobCounts: ...
 
+    @overload
+    def run(
+        self,
+        function: Callable[[Any], Any],
+        *,
+        batch: int | None = ...,
+        prepare: Callable[[JobItem], Any],
+        prepare_workers: int | None = ...,
+        workers: int = ...,
+        follow: bool = ...,
+        timeout: float | None = ...,
+        prefetch: bool = ...,
+        limit: int | None = ...,
+        max_outage: float | None = ...,
+    ) -> JobCounts: ...
+
     def run(
         self,
         function: Callable[[Any], Any],
         *,
         batch: int | None = None,
+        prepare: Callable[[Any], Any] | None = None,
+        prepare_workers: int | None = None,
         workers: int = 1,
         follow: bool = False,
         timeout: float | None = None,
@@ -252,13 +271,17 @@ class Job:
 
         `workers` calls run at the same time, each in a thread. Those of an `async def` are tasks of one event loop.
 
+        `prepare` gets each item first, in other threads and ahead of the calls. The function then gets its values
+        instead of the items. Decode there, so that a model does not wait. `prepare_workers` is the number of those
+        threads, by default the cores that the process may use. An item whose `prepare` fails leaves its batch.
+
         Any number of programs may call this at the same time. It returns when the objects of its start are done.
         With `follow`, it goes on with the objects that arrive later. `timeout` is the seconds that one object may take.
 
         With `prefetch=False`, no large object is fetched ahead, so `item.open()` transfers only what is read.
         `limit` makes a trial: it processes at most that many objects, keeps their results, and returns with work left.
 
-        An exception fails its object, after three attempts. One with the status 429 or 503, or with Retry-After, is no
+        An exception fails its object, after three attempts. A refusal, such as the status 429, 503 or 529, is no
         attempt, and the run slows down until those are rare. While all calls fail, the run pauses, and no object fails.
         It stops after `max_outage` seconds of that, by default 120. If you give those, they also apply at the start.
         Ctrl-C and SIGTERM keep the finished results. With `workers`, they also wait for the calls in progress.
@@ -267,11 +290,18 @@ class Job:
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
         superseded) and UnavailableError.
         """
-        from .workers.run import Run
+        from .executor.preparation import Preparer
+        from .run import Run
         from .workers.threads import work
 
         if not callable(function):
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
+        if prepare is not None and not callable(prepare):
+            raise invalid("prepare", f"{prepare!r:.100} cannot be called: give a function that takes one input")
+        if prepare_workers is not None:
+            if prepare is None:
+                raise invalid("prepare_workers", "it counts the threads of prepare=: give that too, or use workers=")
+            prepare_workers = whole_number("prepare_workers", prepare_workers, 1, _MAX_WORKERS)
 
         hello = self._hello()
         hello["follow"] = bool(follow)
@@ -288,9 +318,11 @@ class Job:
             hello["no_prefetch"] = True
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
-        run = Run(self._client, f"{self._path}/work", self.name, hello, function, self._prefix, workers, limit)
+        target, kind = f"{self._path}/work", self._part_kind()
+        preparer = None if prepare is None else Preparer(prepare, prepare_workers)
+        run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
         with self._explaining(reads_inputs=True):
-            end = work(run, self._part_kind())
+            end = work(run)
         if run.trial and run.trial.left <= 0:
             end = self._end_of_trial(end, list(run.trial.failures.values()))
 
@@ -369,6 +401,8 @@ class Job:
             if counts.failed > len(failures):
                 lines.append(f"  and {counts.failed - len(failures)} more")
             lines.append(f"{self._about_next_run()} For the causes: {self._status_command()}")
+            if any(failure.crashes >= _MAX_CRASHES for failure in failures):
+                lines.append("An object that has killed its workers is tried again only after job.retry().")
             trace = ""
 
         kind = WorkerBroken if reason else JobFailedError

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import pickle
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .item import JobItem
+
+_IMMUTABLE = frozenset((str, int, float, bool, bytes, type(None)))
 
 
 class JobRow(Mapping[str, Any]):
@@ -15,11 +18,12 @@ class JobRow(Mapping[str, Any]):
     `source`, those must be equal too. Pickling counts as using both, so give `dict(row)` to another process.
     """
 
-    __slots__ = ("_fields", "_has_read_number", "_has_read_source", "_item", "_line", "_number")
+    __slots__ = ("_copies", "_fields", "_has_read_number", "_has_read_source", "_item", "_line", "_number")
 
     def __init__(self, item: JobItem, number: int, fields: dict[str, Any], line: int = 0) -> None:
         self._item, self._number, self._fields, self._line = item, number, fields, line
         self._has_read_number = self._has_read_source = False
+        self._copies: dict[str, Any] = {}  # which the function may change, while `_fields` serves all attempts
 
     @property
     def key(self) -> str:
@@ -35,11 +39,17 @@ class JobRow(Mapping[str, Any]):
     @property
     def source(self) -> JobItem:
         """The first input of a chain of jobs. In the first step, that is the row's own file."""
-        self._has_read_source = True
+        self._has_read_source = self._item._rows_know_source = True
         return self._item.source
 
     def __getitem__(self, name: str) -> Any:
-        return self._fields[name]
+        value = self._fields[name]
+        if type(value) in _IMMUTABLE:
+            return value
+
+        if name not in self._copies:
+            self._copies[name] = pickle.loads(pickle.dumps(value))  # many times as fast as `deepcopy`
+        return self._copies[name]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._fields)
@@ -48,8 +58,8 @@ class JobRow(Mapping[str, Any]):
         return len(self._fields)
 
     def __reduce__(self) -> tuple[Any, ...]:
-        self._has_read_number = self._has_read_source = True
-        return JobRow, (self._item, self._number, self._fields, self._line)
+        self._has_read_number = self._has_read_source = self._item._rows_know_source = True
+        return JobRow, (self._item, self._number, self._fields | self._copies, self._line)
 
     def __repr__(self) -> str:
         return f"<JobRow of {self.key!r}: {self._fields!r:.300}>"

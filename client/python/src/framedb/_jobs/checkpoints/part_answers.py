@@ -5,6 +5,7 @@ A saved line has the `hash` of all that its answer depends on. So it is found ag
     {"hash":"…","value":{"answer":"Paris"}}
     {"hash":"…","reads":"n","value":7}
     {"hash":"…","failed":true}
+    {"hash":"…","failed":true,"crashes":1}
 
 The hash of a frame covers only its position, so it holds only within one version of a file. The frames of a linked
 video therefore also have a `fingerprint`, which takes the place of the hash once the file's time or ctime has changed:
@@ -40,6 +41,7 @@ _HASH_SIZE = 16
 _LINE = re.compile(rb'\{(?:"row":\d+,)?"hash":"([0-9a-f]{32})",(?:"reads":"(n|s|ns)",)?')
 _FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{32}",.*\n)')
 _FAILED = b'"failed":true'
+_CRASHES = re.compile(_FAILED + rb',"crashes":(\d{1,3})')
 
 # The states of a part without an answer. Any other has the offset of its line.
 _OPEN, _SUSPECT, _FAILED_FOR_GOOD = -1, -2, -3
@@ -102,6 +104,7 @@ class Answers:
         self._earlier = HashTable("Q")  # the offset of each line that was loaded, plus 1
         self._reads: set[str] = set()  # what the calls for those lines have read
         self._equals = HashTable("I")  # how many parts have had a content
+        self._crashes: dict[bytes, int] = {}  # by the hash of a line
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
         self.count = 0
@@ -143,6 +146,8 @@ class Answers:
                 continue
 
             digest = bytes.fromhex(match[1].decode())
+            if mark := _CRASHES.match(line, match.end()):
+                self._crashes[digest] = max(int(mark[1]), self._crashes.get(digest, 0))
             if not line.startswith(_FAILED, match.end()) or not self._earlier.get(digest):
                 self._earlier.set(digest, 1 + self._lines.add(b"{" + line[match.start(1) - len(b'"hash":"') :]))
                 self._reads.add((match[2] or b"").decode())
@@ -158,6 +163,8 @@ class Answers:
             self._occurrences.append(self._equals.increment(part.digest))
             self._places.append(part.place)
             self._states.append(self._find(part) if self._reads and not part.fault else _OPEN)
+        if self._crashes:
+            part.crashes = self._crashes.get(self._identity(part, ""), 0)
         return self._states[part.index] < 0
 
     def _find(self, part: Part) -> int:
@@ -207,6 +214,10 @@ class Answers:
         """Let later workers know that a part has failed."""
         if not part.fault and not self.is_suspect(part):
             self._saver.add(self._line(part, "", _FAILED), time.monotonic())
+
+    def crash_mark(self, part: Part) -> bytes:
+        """Return the line that says that a worker has died during this attempt."""
+        return self._line(part, "", b'%s,"crashes":%d' % (_FAILED, part.crashes + 1))
 
     def fail(self, part: Part) -> None:
         """Give a part no further call."""

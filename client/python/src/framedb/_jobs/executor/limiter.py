@@ -1,27 +1,12 @@
-"""Makes the calls of one process wait for the rate that their API allows. Threads and tasks may share a limiter.
-
-A call goes like this:
-
-    while permit := limiter.acquire([name], is_unwanted):  # or: await limiter.acquire_async(...)
-        with permit:
-            try:
-                value = function(argument)
-            except Exception as e:
-                if permit.fail(e):
-                    continue  # a refusal, which is no attempt
-                raise
-            permit.succeed()
-            return value
-"""
+"""Makes the calls of one process wait for the rate that their API allows."""
 
 from __future__ import annotations
 
-import contextlib
 import math
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 
 from .rate import MAX_PAUSE, Call, Rate
@@ -87,7 +72,7 @@ class Limiter:
         self._lock = threading.Lock()  # guards all below
         self._rate = Rate(workers)
         self._permits: set[Permit] = set()
-        self._queue: deque[Callable[[], object]] = deque()  # each wakes one that waits
+        self._queue: deque[threading.Event] = deque()  # each wakes one that waits
         self._histories: dict[Hashable, _History] = {}
         self._credits: dict[type, int] = {}
         self._refused_since = math.inf  # no call has succeeded since
@@ -111,31 +96,30 @@ class Limiter:
             return permit
 
         woken = threading.Event()
-        with contextlib.closing(self._steps(names, is_unwanted, woken.set)) as steps:
-            for step in steps:
+        while not is_unwanted():
+            with self._lock:
+                rest = self._rest(names, self._clock())
+            if not rest:
+                break
+            woken.wait(min(rest, _TICK))
+
+        with self._lock:
+            self._queue.append(woken)
+        try:
+            while not is_unwanted():
+                step = self._step(names, is_unwanted, woken)
                 if isinstance(step, Permit):
                     return step
                 woken.wait(step)
                 woken.clear()
+        finally:
+            with self._lock:
+                self._queue.remove(woken)
+                self._wake_first()
         return None
 
-    async def acquire_async(self, names: Sequence[Hashable], is_unwanted: Callable[[], bool]) -> Permit | None:
-        """Do what `acquire` does, without blocking the event loop."""
-        import asyncio
-
-        if permit := self.try_acquire(names, is_unwanted):
-            return permit
-
-        loop, woken = asyncio.get_running_loop(), asyncio.Event()
-        with contextlib.closing(self._steps(names, is_unwanted, lambda: loop.call_soon_threadsafe(woken.set))) as steps:
-            for step in steps:
-                if isinstance(step, Permit):
-                    return step
-                timer = loop.call_later(step, woken.set)
-                await woken.wait()
-                timer.cancel()
-                woken.clear()
-        return None
+    def calls_in_progress(self) -> int:
+        return len(self._permits)
 
     def outage(self) -> float:
         """Return for how many seconds calls have been refused, while none has succeeded."""
@@ -143,30 +127,10 @@ class Limiter:
             now = self._clock()
             return max(now - self._refused_since, 0) if now - self._due <= _IDLE else 0
 
-    def _steps(
-        self, names: Sequence[Hashable], is_unwanted: Callable[[], bool], wake: Callable[[], object]
-    ) -> Generator[float | Permit, None, None]:
-        """Yield the seconds to wait unless `wake` is called, and at last the permit."""
-        while not is_unwanted():
-            with self._lock:
-                rest = self._rest(names, self._clock())
-            if not rest:
-                break
-            yield min(rest, _TICK)
-
+    def _step(self, names: Sequence[Hashable], is_unwanted: Callable[[], bool], woken: object) -> float | Permit:
+        """Return the permit, or the seconds to wait for it."""
         with self._lock:
-            self._queue.append(wake)
-        try:
-            while not is_unwanted():
-                yield self._step(names, is_unwanted, wake)
-        finally:
-            with self._lock:
-                self._queue.remove(wake)
-                self._wake_first()
-
-    def _step(self, names: Sequence[Hashable], is_unwanted: Callable[[], bool], wake: object) -> float | Permit:
-        with self._lock:
-            if self._queue[0] is not wake:
+            if self._queue[0] is not woken:
                 return _TICK
 
             for permit in [permit for permit in self._permits if permit.is_unwanted()]:
@@ -186,7 +150,7 @@ class Limiter:
 
     def _wake_first(self) -> None:
         if self._queue:
-            self._queue[0]()
+            self._queue[0].set()
 
     def _end(self, permit: Permit) -> None:
         if permit in self._permits:

@@ -101,6 +101,20 @@ class Signals:
         finally:
             self._is_in_call, self._is_revoked = False, None
 
+    def call_user(self, function: Callable[[], T], is_revoked: Callable[[], bool] | None) -> T:
+        """Call the user's code. If that has swallowed Ctrl-C, its value may be incomplete, and is dropped."""
+        value = self.call(function, is_revoked=is_revoked)
+        if self.stop:
+            raise self.stop
+        return value
+
+    def raise_if_deliberate(self, error: BaseException) -> None:
+        """Let a stop signal or an exit end the worker. Anything else, such as a library's panic, fails the input."""
+        if self.stop:
+            raise self.stop
+        if isinstance(error, (KeyboardInterrupt, SystemExit, Terminated)):
+            raise error
+
     def check(self) -> None:
         """Handle a signal that has arrived outside `call`."""
         number, self._deferred = self._deferred, None

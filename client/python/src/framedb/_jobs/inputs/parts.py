@@ -1,43 +1,65 @@
-"""An object has parts if the function is called for each of its rows or frames. A `PartKind` says what they are.
-
-part_loop      takes one object through its parts, and answers the agent
-part_calls     makes the calls, in the worker's thread or in a pool
-part_health    tells an outage from bad parts
-part_answers   keeps the answers, saves them, and finds those of earlier workers
-"""
+"""A part is what a job's function gets: a row, a frame, or a whole file. A `PartKind` finds rows or frames."""
 
 from __future__ import annotations
 
-from collections.abc import Generator
-from dataclasses import dataclass
+from collections.abc import Callable, Generator
 from typing import Any, Protocol
 
+from ..executor.batches import Half
+from ..executor.preparation import Preparation
 from ..item import JobItem
 from ..wire import Message
 
 
-@dataclass(slots=True, eq=False)
 class Part:
-    """A row or a frame."""
+    """Most parts keep most defaults, so those are the class's."""
 
-    argument: Any
-    """What the function gets."""
-    place: int
-    """A row's number, or a frame's position in milliseconds."""
-    fault: str = ""
-    """Why the function cannot get it."""
-    fingerprint: bytes = b""
-    """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
+    def __init__(self, argument: Any, place: int, fault: str = "", fingerprint: bytes = b"") -> None:
+        self.argument = argument
+        """The row or the frame. The user's code gets only copies."""
+        self.place = place
+        """A row's number, or a frame's position in milliseconds."""
+        self.fault = fault
+        """Why the function cannot get it."""
+        self.fingerprint = fingerprint
+        """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
 
-    index: int = 0
+    owner: Any = None
+    """The worker of its object, which has a `name` and `is_lost()`."""
+    index = 0
     """Counts the parts of its object."""
-    digest: bytes = b""
+    order = 0
+    """Counts the parts that one connection has read for a call."""
+    follows = False
+    """The function gets it right after the part before it."""
+    digest = b""
     """Of its content."""
-    attempts: int = 0
+
+    # The present attempt.
+    given: Any = None
+    release: Callable[[], None] | None = None
+    preparation: Preparation | None = None
+    is_alone = False
+    half: Half | None = None
+
+    # The attempts that have failed.
+    attempts = 0
+    crashes = 0
     failure: Message | None = None
-    failed_at: int = 0  # by `Health.clock`
-    failed_time: float = 0.0
+    failed_at = 0  # by `Health.clock`
+    failed_time = 0.0
     error: type | None = None
+
+    def failure_of_prepare(self) -> BaseException | None:
+        return self.preparation.failure() if self.preparation else None
+
+    def end_attempt(self) -> None:
+        """Free the files and the prepared value of the present attempt."""
+        if self.preparation:
+            self.preparation.cancel(self.release)
+        elif self.release:
+            self.release()
+        self.preparation = self.release = None
 
 
 class PartKind(Protocol):
@@ -47,6 +69,10 @@ class PartKind(Protocol):
     content_type: str
     is_ordered: bool
     """An object's calls are made one after the other."""
+    is_decoded: bool
+    """Reading takes long and frees the interpreter's lock, so it gains from a thread."""
+    resumes: bool
+    """Otherwise an object starts again after an error or an interruption."""
     survives_changes: bool
     """An answer also holds for an equal part of other bytes."""
 
@@ -59,11 +85,14 @@ class PartKind(Protocol):
     def content(self, part: Part) -> bytes:
         """Return what makes two parts equal."""
 
-    def begin(self, item: JobItem, part: Part, follows: bool) -> None:
-        """Prepare a call. `follows` is true if the function has just had the part before, or this is the first."""
+    def continues(self, previous: JobItem, item: JobItem) -> bool:
+        """Report whether an object's first part follows the last part of another."""
 
-    def finish(self, item: JobItem, has_had_last: bool) -> None:
-        """Follow the last call for an object, in the thread that has called `begin`."""
+    def copy(self, part: Part) -> Any:
+        """Return what one attempt gets."""
+
+    def share_reads(self, batch: list[Part]) -> None:
+        """Let each answer of a call depend on what the call has read of any part."""
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
         """Return what the call has read beside the content, and the JSON fields of its answer.

@@ -38,6 +38,7 @@ class RowParts:
     """A `PartKind`."""
 
     noun, content_type, is_ordered, survives_changes = "row", ANSWERS, False, True
+    is_decoded, resumes = False, True
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -66,18 +67,28 @@ class RowParts:
             part.fault = "it is nested too deeply"
             return b""
 
-    def begin(self, item: JobItem, part: Part, follows: bool) -> None:
-        pass
+    def continues(self, previous: JobItem, item: JobItem) -> bool:
+        return False
 
-    def finish(self, item: JobItem, has_had_last: bool) -> None:
-        pass
+    def copy(self, part: Part) -> JobRow:
+        row = part.argument
+        return JobRow(row._item, row._number, row._fields, row._line)
+
+    def share_reads(self, batch: list[Part]) -> None:
+        rows = [part.given for part in batch]
+        has_read_number = any(row._has_read_number for row in rows)
+        has_read_source = any(row._has_read_source for row in rows)
+
+        for row in rows:
+            row._has_read_number, row._has_read_source = has_read_number, has_read_source
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
         if isinstance(value, tuple) and hasattr(value, "_asdict"):  # a NamedTuple keeps its names
             value = value._asdict()
 
-        fields, row = encode_answer(*split_result(value)), part.argument
-        return "n" * row._has_read_number + "s" * row._has_read_source, fields
+        fields, row = encode_answer(*split_result(value)), part.given
+        has_read_source = row._has_read_source or row._item._rows_know_source
+        return "n" * row._has_read_number + "s" * has_read_source, fields
 
     def result_line(self, place: int, saved: bytes) -> bytes:
         return b'{"row":%d,%s' % (place, saved[1:])

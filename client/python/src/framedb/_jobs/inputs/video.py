@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import logging
 import threading
 from collections.abc import Generator
 from datetime import datetime, timezone
@@ -16,9 +17,12 @@ from ..._errors import InvalidArgumentError, NotFoundError, UnavailableError
 from ..._transport.client import path
 from ..._values import meta_text, parse_time
 from ..._video.period import period_query
+from ..bar import printable
 from ..frames import JobFrame, Segment, read_frames
 from ..item import JobItem
 from .parts import Part
+
+_log = logging.getLogger("framedb")
 
 _MAX_META = 64 << 10  # bytes of JSON
 _MIN_GAP = 1.0  # seconds between two segments that do not follow each other
@@ -32,12 +36,14 @@ _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False).encode
 class FrameParts:
     """A `PartKind`."""
 
-    noun, content_type, survives_changes = "frame", FRAMES, False
+    noun, content_type, is_decoded, survives_changes = "frame", FRAMES, True, False
 
-    def __init__(self, name: str, version: str, fps: float, size: str, fill: bool, is_ordered: bool) -> None:
+    def __init__(
+        self, name: str, version: str, fps: float, size: str, fill: bool, is_ordered: bool, resumes: bool
+    ) -> None:
         self._name, self._version, self._fps, self._size = name, version, fps, size
-        self._fill, self.is_ordered = fill, is_ordered
-        self._thread = threading.local()  # `finished` is the segment that the thread has done last
+        self._fill, self.is_ordered, self.resumes = fill, is_ordered, resumes
+        self._restart_warning = threading.Lock()  # is taken once
 
     def is_skipped(self, item: JobItem) -> bool:
         segment = Segment.of(item)
@@ -51,16 +57,19 @@ class FrameParts:
     def content(self, part: Part) -> bytes:
         return b"%d" % part.place
 
-    def begin(self, item: JobItem, part: Part, follows: bool) -> None:
-        if part.index == 0:
-            segment, previous = Segment.of(item), getattr(self._thread, "finished", None)
-            follows &= bool(segment and previous and _follows(previous, segment)) and "after-loss" not in item.meta
-        part.argument.restarted |= not follows
+    def continues(self, previous: JobItem, item: JobItem) -> bool:
+        before, segment = Segment.of(previous), Segment.of(item)
+        return bool(before and segment and _follows(before, segment)) and "after-loss" not in item.meta
 
-    def finish(self, item: JobItem, has_had_last: bool) -> None:
-        self._thread.finished = Segment.of(item) if has_had_last else None
+    def copy(self, part: Part) -> Any:
+        return part.argument._copy(part.follows)
+
+    def share_reads(self, batch: list[Part]) -> None:
+        pass
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
+        if part.index and not part.follows and part.given._has_read_restarted:
+            self._warn_of_restart(part)
         return "", _VALUE + (b"null" if value is None else self._line(part.argument, value))
 
     def result_line(self, place: int, saved: bytes) -> bytes:
@@ -72,6 +81,12 @@ class FrameParts:
         return (
             f"the frame at {frame.position:.3f} s" if frame.time is None else f"the frame at {_time_text(frame.time)}"
         )
+
+    def _warn_of_restart(self, part: Part) -> None:
+        if self._restart_warning.acquire(blocking=False):
+            note = "job %s: %s resumes with %s after an error or an interruption, so `restarted` is true there: %s"
+            remedy = "if the function needs each video from its start, give the job resume=False"
+            _log.warning(note, self._name, printable(part.argument.key), self.describe(part), remedy)
 
     def _has_gap(self, item: JobItem, segment: Segment) -> bool:
         """Report whether the live stage of the job's name has missed a part of a segment."""

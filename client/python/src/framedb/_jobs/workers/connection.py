@@ -12,7 +12,7 @@ import time
 from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import islice
+from itertools import islice, takewhile
 from typing import cast
 
 from ..._errors import Error
@@ -43,7 +43,7 @@ class Lease:
     data: bytes
     is_alone: bool
     is_revoked: bool = False
-    has_read_source: bool = False
+    is_recalled: bool = False  # after it was taken
 
     @property
     def name(self) -> tuple[str, str]:
@@ -114,6 +114,7 @@ class Connection:
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
         self._active_at = time.monotonic()
         self.on_tick: Callable[[], None] | None = None  # is called in the connection's thread, and must not wait
+        self.on_items: Callable[[], None] | None = None  # likewise
         self.has_heard_stop = False
         self._left = 0  # objects of the job
 
@@ -124,7 +125,7 @@ class Connection:
         self.last: Message | None = None  # the agent's `end` or `error`
         self.error: BaseException | None = None  # why the connection has ended without one
         self._waiting: OrderedDict[int, Lease] = OrderedDict()  # in the order in which they are processed
-        self._taken: list[Lease] = []
+        self._taken: dict[int, Lease] = {}  # until their answers
         self._expects_more = False
         self._answers: deque[bytes] = deque()
         self._backlog = 0  # bytes of the answers
@@ -141,44 +142,42 @@ class Connection:
     def take(self, batch: int, is_called_off: Callable[[], bool]) -> list[Lease]:
         """Wait for the next items. There are none once the connection has ended, or the wait is called off."""
         with self._changed:
-            self._taken = []
             if not (leases := self._next_batch(batch)):
                 self._wait_idle(lambda: bool(self._next_batch(batch)) or is_called_off())
                 leases = self._next_batch(batch)
-            if self.has_ended:
-                return []
+            return self._take(leases)
 
-            for lease in leases:
-                del self._waiting[lease.id]
-            self._taken = leases
-            return leases
+    def take_more(self, count: int) -> list[Lease]:
+        """Return up to so many of the items that have arrived. They end before the suspect of a crash."""
+        with self._changed:
+            return self._take(list(takewhile(lambda lease: not lease.is_alone, islice(self._waiting.values(), count))))
+
+    def expects_more(self) -> bool:
+        """Report whether `take_more` has items, or will have them at once."""
+        with self._changed:
+            first = next(iter(self._waiting.values()), None)
+            return not first.is_alone if first else self._expects_more
 
     def start(self, leases: list[Lease]) -> bool:
-        """Tell the agent which items the function gets, and wait until that is sent. False means that it was not."""
+        """Tell the agent which items the user's code has, and wait until that is sent. False means that it was not."""
+        return self._start(encode_start([lease.id for lease in leases]))
+
+    def start_more(self, leases: list[Lease], on_crash: bytes = b"") -> bool:
+        """Add items to those that have started. If the process dies, the agent saves `on_crash` for the first."""
+        return self._start(encode({"op": "start", "ids": [lease.id for lease in leases], "more": True}, on_crash))
+
+    def _start(self, message: bytes) -> bool:
         with self._changed:
             if self.has_left:
                 return False
 
-            self._urgent.append(encode_start([lease.id for lease in leases]))
+            self._urgent.append(message)
             self._is_running = True
 
             if not self._send_at_once():
                 self._starts += 1
                 self._wait(lambda: self._sent_starts == self._starts)
             return not self.has_ended
-
-    def try_alone(self, leases: list[Lease]) -> None:
-        """Put the items of a failed batch back, so that each is taken next and alone."""
-        with self._changed:
-            for lease in leases:
-                lease.is_alone = True
-                if lease.is_revoked:
-                    self._queue(encode({"op": "return", "id": lease.id}))
-
-            for lease in reversed(leases):
-                if not lease.is_revoked:
-                    self._waiting[lease.id] = lease
-                    self._waiting.move_to_end(lease.id, last=False)
 
     def answer(self, message: Message, data: bytes | memoryview = b"") -> None:
         """Queue a message. It is sent when the worker next waits or starts. A full backlog makes this call wait."""
@@ -191,6 +190,13 @@ class Connection:
             self._queue(encoded)
             if message.get("more"):
                 self._bell.ring()
+            else:
+                self._taken.pop(message["id"], None)
+
+    def flush(self) -> None:
+        """Send the answers. It does not wait."""
+        if self._answers:
+            self._bell.ring()
 
     def save(self, lease_id: int, answers: bytes) -> None:
         """Send answers for an item's parts. Any thread may call this. It does not wait; `await_room` does."""
@@ -207,9 +213,9 @@ class Connection:
             with self._changed:
                 self._wait(lambda: self._backlog < MAX_BACKLOG)
 
-    def has_other_work(self) -> bool:
-        """Report whether the job has more than one object left."""
-        return self._left > 1
+    def has_other_work(self, own: int = 1) -> bool:
+        """Report whether the job has more objects left than the worker's own."""
+        return self._left > own
 
     def blame_nothing(self) -> None:
         """Send the answers, and tell the agent that nothing runs. It does not wait."""
@@ -262,6 +268,14 @@ class Connection:
 
         together = list(islice((lease for lease in self._waiting.values() if not lease.is_alone), size))
         return [] if self._expects_more and len(together) < size else together
+
+    def _take(self, leases: list[Lease]) -> list[Lease]:
+        if self.has_ended:
+            return []
+
+        for lease in leases:
+            self._taken[lease.id] = self._waiting.pop(lease.id)
+        return leases
 
     def _queue(self, encoded: bytes) -> None:
         if not self.has_ended and not self.has_left:
@@ -401,6 +415,8 @@ class Connection:
             for message, data in messages:
                 self._handle(message, data)
             self._changed.notify_all()
+        if on_items := self.on_items:
+            on_items()
 
     def _handle(self, message: Message, data: bytes) -> None:
         op = message["op"]
@@ -415,13 +431,14 @@ class Connection:
         elif op in ("recall", "revoke") and message["id"] in self._waiting:
             del self._waiting[message["id"]]
             self._urgent.append(encode({"op": "return", "id": message["id"]}))
-        elif op == "revoke":
+        elif op == "recall" and message["id"] in self._taken:
+            self._taken[message["id"]].is_recalled = True
+        elif op == "revoke" and message["id"] in self._taken:
             self._revoke(message["id"])
         elif op in ("end", "error"):
             self.last, self.has_ended = message, True
 
     def _revoke(self, lease_id: int) -> None:
-        for lease in self._taken:
-            lease.is_revoked |= lease.id == lease_id
-        if self._taken and all(lease.is_revoked for lease in self._taken):
+        self._taken[lease_id].is_revoked = True
+        if all(lease.is_revoked for lease in self._taken.values()):
             self._signals.interrupt()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ..inputs.parts import Part
 from ..wire import Message
+from .part_crashes import KILLER
 
 _MAX_CAUSES, _MAX_NAMED = 3, 30
 _MAX_CAUSE = 400  # characters, if there are several; the agent keeps 2 KiB of a message
@@ -17,14 +18,18 @@ class Failures:
         self._first: dict[int, tuple[str, Message]] = {}  # the name and the cause, by the index
         self._unconfirmed: list[int] = []  # their calls have failed, and none has succeeded since
         self._good_start = -1
-        self.has_failed_calls = False
+        self.has_failed_calls = self.has_killer = False
 
     def add(self, part: Part, name: str, cause: Message, good_start: int) -> None:
         """`good_start` is that of `Health`."""
         if len(self._first) < _MAX_NAMED:
             self._first[part.index] = name, cause
 
-        self.has_failed_calls |= not part.fault
+        if part.fault:
+            self.has_killer |= part.fault == KILLER
+            return
+
+        self.has_failed_calls = True
         if good_start != self._good_start:
             self._unconfirmed, self._good_start = [], good_start
         if part.failed_at > max(good_start, 0):

@@ -15,7 +15,7 @@ RESTS = (1.0, 4.0)  # seconds after the first attempt, and after any later one
 FIRST_PROBE_PAUSE = 1.0  # seconds; it doubles
 
 _ATTEMPTS, _PASSING_ATTEMPTS = 3, 6  # the latter for a type of error that some part has got over
-_MIN_STREAK, MAX_STREAK = 5, 20
+MIN_STREAK, MAX_STREAK = 5, 20
 _MAX_PROBE_PAUSE = 15.0
 _MIN_PROBES, _FIRST_PROBES = 3, 5  # that must fail before a process stops; the latter if it has never succeeded
 _TOLERANCE_FACTOR = 4  # by which a streak may grow after each probe that has shown it to be a stretch of bad parts
@@ -27,7 +27,7 @@ class Health:
     def __init__(
         self, workers: int, max_outage: float, is_patient: bool, now: Callable[[], float] = time.monotonic
     ) -> None:
-        self._usual_streak = min(_MIN_STREAK + workers - 1, MAX_STREAK)  # threads fail adjacent parts together
+        self._usual_streak = min(MIN_STREAK + workers - 1, MAX_STREAK)  # threads fail adjacent parts together
         self._max_outage, self._is_patient, self._now = max_outage, is_patient, now
 
         self._lock = threading.Lock()  # guards all below
@@ -49,12 +49,14 @@ class Health:
     def is_proven(self) -> bool:
         return self.good_start >= 0
 
-    def admit(self, count: int) -> bool:
+    def admit(self, count: int, is_probe: bool = False) -> bool:
         """Report whether a call may begin, which must then be ended. Until one has succeeded, only a few may."""
         with self._lock:
             is_held = self.is_doubted or (self.good_start < 0 and self._running + len(self._streak) >= MAX_STREAK)
-            self._running += 0 if is_held else count
-            return not is_held
+            if is_held and not is_probe:
+                return False
+            self._running += count
+            return True
 
     def end(self, count: int) -> None:
         with self._lock:
@@ -88,11 +90,13 @@ class Health:
     def _longest_streak(self) -> int:
         return max(self._tolerance, self._usual_streak if self.is_proven else MAX_STREAK)
 
-    def tolerate(self) -> bool:
-        """End a doubt that no further part can settle, unless the streak is long. Report whether it has ended."""
+    def tolerate(self, untried: int = 0) -> bool:
+        """End a doubt if the streak and the last untried parts are too few for an outage. Report if it has ended."""
         with self._lock:
-            if self.is_doubted and len(self._streak) < MAX_STREAK:
+            if self.is_doubted and len(self._streak) + untried < MAX_STREAK:
                 self.is_doubted, self._tolerance = False, MAX_STREAK
+                if untried:  # the next pass meets the same parts again
+                    self._streak = []
             return not self.is_doubted
 
     def has_attempts_left(self, attempts: int, error: type) -> bool:
@@ -110,11 +114,11 @@ class Health:
         return RESTS[min(attempts, len(RESTS)) - 1]
 
     def begin_probe(self) -> bool:
-        """Report whether a probe is due. It is then admitted, and must also be followed by `end_probe`."""
+        """Report whether a probe is due. It must then be followed by `end_probe`."""
         with self._lock:
             if not self.is_doubted or self._now() < self._probe_time:
                 return False
-            self._probe_time, self._running = math.inf, self._running + 1
+            self._probe_time = math.inf
             return True
 
     def end_probe(self) -> str:

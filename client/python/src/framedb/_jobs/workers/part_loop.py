@@ -1,218 +1,124 @@
-"""Calls the function for the parts of one object that have no answer, and tries again those that fail."""
+"""Feeds the rows or frames that have no answer to the executor, and tries again those that fail."""
 
 from __future__ import annotations
 
 import contextlib
 import itertools
-import logging
-import queue
 import time
 from collections import deque
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Iterator
+from typing import Any
 
 from ..._errors import InvalidArgumentError
-from ..causes import TIMED_OUT, cause_of
-from ..checkpoints.part_answers import Answers
-from ..executor.part_calls import MAX_HANGING, Call, Caller, CallTimeoutError, Pool
-from ..executor.signals import Signals, Terminated, TimedOut
+from ..bar import Bar
+from ..causes import cause_of
+from ..checkpoints import part_answers
+from ..executor.calls import Call
+from ..executor.signals import Signals
 from ..inputs.parts import Part, PartKind
-from ..item import JobItem
+from ..run import Run
 from ..wire import Message
-from .connection import Connection
-from .part_failures import Failures
-from .part_health import Health
-from .run import ReorderedError, Run
+from .connection import Connection, Lease
+from .loop import Loop
+from .open_objects import OpenObjects
+from .part_health import MIN_STREAK, Health
+from .part_worker import PartWorker
+from .turns import Turns
 
-_log = logging.getLogger("framedb")
-
-_TICK = 0.05  # seconds between two looks at what a wait may have missed
 _MAX_PARKED = 64  # failed parts that wait while others are called; each may hold a frame
 _STRIDE_FACTOR, _MAX_STRIDE = 4, 4096  # of the parts between two probes
 
 
 class PartWork:
-    """What the objects of one call of `run` share."""
+    """What the connections of one run share."""
 
-    def __init__(self, run: Run, kind: PartKind) -> None:
-        self.kind, self.pool = kind, Pool(run.workers)
-        self.health = Health(run.workers, run.limiter.max_outage, run.is_patient)
-        self.is_inline = run.workers == 1 or (kind.is_ordered and not run.has_timeout)
+    def __init__(self, run: Run, kind: PartKind, bar: Bar) -> None:
+        self.kind, self.health = kind, Health(run.workers, run.limiter.max_outage, run.is_patient)
         self.answered = 0  # for the bar, which may miss a few
+        bar.note = lambda: f", {self.answered:,} {kind.noun}s" if self.answered else ""
 
 
-class PartLoop:
-    """Goes through an object in passes. A further one follows only a doubt, whose probes skip parts.
+class PartLoop(Loop):
+    """One file may be the whole job, so `Health` judges the failures of parts, and not the agent."""
 
-    `is_lost` says that the agent has taken the object away.
-    """
+    def __init__(self, work: PartWork, run: Run, turns: Turns, connection: Connection, signals: Signals) -> None:
+        super().__init__(run, turns, connection, signals)
+        self._work, self._kind, self._health, self.noun = work, work.kind, work.health, work.kind.noun
+        self._objects = OpenObjects(run, work.kind, connection, signals, self._executor)
 
-    def __init__(
-        self,
-        run: Run,
-        work: PartWork,
-        item: JobItem,
-        answers: Answers,
-        signals: Signals,
-        connection: Connection,
-        is_lost: Callable[[], bool],
-    ) -> None:
-        self._run, self._work, self._item, self._answers, self._signals = run, work, item, answers, signals
-        self._kind, self._health, self._connection, self._is_lost = work.kind, work.health, connection, is_lost
-        self._caller = Caller(run, work.kind, (item.bucket, item.key), is_lost)
-
-        self._unread: Iterator[Part] = iter(())  # the open parts that this pass has not reached
-        self._untried: deque[Part] = deque()
-        self._alone: deque[Part] = deque()  # of a batch that has failed
         self._parked: list[Part] = []  # each has failed, and has attempts left
-        self._running: set[Call] = set()
-        self._ended: queue.SimpleQueue[Call] = queue.SimpleQueue()
-        self._last = -1  # the index of the part that the function has had last
-        self._failed_batch: tuple[int, str, set[int]] | None = None  # its size, its cause, and the parts that are open
-        self._inline_call: Call | None = None
-        self._is_simple = work.is_inline and not run.has_batches and not run.trial
+        self._unprepared = range(0)  # the orders of the latest adjacent parts whose `prepare` has failed
+        self._has_marked_part = False  # the executor has got one last; see part_crashes
+        self._is_probing = False
 
-        self.failures = Failures(work.kind.noun)
-        self.is_read = False
-        """A pass has reached the object's end, or `read_error`."""
-        self.read_error: Exception | None = None
-        self.is_unread = False
-        """A call has returned although the object or its source could not be read, so the object must go back."""
-        self.is_finished = False
-        """Each part has an answer, or has failed for good."""
-        self.doubt: Message | None = None
-        """The last failure, if the object was given up because no call succeeds."""
+    def _objects_per_call(self) -> int:
+        return 1
 
-    def run(self) -> None:
-        """Return when the object is finished, lost or given up, or the run stops. Raises what a signal does."""
-        while not self.is_finished and not self.doubt and not self._must_end():
-            with contextlib.closing(self._open_parts()) as self._unread:
-                try:
-                    self.is_finished = self._call_all()
-                finally:
-                    self._await_running()
+    def _on_tick(self) -> None:
+        is_ending = self._run.stopping.is_set() or self._connection.has_heard_stop
+        self._objects.save(0 if is_ending else part_answers.SAVE_INTERVAL)
+        super()._on_tick()
 
-                if not self.is_finished and not self._must_end():
-                    self._probe()
-            self._untried, self._alone, self._parked = deque(), deque(), []
+    def _process(self, leases: list[Lease]) -> None:
+        objects = self._objects
+        with contextlib.closing(objects):
+            try:
+                objects.open(leases[0])
+                while objects.all and not self._must_end():
+                    self._step()
+            finally:
+                self._executor.clear()
+                self._parked.clear()
 
-        self._kind.finish(self._item, self.is_finished and self._last == self._answers.seen() - 1)
+            objects.conclude_all()
 
-    def interrupt_if_late(self) -> None:
-        """End a call in the worker's own thread that has exceeded its timeout. Any thread may call this."""
-        if (call := self._inline_call) and call.is_late():
-            self._inline_call = None
-            self._signals.interrupt()
+    def _step(self) -> None:
+        executor, objects = self._executor, self._objects
+        executor.settle_ended()
+        expects_more = self._fill()
 
-    def _must_end(self) -> bool:
-        self._signals.check()
-        return self._run.stopping.is_set() or self._is_lost() or self.is_unread
+        if objects.done:
+            objects.conclude_done()
+        elif self._health.is_doubted and (self._has_untried() or not self._health.tolerate()):
+            self._probe()
+        elif self._parked and (part := self._due_retry()):
+            self._parked.remove(part)
+            executor.retry(part)
+        elif (self._parked and self._kind.is_ordered) or not executor.step(expects_more):
+            self._connection.flush()
+            executor.wait()
 
-    def _open_parts(self) -> Generator[Part, None, None]:
-        self.is_read = False
-        with contextlib.closing(self._kind.read(self._item)) as parts:
-            for index in itertools.count():
-                try:
-                    part = next(parts)
-                except Exception as e:
-                    self.is_read, self.read_error = True, None if isinstance(e, StopIteration) else e
-                    return
+    def _fill(self) -> bool:
+        """Give the executor the parts that it can use. Report whether further ones are on their way."""
+        executor, objects = self._executor, self._objects
+        room = executor.room() if len(self._parked) < _MAX_PARKED else 0
 
-                part.index = index
-                is_open = self._answers.is_open(part)
-                if is_open and not part.fault:
-                    yield part
-                elif self._must_end() and not self._run.is_at_limit():  # at its limit, an object may still be whole
-                    return
-                elif is_open:
-                    self._fail_for_good(part, {"message": part.fault})
+        while room:
+            part = objects.peek()
+            if part is None:
+                if not self._may_open() or not (leases := self._take_more(1)):
+                    return bool(objects.unread) or (self._may_open() and self._expects_more())
+                objects.open(leases[0])
+                continue
 
-    def _has_untried(self, count: int = 1) -> bool:
-        if len(self._untried) < count:
-            self._untried.extend(itertools.islice(self._unread, count - len(self._untried)))
-        return bool(self._untried)
-
-    def _call_all(self) -> bool:
-        """Report whether all parts are finished. Otherwise the process is doubted, or the work must end."""
-        while True:
-            while self._running and self._take_ended(0):
-                pass
-
-            if self._must_end() and not self._run.is_at_limit():
+            if (part.crashes or self._has_marked_part) and not executor.is_idle():
                 return False
-            if not (self._running or self._parked or self._alone or self._has_untried()):
-                return self.is_read
-            if self._health.is_doubted and (self._has_untried() or not self._health.tolerate()):
-                return False
-            if self._run.is_at_limit():
-                return False
+            self._has_marked_part = part.crashes > 0
+            executor.add(objects.take())
+            room -= 1
+        return False
 
-            self._connection.await_room()
-            if not self._start_next():
-                self._take_ended(_TICK)
-            elif self._is_simple:
-                self._call_while_all_succeed()
+    def _may_open(self) -> bool:
+        """Report whether the executor needs another object. Until then, the agent can give that to another process."""
+        has_batch = bool(self._executor.queue) and not self._run.preparer
+        return self._objects.has_room() and not has_batch and not self._health.is_doubted and not self._must_end()
 
-    def _call_while_all_succeed(self) -> None:
-        """Do what `_call_all` does for single calls in this thread, but quicker, because there is no choice."""
-        while not (self._parked or self._alone or self._untried) and (part := next(self._unread, None)):
-            if self._must_end() or not self._health.admit(1):
-                self._untried.append(part)
-            else:
-                self._connection.await_room()
-                self._start([part])
-
-    def _start_next(self) -> bool:
-        """Begin a call if one is due and has room. False means that there is nothing to do but wait."""
-        if self._running and self._kind.is_ordered:
-            return False
-        if not self._work.is_inline and not self._work.pool.reserve(_TICK):
-            return True
-
-        parts: list[Part] = []
-        try:
-            parts = self._take_due()
-        finally:
-            if not parts and not self._work.is_inline:
-                self._work.pool.release()
-
-        if parts:
-            self._start(parts)
-        return bool(parts)
-
-    def _take_due(self) -> list[Part]:
-        """Remove the parts for the next call from their queue, if it may begin."""
-        origin: deque[Part] | list[Part]
-        if due := self._parked and self._due_retry():
-            origin, parts = self._parked, [due]
-        elif self._parked and (self._kind.is_ordered or len(self._parked) >= _MAX_PARKED):
-            return []
-        elif self._alone:
-            origin, parts = self._alone, [self._alone[0]]
-        else:
-            size = self._run.batch.size
-            self._has_untried(size)
-            origin, parts = self._untried, list(itertools.islice(self._untried, size))
-
-        parts = self._admitted(parts)
-        for part in parts:
-            origin.remove(part)
-        return parts
-
-    def _admitted(self, parts: list[Part]) -> list[Part]:
-        trial = self._run.trial
-        if trial:
-            parts = parts[: trial.take(len(parts), lambda: True)]
-        if parts and self._health.admit(len(parts)):
-            return parts
-
-        if trial:
-            trial.give_back(len(parts))
-        return []
+    def _has_untried(self) -> bool:
+        return any(not part.failure for part in self._executor.queue) or self._objects.peek(wait=True) is not None
 
     def _due_retry(self) -> Part | None:
         """Untried parts go first until one has succeeded, because they show whether the function works at all."""
-        may_wait = not self._kind.is_ordered and len(self._parked) < _MAX_PARKED
-        can_learn = may_wait and (bool(self._alone) or self._has_untried())
+        can_learn = not self._kind.is_ordered and len(self._parked) < _MAX_PARKED and self._has_untried()
         now = time.monotonic()
 
         for part in self._parked:
@@ -221,204 +127,188 @@ class PartLoop:
                 return part
         return None
 
-    def _start(self, parts: list[Part]) -> None:
-        call = Call(parts, self._health.clock, self._last)
+    # The executor calls these.
+
+    def renew(self, parts: list[Part]) -> None:
         for part in parts:
-            self._kind.begin(self._item, part, part.index == self._last + 1)
-            self._last = part.index
+            part.given = self._kind.copy(part)
+            if part.crashes:
+                self._objects.save()
 
-        if not self._work.is_inline:
-            self._running.add(call)
-            self._work.pool.submit(self._caller, call, self._ended.put)
-            return
+        if marks := parts[0].owner.marks:  # such an object is the only open one
+            marks.begin(parts)
 
-        self._inline_call = call
-        try:
-            self._signals.call(self._caller.make, call, is_revoked=call.is_late if self._run.has_timeout else None)
-        except TimedOut:  # it has come just as the call ended
-            call.error = None if call.answers else CallTimeoutError()
-        except BaseException:
-            if call.answers:
-                self._settle(call)
-            raise
+    def admit(self, call: Call) -> bool:
+        self._connection.await_room()
+        call.began_at = self._health.clock
+        return self._health.admit(len(call.parts), self._is_probing)
 
-        if self._signals.stop:  # the function has swallowed it, so its value may be incomplete
-            raise self._signals.stop
-        self._settle(call)
+    def pause(self) -> None:
+        pass
 
-    def _take_ended(self, seconds: float) -> bool:
-        """Settle a call of the pool that has ended, or wait this long for one. Report whether there was one."""
-        try:
-            call = self._ended.get(timeout=seconds)
-        except queue.Empty:
-            if self._run.has_timeout:
-                self._abandon_late_calls()
-            return False
-
-        self._running.remove(call)
-        self._settle(call)
+    def begin(self, call: Call) -> bool:
         return True
 
-    def _abandon_late_calls(self) -> None:
-        pool = self._work.pool
-        for call in [call for call in self._running if call.is_late() and pool.abandon(call)]:
-            self._running.remove(call)
-            timed_out = Call(call.parts, call.began_at, call.before)  # the thread may still write to the other
-            timed_out.error = CallTimeoutError()
-            self._settle(timed_out)
+    def collect(self, value: Any) -> Any:
+        return value
 
-        if pool.hanging >= MAX_HANGING:
-            reason = f"{MAX_HANGING} threads hang in calls that have timed out: give the calls a timeout of their own"
-            self._run.stop_as_broken(reason, self._item.key, TIMED_OUT)
+    def encode(self, call: Call, values: list[Any]) -> list[Any]:
+        if len(values) > 1:
+            self._kind.share_reads(call.parts)
+        return list(map(self._encode, call.parts, values))
 
-    def _await_running(self) -> None:
-        """Each call holds a place in the pool and in the trial, so it is settled even if its object is lost."""
-        while self._running:
-            self._take_ended(_TICK)
+    def _encode(self, part: Part, value: Any) -> tuple[str, bytes] | InvalidArgumentError:
+        try:
+            return self._kind.encode(part, value)
+        except InvalidArgumentError as e:
+            return e
+        except Exception as e:  # a value may run the user's code
+            return InvalidArgumentError(f"result cannot be stored: {type(e).__name__}: {e}")
 
-    def _settle(self, call: Call) -> None:
+    def end(self, call: Call) -> None:
         self._health.end(len(call.parts))
-        if isinstance(call.error, (KeyboardInterrupt, SystemExit, Terminated)):
-            raise call.error
 
-        if call.answers and self._is_guesswork(call.answers):
-            self.is_unread, call.answers = True, None
-
-        if call.answers:
-            if self._run.has_batches:
-                self._note_batch(call.parts)
-            for part, answer in zip(call.parts, call.answers, strict=True):
-                self._take_answer(call, part, answer)
-            return
-
-        if self._kind.is_ordered:
-            self._last = call.before
-        if call.error and len(call.parts) == 1:
-            self._take_failure(call.parts[0], call.error)
-            return
-
-        if self._run.trial:
-            self._run.trial.give_back(len(call.parts))
-        self._alone.extendleft(reversed(call.parts))
-        if isinstance(call.error, ReorderedError):
-            self._run.batch.end_batches()
-        elif call.error:
-            _log.info("a batch has failed, so its %ss are tried one by one: %r", self._kind.noun, call.error)
-            self._failed_batch = len(call.parts), _cause(call.error)["message"], {part.index for part in call.parts}
-
-    def _is_guesswork(self, answers: list[tuple[str, bytes] | InvalidArgumentError]) -> bool:
-        """Report whether the function may have swallowed the error of reading its source."""
-        if not self._item._read_error():
-            return False
-        return any(isinstance(answer, tuple) and "s" in answer[0] for answer in answers)
-
-    def _note_batch(self, parts: list[Part]) -> None:
-        if self._failed_batch and parts[0].index in self._failed_batch[2]:
-            size, cause, indexes = self._failed_batch
-            indexes.remove(parts[0].index)
-            if not indexes:
-                self._run.batch.halve(size, cause)
-        else:
-            self._run.batch.note_success(len(parts))
-
-    def _take_answer(self, call: Call, part: Part, answer: tuple[str, bytes] | InvalidArgumentError) -> None:
+    def take_answer(self, call: Call, part: Part, answer: tuple[str, bytes] | InvalidArgumentError) -> None:
+        owner: PartWorker = part.owner
         if isinstance(answer, InvalidArgumentError):  # another call would be wasted
-            part.failure = _cause(answer)
-            self._health.note_failure(is_news=not self._health.is_proven and not self._answers.is_suspect(part))
-            self._fail_for_good(part, part.failure)
-        else:
-            self._answers.add(part, *answer, call.began)
+            part.failure = cause_of(answer)
+            self._health.note_failure(is_news=not self._health.is_proven and not owner.answers.is_suspect(part))
+            owner.fail_part(part, part.failure, self._health.good_start)
+        elif owner.add_answer(part, *answer, call.began):
             self._health.note_success(call.began_at, part.error)
             self._run.has_succeeded = True
             self._work.answered += 1
 
-        if self._run.trial:
-            self._run.trial.spend(self._item.key, None)
+        if self._run.trial and owner.error is None:
+            self._run.trial.spend(owner.item.key, None)
+        self._objects.finish(part)
 
-    def _take_failure(self, part: Part, error: BaseException) -> None:
-        was_doubted, is_news = self._health.is_doubted, not part.failure and not self._answers.is_suspect(part)
-        part.failure, part.error, part.failed_time = _cause(error), type(error), time.monotonic()
+    def take_failure(self, part: Part, error: BaseException) -> None:
+        owner: PartWorker = part.owner
+        if not self.keeps(part, error):
+            return
+
+        was_doubted, is_news = self._health.is_doubted, self._is_news(part)
+        part.failure, part.error, part.failed_time = cause_of(error), type(error), time.monotonic()
         part.failed_at = self._health.note_failure(is_news, self._run.limiter.outage())
         part.attempts += not was_doubted
-        self._run.log_failure(f"{self._item.key}, {self._kind.describe(part)},", part.failure)
+        self._run.log_failure(f"{owner.item.key}, {self._kind.describe(part)},", part.failure)
 
         if self._run.trial:  # it makes one attempt
-            self._fail_for_good(part, part.failure)
-            self._run.trial.spend(self._item.key, None)
+            self._run.trial.spend(owner.item.key, None)
         elif self._health.has_attempts_left(part.attempts, part.error):
             self._parked.append(part)
-        else:
-            self._fail_for_good(part, part.failure)
+            return
 
-    def _fail_for_good(self, part: Part, cause: Message) -> None:
-        self._answers.fail(part)
-        self.failures.add(part, self._kind.describe(part), cause, self._health.good_start)
+        owner.fail_part(part, part.failure, self._health.good_start)
+        self._objects.finish(part)
+
+    def _is_news(self, part: Part) -> bool:
+        """Report whether a failure may belong to an outage."""
+        if part.failure or part.owner.answers.is_suspect(part):
+            return False
+        if part.failure_of_prepare() is None:
+            return True
+
+        # No call succeeds between the bad parts of one batch, so only a stretch of adjacent ones is a streak.
+        first = self._unprepared.start if part.order == self._unprepared.stop else part.order
+        self._unprepared = range(first, part.order + 1)
+        return len(self._unprepared) >= MIN_STREAK
+
+    def keeps(self, part: Part, error: BaseException | None) -> bool:
+        owner: PartWorker = part.owner
+        if error is not None and not self._kind.resumes and not owner.is_lost():
+            owner.error = error  # the agent sends the object again
+            if self._run.trial:
+                self._run.trial.spend(owner.item.key, cause_of(error))
+
+        if owner.is_lost():
+            self.drop(part)
+            return False
+        if owner.marks:
+            owner.marks.end(part)
+        return True
+
+    def drop(self, part: Part) -> None:
+        self._objects.finish(part)
+
+    # The rest runs while the process is doubted.
 
     def _probe(self) -> None:
-        """Make single calls until the doubt has ended. Set `doubt` if this object's parts cannot end it."""
-        failed, self._parked = self._parked, []
+        """Make single calls until the doubt has ended. Give up the open objects if their parts cannot end it."""
+        queued = self._executor.clear()
+        self._objects.conclude_done()
+        failed, self._parked = self._parked + [part for part in queued if part.failure], []
 
-        for part in self._probes(failed):
+        for part in self._probes([part for part in queued if not part.failure], failed):
             if not self._await_probe():
                 break
 
-            self._start([part])
-            self._await_running()
-            self._parked.clear()
+            self._call_alone(part)
             if part.failure and part not in failed:
                 failed.append(part)
-
             if reason := self._health.end_probe():
-                self._run.stop_as_broken(reason, self._item.key, self._last_cause(failed))
+                key = self._run.prefix + part.owner.item.key
+                self._run.stop_as_broken(reason, {"key": key, **self._last_cause(failed, part.owner)})
             if not self._health.is_doubted or reason:
                 break
 
-        if self._health.is_doubted and (self._run.broken or not self._must_end()):
-            self.doubt = self._last_cause(failed)
-            for part in failed:
-                self._answers.suspect(part)
-        elif not self._health.is_doubted:
-            for index in self.failures.forgive():
-                self._answers.reopen(index)
+        if not self._health.is_doubted:
+            self._objects.forgive_and_rewind()
+        elif self._run.broken or not self._must_end():
+            self._give_up(failed)
 
-    def _last_cause(self, failed: list[Part]) -> Message:
-        if not failed or not (cause := failed[-1].failure):
-            return {"message": "the calls for other objects have all failed"}
-        return {**cause, "message": f"{self._kind.describe(failed[-1])}: {cause['message']}"}
-
-    def _probes(self, failed: list[Part]) -> Iterator[Part]:
+    def _probes(self, queued: list[Part], failed: list[Part]) -> Iterator[Part]:
         """Bad parts lie together, so each is further from the last. If the job has no other objects, they repeat."""
-        untried, stride, count = itertools.chain(self._alone.copy(), self._untried, self._unread), _STRIDE_FACTOR, 0
+        untried, stride, count = enumerate(itertools.chain(queued, self._objects.rest()), 1), _STRIDE_FACTOR, 0
         while last := deque(itertools.islice(untried, stride), maxlen=1):
-            yield last[0]
-            stride, count = min(_STRIDE_FACTOR * stride, _MAX_STRIDE), count + 1
+            count, part = last[0]
+            yield part
+            stride = min(_STRIDE_FACTOR * stride, _MAX_STRIDE)
 
-        for part in itertools.cycle([part for part in failed if self._answers.is_open(part)]):
-            if count and self._connection.has_other_work():
+        if not self._has_other_work() and self._health.tolerate(count):
+            return
+
+        for part in itertools.cycle([part for part in failed if part.owner.answers.is_open(part)]):
+            if part.owner.is_lost() or (count and self._has_other_work()):
                 return
             yield part
             count += 1
 
+    def _has_other_work(self) -> bool:
+        return self._connection.has_other_work(len(self._objects.all))
+
     def _await_probe(self) -> bool:
-        """Wait for the turn of a probe, and take its places. False means that it is no longer needed."""
-        trial, pool = self._run.trial, None if self._work.is_inline else self._work.pool
-
+        """Wait for the turn of a probe. False means that it is no longer needed."""
         while self._health.is_doubted and not self._must_end():
-            if pool and not pool.reserve(_TICK):
-                continue
-
-            has_place = not trial or trial.take(1, lambda: True)
-            if has_place and self._health.begin_probe():
+            if self._health.begin_probe():
                 self._run.log_pause()
                 return True
-
-            if trial and has_place:
-                trial.give_back(1)
-            if pool:
-                pool.release()
-            time.sleep(_TICK)
+            self._executor.wait()
         return False
 
+    def _call_alone(self, part: Part) -> None:
+        part.owner.pending += 1  # a probe may repeat, so it must not finish its object
+        self._is_probing = True
+        self._executor.add(part)
 
-def _cause(error: BaseException) -> Message:
-    return TIMED_OUT if isinstance(error, CallTimeoutError) else cause_of(error)
+        while not self._executor.is_idle() and not self._must_end():
+            if not self._executor.step(expects_more=False):
+                self._executor.wait()
+
+        self._executor.clear()
+        self._parked.clear()
+        self._is_probing = False
+
+    def _give_up(self, failed: list[Part]) -> None:
+        for part in failed:
+            part.owner.answers.suspect(part)
+        for owner in self._objects.all:
+            owner.doubt = self._last_cause(failed, owner)
+        self._objects.conclude_all()
+
+    def _last_cause(self, failed: list[Part], owner: PartWorker) -> Message:
+        for part in reversed(failed):
+            if part.owner is owner and part.failure:
+                return {**part.failure, "message": f"{self._kind.describe(part)}: {part.failure['message']}"}
+        return {"message": "the calls for other objects have all failed"}

@@ -1,26 +1,26 @@
-"""Processes an item that has parts, and tells the agent the outcome: a result, a partial one, or a failure."""
+"""One object with rows or frames: it reads the parts that need a call, and tells the agent the outcome."""
 
 from __future__ import annotations
 
-import contextlib
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable
 from hashlib import blake2b
 
 from ..._encoding.forms import SKIPPED
 from ..._errors import Error
 from ..._video.losses import DamagedVideoError
-from ..bar import Bar
 from ..causes import cause_of
-from ..checkpoints import part_answers
 from ..checkpoints.part_answers import Answers, Saver
 from ..executor.signals import Signals
-from ..inputs.parts import PartKind
+from ..inputs.parts import Part, PartKind
+from ..inputs.read_ahead import ReadAhead
 from ..item import JobItem
+from ..run import Run
 from ..wire import MAX_DATA, Message
 from .connection import Connection, Lease
-from .part_loop import PartLoop, PartWork
-from .run import Run
+from .loop import answer_unread
+from .part_crashes import KILLER, MAX_MARKS, CrashMarks
+from .part_failures import Failures
 
 # Answers that have taken this many seconds are saved before their result. That is dropped if its file has changed.
 WORTH_SAVING = 0.25
@@ -29,49 +29,113 @@ _LONGEST_SEGMENT = 600.0  # seconds
 _MAX_GAPS = 200  # the agent keeps no more
 
 
-@contextlib.contextmanager
-def processing_parts(run: Run, kind: PartKind, bar: Bar) -> Iterator[None]:
-    """Make a run call its function for parts."""
-    work = PartWork(run, kind)
-    run.process_parts = lambda *arguments: PartWorker(run, work, *arguments).process()
-    bar.note = lambda: f", {work.answered:,} {kind.noun}s" if work.answered else ""
-    try:
-        yield
-    finally:
-        work.pool.close()
-
-
 class PartWorker:
-    """For one lease. `answer_unread` is that of the worker."""
+    """For one lease. It goes through its object in passes; a further one follows a doubt, whose probes skip parts."""
 
-    def __init__(
-        self,
-        run: Run,
-        work: PartWork,
-        connection: Connection,
-        signals: Signals,
-        lease: Lease,
-        answer_unread: Callable[[Lease, JobItem], bool],
-    ) -> None:
-        self._run, self._kind, self._connection, self._signals = run, work.kind, connection, signals
-        self._lease, self._answer_unread = lease, answer_unread
-        self._item = JobItem(run.client, lease.fields, lease.data, run.prefix)
+    def __init__(self, run: Run, kind: PartKind, connection: Connection, lease: Lease) -> None:
+        self._run, self._kind, self._connection, self._lease = run, kind, connection, lease
+        self.name = lease.name
+        self.item = JobItem(run.client, lease.fields, lease.data, run.prefix)
         self._may_save = "parts" in lease.fields  # not before all agents know saved parts
 
-        self._saver = Saver(self._send_saved)
-        self._answers = Answers(work.kind, self._identify_source, self._saver)
-        self._loop = PartLoop(run, work, self._item, self._answers, signals, connection, self._is_lost)
+        self.saver = Saver(self._send_saved)
+        self.answers = Answers(kind, self._identify_source, self.saver)
+        self.failures = Failures(kind.noun)
+        self.marks = CrashMarks(connection, lease, self.answers) if lease.is_alone and kind.resumes else None
 
-    def process(self) -> None:
-        """Answer the item. Whatever ends that early, such as a signal, the finished parts are saved."""
-        self._connection.on_tick = self._on_tick
+        self.error: BaseException | None = None
+        """Why the object cannot go on, such as a full disk for its answers."""
+        self.doubt: Message | None = None
+        """The last failure, if the object was given up because no call succeeds."""
+        self._parts: Generator[Part, None, None] | ReadAhead | None = None
+        self.rewind()
+
+    def load(self, signals: Signals) -> bool:
+        """Read the earlier answers. False means that the object needs no call, and is answered."""
         try:
-            with contextlib.closing(self._answers):
-                self._process()
-        finally:
-            self._connection.on_tick = None
-            self._saver.save()
-            self._item._release()
+            if signals.call(self._kind.is_skipped, self.item):
+                self._send({"content_type": SKIPPED}, ())
+                return False
+            if self._kind.resumes:
+                with self.item._reading():
+                    signals.call(self.answers.load, self.item, self._lease.fields.get("parts", {}), self._run.version)
+        except Exception as e:
+            self.error = e
+        return True
+
+    def rewind(self) -> None:
+        """Begin a pass. The parts of the previous one must have left the executor."""
+        if self._parts:
+            self._parts.close()
+        self._parts, self._index = None, 0
+
+        self.pending = 0
+        """The parts that `read` has returned, and that have neither an answer nor a final failure."""
+        self.has_given_last = False
+        """The function gets the part before the one that is read next."""
+        self.is_read = False
+        self._read_error: Exception | None = None
+
+    def is_ready(self, read_ahead: Callable[[Generator[Part, None, None]], ReadAhead]) -> bool:
+        """Read in a thread, and report whether `read` would return without waiting."""
+        self._parts = self._parts or read_ahead(self._kind.read(self.item))
+        return not isinstance(self._parts, ReadAhead) or self._parts.is_ready()
+
+    def read(self) -> Part | None:
+        """Read the next part, and return it if it needs a call. At the end, set `is_read`."""
+        self._parts = self._parts or self._kind.read(self.item)
+        try:
+            part = next(self._parts)
+        except Exception as e:
+            self.is_read, self._read_error = True, None if isinstance(e, StopIteration) else e
+            return None
+
+        part.owner, part.index, part.follows = self, self._index, self.has_given_last
+        self._index += 1
+        self.has_given_last = self._needs_call(part)
+        self.pending += self.has_given_last
+        return part if self.has_given_last else None
+
+    def _needs_call(self, part: Part) -> bool:
+        try:
+            is_open = self.answers.is_open(part)
+        except Exception as e:  # the source cannot be read
+            self.error = e
+            return False
+
+        if not is_open:
+            self.item._rows_know_source |= self.answers.has_read_source
+            return False
+
+        if self.marks and part.crashes >= MAX_MARKS:
+            part.fault = KILLER
+        if part.fault:
+            self.fail_part(part, {"message": part.fault}, 0)
+        return not part.fault
+
+    def add_answer(self, part: Part, reads: str, fields: bytes, began: float) -> bool:
+        """Report whether the answer is kept. The function may have swallowed the error of reading its source."""
+        try:
+            if "s" in reads and (error := self.item._read_error()):
+                raise error
+            self.answers.add(part, reads, fields, began)
+        except Exception as e:
+            self.error = e
+            return False
+        return True
+
+    def fail_part(self, part: Part, cause: Message, good_start: int) -> None:
+        """Give a part no further call. `good_start` is that of `Health`."""
+        self.answers.fail(part)
+        self.failures.add(part, self._kind.describe(part), cause, good_start)
+
+    def close(self) -> None:
+        """Whatever has ended the object, such as a signal, its finished parts are saved."""
+        self.saver.save()
+        if self._parts:
+            self._parts.close()
+        self.answers.close()
+        self.item._release()
 
     def _identify_source(self) -> str:
         """Return a checksum of the chain's first input. A linked file's stamp would also fit other bytes."""
@@ -79,116 +143,97 @@ class PartWorker:
         if source := fields.get("source"):  # it has `content` if the first step has recorded that
             return str(source.get("content") or source["checksum"])
         if not fields.get("linked"):
-            return self._item.checksum
+            return self.item.checksum
 
         digest = blake2b()  # the agent knows the `content` of a large file in some runs only
-        with self._item._open_file() as file:
+        with self.item._open_file() as file:
             while piece := file.read(1 << 20):
                 digest.update(piece)
         return digest.hexdigest()
 
-    def _is_lost(self) -> bool:
-        return self._connection.has_ended or self._connection.has_left or self._lease.is_revoked
-
-    def _on_tick(self) -> None:
-        """Run in the connection's thread, also while the worker's own is in a long call."""
-        is_ending = self._run.stopping.is_set() or self._connection.has_heard_stop
-        self._saver.save(0 if is_ending else part_answers.SAVE_INTERVAL)
-        self._loop.interrupt_if_late()
+    def is_lost(self) -> bool:
+        return (
+            self._connection.has_ended or self._connection.has_left or self._lease.is_revoked or self.error is not None
+        )
 
     def _send_saved(self, lines: bytes) -> None:
-        if self._may_save:
+        if self._may_save and self._kind.resumes:
             self._connection.save(self._lease.id, lines)
 
-    def _process(self) -> None:
-        item = self._item
-        try:
-            if self._signals.call(self._kind.is_skipped, item):
-                self._send({"content_type": SKIPPED}, ())
-                return
-            with item._reading():
-                self._signals.call(self._answers.load, item, self._lease.fields.get("parts", {}), self._run.version)
-            self._loop.run()
-        except Exception as e:  # such as a full disk for the answers
-            self._saver.save()
-            self._fail(cause_of(e))
+    def conclude(self) -> None:
+        """Answer the agent with a result, a partial one, a failure, or by returning the object."""
+        trial, failure = self._run.trial, self._failure()
+        is_finished = self.is_read and not self.pending and not self.is_lost()
+        if is_finished and not failure and not self.item._read_error():
+            self.saver.end(WORTH_SAVING)
+            self._send({"content_type": self._kind.content_type}, self.answers.result())
             return
 
-        self._conclude()
-
-    def _conclude(self) -> None:
-        loop, trial = self._loop, self._run.trial
-        failure = self._failure()
-        if loop.is_finished and not failure and not self._item._read_error():
-            self._saver.end(WORTH_SAVING)
-            self._send({"content_type": self._kind.content_type}, self._answers.result())
-            return
-
-        self._saver.save()
-        if loop.is_unread:
-            self._fail(failure)
+        self.saver.save()
+        if self.error is not None:
+            self._fail({**cause_of(self.error), "outage_ms": round(1000 * self._run.limiter.outage())})
             return
 
         if trial and self._run.is_at_limit():
-            trial.note_failure(self._item.key, failure)
+            trial.note_failure(self.item.key, failure)
             failure = None
-        elif not loop.is_finished and not loop.doubt:
+        elif not is_finished and not self.doubt:
             self._connection.answer({"op": "return", "id": self._lease.id})
             return
 
-        if self._may_save and self._answers.count and not self._item._read_error(verify=bool(failure)):
+        if self._may_save and self.answers.count and not self.item._read_error(verify=bool(failure)):
             self._send_partial(failure)
         else:
             self._fail(failure)
 
     def _failure(self) -> Message | None:
         """Return the fields of the object's failure, as far as it has one by now."""
-        loop, error = self._loop, self._loop.read_error
+        error = self._read_error
         causes = [cause_of(error)] if error else []
-        if count := self._answers.failed():
-            causes.append(loop.failures.cause(count))
-        if loop.doubt:
-            causes.append(loop.doubt)
+        if count := self.answers.failed():
+            causes.append(self.failures.cause(count))
+        if self.doubt:
+            causes.append(self.doubt)
         if not causes:
             return None
 
         is_input_at_fault = error is None or (isinstance(error, Error) and error.code == "invalid_argument")
-        has_failed_calls = bool(loop.doubt) or loop.failures.has_failed_calls
+        has_failed_calls = bool(self.doubt) or self.failures.has_failed_calls
         return {
             "message": "; ".join(cause["message"] for cause in causes),
             "traceback": causes[-1].get("traceback", ""),
-            "final": is_input_at_fault and (not loop.doubt or bool(self._run.broken)),
+            "final": is_input_at_fault and (not self.doubt or bool(self._run.broken)),
             "bad_input": is_input_at_fault and not has_failed_calls,
-            "lasting": isinstance(error, DamagedVideoError) and not has_failed_calls,
+            "lasting": (isinstance(error, DamagedVideoError) or self.failures.has_killer) and not has_failed_calls,
         }
 
     def _fail(self, failure: Message | None) -> None:
-        self._item._read_error(verify=True)
-        if self._answer_unread(self._lease, self._item):
+        self.item._read_error(verify=True)
+        if answer_unread(self._connection, self._lease, self.item):
             return
 
         self._connection.answer({"op": "fail" if failure else "return", **self._about_item(), **(failure or {})})
         if failure:
-            self._run.log_failure(self._item.key, failure)
+            self._run.log_failure(self.item.key, failure)
 
     def _send_partial(self, failure: Message | None) -> None:
         fields = {"content_type": self._kind.content_type, "partial": {"gaps": self._gaps()}, **(failure or {})}
-        self._send(fields, self._answers.result())
+        self._send(fields, self.answers.result())
         if failure:
-            self._run.log_failure(self._item.key, failure)
+            self._run.log_failure(self.item.key, failure)
 
     def _gaps(self) -> list[list[float]]:
         """Return the periods of a recording's segment that have no answers."""
         if not self._run.is_on_recordings:
             return []
 
-        error = self._loop.read_error
+        error = self._read_error
         losses = error.losses if isinstance(error, DamagedVideoError) else ()
-        is_read = self._loop.is_read and (error is None or bool(losses))
+        is_read = self.is_read and (error is None or bool(losses))
 
         periods = [(loss.start, math.inf if loss.end is None else loss.end) for loss in losses]
         periods += [
-            (start / 1000, math.inf if end is None else end / 1000) for start, end in self._answers.gaps(is_read)
+            (start / 1000, math.inf if end is None else end / 1000) for start, end in self.answers.gaps(is_read)
         ]
 
         gaps: list[list[float]] = []
@@ -199,7 +244,7 @@ class PartWorker:
         return gaps
 
     def _about_item(self) -> Message:
-        return {"id": self._lease.id, "read_source": self._answers.has_read_source}
+        return {"id": self._lease.id, "read_source": self.answers.has_read_source}
 
     def _send(self, fields: Message, lines: Iterable[bytes]) -> None:
         """Send a result in pieces, of which the first has the fields."""

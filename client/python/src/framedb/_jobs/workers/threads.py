@@ -9,15 +9,20 @@ import math
 import signal
 import threading
 import time
+from collections.abc import Callable
+from functools import partial
 
 from ..bar import Bar
 from ..causes import TIMED_OUT
 from ..executor.signals import Signals
-from ..inputs.parts import PartKind
+from ..run import Run
 from ..wire import Message
-from .connection import Bell
-from .part_worker import processing_parts
-from .run import Run
+from .connection import Bell, Connection
+from .file_loop import FileLoop
+from .loop import Loop
+from .part_loop import PartLoop, PartWork
+from .process import refusing_children, reserve_descriptors
+from .turns import Turns
 from .worker import Runner
 
 _log = logging.getLogger("framedb")
@@ -30,23 +35,30 @@ _MAX_NAMED = 10  # objects in the error of a worker that hangs
 _HANG_NOTICE = 5.0  # seconds for which all threads may hang before that is logged
 
 
-def work(run: Run, parts: PartKind | None = None) -> Message:
+def work(run: Run) -> Message:
     """Work until the agent ends the job, and return its `end`, whose `stored` counts for all workers.
 
     A run that has reached its limit, or whose threads all hang, ends by itself.
     """
-    workers, broken = run.workers, {}
+    workers, turns, broken = run.workers, Turns(), {}
+    reserve_descriptors(workers, run.connections)
+
     with (
+        refusing_children(run.target),
         contextlib.closing(Bell()) as bell,
         Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
         contextlib.closing(Bar(run.name)) as bar,
-        processing_parts(run, parts, bar) if parts else contextlib.nullcontext(),
+        contextlib.closing(run.preparer.pool) if run.preparer else contextlib.nullcontext(),
     ):
-        runners = [Runner(run, bar if number == 0 else None) for number in range(workers)]
+        new_loop: Callable[[Connection, Signals], Loop] = partial(FileLoop, run, turns)
+        if run.kind:
+            new_loop = partial(PartLoop, PartWork(run, run.kind, bar), run, turns)
+
+        runners = [Runner(run, bar if number == 0 else None, new_loop) for number in range(run.connections)]
         if workers == 1:
             runners[0].serve(bell, signals)
         else:
-            broken = _Threads(run, runners).serve(signals)
+            broken = _Threads(run, turns, runners).serve(signals)
 
         end = next((end for runner in runners if (end := runner.end())), None) or _last_counts(runners) | broken
         if "progress" in end:
@@ -68,8 +80,8 @@ def _last_counts(runners: list[Runner]) -> Message:
 class _Threads:
     """The caller's thread gets the signals. It waits for connections, because a call that hangs keeps its thread."""
 
-    def __init__(self, run: Run, runners: list[Runner]) -> None:
-        self._run, self._runners = run, runners
+    def __init__(self, run: Run, turns: Turns, runners: list[Runner]) -> None:
+        self._run, self._turns, self._runners = run, turns, runners
         self._errors: list[BaseException] = []
 
     def serve(self, signals: Signals) -> Message:
@@ -107,7 +119,7 @@ class _Threads:
         run, last_free, has_warned = self._run, time.monotonic(), False
 
         while not run.stopping.wait(_TICK) and not any(runner.end() or runner.refusal() for runner in self._runners):
-            calls = run.turns.hanging()
+            calls = self._turns.hanging()
             keys = [lease.fields["key"].removeprefix(run.prefix) for leases in calls.values() for lease in leases]
             if run.trial and len(keys) >= run.trial.left:
                 for key in keys:
@@ -132,7 +144,7 @@ class _Threads:
         if not number:
             return STOP_GRACE
 
-        if count := len(self._run.turns.running()):
+        if count := self._run.limiter.calls_in_progress():
             how = "Ctrl-C again aborts them" if number == signal.SIGINT else f"for at most {TERM_GRACE:.0f} s"
             _log.warning(
                 "job %s starts no further call, and waits for the %d in progress (%s)", self._run.name, count, how
@@ -147,9 +159,7 @@ class _Threads:
 
         deadline = time.monotonic() + self._grace(number)
         for connection in connections:
-            while (
-                not connection.has_ended and time.monotonic() < deadline and connection not in self._run.turns.hanging()
-            ):
+            while not connection.has_ended and time.monotonic() < deadline and connection not in self._turns.hanging():
                 connection.await_end(_TICK)
 
         for connection in connections:

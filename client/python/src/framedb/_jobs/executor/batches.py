@@ -1,0 +1,87 @@
+"""The size of batches, and what a failed batch says about it."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from typing import Any, TypeAlias
+
+from ..bar import printable
+
+_log = logging.getLogger("framedb")
+
+_GOOD_BATCHES = 20  # after which a halved batch is doubled
+
+
+class FailedBatch:
+    """A batch whose halves are tried. It may itself be `within` a half of another."""
+
+    def __init__(self, size: int, cause: str, within: Half | None) -> None:
+        self.size, self.cause, self.within = size, cause, within
+        self.open = size  # the items that have not succeeded yet
+
+
+Half: TypeAlias = tuple[FailedBatch, bool]
+"""True stands for the second half."""
+
+
+class BatchSize:
+    """How many items the function gets at once. Go follows the same cases, in client/testdata/batches.json."""
+
+    def __init__(self, name: str, limit: int) -> None:
+        self._name, self._limit, self.size = name, limit, limit
+        self._lock = threading.Lock()
+        self._good = 0  # full batches since the size has changed
+        self._has_warned = False
+
+    def note_success(self, count: int, half: Half | None) -> None:
+        """Follow a batch that has succeeded. It may come from a half of one that has failed."""
+        if not half:
+            self._note_good(count)
+
+        while half:
+            failed = half[0]
+            failed.open -= count
+            if not failed.open:
+                self._halve(failed.size, failed.cause)
+            half = failed.within
+
+    def _note_good(self, count: int) -> None:
+        with self._lock:
+            self._good += count >= self.size
+            if self._good >= _GOOD_BATCHES:
+                self.size, self._good = min(2 * self.size, self._limit), 0
+
+    def _halve(self, count: int, cause: str) -> None:
+        """Follow a batch that has failed, although each of its items has then succeeded."""
+        with self._lock:
+            self.size, self._good = min(self.size, count // 2), 0
+            has_warned, self._has_warned = self._has_warned, True
+
+        if not has_warned:
+            note = "job %s: a batch of %d has failed, but none of its items alone, so batches are halved: %.500s"
+            _log.warning(note, self._name, count, printable(cause))
+
+    def end_batches(self) -> None:
+        """Follow a call that has reordered its list."""
+        with self._lock:
+            limit, self._limit, self.size = self._limit, 1, 1
+
+        if limit > 1:
+            note = "job %s: the function has reordered its list, so it gets one item at a time from now on: %s"
+            _log.warning(note, self._name, "sort a copy, and return the results in the order of the items")
+
+
+class ReorderedError(Exception):
+    """The function has reordered its list, so nobody knows which result belongs to which item."""
+
+
+def check_order(given: list[Any], items: list[Any]) -> None:
+    """Raise ReorderedError if the items that remain in the function's list have another order than before."""
+    known = set(map(id, items))
+    remaining = [id(item) for item in given if id(item) in known][: len(items)]  # the rest pads a short batch
+
+    # They must be a subsequence. `prepare` may return one object for several inputs, so positions do not tell.
+    following = map(id, items)
+    if not all(identity in following for identity in remaining):
+        raise ReorderedError

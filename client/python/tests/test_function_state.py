@@ -1,0 +1,133 @@
+"""Functions that keep a state between calls, or change what they get."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import threading
+from typing import Any
+
+import pytest
+from jobs import Folder
+from numbered import Numbered, RefusedError, answer
+from test_executor import only
+
+import framedb
+
+
+class FrameCounter:
+    """Counts the frames of each thread since a restart, and raises an error once."""
+
+    def __init__(self, error: type[BaseException] | None = None) -> None:
+        self._thread, self._error = threading.local(), error
+
+    def __call__(self, frame: framedb.JobFrame) -> dict[str, int]:
+        self._thread.count = 1 if frame.restarted else getattr(self._thread, "count", 0) + 1
+        if frame.number == 19 and (error := self._error):
+            self._error = None
+            raise error
+        return {"n": self._thread.count}
+
+
+@only("frames")
+def test_ordered_frames_stay_on_one_thread(inputs: Numbered) -> None:
+    inputs.fill(240, objects=8)
+    inputs.run(FrameCounter(), workers=4, timeout=600)
+    assert inputs.answers() == list(range(1, 31)) * 8
+
+
+@only("frames")
+@pytest.mark.parametrize("error", [ValueError, KeyboardInterrupt])
+@pytest.mark.parametrize("resume", [True, False])
+def test_video_restarts_where_resume_says(
+    db: framedb.FrameDB, inputs: Numbered, error: type[BaseException], resume: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    inputs.fill(30)
+    job, counter = db.job(inputs.folder.path, inputs.folder.name, fps=0, resume=resume), FrameCounter(error)
+    with contextlib.suppress(KeyboardInterrupt):
+        job.run(counter)
+    job.run(counter)
+
+    assert inputs.answers() == ([*range(1, 20), *range(1, 12)] if resume else list(range(1, 31)))
+    assert caplog.text.count("resume=False") == resume
+
+
+@only("frames")
+def test_video_without_resume_ignores_saved_frames_and_fails_whole(db: framedb.FrameDB, inputs: Numbered) -> None:
+    inputs.fill(4)
+    inputs.run(answer, limit=2)
+    job, calls = db.job(inputs.folder.path, inputs.folder.name, fps=0, resume=False), []
+
+    with pytest.raises(framedb.JobFailedError, match="ZeroDivisionError"):
+        job.run(lambda frame: calls.append(frame.number) or {"n": 1 / (frame.number - 2)})
+    assert calls == [0, 1, 2] * 3
+
+    with pytest.raises(framedb.InvalidArgumentError, match="give fps too"):
+        framedb.job(inputs.folder.path, inputs.folder.name, resume=False)
+
+
+@only("frames")
+def test_refusal_is_no_restart_and_the_pixels_are_fresh(inputs: Numbered) -> None:
+    inputs.fill(2)
+    seen = []
+
+    def function(frame: framedb.JobFrame) -> None:
+        pixels = frame.numpy(copy=False)
+        seen.append((frame.restarted, frame.position, pixels.any()))
+        pixels[:], frame.position = 0, -1
+        if len(seen) == 2:
+            raise RefusedError
+
+    inputs.run(function)
+    assert seen == [(True, 0, True), (False, 0.04, True), (False, 0.04, True)]
+
+
+@only("frames")
+def test_resume_is_silent_if_the_function_ignores_restarted(inputs: Numbered, caplog: pytest.LogCaptureFixture) -> None:
+    inputs.fill(4)
+    inputs.run(answer, limit=2)
+    inputs.run(answer)
+    assert not caplog.text
+
+
+@only("rows")
+@pytest.mark.parametrize("error", [ValueError, RefusedError])
+def test_row_is_fresh_for_each_attempt(inputs: Numbered, error: type[Exception]) -> None:
+    inputs.folder.put({"a.jsonl": json.dumps({"messages": [{"text": "a"}]}).encode()})
+    sent = []
+
+    def function(row: framedb.JobRow) -> None:
+        row["messages"][0]["text"] += "!"
+        row["messages"].insert(0, "system")
+        sent.append(json.dumps(row["messages"]))
+        if len(sent) == 1:
+            raise error
+
+    inputs.run(function)
+    assert sent == ['["system", {"text": "a!"}]'] * 2
+
+
+@pytest.mark.parametrize("limits", [[None], [4, None]])
+def test_source_counts_for_its_batch_and_the_later_rows(db: framedb.FrameDB, folder: Folder, limits: list[Any]) -> None:
+    def function(rows: list[framedb.JobRow]) -> list[Any]:
+        if not remembered:
+            remembered.append(rows[-1].source.text())
+        return [{"dose": remembered[0]}] * len(rows)
+
+    step = db.job(folder.job, f"{folder.name}-next", rows=True)
+    for dose in "50 mg", "5 mg":
+        remembered: list[str] = []
+        folder.put({"dose": dose.encode()})
+        folder.job.run(lambda _: [{"n": n} for n in range(8)])
+
+        for limit in limits:
+            step.run(function, batch=4, limit=limit)
+        assert step.table()["dose"].to_pylist() == [dose] * 8
+
+
+@only("rows")
+def test_number_counts_for_its_batch(inputs: Numbered) -> None:
+    for lines in b"a\nb\nc\n", b"x\na\nb\nc\n":
+        inputs.folder.put({"a.csv": b"text\n" + lines})
+        inputs.run(lambda rows: [{"n": rows[0].number + i} for i in range(len(rows))], batch=4)
+    assert inputs.answers() == [0, 1, 2, 3]
