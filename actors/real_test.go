@@ -269,7 +269,9 @@ func TestRemoveLeavesNothing(t *testing.T) {
 	}
 	fx.expectNoTag(m) // a separate job removes it
 	for _, dir := range []string{m.cfg.Dir, m.SocketDir()} {
-		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		left, err := os.ReadDir(dir)
+		left = slices.DeleteFunc(left, func(e os.DirEntry) bool { return e.Name() == ".used-ports.json" })
+		if err != nil || len(left) > 0 {
 			t.Errorf("%s has %v (%v)", dir, left, err)
 		}
 	}

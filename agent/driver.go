@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 func (a *agent) openDriver(ctx context.Context) error {
@@ -39,6 +40,7 @@ func (a *agent) processConfig() process.Config {
 
 func (a *agent) openProcesses(context.Context) error {
 	cfg := a.processConfig()
+	cfg.CreateIndex = a.createIndex
 	if config.ExtraOf(&a.cfg).LocalOnly {
 		cfg.LoopbackBuckets = a.isOnlyNode
 	}
@@ -53,6 +55,16 @@ func (a *agent) openProcesses(context.Context) error {
 	a.driver, a.storage = driver, a.sqlite
 	a.lifecycle.started("process driver", a.sqlite.Close)
 	return nil
+}
+
+// createIndex implements process.Config.CreateIndex. This agent may be rolled back until all have data
+// format 10, and the earlier version would then start servers that refuse their cluster's login.
+func (a *agent) createIndex(name wire.ClusterName) (index uint64, ok bool) {
+	row, exists := a.store.View().Cluster(name)
+	if !exists || !a.features().Allows(feature.Checkpoints) {
+		return 0, false
+	}
+	return row.CreateIndex, true
 }
 
 // isOnlyNode reports whether no other node has registered, so that no other machine needs a bucket's database.

@@ -71,9 +71,10 @@ func (a *clusterApply) run(ctx context.Context) error {
 	if err := a.move(ctx); err != nil {
 		return err
 	}
-	// A server that cannot be given the passwords must not keep others from starting.
+	// A server that cannot be given the passwords or the login must not keep others from starting.
 	passwordErr := a.updatePasswords(ctx)
-	return cmp.Or(a.startAndEnd(ctx), passwordErr)
+	loginErr := a.introduceLogin(ctx)
+	return cmp.Or(a.startAndEnd(ctx), passwordErr, loginErr)
 }
 
 // startAndEnd starts the missing servers and removes the surplus members.

@@ -55,6 +55,10 @@ type Config struct {
 	// Passwords returns further passwords that the servers accept; nil means none.
 	// Observe notices a change, and Apply passes it to the running servers.
 	Passwords redisacl.Source
+	// CreateIndex returns the create index of a cluster, which is part of the login between its servers.
+	// While ok is false, a cluster on one node that lacks such a login gets none. New does not call it.
+	// Nil means the index 0 for all clusters.
+	CreateIndex func(wire.ClusterName) (index uint64, ok bool)
 	// TLS is nil if the agent has no certificates.
 	TLS *deploy.TLS
 	// Host is the IP address that the processes listen on and announce. An existing cluster

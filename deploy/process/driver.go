@@ -93,6 +93,7 @@ func (d *Driver) openDirs() error {
 	if err != nil {
 		return err
 	}
+	var mentioned []int
 	for _, name := range names {
 		c, err := d.load(name, procs)
 		if err != nil {
@@ -101,9 +102,13 @@ func (d *Driver) openDirs() error {
 		d.ports.own(c.forwarder.Port)
 		for _, m := range c.members {
 			d.ports.own(m.file.RedisPort, m.file.SentinelPort)
+			mentioned = append(mentioned, m.sentinel().knownPorts()...)
 		}
 	}
-	return d.openStorage()
+	if err := d.openStorage(); err != nil {
+		return err
+	}
+	return d.openPortHistory(mentioned)
 }
 
 // sweepRemoved deletes the leftovers of interrupted removals.
@@ -197,7 +202,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 }
 
 func (d *Driver) filesLost(c *cluster) bool {
-	return !c.complete() || !stamped(c.dir, d.accepted()) || d.isStranded(c)
+	return !c.complete() || !stamped(c.dir, d.accepted()) || d.isStranded(c) || d.pendingUser(c) != ""
 }
 
 func (d *Driver) observeMember(t *dirLock, c *cluster, m *member) (seen deploy.Member, err error) {

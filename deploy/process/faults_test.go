@@ -188,7 +188,7 @@ func TestInterruptedCreateIsRemovable(t *testing.T) {
 	if err := fx.Remove(fx.ctx, "alpha"); err != nil {
 		t.Error(err)
 	}
-	if left, err := os.ReadDir(fx.cfg.Dir); err != nil || len(left) != 0 {
+	if left, err := leftIn(fx.cfg.Dir); err != nil || len(left) != 0 {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }
@@ -270,7 +270,7 @@ func TestRefusedNamesChangeNothing(t *testing.T) {
 	if err := fx.Apply(fx.ctx, "alpha", wire.ClusterSpec{}); !errors.Is(err, wire.ErrInvalidArgument) {
 		t.Errorf("apply an empty spec: %v", err)
 	}
-	if left, err := os.ReadDir(fx.cfg.Dir); err != nil || len(left) != 0 {
+	if left, err := leftIn(fx.cfg.Dir); err != nil || len(left) != 0 {
 		t.Errorf("left: %v, %v", left, err)
 	}
 }
@@ -295,7 +295,7 @@ func TestDriverRecoversFromKillAtAnyPoint(t *testing.T) {
 		if err := fx.Remove(fx.ctx, "alpha"); err != nil {
 			t.Fatal(err)
 		}
-		left, err := os.ReadDir(fx.cfg.Dir)
+		left, err := leftIn(fx.cfg.Dir)
 		if n := len(fx.processes()); n != 0 || len(left) != 0 || err != nil {
 			t.Fatalf("killed after %d ms: %d processes, %v, %v are left", i*4, n, left, err)
 		}

@@ -205,6 +205,13 @@ func (fx *fixture) synced(name wire.ClusterName, replicas int) deploy.Member {
 	return master
 }
 
+func (fx *fixture) must(err error) {
+	fx.t.Helper()
+	if err != nil {
+		fx.t.Fatal(err)
+	}
+}
+
 // eventually polls until check returns nil, for at most a minute.
 func (fx *fixture) eventually(check func() error) {
 	fx.t.Helper()

@@ -23,12 +23,14 @@ import (
 //	<cluster>/spec.json            the spec of the last Apply
 //	<cluster>/born                 present once a Redis of the cluster may have been started
 //	<cluster>/part.json            deploy.Part, in a cluster across nodes
+//	<cluster>/login.json           peerLogin, in a cluster on one node
 //	<cluster>/passwords.stamp      see stampName
 //	<cluster>/forwarder.conf       forwarderFile, with forwarder.log and forwarder.pid
 //	<cluster>/<ordinal>/ports.json memberFile
 //	<cluster>/<ordinal>/redis.conf, redis.log, redis.pid, appendonlydir/
 //	<cluster>/<ordinal>/sentinel.conf, sentinel.log, sentinel.pid
 //	.tls/                          see tlsDir
+//	.used-ports.json               see usedPortsName
 //	.removed-*                     directories that Remove is deleting
 const (
 	specName        = "spec.json"
@@ -54,6 +56,7 @@ type cluster struct {
 	spec    wire.ClusterSpec
 	marked  bool      // the file "born" is there
 	members []*member // by ordinal
+	login   peerLogin
 
 	// In a cluster across nodes, part identifies the only member here. others are the members
 	// elsewhere, if the caller knows them.
@@ -93,7 +96,7 @@ type member struct {
 	ordinal       int
 	dir           string
 	file          memberFile
-	peer          string          // see peerUser
+	login         peerLogin       // that of its cluster
 	reconstructed bool            // ports.json was missing, so file is reconstructed
 	procs         map[kind][]proc // its processes, if the process table was scanned
 }
@@ -117,7 +120,7 @@ func (m *member) server(kind kind) server {
 	if kind == sentinelServer {
 		port = m.file.SentinelPort
 	}
-	return server{kind: kind, dir: m.dir, Endpoint: wire.Endpoint{Host: m.file.Host, Port: port}, procs: m.procs[kind], peer: m.peer}
+	return server{kind: kind, dir: m.dir, Endpoint: wire.Endpoint{Host: m.file.Host, Port: port}, procs: m.procs[kind], login: m.login}
 }
 
 func (d *Driver) clusterDir(name wire.ClusterName) string {
@@ -140,6 +143,7 @@ func (c *cluster) member(ordinal int) *member {
 }
 
 func (c *cluster) insert(m *member) {
+	m.login = c.login
 	c.members = append(c.members, m)
 	slices.SortFunc(c.members, func(a, b *member) int { return a.ordinal - b.ordinal })
 }
@@ -169,7 +173,7 @@ func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 		return nil, err
 	}
 	for _, ordinal := range ordinals {
-		m := &member{id: name.Member(ordinal), ordinal: ordinal, dir: c.memberDir(ordinal), peer: peerUser(c.part)}
+		m := &member{id: name.Member(ordinal), ordinal: ordinal, dir: c.memberDir(ordinal)}
 		known, err := m.read(procs)
 		if err != nil {
 			return nil, err
@@ -178,7 +182,7 @@ func (d *Driver) load(name wire.ClusterName, procs table) (*cluster, error) {
 			c.insert(m)
 		}
 	}
-	return c, nil
+	return c, c.readLogin()
 }
 
 // readSpec reads the spec, the part and the "born" mark. A damaged spec counts as missing, and the

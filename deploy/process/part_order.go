@@ -12,20 +12,15 @@ import (
 	"github.com/framedb/framedb/deploy"
 )
 
-// peerUser returns the ACL user as which the servers of a cluster across nodes log in to each
-// other. Clusters reuse ports, so a server that was away may reach one of another cluster,
-// which must refuse it. The name is empty for a cluster on one node.
-func peerUser(p *deploy.Part) string {
-	if p == nil {
-		return ""
-	}
-	return fmt.Sprintf("framedb-peer-%s-%d", p.Cluster, p.Created)
+// loginOfPart returns the login of a cluster across nodes, which has it from its first start.
+func loginOfPart(p *deploy.Part) peerLogin {
+	return peerLogin{User: peerUser(p.Cluster, p.Created), Accepted: true, Used: true}
 }
 
 // sentinelID returns the ID of a member's Sentinel. It stays the same when the member moves,
 // so the others never count a Sentinel that is gone.
 func sentinelID(p *deploy.Part, ordinal int) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", peerUser(p), ordinal))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s/%d", peerUser(p.Cluster, p.Created), ordinal))
 	return hex.EncodeToString(sum[:20])
 }
 
@@ -95,7 +90,8 @@ func (a *clusterApply) preparePart(ctx context.Context, p deploy.Part) (*member,
 		return nil, fmt.Errorf("prepare %s: %w", p.ID(), err)
 	}
 	m := a.c.member(p.Ordinal)
-	m.peer, m.reconstructed = peerUser(&p), false
+	m.reconstructed = false
+	a.c.setLogin(loginOfPart(&p))
 	if err := a.observe(); err != nil {
 		return nil, err
 	}

@@ -64,15 +64,9 @@ func (a *clusterApply) updatePasswords(ctx context.Context) error {
 	if stamped(a.c.dir, a.passwords) {
 		return nil
 	}
-	var running []server
-	for _, m := range a.c.members {
-		running = append(running, m.redis(a.Driver), m.sentinel())
-	}
-	running = slices.DeleteFunc(running, func(s server) bool { return !a.running[s.conf()] })
 	return stampAfter(a.c.dir, a.passwords, func() error {
 		for _, step := range []passwordStep{a.addLogins, a.useOwnPassword, a.dropOtherLogins} {
-			// Report only the first error: the cluster's status has one line.
-			if err := cmp.Or(parallel(running, func(s server) error { return a.runStep(ctx, s, step) })...); err != nil {
+			if err := a.runOnAll(ctx, "passwords", step); err != nil {
 				return err
 			}
 		}
@@ -83,9 +77,21 @@ func (a *clusterApply) updatePasswords(ctx context.Context) error {
 
 type passwordStep func(context.Context, *redis.Client, server) error
 
+// runOnAll runs step on all running servers. what names the subject of the update for an error.
+func (a *clusterApply) runOnAll(ctx context.Context, what string, step passwordStep) error {
+	var running []server
+	for _, m := range a.c.members {
+		running = append(running, m.redis(a.Driver), m.sentinel())
+	}
+	running = slices.DeleteFunc(running, func(s server) bool { return !a.running[s.conf()] })
+
+	// Report only the first error: the cluster's status has one line.
+	return cmp.Or(parallel(running, func(s server) error { return a.runStep(ctx, s, what, step) })...)
+}
+
 // runStep runs step on one server. It logs in with the first password that works, because
 // after a restart of the agent the server may know only the former password.
-func (a *clusterApply) runStep(ctx context.Context, s server, step passwordStep) (err error) {
+func (a *clusterApply) runStep(ctx context.Context, s server, what string, step passwordStep) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*queryTimeout)
 	defer cancel()
 	for _, password := range a.passwords.Admin {
@@ -101,7 +107,7 @@ func (a *clusterApply) runStep(ctx context.Context, s server, step passwordStep)
 	if !errors.As(err, &refusal) {
 		err = errors.New("it does not answer") // the text goes into the cluster's status, so it must not vary
 	}
-	return wire.Errorf(wire.CodeUnavailable, "update the passwords of %s at %s: %v", s.kind, address(s.Endpoint), err)
+	return wire.Errorf(wire.CodeUnavailable, "update the %s of %s at %s: %v", what, s.kind, address(s.Endpoint), err)
 }
 
 func (a *clusterApply) addLogins(ctx context.Context, rdb *redis.Client, s server) error {
@@ -117,15 +123,7 @@ func (a *clusterApply) useOwnPassword(ctx context.Context, rdb *redis.Client, s 
 	if s.kind == redisServer {
 		return rdb.ConfigSet(ctx, "masterauth", a.cfg.Password).Err()
 	}
-	// Setting a password closes the Sentinel's connections, even if the password is unchanged.
-	have, err := rdb.Do(ctx, "SENTINEL", "CONFIG", "GET", "sentinel-pass").StringSlice()
-	if err != nil || slices.Equal(have, []string{"sentinel-pass", a.cfg.Password}) {
-		return err
-	}
-	if err := rdb.Do(ctx, "SENTINEL", "SET", wire.MasterName, "auth-pass", a.cfg.Password).Err(); err != nil {
-		return err
-	}
-	return rdb.Do(ctx, "SENTINEL", "CONFIG", "SET", "sentinel-pass", a.cfg.Password).Err()
+	return setSentinelCredential(ctx, rdb, "pass", a.cfg.Password)
 }
 
 func (a *clusterApply) dropOtherLogins(ctx context.Context, rdb *redis.Client, s server) error {
@@ -134,12 +132,17 @@ func (a *clusterApply) dropOtherLogins(ctx context.Context, rdb *redis.Client, s
 
 // accept makes a running server accept exactly these logins.
 func (s server) accept(ctx context.Context, rdb *redis.Client, logins redisacl.Logins) error {
-	if s.peer != "" {
-		if err := rdb.Do(ctx, append([]any{"ACL", "SETUSER"}, logins.Alias(s.peer)...)...).Err(); err != nil {
+	if s.login.User != "" {
+		if err := s.setPeerPasswords(ctx, rdb, logins); err != nil {
 			return err
 		}
 	}
 	return logins.Apply(ctx, rdb, s.appRules())
+}
+
+// setPeerPasswords creates or updates the user of the cluster's own login.
+func (s server) setPeerPasswords(ctx context.Context, rdb *redis.Client, logins redisacl.Logins) error {
+	return rdb.Do(ctx, append([]any{"ACL", "SETUSER"}, logins.Alias(s.login.User)...)...).Err()
 }
 
 func (s server) appRules() redisacl.Rules {

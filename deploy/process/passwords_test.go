@@ -131,7 +131,7 @@ func TestServersReachEachOtherAfterAPasswordChange(t *testing.T) {
 	for _, m := range members {
 		for _, p := range []deploy.Process{m.Redis, m.Sentinel} {
 			fx.wantCode("WRONGPASS", p, "old", "PING")
-			fx.wantCode("", p, password, "CLIENT KILL USER default") // everybody has to log in again
+			fx.wantCode("", p, password, "CLIENT KILL USER framedb-peer-alpha-0") // everybody has to log in again
 		}
 	}
 	fx.eventually(func() error {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -28,15 +29,28 @@ type ports struct {
 	owned map[int]bool
 	// claims has the ports that are taken, and at which no server listens yet.
 	claims map[int]io.Closer
+	// freed has the ports of former servers, oldest first.
+	freed []int
+	// save records the used ports for the next driver. It is called with mu held.
+	save func(used []int)
 }
 
-func newPorts() ports { return ports{owned: map[int]bool{}, claims: map[int]io.Closer{}} }
+func newPorts() ports {
+	return ports{owned: map[int]bool{}, claims: map[int]io.Closer{}, save: func([]int) {}}
+}
 
 func (p *ports) own(ports ...int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range ports {
-		p.owned[n] = true
+		p.ownLocked(n)
+	}
+}
+
+func (p *ports) ownLocked(port int) {
+	if port != 0 {
+		p.owned[port] = true
+		p.freed = slices.DeleteFunc(p.freed, func(n int) bool { return n == port })
 	}
 }
 
@@ -47,6 +61,8 @@ func (p *ports) release(ports ...int) {
 		delete(p.owned, n)
 		p.dropClaimLocked(n)
 	}
+	p.noteFreedLocked(ports)
+	p.saveLocked()
 }
 
 // dropClaim ends the claim of a port at which a server listens now.
@@ -84,10 +100,11 @@ func (p *ports) claimLocked(e wire.Endpoint) bool {
 }
 
 // take reserves and claims the first port in first..last that is neither reserved, claimed nor in use.
+// It takes a freed port only if there is no other.
 func (p *ports) take(ctx context.Context, host string, first, last int) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for n := first; n <= last; n++ {
+	for n := range p.candidatesLocked(first, last) {
 		// The claim comes first, because another agent drops its claim once its server listens.
 		e := wire.Endpoint{Host: host, Port: n}
 		if p.owned[n] || !p.claimLocked(e) {
@@ -96,7 +113,8 @@ func (p *ports) take(ctx context.Context, host string, first, last int) (int, er
 
 		free, err := portIsFree(ctx, e)
 		if free {
-			p.owned[n] = true
+			p.ownLocked(n)
+			p.saveLocked()
 			return n, nil
 		}
 

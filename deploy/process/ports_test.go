@@ -1,6 +1,7 @@
 package process
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/proctest"
@@ -28,5 +29,22 @@ func TestPortsOfTwoAgentsDifferBeforeAServerListens(t *testing.T) {
 	first.release(port)
 	if got := take(&second); got != port {
 		t.Errorf("got port %d, want the released port %d", got, port)
+	}
+}
+
+func TestPortsAreReusedLastAndOldestFirst(t *testing.T) {
+	p := newPorts()
+	p.release(4002, 3999, 4000, 4005, 4003)
+	p.own(4002)
+	p.release(4002)
+	if got, want := slices.Collect(p.candidatesLocked(4000, 4004)), []int{4001, 4004, 4000, 4003, 4002}; !slices.Equal(got, want) {
+		t.Errorf("got the order %v, want %v", got, want)
+	}
+
+	for n := range maxFreedPorts - 2 {
+		p.release(6379 + n)
+	}
+	if got, want := slices.Collect(p.candidatesLocked(4000, 4004)), []int{4000, 4001, 4004, 4003, 4002}; !slices.Equal(got, want) {
+		t.Errorf("after many removals: got the order %v, want %v", got, want)
 	}
 }

@@ -57,7 +57,7 @@ func TestClusterIsCreatedAndRemoved(t *testing.T) {
 		t.Errorf("processes %v are left", left)
 	}
 	for _, dir := range []string{fx.cfg.Dir, fx.cfg.SocketDir} {
-		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
+		if left, err := leftIn(dir); err != nil || len(left) != 0 {
 			t.Errorf("%s holds %v, %v", dir, left, err)
 		}
 	}

@@ -57,7 +57,7 @@ func TestQuarantineKeepsNothingOfEmptyCluster(t *testing.T) {
 			t.Errorf("%q, %v", dir, err)
 		}
 	}
-	if left, err := os.ReadDir(fx.cfg.Dir); err != nil || len(left) != 0 {
+	if left, err := leftIn(fx.cfg.Dir); err != nil || len(left) != 0 {
 		t.Errorf("%v are left, %v", left, err)
 	}
 }

@@ -22,8 +22,8 @@ func commonConf(cfg *Config, s server, p redisacl.Passwords, spec *wire.ClusterS
 	if !isSinglePassword(p) {
 		p.Logins().Configure(f, s.appRules())
 	}
-	if s.peer != "" {
-		f.Set("user", p.Logins().Alias(s.peer)...)
+	if s.login.User != "" {
+		f.Set("user", p.Logins().Alias(s.login.User)...)
 	}
 	f.Set("daemonize", "no")
 	f.Set("supervised", "no")
@@ -43,8 +43,10 @@ func redisConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.ClusterSp
 	f.Set("masterauth", redisconf.Quoted(cfg.Password))
 	f.Set("unixsocket", redisconf.Quoted(s.socket))
 	f.Set("unixsocketperm", 777)
-	if s.peer != "" {
-		f.Set("masteruser", s.peer)
+	if s.login.Accepted {
+		f.Set("masteruser", s.login.User)
+	}
+	if spec.AcrossNodes {
 		f.Set("min-replicas-to-write", 1)
 		f.Set("min-replicas-max-lag", guardLag)
 		f.Set("replica-priority", 0) // Sentinel must not promote it until actors/instance sees that it has data

@@ -63,6 +63,9 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 	if err := a.updatePasswords(ctx); err != nil {
 		return err
 	}
+	if err := a.introduceLogin(ctx); err != nil {
+		return err
+	}
 	return a.restart(ctx, m)
 }
 

@@ -90,9 +90,9 @@ func sentinelConf(cfg *Config, p redisacl.Passwords, s server, spec *wire.Cluste
 	f.Set("sentinel deny-scripts-reconfig", "yes")
 	f.Set("sentinel monitor", masterName, k.claim.Master.Host, k.claim.Master.Port, spec.Quorum)
 	f.Set("sentinel auth-pass", masterName, cfg.Password)
-	if s.peer != "" {
-		f.Set("sentinel auth-user", masterName, s.peer)
-		f.Set("sentinel sentinel-user", s.peer)
+	if s.login.Accepted {
+		f.Set("sentinel auth-user", masterName, s.login.User)
+		f.Set("sentinel sentinel-user", s.login.User)
 	}
 	f.Set("sentinel down-after-milliseconds", masterName, spec.DownAfter)
 	f.Set("sentinel failover-timeout", masterName, spec.FailoverTimeout)

@@ -51,8 +51,8 @@ type server struct {
 	dir  string // holds the server's configuration, log and pid file
 	wire.Endpoint
 	socket string
-	tls    bool   // it starts, or started, with TLS; see provideTLS
-	peer   string // see peerUser
+	tls    bool // it starts, or started, with TLS; see provideTLS
+	login  peerLogin
 	procs  []proc // its processes, if the process table was scanned
 	// program and answers are set for databases and forwarders. They are the executable and
 	// its readiness check.

@@ -104,6 +104,7 @@ func awaitProcessesMatch(t *testing.T, p *agenttest.Agent, phase string, after t
 		if status == http.StatusNotFound {
 			pids = append(pids, p.ForwarderPIDs()...)
 			left, _ := os.ReadDir(filepath.Join(p.Dir, "process"))
+			left = slices.DeleteFunc(left, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), ".used-ports.json") })
 			if len(pids) != 0 || len(left) != 0 {
 				return fmt.Errorf("killed %v into %s: the store has nothing, but %d processes and %v are there", after, phase, len(pids), left)
 			}
