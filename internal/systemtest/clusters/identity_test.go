@@ -2,15 +2,21 @@ package clusters
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/deploy/forward"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )
@@ -82,4 +88,89 @@ func TestStoreFollowsItsNameAndNotItsAddress(t *testing.T) {
 			wantKeys(t, remoteStore(a, "beta"), "")
 		})
 	}
+}
+
+// The script gives its client of the cluster c the addresses of beta, as if beta had inherited them.
+func TestPythonRefusesTheServersOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	a := agenttest.StartWithSource(t)
+	a.Framedb("cluster create beta --node-tag node-1 --replicas 1", 0)
+
+	const script = `
+cluster = db._data.route("cam-1").cluster
+(own,), (foreign,) = cluster.members, db._client.request("GET", "/v1/instances", query={"cluster": "beta"}).json()
+
+def port():
+    cluster.close()
+    return int(cluster.run(lambda connection: connection.execute("CONFIG", "GET", "port"))[1])
+
+cluster.set_members([foreign])
+assert port() == own["port"], "a call must find the new members"
+
+cluster.recheck = lambda: None
+cluster.set_members([foreign, own])
+assert port() == own["port"], "a foreign Sentinel must be skipped"
+
+named = [(foreign["host"], foreign["port"])]
+cluster._query_sentinels = lambda: named.pop() if named else (own["host"], own["port"])
+assert port() == own["port"], "a foreign master must be refused"
+`
+	_, err := agenttest.Output(a.Python(t.Context(), script))
+	agenttest.Must(t, err)
+}
+
+// While no agent runs, the forwarder's file lists addresses that another cluster has inherited.
+func TestStableAddressRefusesTheServersOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	a := agenttest.Start(t)
+	var own, foreign struct {
+		Listen wire.Endpoint
+		forward.Config
+	}
+	path := func(name string) string { return filepath.Join(a.ClusterDir(name), "forwarder.conf") }
+	for name, file := range map[string]any{"alpha": &own, "beta": &foreign} {
+		a.Framedb("cluster create "+name+" --node-tag node-1 --replicas 1", 0)
+		text, err := os.ReadFile(path(name))
+		agenttest.Must(t, errors.Join(err, json.Unmarshal(text, file)))
+	}
+	a.MustStop()
+
+	own.Members, own.Sentinels = append(own.Members, foreign.Members...), foreign.Sentinels
+	text, err := json.Marshal(own)
+	agenttest.Must(t, errors.Join(err, os.WriteFile(path("alpha"), text, 0o600)))
+
+	addr := net.JoinHostPort(own.Listen.Host, strconv.Itoa(own.Listen.Port))
+	rdb := redis.NewClient(&redis.Options{Addr: addr, Password: a.Password(), Protocol: 2, ReadTimeout: polltest.Timeout})
+	defer rdb.Close()
+	if got, err := rdb.ConfigGet(t.Context(), "port").Result(); err != nil || got["port"] != strconv.Itoa(own.Members[0].Port) {
+		t.Errorf("got %v, %v, want alpha's master at %v", got, err, own.Members[0])
+	}
+}
+
+// Until the last agent is upgraded, an agent may go back to a version whose servers would refuse the login.
+func TestLoginWaitsForTheLastAgentOfTheRelease(t *testing.T) {
+	_, release := agenttest.Release(t)
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 1)
+	upgraded, last := d.Agents[0], d.Add("n2", "FRAMEDB_NODE_TAG=other")
+	upgraded.Binary, last.Binary = release, release
+	d.StartReady()
+	upgrade := func(a *agenttest.Agent) {
+		a.MustStop()
+		a.Binary = agenttest.Binary()
+		d.StartReady()
+	}
+	hasLogin := func() bool {
+		_, err := os.Stat(filepath.Join(upgraded.ClusterDir("alpha"), "login.json"))
+		return err == nil
+	}
+
+	upgrade(upgraded)
+	upgraded.Framedb("cluster create alpha --node-tag node-1 --replicas 1", 0)
+	if hasLogin() {
+		t.Error("got a login beside an agent of the release, want none")
+	}
+
+	upgrade(last)
+	polltest.Until(t, "the cluster gets its login", polltest.Holds(hasLogin))
 }

@@ -173,7 +173,7 @@ class Data:
                 cluster = Cluster(name, password, self._client.settings.retry_for)
                 cluster.dialer = Dialer(partial(self._authority, self._client))
                 # Clusters are used only through this object. A cycle of references would keep connections open.
-                cluster.recheck_tls = partial(Data._recheck_tls, weakref.proxy(self), name)
+                cluster.recheck = partial(Data._recheck, weakref.proxy(self), name)
                 self._clusters[name] = cluster
             cluster.agent_reaches = partial(self._agent_reaches, self._client, fields["source_id"], fields["node_tag"])
             cluster.set_members(fields["members"])
@@ -200,16 +200,18 @@ class Data:
             return isinstance(e, NotFoundError) and not e.field
         return True
 
-    def _recheck_tls(self, name: str) -> None:
-        """Ask in the background whether the cluster's TLS was switched, because a hung agent must not delay a retry."""
+    def _recheck(self, name: str) -> None:
+        """Ask in the background for the cluster's TLS and members, because a hung agent must not delay a retry."""
 
         def recheck() -> None:
             with contextlib.suppress(Error, KeyError, ReferenceError):
                 status = self._client.request("GET", path("clusters", name)).json()["status"]
                 self._clusters[name].dialer.state = status.get("tls") or ""
+                if members := self._client.request("GET", path("instances"), query={"cluster": name}).json():
+                    self._clusters[name].set_members(members)
 
         if not (self._rechecking and self._rechecking.is_alive()):
-            self._rechecking = threading.Thread(target=recheck, daemon=True, name="framedb tls")
+            self._rechecking = threading.Thread(target=recheck, daemon=True, name="framedb cluster")
             with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
                 self._rechecking.start()
 

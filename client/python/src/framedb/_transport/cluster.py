@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import re
 import socket
 import threading
 import time
@@ -24,6 +25,7 @@ _MAX_IDLE = 8
 _SENTINEL_TIMEOUT = 1.0  # seconds for an answer, before the next one is asked
 _SOCKET_RETRY = 60.0  # seconds until a socket that timed out is tried again, which may block a call
 _ROUTE_RETRY = 60.0  # seconds until a cluster that only the agent reaches is tried again
+_MEMBER_CONFIG = re.compile(rb"^config_file:.*/process/([^/\n]+)/\d+/(?:redis|sentinel)\.conf\r$", re.MULTILINE)
 
 
 class NoRouteError(UnavailableError):
@@ -38,7 +40,7 @@ class Cluster:
         self.members: Sequence[dict[str, Any]] = ()
         self.functions: dict[Any, str] = {}  # versions of Redis functions, by the server's run ID
         self.dialer = Dialer()
-        self.recheck_tls: Callable[[], None] = lambda: None  # updates the dialer after a connection has failed
+        self.recheck: Callable[[], None] = lambda: None  # updates members and dialer after a connection has failed
         self.agent_reaches: Callable[[], bool] = lambda: False  # has an agent read from the master just now?
         self._no_route_until = 0.0
         self._password, self._retry_for = password, retry_for
@@ -87,7 +89,7 @@ class Cluster:
                 return result
             self._discard(connection)
             if connection is None:
-                self.recheck_tls()
+                self.recheck()
             if not backoff.wait():
                 raise UnavailableError(
                     f"cluster {self.name} has no master that answers: {error}",
@@ -195,6 +197,7 @@ class Cluster:
         try:
             if remote.execute("ROLE")[0] != b"master":
                 raise ConnectionError(f"{host}:{port} is no longer the master")
+            self._check_identity(remote)
             run_id = _run_id(remote)
             local = self._connect_by_socket(port, run_id)
         except BaseException:
@@ -207,6 +210,12 @@ class Cluster:
             self._address, self.run_id = connection.address, run_id
         return connection
 
+    def _check_identity(self, connection: Connection) -> None:
+        """Refuse a server of another cluster, which has inherited a port. Its files lie below its cluster's name."""
+        found = _MEMBER_CONFIG.search(bytes(connection.execute("INFO", "server")))
+        if found and (name := found[1].decode(errors="replace")) != self.name:
+            raise ConnectionError(f"the address now belongs to another instance: cluster {name!r}")
+
     def _query_sentinels(self) -> tuple[str, int]:
         error: Exception = ConnectionError("it has no members")
         for member in self.members:
@@ -215,6 +224,7 @@ class Cluster:
                     (member["host"], member["sentinel_port"]), self._password, _SENTINEL_TIMEOUT, self.dialer
                 )
                 try:
+                    self._check_identity(sentinel)
                     reply = sentinel.execute("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
                 finally:
                     sentinel.close()
