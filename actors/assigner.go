@@ -3,6 +3,7 @@ package actors
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,10 +26,14 @@ type assigner struct {
 	*Actors
 	term  uint64 // the term to which unfit applies
 	unfit map[tenure]time.Time
+	// served is owners.served, and probedAt the time of the last probe for it.
+	served   map[tenure]time.Time
+	probedAt time.Time
 }
 
 // run updates the owners after every change and every ownersPoll, until ctx ends.
 func (a *assigner) run(ctx context.Context) {
+	a.served = map[tenure]time.Time{}
 	for ctx.Err() == nil {
 		view := a.cfg.Store.View()
 		a.reconcile(ctx, view)
@@ -50,9 +55,13 @@ func (a *assigner) reconcile(ctx context.Context, view *state.View) {
 	}
 	in := owners{
 		now: time.Now(), items: a.bindings().all(view), nodes: view.Nodes(), alive: a.cfg.Alive(),
-		unfit: a.unfit, grace: a.cfg.Ownership.Grace, mayTakeOver: a.mayTakeOver,
+		unfit: a.unfit, served: a.served, grace: a.cfg.Ownership.Grace, mayTakeOver: a.mayTakeOver,
 	}
+	maps.DeleteFunc(a.served, func(_ tenure, at time.Time) bool { return in.now.Sub(at) >= in.grace })
 	plan := planOwners(in)
+	if a.probeClusters(ctx, view, &in, &plan) {
+		plan = planOwners(in)
+	}
 	if a.answer(ctx, &in, plan.replaced) {
 		plan = planOwners(in)
 	}

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// GiveUpNode prepares the removal of a node that is gone for good. A pinned cluster
-// waits for its node indefinitely, so if the node has one, GiveUpNode assigns all its
+// GiveUpNode prepares the removal of a node that is gone for good. A pinned cluster waits for its node
+// indefinitely, and so does one whose Redis still answers. If the node has either, GiveUpNode assigns all its
 // clusters to other nodes. They remove the clusters that name the node, and recreate the
 // others empty. Otherwise it does nothing.
 //
@@ -29,7 +30,13 @@ func (a *Actors) GiveUpNodeAfter(ctx context.Context, name wire.NodeName, cleari
 		return err
 	}
 	view := a.cfg.Store.View()
-	assign, err := planGiveUp(owners{items: a.bindings().all(view), nodes: view.Nodes(), alive: a.cfg.Alive()}, name)
+	in := owners{items: a.bindings().all(view), nodes: view.Nodes(), alive: a.cfg.Alive(), served: map[tenure]time.Time{}}
+	itsClusters := slices.DeleteFunc(in.withoutAgent(), func(i item) bool { return i.owner != name })
+	for _, i := range a.serving(ctx, view, itsClusters) {
+		in.served[i.tenure()] = time.Now()
+	}
+
+	assign, err := planGiveUp(in, name)
 	if err != nil || len(assign) == 0 {
 		return err
 	}
@@ -79,7 +86,8 @@ func (a *Actors) ownerChanged(ctx context.Context, cmd state.AssignOwner) bool {
 // planGiveUp returns new owners for all clusters of a node, or none.
 func planGiveUp(in owners, name wire.NodeName) ([]state.AssignOwner, error) {
 	onNode := func(i item) bool { return cmp.Or(i.owner, i.node) == name }
-	if !slices.ContainsFunc(in.items, func(i item) bool { return onNode(i) && i.Cluster != "" && i.binding == pinned }) {
+	waits := func(i item) bool { return onNode(i) && i.Cluster != "" && (i.binding == pinned || in.stillServes(&i)) }
+	if !slices.ContainsFunc(in.items, waits) {
 		return nil, nil
 	}
 	if in.alive[name] {

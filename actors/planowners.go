@@ -19,7 +19,9 @@ type owners struct {
 	alive map[wire.NodeName]bool
 	// unfit records since when each owner has been unable to manage its item.
 	unfit map[tenure]time.Time
-	grace time.Duration
+	// served has the clusters without their agent whose Redis has answered within the grace period, and when.
+	served map[tenure]time.Time
+	grace  time.Duration
 	// mayTakeOver reports whether a node may lose its items. Nil means that each may.
 	mayTakeOver func(wire.NodeName) bool
 }
@@ -31,6 +33,8 @@ type tenure struct {
 	epoch   uint64
 }
 
+func (i *item) tenure() tenure { return tenure{i.Item, i.created, i.epoch} }
+
 // ownersPlan holds the commands to propose and the state for the next plan.
 type ownersPlan struct {
 	assign     []state.AssignOwner
@@ -39,6 +43,10 @@ type ownersPlan struct {
 	replaced map[wire.NodeName]bool
 	// unfit is the next value of owners.unfit.
 	unfit map[tenure]time.Time
+}
+
+func (p *ownersPlan) isAssigned(i state.Item) bool {
+	return slices.ContainsFunc(p.assign, func(cmd state.AssignOwner) bool { return cmd.Item == i })
 }
 
 // planOwners is the pure function that assigns owners. An item without an owner gets one
@@ -82,6 +90,9 @@ func (p *ownersPlanner) decide(i *item) {
 	case i.owner == "" || p.overdue(i):
 		if i.owner != "" && i.binding == pinned && !i.removing() {
 			p.leave(i, p.waitsFor(i, reason))
+		} else if p.stillServes(i) {
+			p.leave(i, fmt.Sprintf("the agent of node %s is missing, but the cluster's Redis answers and keeps its data: start that agent; "+
+				"if it will not return, `framedb node remove %[1]s` recreates the cluster empty", i.owner))
 		} else if !p.place(i) {
 			p.leave(i, p.whyNoneEligible(i, reason))
 		}
@@ -105,7 +116,7 @@ func (p *ownersPlanner) whyUnfit(i *item) string {
 // overdue records that the owner cannot manage the item, and reports whether this has
 // lasted for at least the grace period.
 func (p *ownersPlanner) overdue(i *item) bool {
-	t := tenure{i.Item, i.created, i.epoch}
+	t := i.tenure()
 	since, noted := p.owners.unfit[t]
 	if !noted {
 		since = p.now
@@ -115,6 +126,13 @@ func (p *ownersPlanner) overdue(i *item) bool {
 		return p.now.Sub(since) >= p.grace/3 // a takeover loses nothing, and the cluster may need a repair
 	}
 	return p.now.Sub(since) >= p.grace
+}
+
+// stillServes reports whether only the agent of a cluster is missing. That does not matter once the
+// cluster is being removed.
+func (in *owners) stillServes(i *item) bool {
+	_, hasAnswered := in.served[i.tenure()]
+	return hasAnswered && !i.removing()
 }
 
 // isWithheld reports whether the item's owner may be at work beyond a split. That does not matter

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -277,7 +278,7 @@ func TestReturningOwnerCleansUpFirst(t *testing.T) {
 	})
 }
 
-// Two nodes run real Redis servers. The owner's agent stops while its Redis keeps running.
+// Two nodes run real Redis servers. The owner's agent stops, and its Redis answers no longer, as in a split.
 func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
@@ -302,7 +303,10 @@ func TestClusterIsTakenOverByAnotherNode(t *testing.T) {
 	b1.stop()
 	r.elect(secondNode)
 	r.set(node, false)
+	b2.awaitMissingAgent("alpha")
+	m1.signalAll(syscall.SIGSTOP)
 	b2.owned("alpha", secondNode)
+	m1.signalAll(syscall.SIGCONT)
 	row := b2.ready("alpha")
 	if row.Status.OwnerEpoch != 2 || b2.member(row.Status.Master).Node != secondNode {
 		t.Errorf("after the take-over: %+v", row.Status)

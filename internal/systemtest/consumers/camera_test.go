@@ -96,7 +96,7 @@ func TestCameraRunsOnPinnedNodeOrOwner(t *testing.T) {
 		t.Fatalf("it does not run on %s, which owns its cluster", owner)
 	}
 	if soaktest.Length(t) > 0 { // a takeover begins only after half a minute
-		c.agents[owner[len(owner)-1]-'0'].Kill()
+		c.agents[owner[len(owner)-1]-'0'].PowerOff()
 		c.awaitFrames(owner)
 	}
 }
