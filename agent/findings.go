@@ -37,6 +37,7 @@ func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.node, a.gossip.Members(), a.servers()), a.securityFindings())
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
+	list = append(list, setAsideFindings(a.node, a.dir.Join(""))...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
 	list = append(list, a.mover.Findings()...)
