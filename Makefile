@@ -238,10 +238,11 @@ fuzz: setup ## Run each fuzz target for FUZZTIME (10s)
 	    echo "$$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$pkg; done; done
 
 .PHONY: soak
-soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the models of groups and jobs as long; the groups' other faults for SOAK_GROUPS (5m)
+soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the models of groups, jobs and clusters as long; the groups' other faults for SOAK_GROUPS (5m)
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/soak
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/soak/groups
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/jobs
+	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/clusters
 	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./internal/systemtest/consumers ./internal/systemtest/clusters
 
 .PHONY: clean

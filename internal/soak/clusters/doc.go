@@ -1,0 +1,6 @@
+// Package clusters has a seeded model of several clusters on one node. It creates, scales, fails over and
+// removes them without pauses, and restarts the agent, while a program writes to each. After every few steps,
+// each cluster must hold only its own objects, and all that it has acknowledged.
+//
+// FRAMEDB_TEST_SEED repeats the steps of a run, and FRAMEDB_TEST_SOAK sets its length.
+package clusters
