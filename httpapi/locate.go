@@ -70,7 +70,7 @@ func (l Locator) storage(v *state.View, p *wire.PersistentInstance) (pool.Place,
 		return pool.Place{}, pool.Converting(web.RetryableError(wire.CodeUnavailable, "bucket %s must wait: %s", p.ID, p.Status.Reason))
 	case isEmbedded && p.Status.Node != l.Node:
 		return pool.Place{}, web.RetryableError(wire.CodeUnavailable, "bucket %s is in SQLite, so only the agent on node %s serves it. "+
-			"It converts itself once that node has MariaDB (apt-get install mariadb-server-core) and room for a copy", p.ID, p.Status.Node)
+			"To see what delays its conversion to MariaDB, run framedb status", p.ID, p.Status.Node)
 	}
 	place := pool.Place{
 		ID: p.ID, Kind: wire.KindStorage, Address: u.Host, Exclusive: p.Exclusive, Passwords: control.StoragePasswords(v, p.ID, l.Password),

@@ -22,14 +22,19 @@ func (c catalog) FindAll(ctx context.Context, keys []objects.Key) (map[objects.K
 		return nil, nil
 	}
 
-	args := keyArguments[[]byte](keys)
-	entries, err := c.selectEntries(ctx, "k "+inList(args)+" AND "+c.b.unexpired(), args)
+	found := make(map[objects.Key]bodies.Entry, len(keys))
+	for some := range keyLists(keys) {
+		args := keyArguments[[]byte](some)
+		entries, err := c.selectEntries(ctx, "k "+inList(args)+" AND "+c.b.unexpired(), args)
+		if err != nil {
+			return found, err
+		}
 
-	found := make(map[objects.Key]bodies.Entry, len(entries))
-	for _, entry := range entries {
-		found[entry.Key] = entry
+		for _, entry := range entries {
+			found[entry.Key] = entry
+		}
 	}
-	return found, err
+	return found, nil
 }
 
 func keyArguments[T string | []byte](keys []objects.Key) []any {

@@ -98,10 +98,12 @@ func (b *Backend) metaTable() valueTable { return valueTable{b.tables.metadata, 
 // readValues returns the values of those keys that exist and can be read, and the keys that cannot be read.
 func (b *Backend) readValues(ctx context.Context, t valueTable, keys []objects.Key) (found map[objects.Key][]byte, damaged []objects.Key, err error) {
 	found = make(map[objects.Key][]byte, len(keys))
-	if len(keys) == 0 {
-		return found, nil, nil
+	for some := range keyLists(keys) {
+		if err = b.addValues(ctx, t, some, found); err != nil {
+			break
+		}
 	}
-	if err := b.addValues(ctx, t, keys, found); !isDamagedPage(err) {
+	if !isDamagedPage(err) {
 		return found, nil, err
 	}
 

@@ -3,6 +3,7 @@ package sqlstore
 import (
 	"context"
 	"database/sql"
+	"maps"
 	"slices"
 
 	"github.com/framedb/framedb/client/objects"
@@ -13,9 +14,6 @@ import (
 // createRebuild makes a table without rows. It says that the objects of a database without a stamp
 // come from a rebuild that was interrupted.
 const createRebuild = "CREATE TABLE IF NOT EXISTS framedb_rebuild (id TINYINT NOT NULL PRIMARY KEY)"
-
-// rebuiltRows is how many rows one statement of a rebuild inserts.
-const rebuiltRows = 64
 
 // Rebuilder fills the empty database of a bucket from records. Nobody else can open the database
 // before Finish, because it has no stamp. A rebuild that has not finished can be begun again.
@@ -91,19 +89,23 @@ func (b *Backend) addRecords(ctx context.Context, records []Record) error {
 	}
 
 	newest := map[objects.Key]*Record{}
-	var keys []any
 	for i := range records {
 		record := &records[i]
 		if other := newest[record.key]; other == nil || record.replaces(&other.meta) {
 			newest[record.key] = record
 		}
-		keys = append(keys, []byte(record.key))
 	}
+	keys := slices.Collect(maps.Keys(newest))
 
 	return b.inTx(ctx, b.keepWaiting(ctx), "rebuild", func(ctx context.Context, tx *sql.Tx, _ bool) error {
-		stored, _, err := b.selectMeta(ctx, tx, "k "+inList(keys), keys)
-		if err != nil {
-			return err
+		var stored []listed
+		for some := range keyLists(keys) {
+			args := keyArguments[[]byte](some)
+			found, _, err := b.selectMeta(ctx, tx, "k "+inList(args), args)
+			if err != nil {
+				return err
+			}
+			stored = append(stored, found...)
 		}
 
 		stays := map[objects.Key]bool{}
@@ -146,22 +148,10 @@ func (b *Backend) insertRecords(ctx context.Context, tx *sql.Tx, records []*Reco
 		}
 	}
 
-	if err := b.insertMany(ctx, tx, insertMetas, metas); err != nil {
+	if err := b.insertMany(ctx, tx, insertMetas, metaColumns, metas); err != nil {
 		return err
 	}
-	return b.insertMany(ctx, tx, b.putChunks, extents)
-}
-
-// insertMany inserts rows of four values. statement returns the text for a number of rows.
-func (b *Backend) insertMany(ctx context.Context, tx *sql.Tx, statement func(rows int) string, values []any) error {
-	const columns = 4
-
-	for args := range slices.Chunk(values, columns*rebuiltRows) {
-		if _, err := tx.ExecContext(ctx, b.sql(statement(len(args)/columns)), args...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return b.insertMany(ctx, tx, b.putChunks, chunkColumns, extents)
 }
 
 // Unknown is like bodies.Checker.Unknown.

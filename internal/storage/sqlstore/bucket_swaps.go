@@ -153,53 +153,54 @@ func keysOfRows(rows []*insertion) []objects.Key {
 
 // lockMetas returns the present metadata of those keys that have some.
 func (b *Backend) lockMetas(ctx context.Context, tx *sql.Tx, rows []*insertion) (map[objects.Key]meta, error) {
-	if len(rows) == 0 {
-		return nil, nil
+	metas := make(map[objects.Key]meta, len(rows))
+	for keys := range keyLists(keysOfRows(rows)) {
+		err := b.lockKeys(ctx, tx, "SELECT k, version, expires, meta FROM framedb_objects WHERE k ", keyArguments[[]byte](keys), func(locked *sql.Rows) error {
+			var key, v, text []byte
+			var expires int64
+			if err := locked.Scan(&key, &v, &expires, &text); err != nil {
+				return err
+			}
+			metas[objects.Key(key)] = metaOfRow(v, expires, text)
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
+	return metas, nil
+}
 
-	args := keyArguments[[]byte](keysOfRows(rows))
-	locked, err := tx.QueryContext(ctx, "SELECT k, version, expires, meta FROM framedb_objects WHERE k "+inList(args)+b.dialect.forUpdate, args...)
+// lockKeys ends a query with a list of keys, locks its rows, and calls scan for each.
+func (b *Backend) lockKeys(ctx context.Context, tx *sql.Tx, query string, keys []any, scan func(*sql.Rows) error) error {
+	locked, err := tx.QueryContext(ctx, query+inList(keys)+b.dialect.forUpdate, keys...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer locked.Close()
 
-	metas := make(map[objects.Key]meta, len(rows))
 	for locked.Next() {
-		var key, v, text []byte
-		var expires int64
-		if err := locked.Scan(&key, &v, &expires, &text); err != nil {
-			return nil, err
+		if err := scan(locked); err != nil {
+			return err
 		}
-		metas[objects.Key(key)] = metaOfRow(v, expires, text)
 	}
-	return metas, locked.Err()
+	return locked.Err()
 }
 
 // lockDataRows fails unless data_table has exactly these keys. Another program may have deleted a row,
 // or have one that the table treats as equal.
 func (b *Backend) lockDataRows(ctx context.Context, tx *sql.Tx, rows []*insertion) error {
-	if len(rows) == 0 {
-		return nil
-	}
-
-	args := keyArguments[string](keysOfRows(rows))
-	locked, err := tx.QueryContext(ctx, "SELECT `key` FROM data_table WHERE `key` "+inList(args)+b.dialect.forUpdate, args...)
-	if err != nil {
-		return err
-	}
-	defer locked.Close()
-
 	isThere := make(map[objects.Key]bool, len(rows))
-	for locked.Next() {
-		var key objects.Key
-		if err := locked.Scan(&key); err != nil {
+	for keys := range keyLists(keysOfRows(rows)) {
+		err := b.lockKeys(ctx, tx, "SELECT `key` FROM data_table WHERE `key` ", keyArguments[string](keys), func(locked *sql.Rows) error {
+			var key objects.Key
+			err := locked.Scan(&key)
+			isThere[key] = true
+			return err
+		})
+		if err != nil {
 			return err
 		}
-		isThere[key] = true
-	}
-	if err := locked.Err(); err != nil {
-		return err
 	}
 
 	if slices.ContainsFunc(rows, func(row *insertion) bool { return !isThere[row.key] }) {
@@ -222,11 +223,11 @@ func (b *Backend) writeRows(ctx context.Context, tx *sql.Tx, rows []*insertion, 
 		return b.insertInto(ctx, tx, len(rows), metas, data)
 	}
 
-	query := insertMetas(len(rows)) + b.dialect.orReplace("version", "expires", "meta")
-	if _, err := tx.ExecContext(ctx, query, metas...); err != nil {
+	replaceMetas := func(n int) string { return insertMetas(n) + b.dialect.orReplace("version", "expires", "meta") }
+	if err := b.insertMany(ctx, tx, replaceMetas, metaColumns, metas); err != nil {
 		return err
 	}
 
-	_, err := tx.ExecContext(ctx, insertRows(len(rows))+b.dialect.orReplace("data"), data...)
-	return err
+	replaceRows := func(n int) string { return insertRows(n) + b.dialect.orReplace("data") }
+	return b.insertMany(ctx, tx, replaceRows, rowColumns, data)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-// One statement of a conversion inserts at most this many rows, and ends with the row that reaches this size.
+// One transaction of a conversion inserts at most this many rows, and ends with the row that reaches this size.
 const (
 	convertedRows  = 1000
 	convertedBytes = 4 << 20
@@ -61,7 +61,7 @@ func (c *conversion) convertTable(ctx context.Context, create string) error {
 		return err
 	}
 
-	batch := rowBatch{db: c.target.db, table: table}
+	batch := rowBatch{to: c.target, table: table}
 	original, err := digestOf(ctx, c.source.db, table, func(row []any) error {
 		c.rows++
 		c.progress(c.rows)
@@ -135,9 +135,9 @@ func appendRow(encoded []byte, row []any) []byte {
 	return encoded
 }
 
-// rowBatch collects the rows of one INSERT.
+// rowBatch collects the rows of one transaction.
 type rowBatch struct {
-	db    *sql.DB
+	to    *Backend
 	table string
 
 	values      []any
@@ -163,9 +163,19 @@ func (b *rowBatch) flush(ctx context.Context) error {
 		return nil
 	}
 
-	row := "(?" + strings.Repeat(", ?", len(b.values)/b.rows-1) + ")"
-	_, err := b.db.ExecContext(ctx, "INSERT INTO "+b.table+" VALUES "+row+strings.Repeat(", "+row, b.rows-1), b.values...)
+	columns := len(b.values) / b.rows
+	row := "(?" + strings.Repeat(", ?", columns-1) + ")"
+	statement := func(n int) string { return "INSERT INTO " + b.table + " VALUES " + row + strings.Repeat(", "+row, n-1) }
 
+	tx, err := b.to.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback()
+
+	if err := b.to.insertMany(ctx, tx, statement, columns, b.values); err != nil {
+		return err
+	}
 	b.values, b.rows, b.bytes = nil, 0, 0
-	return err
+	return tx.Commit()
 }

@@ -1,6 +1,11 @@
 package sqlstore
 
-import "time"
+import (
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/storage/bodies"
+)
 
 // SetAnswerLimit sets how long an attempt must have lasted to count as timed out.
 func (b *Backend) SetAnswerLimit(d time.Duration) { b.answerLimit = d }
@@ -14,3 +19,12 @@ func (b *Backend) WaitingInserts() int {
 
 // OnTiKV reports whether puts ask TiKV for its space.
 func (b *Backend) OnTiKV() bool { return b.limits.onTiKV }
+
+// NewRecords returns the record of a new body of one block for each key.
+func NewRecords(keys []objects.Key) (records []Record) {
+	for _, key := range keys {
+		m := meta{version: newVersion(), size: bodies.BlockSize, chunks: 1, chunkSize: extentSize}
+		records = append(records, Record{key: key, meta: m, sums: make([]byte, bodies.SumSize)})
+	}
+	return records
+}

@@ -166,10 +166,11 @@ func (b *Backend) insertInto(ctx context.Context, tx *sql.Tx, n int, metas, rows
 		}
 		return err
 	}
-	if _, err = tx.ExecContext(ctx, b.sql(insertMetas(n)), metas...); err == nil {
-		_, err = tx.ExecContext(ctx, b.sql(insertRows(n)), rows...)
+
+	if err := b.insertMany(ctx, tx, insertMetas, metaColumns, metas); err != nil {
+		return err
 	}
-	return err
+	return b.insertMany(ctx, tx, insertRows, rowColumns, rows)
 }
 
 func insertMetas(n int) string {

@@ -86,7 +86,7 @@ func TestSQLiteConvertsWhenASecondNodeJoins(t *testing.T) {
 
 	const remedy = "apt-get install mariadb-server-core"
 	second.AwaitOutput("status", 0, "bucket corpus is in SQLite, so only the agent on node n1 serves it", remedy)
-	wantRefusal(t, putCorpus(second, "elsewhere", 100), "503", "node n1", remedy)
+	wantRefusal(t, putCorpus(second, "elsewhere", 100), "503", "node n1", "framedb status")
 	s.wantWhole()
 
 	first.MustStop()
