@@ -14,6 +14,8 @@ E2E_ARGS    ?=
 ENGINES     ?=
 FUZZTIME    ?= 10s
 N           ?= 5
+COUNT       ?= 30
+SEED        ?= 1
 SOAK        ?= 1h
 SOAK_GROUPS ?= 5m
 SERVERS     ?= redis-server=7.4 redis-server=8.8 valkey-server=9.1
@@ -98,7 +100,7 @@ test-system: test-tools ## Run the slow tests of Go and Python, the other system
 
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
 .PHONY: test-wide
-test-wide: test-tools ## Run the second ring: all tests on Kubernetes, the older releases, the oldest Python and the newest ffmpeg (as e2e)
+test-wide: test-tools sandbox ## Run the second ring: all tests on Kubernetes, the older releases, the oldest Python and the newest ffmpeg (as e2e)
 	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg
 
 .PHONY: test-sqlite
@@ -236,6 +238,14 @@ fuzz: setup ## Run each fuzz target for FUZZTIME (10s)
 	@for pkg in $$(grep -rl --include='*_test.go' 'func Fuzz' . | xargs -n1 dirname | sort -u); do \
 	  for f in $$(grep -rhoE --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' $$pkg | awk '{print $$2}'); do \
 	    echo "$$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) $$pkg; done; done
+
+.PHONY: mutants
+mutants: setup sandbox ## Mutate the lines that are new since BASE=COMMIT, and list what no test notices (PATHS=, TESTS=, COUNT=30, SEED=1)
+	@PYTHONPATH=deploy/dev python3 -B deploy/dev/mutants --count $(COUNT) --seed $(SEED) --paths $(PATHS) --tests $(TESTS)
+
+.PHONY: sandbox
+sandbox:
+	@deploy/dev/require.sh bwrap bubblewrap
 
 .PHONY: soak
 soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients are killed; the models of groups, jobs and clusters as long; the groups' other faults for SOAK_GROUPS (5m)

@@ -35,7 +35,7 @@ MODEL_TIMEOUT = 1800  # seconds after which a test with a real model prints its 
 WEEK = 7 * 24 * 3600
 TIERS = {"quick": ["-m", "not slow"], "slow": ["-m", "slow"], "newest": [], "oldest": []}
 USAGE = (
-    "usage: check.py bench [torch] | lint | models | page FILE [COMMAND]"
+    "usage: check.py bench [torch] | lint | models | page FILE [COMMAND] | python"
     " | test quick|slow|newest|oldest [pytest's arguments]"
 )
 
@@ -206,6 +206,12 @@ def bench():
     return 0
 
 
+def interpreter():
+    """Print the path of the Python that the newest tests run with."""
+    print(newest_environment())
+    return 0
+
+
 def models():
     """Run the examples with their real models. FRAMEDB_TEST_PYTHON may name a Python that has their packages."""
     python = os.environ.get("FRAMEDB_TEST_PYTHON") or environment(*pythons()[-1], HERE / "models-requirements.txt")
@@ -220,19 +226,20 @@ def page():
 
 
 def lint():
-    """Run ruff on all files, and mypy on the package. Both also check the script that chooses Go's tests."""
+    """Run ruff on all files, and mypy on the package. Both also check the scripts that choose tests and mutants."""
     python = environment(*pythons()[-1], HERE / "lint-requirements.txt")
     mypy = ["mypy", "--no-error-summary", "--cache-dir", str(CACHE / "mypy")]
     mypy += ["--python-executable", newest_environment()]  # for the types of numpy, OpenCV and Pillow
-    script = str(ROOT / "deploy" / "dev" / "tiers.py")
+    dev = ROOT / "deploy" / "dev"
+    scripts = [str(path) for path in (dev / "tiers.py", *dev.glob("mutants/*.py"))]
     deployed = str(ROOT / "deploy" / "deploytest" / "testdata" / "program.py")
     ruff = ["-q", "--config", "pyproject.toml"]
     commands = (
         ["ruff", "check", *ruff, ".", deployed],
-        ["ruff", "check", *ruff, "--ignore", "T20", script],  # it prints
-        ["ruff", "format", *ruff, "--check", ".", script, deployed],
+        ["ruff", "check", *ruff, "--ignore", "T20", *scripts],  # they print
+        ["ruff", "format", *ruff, "--check", ".", *scripts, deployed],
         mypy,
-        [*mypy, script, "build_binary.py", "reference.py"],
+        [*mypy, *scripts, "build_binary.py", "reference.py"],
     )
     return max(subprocess.run([python, "-m", *c], cwd=HERE).returncode for c in commands)
 
@@ -241,6 +248,6 @@ if __name__ == "__main__":
     os.environ.setdefault("FRAMEDB_TEST_BINARY", str(CACHE / "framedb"))
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)  # each program that a test starts would compile its imports again
     CACHE.mkdir(parents=True, exist_ok=True)
-    verbs = {"bench": bench, "lint": lint, "models": models, "page": page, "test": test}
+    verbs = {"bench": bench, "lint": lint, "models": models, "page": page, "python": interpreter, "test": test}
     what = verbs.get(sys.argv[1] if len(sys.argv) > 1 else "")
     sys.exit(what() if what else USAGE)
