@@ -24,9 +24,9 @@ FFMPEG      ?= ffmpeg
 FFMPEGS     ?= ffmpeg=5.1 ffmpeg=6.1 ffmpeg=7.1 ffmpeg=8 ffmpeg=9
 MYSQL       ?= mysql-server=9.6.0
 
-# SLOW=1 adds the tests of `make test-system` to `make test`, so that each package is linked once.
+# SLOW=1 adds the gate's slow tests to `make test`, so that Python's run beside both tiers of Go's.
 WITH_SLOW := $(filter-out 0,$(SLOW))
-GO_TIER   := $(if $(WITH_SLOW),gate,test)
+WITH_RACE := $(filter-out 0,$(RACE))
 
 # deploy/build.sh explains the flags. Only the race detector needs cgo; all other targets share one build cache.
 export GOFLAGS     := $(file <deploy/goflags)
@@ -87,12 +87,12 @@ test-changed: test-tools ## Run the Go tests of the packages that differ from th
 test-short: test-changed
 
 .PHONY: test
-test: test-tools ## Set up, and run the quick tests of Go and Python, with a system test of each subject (RACE=1: with the race detector; SLOW=1: and test-system)
-	@deploy/dev/parts.sh python-agent test-go+python-$(if $(WITH_SLOW),newest,quick)
+test: test-tools ## Set up, and run the quick tests of Go and Python, with a system test of each subject (RACE=1: with the race detector; SLOW=1: and the gate's slow tests, without it)
+	@deploy/dev/parts.sh python-agent $(if $(WITH_SLOW),test-go-both+python-newest,test-go+python-quick)
 
 .PHONY: test-go
-test-go: test-tools ## Run the Go tests of `make test` alone
-	@deploy/dev/test-go.sh $(GO_TIER) | deploy/dev/summarize.py $(GO_TIER)
+test-go: test-tools ## Run the quick Go tests alone
+	@deploy/dev/test-go.sh test | deploy/dev/summarize.py $(if $(WITH_RACE),race,test)
 
 .PHONY: test-system
 test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the page's, and the models (RACE=1)
@@ -100,7 +100,7 @@ test-system: test-tools ## Run the slow tests of Go and Python, the other system
 
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
 .PHONY: test-wide
-test-wide: test-tools sandbox ## Run the second ring: all tests on Kubernetes, the older releases, the oldest Python and the newest ffmpeg (as e2e)
+test-wide: test-tools sandbox ## Run the second ring: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the oldest Python and the newest ffmpeg (as e2e)
 	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg
 
 .PHONY: test-sqlite
@@ -109,9 +109,15 @@ test-sqlite: setup ## Run the suites of objects, buckets, links, jobs and backup
 	{ go test -json -vet=off ./internal/storage/buckets ./internal/storage/links ./internal/jobs; \
 	  go test -json -vet=off -run TestBackupOfABucket ./internal/storage/backup; } | deploy/dev/summarize.py
 
-.PHONY: test-go-system test-go-wide
-test-go-system test-go-wide: test-go-%:
-	@deploy/dev/test-go.sh $* | deploy/dev/summarize.py
+.PHONY: test-go-both test-go-system test-go-gate test-go-wide
+test-go-both:
+	@KEEP_GOING=1 deploy/dev/parts.sh test-go test-go-gate
+test-go-system:
+	@deploy/dev/test-go.sh system | deploy/dev/summarize.py
+test-go-gate:
+	@RACE=0 deploy/dev/test-go.sh gate | deploy/dev/summarize.py gate
+test-go-wide:
+	@RACE=1 deploy/dev/test-go.sh wide | deploy/dev/summarize.py
 
 .PHONY: releases
 releases:

@@ -113,6 +113,7 @@ func TestSummaryCountsLeftOutTests(t *testing.T) {
 
 	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestLater TestOther\n"), false, "1 tests: "+wide)
 	wantOutput(t, summaryOf("gate", wide, wide+" runs: TestOther\n"), true, `== Failures\nFAIL: m TestLater/old\nNo ring runs`)
+	wantOutput(t, summaryOf("race", system, wide+" runs: TestOther\n"), true, `No ring runs`)
 }
 
 func TestSummaryWarnsAboveTheBudget(t *testing.T) {
@@ -161,20 +162,24 @@ func gate(t *testing.T) *exec.Cmd {
 	return cmd
 }
 
+func recipes(args ...string) *exec.Cmd {
+	return exec.Command("make", append([]string{"-n", "-C", ".."}, args...)...)
+}
+
 func TestGateRunsEachTier(t *testing.T) {
 	wantOutput(t, gate(t), false, `make test: ok`, `make test-sqlite: ok`, `make e2e-chart: ok`, `make lint: ok`, `^test has RACE=1 SLOW=1\n`)
 
-	recipes := func(args ...string) *exec.Cmd {
-		return exec.Command("make", append([]string{"-n", "-C", ".."}, args...)...)
-	}
-	wantOutput(t, recipes("SLOW=1", "test", "test-go"), false, `test-go\+python-newest\n`, `test-go\.sh gate `)
+	wantOutput(t, recipes("SLOW=1", "test", "test-go-both"), false, `test-go-both\+python-newest\n`, `KEEP_GOING=1 \S+ test-go test-go-gate\n`)
 	wantOutput(t, recipes("SLOW=", "test", "test-go"), false, `test-go\+python-quick\n`, `test-go\.sh test `)
 	wantOutput(t, recipes("test-system", "test-go-system"), false, `test-go-system\+python-slow test-sqlite\n`, `test-go\.sh system `)
 	wantOutput(t, recipes("test-wide", "test-go-wide"), false, ` e2e\+`, ` test-go-wide\+python-oldest\+test-ffmpeg\n`, `test-go\.sh wide `)
 }
 
-func TestGateAsksForTheRaceDetector(t *testing.T) {
+func TestGateAsksForTheRaceDetectorOnlyInQuickTests(t *testing.T) {
 	wantOutput(t, gate(t), false, `^test has RACE=1 `)
+	wantOutput(t, recipes("RACE=1", "test-go", "test-go-gate"), false,
+		`\ndeploy/dev/test-go\.sh test \| \S+ race\n`, `\nRACE=0 deploy/dev/test-go\.sh gate `)
+	wantOutput(t, recipes("RACE=", "test-go-wide"), false, `RACE=1 deploy/dev/test-go\.sh wide `)
 }
 
 func TestStepShowsItsLogOnlyAfterAFailure(t *testing.T) {

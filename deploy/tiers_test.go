@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -156,9 +157,11 @@ func TestTiersHaveEachPackageOnce(t *testing.T) {
 
 	const quick = "./internal/systemtest/smoke ./client ./agent ./api ./groups ./internal/archtest ./other ./page ./store"
 	const system = "./internal/soak/model ./internal/systemtest/cameras"
-	c.wantPackages("test", quick+" 2 tests are left to `make test-system`")
+	const later = " `make test-wide` runs: TestPlain"
+	c.wantPackages("test", quick+" 2 tests are left to `make test-system`"+later)
 	c.wantPackages("system", system+" -run=^(TestPlain)$")
-	c.wantPackages("gate", system+" "+quick+" `make test-wide` runs:")
+	c.wantPackages("gate", "./internal/soak/model -run=^(TestPlain)$ 1 tests are left to `make test-wide`"+later)
+	c.wantPackages("wide", system+" -run=^(TestPlain)$")
 	wantOutput(t, c.script("tiers.py", "all"), true, `^usage: `)
 }
 
@@ -184,7 +187,7 @@ func FuzzWide(f *testing.F) { tiertest.Wide(f) }
 `)
 
 	c.wantPackages("system", "./internal/soak/model ./internal/systemtest/cameras ./store -run=^(TestLatest|TestPlain|TestSlow)$")
-	c.wantPackages("wide", "./store -run=^(FuzzWide|TestOldest)$")
+	c.wantPackages("wide", "./internal/soak/model ./internal/systemtest/cameras ./store -run=^(FuzzWide|TestLatest|TestOldest|TestPlain|TestSlow)$")
 }
 
 func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
@@ -203,16 +206,26 @@ func TestGoScriptRunsEachMarkInItsTier(t *testing.T) {
 		`func TestSlow(t *testing.T) { tiertest.Slow(t) }`,
 		`func TestWide(t *testing.T) { tiertest.Wide(t) }`,
 	}, "\n"))
+	c.write("internal/video/p_test.go", strings.Join([]string{
+		`package p; import ("m/tiertest"; "testing")`,
+		`func TestFrame(t *testing.T) {}`,
+		`func TestCamera(t *testing.T) { tiertest.Slow(t) }`,
+		`func TestUpgrade(t *testing.T) { tiertest.Slow(t); tiertest.Gate(t) }`,
+	}, "\n"))
 
 	passed := regexp.MustCompile(`--- PASS: Test(\w+)`)
-	for tier, want := range map[string]string{"test": "Quick", "system": "Slow", "gate": "QuickSlow", "wide": "Wide"} {
+	for tier, want := range map[string]string{
+		"test": "Frame Quick", "system": "Camera Slow Upgrade", "gate": "Slow Upgrade", "wide": "Camera Slow Upgrade Wide",
+	} {
 		out, err := c.script("test-go.sh", tier, "RACE=").Output()
-		got := ""
+		var got []string
 		for _, match := range passed.FindAllSubmatch(out, -1) {
-			got += string(match[1])
+			got = append(got, string(match[1]))
 		}
-		if err != nil || got != want || bytes.Count(out, []byte("CPU time: ")) != 2 {
-			t.Errorf("%s: got %v and\n%s\nwant the tests %s, and the CPU times of the package and of go", tier, err, out, want)
+		slices.Sort(got)
+
+		if err != nil || strings.Join(got, " ") != want || bytes.Count(out, []byte("CPU time: ")) != 3 {
+			t.Errorf("%s: got %v and\n%s\nwant the tests %s, and the CPU times of both packages and of go", tier, err, out, want)
 		}
 	}
 	wantOutput(t, c.script("test-go.sh", "test", "RACE="), false, `\(cached\)`)
@@ -240,7 +253,7 @@ func TestGoScriptLosesNoTestAndNoFailure(t *testing.T) {
 	wantOutput(t, script("system", "", ""), false, `^cgo=0 test [^\n]* -p 3 `+system)
 	wantOutput(t, script("system", "1", ""), false, `^cgo=1 test [^\n]* -race [^\n]* `+system)
 
-	const leftOut, quick = `^2 tests are left [^\n]*\n`, `\./internal/systemtest/smoke \./client [^\n]* \./store` + cpu
+	const leftOut, quick = `^2 tests are left [^\n]*\n[^\n]* runs: TestPlain\n`, `\./internal/systemtest/smoke \./client [^\n]* \./store` + cpu
 	wantOutput(t, script("test", "", ""), false, leftOut+`cgo=0 test [^\n]* -p 3 `+quick+`$`)
 
 	const withoutDetector = `cgo=0 test [^\n]* -p 3 -run \^\(TestMemory\|FuzzSize\)\$ \./store` + cpu + `$`

@@ -11,11 +11,11 @@ jobs:
       fail-fast: false
       matrix:
         include:
-        - {name: gate, command: .ci/run}
-        - {name: wide, command: make test-wide}
+        - {name: gate, command: .ci/run, minutes: 60}
+        - {name: wide, command: make test-wide, minutes: 150} # it has all slow tests, with the race detector
     name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: ${{ matrix.minutes }}
     env:
       E2E_SKIP: "1" # the Kubernetes lab needs cgroup v1, and hosted runners have v2
     steps:
@@ -27,7 +27,7 @@ jobs:
       with:
         go-version: "1.26" # with its newest patches; go.mod names only the oldest Go that builds FrameDB
         check-latest: true
-    - name: Allow user namespaces, which Chromium and the tests of a full disk need
+    - name: Allow user namespaces, which Chromium, bubblewrap and the tests of a full disk need
       run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
     - name: Replace the runner's MySQL by MariaDB, which `make setup` would not do
       run: sudo apt-get update -q && sudo apt-get install -q -y --no-install-recommends mariadb-server-core

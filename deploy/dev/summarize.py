@@ -4,8 +4,8 @@
 It prints each package as it ends and the output of each test that fails. The end repeats the first messages of the
 failures, because the servers' logs bury them, names each skipped test with its reason, and shows where the time went.
 It counts the tests that are left to a later tier, and warns of CPU times above TIER's column in budget.txt.
-It exits with 1 if a test or a package failed, if no test ran, or if the gate leaves out a test that
-the second ring would not run.
+It exits with 1 if a test or a package failed, if no test ran, or if a mark leaves out a test that
+no later tier would run.
 """
 
 import itertools
@@ -116,7 +116,7 @@ class Report:
         if result == "skip" and (left := LEFT_BY_MARK.match(skip_reason(lines))):
             self.left_out[left[1]] += 1
             if self.wide_tests is not None and test.split("/")[0] not in self.wide_tests:
-                self.fail(name, ["No ring runs this test. Call tiertest.Wide in it, so that tiers.py finds it.\n"])
+                self.fail(name, ["No ring runs this test. Call its mark of tiertest in it, so that tiers.py finds it.\n"])
             return
 
         self.results[result] += 1

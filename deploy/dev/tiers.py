@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 """tiers.py TIER prints what `go test` needs to run one tier: its packages, one on each line, the longest first.
 
-test     the packages outside SYSTEM_FOLDERS. A last line counts the tests of the others.
+test     the packages outside SYSTEM_FOLDERS. A line counts the tests of the others.
 system   the tests of SYSTEM_FOLDERS, and those that are marked as slow. A line with -run names them.
-gate     all packages. A last line names the tests of "wide", so that the summary notices one that no tier runs.
-wide     the tests that are marked as wide. A line with -run names them.
+gate     the same, but of WIDE_FOLDERS only the tests that are marked for the gate.
+wide     the tests of "system", and those that are marked as wide.
 changed  the packages that differ from the last landed commit, and their direct importers in the tier "test".
          The environment variable BASE names another commit. What was left out goes to the standard error.
 
+The last line of "test" and "gate" names the tests of "wide", so that the summary notices one that no tier runs.
 The marks are those of internal/testkit/tiertest. test-go.sh tells them which tests to leave out.
 """
 
+import functools
 import json
 import os
 import re
@@ -25,6 +27,21 @@ PYTHON = "client/python/"
 # `make test` does not even build these, except SMOKE.
 SYSTEM_FOLDERS = ("deploy/kubernetes", "httpapi/pagetest", "internal/soak", "internal/systemtest")
 SMOKE = "internal/systemtest/smoke"
+# The gate leaves the slow tests of cameras, recordings, consumers, runs and placement to `make test-wide`.
+WIDE_FOLDERS = (
+    "actors/groups",
+    "actors/recorder",
+    "internal/fleet/placement",
+    "internal/frames/filerun",
+    "internal/frames/runs",
+    "internal/soak/groups",
+    "internal/systemtest/cameras",
+    "internal/systemtest/consumers",
+    "internal/systemtest/fleet",
+    "internal/systemtest/recordings",
+    "internal/systemtest/runs",
+    "internal/video",
+)
 # These start first, in this order, so that none of them runs alone at the end.
 LONGEST = (
     "internal/soak",
@@ -43,6 +60,7 @@ LONGEST = (
 
 MARKS = {
     "system": re.compile(r"\btiertest\.Slow\b|\bagenttest\.Release\b"),
+    "gate": re.compile(r"\btiertest\.Gate\b"),
     "wide": re.compile(r"\btiertest\.Wide\b|\bagenttest\.Format\d+Release\b"),
 }
 TEST_NAME = re.compile(r"(?!TestMain$)(Test|Fuzz|Example)\w*")
@@ -59,8 +77,9 @@ class Package:
     imports: set[str]  # also those of its tests
     test_files: list[str]
 
+    @functools.cached_property
     def declarations(self) -> list[tuple[str, str]]:
-        """Return the name and the text of each function and variable in the test files."""
+        """The name and the text of each function and variable in the test files."""
         found: list[tuple[str, str]] = []
         for file in self.test_files:
             text = Path(self.name, file).read_text(encoding="utf-8")
@@ -70,11 +89,11 @@ class Package:
 
     def tests(self) -> set[str]:
         """Return the names of all tests."""
-        return {name for name, _ in self.declarations() if TEST_NAME.fullmatch(name)}
+        return {name for name, _ in self.declarations if TEST_NAME.fullmatch(name)}
 
     def marked_tests(self, mark: re.Pattern[str]) -> set[str]:
         """Return the tests that have a mark, themselves or through the helpers that they name."""
-        declarations = self.declarations()
+        declarations = self.declarations
         marked = {name for name, text in declarations if mark.search(text)}
 
         added = marked
@@ -184,8 +203,13 @@ def changed(packages: dict[str, Package]) -> set[str]:
 
 
 def tests_of(tier: str, package: Package) -> set[str]:
-    """Return the tests that the tier "system" or "wide" takes from a package."""
-    return package.tests() if tier_of(package.name) == tier else package.marked_tests(MARKS[tier])
+    """Return the tests that the tier "system", "gate" or "wide" takes from a package."""
+    slow = package.tests() if tier_of(package.name) == "system" else package.marked_tests(MARKS["system"])
+    if tier == "wide":
+        return slow | package.marked_tests(MARKS["wide"])
+    if tier == "gate" and any(PurePosixPath(package.name).is_relative_to(folder) for folder in WIDE_FOLDERS):
+        return slow & package.marked_tests(MARKS["gate"])
+    return slow
 
 
 def rank(name: str) -> int:
@@ -194,7 +218,7 @@ def rank(name: str) -> int:
 
 
 def main() -> None:
-    """Print the packages, and the further line of their tier."""
+    """Print the packages, and the further lines of their tier."""
     if sys.argv[1:] not in (["changed"], ["test"], ["system"], ["gate"], ["wide"]):
         sys.exit("usage: tiers.py changed | test | system | gate | wide")
     tier, packages = sys.argv[1], list_packages()
@@ -207,13 +231,17 @@ def main() -> None:
         left_out = {name for name in chosen if tier_of(name) == "system"}
         chosen -= left_out
         further.append(f"{sum(len(packages[name].tests()) for name in left_out)} tests are left to `make test-system`")
-    elif tier == "gate":
-        wide = {test for name in chosen for test in tests_of("wide", packages[name])}
-        further.append(" ".join(["`make test-wide` runs:", *sorted(wide)]))
     else:
         tests = {name: tests_of(tier, packages[name]) for name in chosen}
         chosen = {name for name in chosen if tests[name]}
         further.append(f"-run=^({'|'.join(sorted({test for names in tests.values() for test in names}))})$")
+
+    if tier == "gate":
+        moved = sum(len(tests_of("system", packages[name]) - kept) for name, kept in tests.items())
+        further.append(f"{moved} tests are left to `make test-wide`")
+    if tier in ("test", "gate"):
+        wide = {test for package in packages.values() for test in tests_of("wide", package)}
+        further.append(" ".join(["`make test-wide` runs:", *sorted(wide)]))
 
     print(*(f"./{name}" for name in sorted(sorted(chosen), key=rank)), *further, sep="\n")
 

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/soaktest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // released is a version whose agents and clients must work with those under test.
@@ -48,6 +49,7 @@ func commandsOf(t *testing.T, list ...released) (binaries []string) {
 // TestUpgradeDeliversOrCounts upgrades three agents of a release one by one, while frames wait and
 // consumers hold some.
 func TestUpgradeDeliversOrCounts(t *testing.T) {
+	tiertest.Gate(t)
 	t.Parallel()
 	for _, r := range append([]released{latestRelease}, olderReleases...) {
 		t.Run(r.name, func(t *testing.T) {

@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/picturetest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // batch is a source with a working directory, which has the folder corpus.
@@ -148,6 +149,7 @@ func fileOf(t *testing.T, meta []byte) string {
 }
 
 func TestBatchSendsWhatIsNotDone(t *testing.T) {
+	tiertest.Gate(t)
 	t.Parallel()
 	fx := newFixture(t, 1, agenttest.Binary())
 	for name, test := range map[string]func(*batch){

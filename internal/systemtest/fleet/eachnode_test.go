@@ -7,9 +7,11 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestEachNodeClustersComeAndGoWithTheirNodes(t *testing.T) {
+	tiertest.Gate(t)
 	t.Parallel()
 	s := agenttest.NewDeployment(t, 3)
 	for i, tag := range []string{"site", "site", "spare"} {

@@ -7,11 +7,13 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 // The server of a cluster with backup is gone for good. Removing its node recreates the
 // cluster elsewhere, and the loss is reported.
 func TestNodeRemoveRecreatesClusterAndReportsLoss(t *testing.T) {
+	tiertest.Gate(t)
 	t.Parallel()
 	s := agenttest.NewDeployment(t, 3)
 	for i, p := range s.Agents {

@@ -6,9 +6,11 @@ import (
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
 func TestSecondPlannedRebootRaisesNoAlarm(t *testing.T) {
+	tiertest.Gate(t)
 	t.Parallel()
 	p := agenttest.Start(t, "FRAMEDB_NODE_TAG=site", "FRAMEDB_NODE_NAME=n1")
 	p.Framedb("cluster create c --node-tag site --replicas 1", 0)

@@ -23,6 +23,10 @@ func Wide(t testing.TB) {
 	leaveTo(t, "wide")
 }
 
+// Gate keeps a whole test in the gate, although that leaves the other slow tests of its package to the second ring.
+// It is for the tests of Raft, nodes, clusters, reference counts and upgrades. Only tiers.py reads it.
+func Gate(testing.TB) {}
+
 // leaveTo ends the test if FRAMEDB_TEST_WITHOUT, a list with commas, names its tier.
 func leaveTo(t testing.TB, tier string) {
 	t.Helper()
