@@ -18,10 +18,5 @@ func (s folderStorage) OpenFormer(ctx context.Context, dir string) (sqlstore.For
 	if _, err := os.Stat(path); err != nil {
 		return s.d.Driver.InFolder(s.identity).(buckets.FormerOpener).OpenFormer(ctx, dir)
 	}
-
-	var files sqlitedb.Files
-	if err := files.Open(path); err != nil {
-		return sqlstore.Former{}, err
-	}
-	return sqlstore.Former{Server: files.At(path).Server(), Close: func() { _ = files.Close(path) }}, nil
+	return sqlitedb.OpenFormer(ctx, path)
 }

@@ -1,7 +1,6 @@
 package buckets
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,8 +125,7 @@ func (r *rebuild) salvage(ctx context.Context) error {
 	}
 	defer former.Close()
 
-	report, err := r.database.Salvage(ctx, former.Server, func(rows int64) { r.progress(r.read + rows) })
-	report.Incomplete = cmp.Or(former.Doubt, report.Incomplete)
+	report, err := r.database.Salvage(ctx, former, func(rows int64) { r.progress(r.read + rows) })
 	r.report.Salvage = &report
 	return err
 }

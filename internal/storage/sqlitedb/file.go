@@ -122,7 +122,7 @@ func (f *file) returnReader(reader *session) {
 }
 
 // check reads each page that is in use. It takes a new connection, which has no page in its cache.
-func (f *file) check(ctx context.Context) error {
+func (f *file) check(ctx context.Context, pragma string) error {
 	reader, err := f.openReader()
 	if err != nil {
 		return err
@@ -133,7 +133,7 @@ func (f *file) check(ctx context.Context) error {
 	defer cancel()
 	defer context.AfterFunc(f.closing, cancel)()
 
-	rows, err := reader.conn.QueryContext(ctx, "PRAGMA quick_check(1)", nil)
+	rows, err := reader.conn.QueryContext(ctx, "PRAGMA "+pragma+"(1)", nil)
 	if err != nil {
 		return f.explain(err)
 	}

@@ -157,5 +157,5 @@ func (s *slot) Check(ctx context.Context) error {
 	}
 	defer f.leave()
 
-	return f.check(ctx)
+	return f.check(ctx, "quick_check")
 }

@@ -67,7 +67,7 @@ func fillTables(t *testing.T, at sqlstore.Server, count int) {
 }
 
 // salvageAll copies former databases into a new one, and returns the last report.
-func salvageAll(t *testing.T, formers ...sqlstore.Server) (_ *objects.Store, report wire.BucketSalvage) {
+func salvageAll(t *testing.T, formers ...sqlstore.Former) (_ *objects.Store, report wire.BucketSalvage) {
 	t.Helper()
 	at, _ := newSQLite(t, nil)
 	cfg := sqlstore.Config{Bucket: salvagedBucket()}
@@ -106,7 +106,7 @@ func wantSeenAndSalvaged(t *testing.T, at sqlstore.Server, table string) {
 		t.Errorf("got %v from the check, want a damaged page", err)
 	}
 
-	store, report := salvageAll(t, at)
+	store, report := salvageAll(t, sqlstore.Former{Server: at})
 	wantIntactOrNamed(t, store, report, fewObjects)
 	if report.Incomplete != "" || (report.Lost > 0 && table != "data_table") || (report.Bare > 0 && table != "framedb_objects") {
 		t.Errorf("got %+v, want no loss outside the damaged table", report)
@@ -203,7 +203,7 @@ func TestDamageOfEachTableIsSeenAndSalvagedInMariaDB(t *testing.T) {
 
 	t.Run("a row that differs from its checksum", func(t *testing.T) {
 		server.Exec(fmt.Sprintf("UPDATE intact.data_table SET data = REVERSE(data) WHERE `key` = '%s'", salvagedKey(3)))
-		store, report := salvageAll(t, intact)
+		store, report := salvageAll(t, sqlstore.Former{Server: intact})
 		wantIntactOrNamed(t, store, report, fewObjects)
 	})
 }
@@ -217,7 +217,7 @@ func TestSalvageNamesTheLossesAmongManyKeys(t *testing.T) {
 	content[bytes.Index(content, salvagedData(420))] ^= 1
 	at, _ = newSQLite(t, content)
 
-	store, report := salvageAll(t, at)
+	store, report := salvageAll(t, sqlstore.Former{Server: at})
 	wantIntactOrNamed(t, store, report, count)
 	if report.Lost == 0 {
 		t.Errorf("got %+v, want the objects of the damaged page lost", report)
@@ -239,7 +239,7 @@ func TestSalvageKeepsTheNewerVersionOfAKey(t *testing.T) {
 	first := put(older, "older")
 	polltest.Until(t, "the clock has moved", polltest.Holds(func() bool { return put(newer, "newer").Modified.After(first.Modified) }))
 
-	for _, formers := range [][]sqlstore.Server{{older, newer}, {newer, older}} {
+	for _, formers := range [][]sqlstore.Former{{{Server: older}, {Server: newer}}, {{Server: newer}, {Server: older}}} {
 		store, _ := salvageAll(t, formers...)
 		if data, _, err := store.ReadAll(t.Context(), "a", 100); string(data) != "newer" {
 			t.Errorf("got %q and %v, want the newer version", data, err)

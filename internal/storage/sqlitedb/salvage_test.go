@@ -96,7 +96,7 @@ func salvagePages(t *testing.T, whole []byte, pages ...int) *wire.BucketSalvage 
 	at, cfg := files.At(fresh).Server(), sqlstore.Config{Bucket: salvagedBucket()}
 	rebuilder, err := sqlstore.OpenRebuilder(t.Context(), at, cfg)
 	noFailure(t, err)
-	report, err := rebuilder.Salvage(t.Context(), files.At(former).Server(), func(int64) {})
+	report, err := rebuilder.Salvage(t.Context(), sqlstore.Former{Server: files.At(former).Server()}, func(int64) {})
 	noFailure(t, errors.Join(err, rebuilder.Finish(t.Context()), rebuilder.Close()))
 
 	backend, err := sqlstore.OpenServer(t.Context(), at, cfg)

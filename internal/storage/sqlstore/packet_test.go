@@ -172,7 +172,7 @@ func (r manyRows) checkRebuild(t *testing.T, at sqlstore.Server) {
 	for range 2 {
 		wantSuccess(t, rebuilder.Add(t.Context(), sqlstore.NewRecords(large)))
 	}
-	_, err = rebuilder.Salvage(t.Context(), r.inSQLite(t).Server(), func(int64) {})
+	_, err = rebuilder.Salvage(t.Context(), sqlstore.Former{Server: r.inSQLite(t).Server()}, func(int64) {})
 	wantSuccess(t, err, rebuilder.Finish(t.Context()))
 
 	c := openCorpus(t, at)

@@ -1,6 +1,7 @@
 package sqlstore
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -26,15 +27,30 @@ type Former struct {
 	Server Server
 	// Doubt says why it may lack rows without an error. It is usually empty.
 	Doubt string
-	Close func()
+	// IsUnverified says that no checksum covers its pages. An object then counts only if both tables agree on it.
+	IsUnverified bool
+	Close        func()
+}
+
+// HasDamagedMetadata reports whether a page with the metadata of objects is known to be unreadable.
+func (f Former) HasDamagedMetadata(ctx context.Context) bool {
+	b, err := f.Server.bare(Config{PoolSize: 1})
+	if err != nil {
+		return false
+	}
+	defer b.Close()
+
+	return slices.ContainsFunc([]string{visibleTables.metadata, hiddenTables.metadata}, func(table string) bool {
+		return isDamagedPage(drain(b.db.QueryContext(ctx, "SELECT meta FROM "+table)))
+	})
 }
 
 // Salvage copies the small objects that can be read from the bucket's former database. Call it after the last
 // Add. It only reads that database, which nobody else may use. progress gets the number of objects so far.
 //
 // Errors: those of the new database, and ctx's. A failure of the former one is in the result.
-func (r *Rebuilder) Salvage(ctx context.Context, former Server, progress func(objects int64)) (wire.BucketSalvage, error) {
-	from, err := former.bare(Config{PoolSize: 1, Patience: time.Second, Bucket: r.b.bucket})
+func (r *Rebuilder) Salvage(ctx context.Context, former Former, progress func(objects int64)) (wire.BucketSalvage, error) {
+	from, err := former.Server.bare(Config{PoolSize: 1, Patience: time.Second, Bucket: r.b.bucket})
 	if err != nil {
 		return wire.BucketSalvage{}, err
 	}
@@ -44,14 +60,18 @@ func (r *Rebuilder) Salvage(ctx context.Context, former Server, progress func(ob
 		return wire.BucketSalvage{Incomplete: "the former database is not this bucket's"}, nil
 	}
 
-	visible := &salvage{from: from, to: r.b, progress: progress}
+	visible := &salvage{from: from, to: r.b, isUnverified: former.IsUnverified, progress: progress}
 	err = visible.run(ctx)
+	visible.report.Incomplete = cmp.Or(former.Doubt, visible.report.Incomplete)
 
 	// Hidden objects are work in progress, so their loss is not reported.
 	if hasHidden, _ := from.hasRows(ctx, hiddenTables.rows); err == nil && hasHidden {
 		var space objects.Backend
 		if space, err = r.b.Hidden(ctx); err == nil {
-			hidden := &salvage{from: &Backend{server: from.server, tables: hiddenTables}, to: space.(*Backend), progress: func(int64) {}}
+			hidden := &salvage{
+				from: &Backend{server: from.server, tables: hiddenTables}, to: space.(*Backend),
+				isUnverified: former.IsUnverified, progress: func(int64) {},
+			}
 			err = hidden.run(ctx)
 		}
 	}
@@ -61,9 +81,10 @@ func (r *Rebuilder) Salvage(ctx context.Context, former Server, progress func(ob
 // salvage copies one key space. Each object has a row in two tables, so what is unreadable in the walk of
 // one table is looked up by the keys of the other.
 type salvage struct {
-	from, to *Backend
-	progress func(objects int64)
-	report   wire.BucketSalvage
+	from, to     *Backend
+	isUnverified bool
+	progress     func(objects int64)
+	report       wire.BucketSalvage
 }
 
 // targetError is a failure of the new database.
@@ -106,13 +127,20 @@ func (s *salvage) copyRows(ctx context.Context, rows map[objects.Key][]byte) err
 		case key.Validate() != nil:
 		case err == nil && m.exists():
 			found = appendIntact(found, key, data, m)
-		case s.from.embedded == nil && len(data)%pagePayload == 0: // it may be cut off, and no checksum would tell
-			s.lose(key, meta{})
-		default:
+		case s.trustsAlone(data):
 			found = append(found, s.bare(key, data))
+		case s.isUnverified && texts[key] != nil: // copyMissing names it
+		default:
+			s.lose(key, meta{})
 		}
 	}
 	return s.store(ctx, found)
+}
+
+// trustsAlone reports whether a row is known to be right without the checksum in its metadata.
+func (s *salvage) trustsAlone(data []byte) bool {
+	mayBeCutOff := s.from.embedded == nil && len(data)%pagePayload == 0
+	return !mayBeCutOff && !s.isUnverified
 }
 
 func appendIntact(found []*insertion, key objects.Key, data []byte, m meta) []*insertion {
