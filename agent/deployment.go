@@ -29,7 +29,7 @@ func (a *agent) openStore(context.Context) error {
 		ClaimFounding: a.claimFounding(), HasClaimed: a.hasClaimed,
 	})
 	if err != nil {
-		return err
+		return a.explainPersonalLog(err)
 	}
 	a.store = store
 	a.lifecycle.started("Raft store", func(context.Context) error { return store.Close() })

@@ -2,11 +2,17 @@ package agent
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/storage/buckets"
 )
 
 // newIdleness returns nil unless this is a personal agent.
@@ -49,4 +55,28 @@ func (a *agent) exitWhenIdle(context.Context) error {
 		return wait(stop, done)
 	})
 	return nil
+}
+
+// damagedLog is an error of raftstore.Open.
+type damagedLog interface {
+	error
+	DamagedDir() string
+}
+
+// explainPersonalLog replaces the remedy for a personal agent's damaged Raft log, which no other agent has a copy of.
+// It returns any other error as it is.
+func (a *agent) explainPersonalLog(err error) error {
+	damage, isDamaged := errors.AsType[damagedLog](err)
+	if !a.cfg.Personal || !isDamaged {
+		return err
+	}
+
+	dir := damage.DamagedDir()
+	commands := []string{shell.Join("mv", dir, dir+".damaged-"+time.Now().UTC().Format("20060102T150405.000Z"))}
+	for _, name := range buckets.NamesIn(a.cfg.BodiesDir) {
+		commands = append(commands, shell.Join("framedb", "bucket", "adopt", string(name), "--addr", personal.Addr))
+	}
+
+	return fmt.Errorf("%w. Results and objects are not in that log, but cameras and clusters must be added again. "+
+		"Set the log aside, and adopt the buckets before you run a job:\n  %s", damage, strings.Join(commands, "\n  "))
 }

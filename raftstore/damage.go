@@ -13,10 +13,23 @@ import (
 
 // damaged adds the remedy to an error about an unreadable Dir. err names the file.
 func damaged(dir string, err error) error {
-	return fmt.Errorf("%s is damaged: %w. If other agents have its data, move the directory away and start this agent with expect 0: it will copy their state. "+
+	return fmt.Errorf("%w. If other agents have its data, move the directory away and start this agent with expect 0: it will copy their state. "+
 		"If it was the only agent, restore the directory from a copy, or move it away to begin empty. "+
-		"An empty log knows no buckets and instances: keep their folders, and bring each bucket back with framedb bucket adopt. If most voters are lost, see framedb raft recover", dir, err)
+		"An empty log knows no buckets and instances: keep their folders, and bring each bucket back with framedb bucket adopt. If most voters are lost, see framedb raft recover", damage{dir, err})
 }
+
+// damage is the error of damaged without its remedy.
+type damage struct {
+	dir   string
+	cause error
+}
+
+func (d damage) Error() string { return fmt.Sprintf("%s is damaged: %v", d.dir, d.cause) }
+
+func (d damage) Unwrap() error { return d.cause }
+
+// DamagedDir lets the personal agent find the error, to which it adds a remedy of its own.
+func (d damage) DamagedDir() string { return d.dir }
 
 // lockDir locks dir until unlockDir or the end of the process. Errors: ErrConflict.
 func lockDir(dir string) (*os.File, error) {

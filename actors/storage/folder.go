@@ -52,7 +52,7 @@ func (w *worker) locate(ctx context.Context, row *wire.PersistentInstance) (fold
 		return folder, nil
 	}
 
-	folder = Folder{IfLost: dir.RemedyForLostDatabase(), Rebuild: findings.RepairCommand(row.ID)}
+	folder = Folder{IfLost: dir.RemedyForLostDatabase(), Rebuild: dir.RepairCommand()}
 	missing := dir.Probe()
 	if missing != nil && (hadDatabase(row) || row.Status.Adoption != "") {
 		folder.Missing = wire.AsError(missing).Message

@@ -26,6 +26,9 @@ func AddrFlag(isPersonal bool) string {
 // RemedyForHome ends each error about a place that cannot hold the agent's data.
 const RemedyForHome = "set XDG_DATA_HOME to a directory of your own on a local disk"
 
+// RemedyForProgram ends each error about a damaged [Home.Program].
+const RemedyForProgram = "run framedb agent start, which copies it again"
+
 // maxSocketDir is the longest directory in which the name of any Redis socket still fits a socket's path.
 const maxSocketDir = 47
 

@@ -24,6 +24,8 @@ type build struct {
 	Version string        `json:"version"`
 	// Modified is the time of the original file, in nanoseconds since 1970.
 	Modified int64 `json:"modified"`
+	// Checksum is the XXH3-64 of the file, in hexadecimal. Data formats before 10 have none.
+	Checksum string `json:"checksum,omitempty"`
 }
 
 // isNewerThan puts the feature level first, because an agent cannot open the data of a higher one. The
@@ -80,6 +82,9 @@ func install(home personal.Home, version string) (isReplaced bool, err error) {
 		return false, nil
 	}
 
+	if own.Checksum, err = checksumOf(ownProgram); err != nil {
+		return false, err
+	}
 	if err := os.MkdirAll(filepath.Dir(home.Program()), 0o700); err != nil {
 		return false, err
 	}

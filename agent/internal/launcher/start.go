@@ -67,6 +67,13 @@ func start(ctx context.Context, home personal.Home, version string) error {
 	}
 	defer unlock()
 
+	// The check reads the whole program, which a running agent does not need.
+	if !isReady(ctx, home) {
+		if err := discardIfDamaged(home); err != nil {
+			return err
+		}
+	}
+
 	isReplaced, err := install(home, version)
 	if err != nil {
 		return explainWrite(err)
@@ -197,7 +204,7 @@ func (p *process) hasExited() bool {
 
 // failure returns the error with which the agent has exited.
 func (p *process) failure() error {
-	const longest = 2000
+	const longest = 256 << 10 // the remedy for a damaged Raft log has a line for each bucket
 
 	var messages []byte
 	if log, err := os.Open(p.log); err == nil {

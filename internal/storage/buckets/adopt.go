@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // Folder is the folder of a bucket on this node, whether or not Raft knows that bucket.
@@ -64,6 +66,17 @@ func (s *Service) identitiesOf(id wire.FrameDBID, only string) (identities []str
 		}
 	}
 	return identities, nil
+}
+
+// NamesIn returns the names of the buckets whose folders it can see in a bodies_dir.
+func NamesIn(dir string) (names []wire.FrameDBID) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		if name, _, ok := bucketOfFolder(entry.Name()); ok && !entry.Type().IsRegular() {
+			names = append(names, name)
+		}
+	}
+	return slices.Compact(names)
 }
 
 // withCreationTimes lists identities so that an operator can tell the former bucket from a later one.
@@ -136,5 +149,8 @@ func (d *Dir) RemedyForLostDatabase() string {
 
 // RebuildCommand returns the command that replaces the database of the folder.
 func (d *Dir) RebuildCommand() string {
-	return "framedb bucket adopt " + string(d.id) + " --node " + string(d.node) + " --rebuild"
+	return "framedb bucket adopt " + string(d.id) + " --node " + string(d.node) + " --rebuild" + d.addrFlag
 }
+
+// RepairCommand returns the command that also restores from backups what a rebuild loses.
+func (d *Dir) RepairCommand() string { return findings.RepairCommand(d.id) + d.addrFlag }

@@ -6,8 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/raftstore/state"
@@ -37,5 +39,29 @@ func TestFolderThatCannotBeReadIsNotCalledEmpty(t *testing.T) {
 	got := s.findOrphans(t.Context(), nil)[0].finding("n1")
 	if strings.Contains(got.What, "MiB") || !strings.Contains(got.Remedy, "the agent's user") {
 		t.Errorf("got %+v, want no size, and the owner to be named", got)
+	}
+}
+
+func TestNamesInListsEachBucketOnce(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, fstest.MapFS{
+		"a.0123456789abcdef/x": {}, "a.fedcba9876543210/x": {}, "b.0123456789abcdef/x": {}, "file.0123456789abcdef": {}, "lost+found/x": {},
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	if got := NamesIn(dir); !slices.Equal(got, []wire.FrameDBID{"a", "b"}) {
+		t.Errorf("got %q, want a and b", got)
+	}
+}
+
+func TestCommandsForADatabaseReachAPersonalAgent(t *testing.T) {
+	const flag = " --addr personal"
+	folder := New(Config{AddrFlag: flag}).folderOf("corpus", "0123456789abcdef")
+
+	for _, got := range []string{folder.RepairCommand(), folder.RebuildCommand()} {
+		if !strings.HasSuffix(got, flag) {
+			t.Errorf("got %q, want%s", got, flag)
+		}
 	}
 }

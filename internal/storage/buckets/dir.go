@@ -40,6 +40,7 @@ type Dir struct {
 	buffers *buffers.Pool
 	cache   *objectcache.Cache // gives way if it is on the same disk
 
+	addrFlag   string // see Config.AddrFlag
 	unrecorded *unrecorded
 	// guard returns an error if the folder is another agent's. It may be nil.
 	guard func() error

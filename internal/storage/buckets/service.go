@@ -40,7 +40,7 @@ type Config struct {
 	// which folders it has claimed. Only an agent needs them.
 	Deployment  func() string
 	ReceiptsDir string
-	// AddrFlag ends each command that an error of a link advises.
+	// AddrFlag ends each command that an error of a link or of a database advises.
 	AddrFlag string
 	// Stores may be nil.
 	Stores *Stores
@@ -215,7 +215,7 @@ func (s *Service) Dir(p *wire.PersistentInstance) *Dir {
 		path:   path,
 		marker: markerOf(p),
 		id:     p.ID, node: s.cfg.Node, limit: s.cfg.DiskLimit, buffers: &s.buffers, cache: s.cfg.Cache,
-		unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
+		addrFlag: s.cfg.AddrFlag, unrecorded: &s.unrecorded, guard: func() error { return s.checkFolder(p, path) },
 	}
 }
 
