@@ -112,3 +112,12 @@ def test_rate_honors_retry_after_once_refusals_are_frequent() -> None:
         delays.append(rate.delay(1))
 
     assert (delays, rate.calls) == ([0, 0, 0, 40], 4)
+
+
+@pytest.mark.parametrize(("is_lone", "calls"), [(True, 4), (False, 8)])
+def test_lone_refusals_in_a_row_end_the_tolerance_of_random_ones(is_lone: bool, calls: int) -> None:
+    rate = Rate(8)
+    rate._tolerant_for = 500
+    for _ in range(8):
+        rate.note_refusal(Call(0, 0, is_lone), 0, 0)
+    assert rate.calls == calls

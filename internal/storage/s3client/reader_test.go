@@ -3,7 +3,9 @@ package s3client
 import (
 	"io"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
@@ -22,6 +24,22 @@ func readerOf(t *testing.T, serve http.HandlerFunc) *Reader {
 
 func secondHalf() Section {
 	return Section{Key: "a", Size: 8, Offset: 4, Length: 4, IsVersion: func(Object) bool { return true }}
+}
+
+func TestReaderAsksForItsSection(t *testing.T) {
+	r := readerOf(t, func(w http.ResponseWriter, req *http.Request) {
+		http.ServeContent(w, req, "", time.Now(), strings.NewReader("headtail"))
+	})
+
+	body, err := r.Open(t.Context(), secondHalf())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer body.Close()
+
+	if got, err := io.ReadAll(body); string(got) != "tail" {
+		t.Errorf("got %q and %v, want tail", got, err)
+	}
 }
 
 func TestReaderRefusesAResponseThatIgnoresTheRange(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
@@ -243,6 +244,30 @@ func TestSalvageKeepsTheNewerVersionOfAKey(t *testing.T) {
 		store, _ := salvageAll(t, formers...)
 		if data, _, err := store.ReadAll(t.Context(), "a", 100); string(data) != "newer" {
 			t.Errorf("got %q and %v, want the newer version", data, err)
+		}
+	}
+}
+
+type notedPages struct{ atomic.Bool }
+
+func (p *notedPages) NoteDamage()     { p.Store(true) }
+func (p *notedPages) HasDamage() bool { return p.Load() }
+
+func TestReadOfADamagedPageIsNoted(t *testing.T) {
+	content := wholeDatabase(t)
+	content[bytes.Index(content, salvagedData(100))] ^= 1
+	at, _ := newSQLite(t, content)
+
+	bucket := salvagedBucket()
+	bucket.Pages = &notedPages{}
+	backend, err := sqlstore.OpenServer(t.Context(), at, sqlstore.Config{Bucket: bucket})
+	noFailure(t, err)
+	defer backend.Close()
+
+	for _, i := range []int{0, 100} {
+		_, _, err := objects.New(backend).ReadAll(t.Context(), salvagedKey(i), pageBytes)
+		if want := i == 100; bucket.Pages.HasDamage() != want || errors.Is(err, sqlstore.ErrDamagedPage) != want {
+			t.Errorf("object %d: got %v and a note %t, want damage %t", i, err, bucket.Pages.HasDamage(), want)
 		}
 	}
 }
