@@ -29,7 +29,7 @@ def home(environment: None, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         home = Path(name).resolve()
         (home / "docs" / "d").mkdir(parents=True)
         (home / "docs" / "a.txt").write_text("one")
-        (home / "docs" / "d" / "large.txt").write_text("word " * 100_000)
+        (home / "docs" / "d" / "large.txt").write_text("word " * 250_000)
         (home / "bin").mkdir()
         (home / "bin" / "framedb").symlink_to(Path(program()).resolve())
 
@@ -59,7 +59,7 @@ def test_directory_has_relative_keys_and_keeps_its_results(
         assert job.run(describe).stored == 2
         assert dict(job.results()) == {
             "a.txt": ["a.txt", 1, str(home / "docs/a.txt")],
-            "d/large.txt": ["large.txt", 100_000, str(home / "docs/d/large.txt")],
+            "d/large.txt": ["large.txt", 250_000, str(home / "docs/d/large.txt")],
         }
         assert job.bucket not in [bucket.name for bucket in db.buckets()]
 
@@ -93,11 +93,11 @@ def test_directory_uses_the_named_agent(home: Path, agent: Agent, monkeypatch: p
             job.run(lambda item: item.size)
             assert job.table().to_pydict() == {
                 "key": ["a.txt", "d/large.txt", "results/x/y.txt"],
-                "value": [3, 500_000, 0],
+                "value": [3, 1_250_000, 0],
             }
 
             item = pickle.loads(pickle.dumps(next(item for item in job.sample() if item.name == "large.txt")))
-            assert (item.key, len(item.read())) == ("d/large.txt", 500_000)
+            assert (item.key, len(item.read())) == ("d/large.txt", 1_250_000)
             item._client.close()
         finally:
             db.remove_bucket(job.bucket)

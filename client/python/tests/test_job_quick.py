@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import os
 import socket
 import threading
+from pathlib import Path
 from types import MappingProxyType
 from typing import Any
 
 import numpy as np
 import pytest
-from agents import eventually
-from jobs import Folder
+from agents import Agent, eventually
+from jobs import Folder, link_texts
 
 from framedb._encoding.forms import encode
 from framedb._jobs.executor.signals import Signals
@@ -27,6 +29,19 @@ def test_quick_worker_that_is_killed_repeats_no_call(folder: Folder) -> None:
     called: list[str] = []
     folder.job.run(lambda item: called.append(item.text()) or item.text())
     assert (sorted(called), folder.results()) == (list(texts)[100:], texts)
+
+
+@pytest.mark.parametrize(("workers", "is_inline"), [(1, True), (65, False)])
+def test_linked_file_comes_with_its_item_within_the_budget(
+    agent: Agent, folder: Folder, tmp_path: Path, workers: int, is_inline: bool
+) -> None:
+    (path := tmp_path.resolve() / "a").write_bytes(bytes(1 << 20))
+    os.utime(path, (1e9, 1e9))
+    link_texts(folder, tmp_path, 0)
+
+    folder.job.run(lambda item: [item._data is not None, len(item.read()), item.path], workers=workers)
+    assert folder.results() == {"a": [is_inline, 1 << 20, str(path)]}
+    agent.run("bucket", "unlink", folder.path)
 
 
 def test_connection_keeps_the_order_of_messages_that_the_socket_takes_in_pieces() -> None:

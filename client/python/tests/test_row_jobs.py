@@ -232,7 +232,7 @@ def test_saved_answers_of_another_version_do_not_count(folder: Folder, job: fram
     assert calls_of(job) == ["a", "b"]
 
 
-@pytest.mark.parametrize("padding", [0, 200_000])  # a large file does not come with its item
+@pytest.mark.parametrize("padding", [0, 1_100_000])  # a large file does not come with its item
 def test_row_depends_on_the_bytes_of_a_linked_source(
     agent: Agent, db: framedb.FrameDB, folder: Folder, job: framedb.RowJob, tmp_path: Path, padding: int
 ) -> None:

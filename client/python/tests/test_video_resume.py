@@ -18,7 +18,7 @@ import framedb
 from framedb._jobs.workers import part_worker
 
 TIME = 1e9
-SIZE = 200_000  # too large to go with its item
+SIZE = 1_100_000  # too large to go with its item
 
 
 def write(path: Path, data: bytes) -> None:

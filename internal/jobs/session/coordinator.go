@@ -9,7 +9,6 @@ import (
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
 // stayAttached connects the worker with the job's coordinator, and with each of its successors.
@@ -219,7 +218,7 @@ func (se *session) assignLocked(tasks []schedule.Task, isShared bool) {
 		}
 
 		se.lastID++
-		l := &lease{id: se.lastID, task: task, isInline: task.Size <= bodies.MaxInline && se.inline+task.Size <= maxInlineBytes}
+		l := &lease{id: se.lastID, task: task, isInline: se.fitsInlineLocked(&task)}
 		l.isShared = isShared
 		se.leases[l.id], se.byRef[task.Ref] = l, l
 		items = append(items, l)

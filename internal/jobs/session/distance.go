@@ -54,7 +54,7 @@ func (p *pace) aheadForDistance(all sample) int {
 	}
 
 	byTime := all.results * int64(aheadTime+2*p.distance.latency) / max(int64(all.busy), 1)
-	byMemory := all.results * aheadBytes / max(all.bytes-all.cached, 1)
+	byMemory := all.results * p.aheadBytes() / max(all.bytes-all.cached, 1)
 	ahead := min(byTime, byMemory, maxDistantAhead, distantGrowth*int64(p.total))
 	if all.cached > 0 {
 		ahead = min(ahead, all.results*p.distance.room/all.cached)

@@ -9,7 +9,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/queue"
+	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -48,6 +50,16 @@ func (se *session) releaseHolds() {
 	for _, l := range se.leases {
 		l.releaseHoldLocked()
 	}
+}
+
+// fitsInlineLocked reports whether an object travels with its item. For a linked file, that saves a second read, or a
+// file in the cache and a request for it.
+func (se *session) fitsInlineLocked(t *schedule.Task) bool {
+	total := se.inline + t.Size
+	if t.Size <= bodies.MaxInline {
+		return total <= max(maxInlineBytes, se.hello.InlineBytes)
+	}
+	return t.IsLinked && !se.hello.NoPrefetch && t.Size <= jobwire.MaxData && total <= se.hello.InlineBytes
 }
 
 // fetchAheadLocked queues the object of a new lease, unless the writer reads it.
@@ -96,7 +108,7 @@ func (se *session) spawnWithin(slots *semaphore.Weighted, f func()) {
 	})
 }
 
-// readDistant reads the small, distant objects for the writer, many at once. maxInlineBytes bounds them.
+// readDistant reads the small, distant objects for the writer, many at once. fitsInlineLocked bounds them.
 func (se *session) readDistant() {
 	slots := semaphore.NewWeighted(maxFetches)
 

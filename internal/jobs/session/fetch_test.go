@@ -157,3 +157,30 @@ func TestDistantReadThatFailsGivesNoBytes(t *testing.T) {
 		})
 	}
 }
+
+func TestInlineBudgetAdmitsLinkedFilesUpToOneMessage(t *testing.T) {
+	budget := jobwire.Hello{InlineBytes: 32 << 20}
+	linked := schedule.Task{Size: 1 << 20, IsLinked: true}
+
+	for name, c := range map[string]struct {
+		hello jobwire.Hello
+		held  int64
+		task  schedule.Task
+		want  bool
+	}{
+		"the last that fits":     {budget, 31 << 20, linked, true},
+		"beyond the budget":      {budget, 31<<20 + 1, linked, false},
+		"without a budget":       {jobwire.Hello{}, 0, linked, false},
+		"without prefetch":       {jobwire.Hello{InlineBytes: 32 << 20, NoPrefetch: true}, 0, linked, false},
+		"too large":              {budget, 0, schedule.Task{Size: 1<<20 + 1, IsLinked: true}, false},
+		"stored":                 {budget, 0, schedule.Task{Size: 1 << 20}, false},
+		"small, without budget":  {jobwire.Hello{}, 15 << 20, schedule.Task{Size: 100}, true},
+		"small, beyond 16 MiB":   {jobwire.Hello{}, 16 << 20, schedule.Task{Size: 100}, false},
+		"small, within a budget": {budget, 16 << 20, schedule.Task{Size: 100}, true},
+	} {
+		se := &session{hello: &c.hello, inline: c.held}
+		if got := se.fitsInlineLocked(&c.task); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+}

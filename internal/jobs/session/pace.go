@@ -10,8 +10,6 @@ const (
 	// aheadTime is how much work a quick worker holds. That includes its results until they are stored, so
 	// it also bounds the finished calls that the death of an agent repeats.
 	aheadTime = 500 * time.Millisecond
-	// aheadBytes bounds the bytes of those items with those of their results.
-	aheadBytes = maxInlineBytes / 2
 	// minAhead is the least that makes a worker quick. So an item takes it 25 ms at most.
 	minAhead = 20
 	// minResults is how many results a worker needs before it can be quick.
@@ -29,6 +27,8 @@ type pace struct {
 	ahead int
 	// usual is how many items the worker gets in any case.
 	usual int
+	// inlineBytes is that of the worker's hello.
+	inlineBytes int64
 
 	since time.Time // zero while the function does not run
 	total int       // of all results
@@ -45,6 +45,9 @@ type sample struct {
 	// cached is the part of bytes that distant inputs take in the cache, and not in memory.
 	cached int64
 }
+
+// aheadBytes bounds the bytes of a quick worker's items with those of their results.
+func (p *pace) aheadBytes() int64 { return max(maxInlineBytes, p.inlineBytes) / 2 }
 
 // noteBusy says whether the function runs from now on.
 func (p *pace) noteBusy(isBusy bool, now time.Time) {
@@ -83,7 +86,7 @@ func (p *pace) review() bool {
 	p.past, p.recent = all, sample{}
 
 	byTime := all.results * int64(aheadTime) / max(int64(all.busy), 1)
-	byBytes := all.results * aheadBytes / max(all.bytes, 1)
+	byBytes := all.results * p.aheadBytes() / max(all.bytes, 1)
 	ahead := int(min(byTime, byBytes, notes.MaxAhead, 2*int64(p.total))) // a few quick calls prove little
 	if ahead < minAhead || ahead <= p.usual || p.total < minResults {
 		ahead = 0

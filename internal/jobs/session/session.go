@@ -34,6 +34,8 @@ const (
 	// results that wait to be stored.
 	maxInlineBytes = 16 << 20
 	maxResultBytes = 16 << 20
+	// maxInlineBudget bounds Hello.InlineBytes.
+	maxInlineBudget = 64 << 20
 	// maxProcessName bounds Hello.Process.
 	maxProcessName = 100
 
@@ -227,6 +229,8 @@ func (se *session) greet() error {
 
 	se.hello = m.Hello
 	se.hello.Batch = max(se.hello.Batch, 1)
+	se.hello.InlineBytes = min(se.hello.InlineBytes, maxInlineBudget)
+	se.pace.inlineBytes = se.hello.InlineBytes
 	se.pace.usual = schedule.UsualAhead(se.hello.Batch)
 	se.job, err = se.Open(se.hello)
 	return err

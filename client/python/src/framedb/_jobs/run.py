@@ -24,6 +24,8 @@ from .wire import MAX_BATCH, Message
 
 _log = logging.getLogger("framedb")
 
+_INLINE_BYTES = 64 << 20  # of the linked files that come with their items, for all connections together
+
 
 class Run:
     """One call of `Job.run`. Without a `kind`, the function gets whole files. Any thread may use it."""
@@ -88,7 +90,7 @@ class Run:
 
     def hello(self) -> Message:
         """Return the first message for a connection. The agent sends three times its `batch` ahead."""
-        hello = {**self._hello, "proven": self.has_succeeded}
+        hello = {**self._hello, "proven": self.has_succeeded, "inline_bytes": _INLINE_BYTES // self.connections}
         if self.kind:  # the agent would apply the timeout to whole objects
             hello |= {"parts": True, "batch": 1 if self.is_ordered else min(self.max_open, MAX_BATCH), "timeout_ms": 0}
         elif self.preparer:
