@@ -1186,7 +1186,7 @@ paths:
               properties:
                 path: {type: string, description: absolute and without symbolic links}
                 file_id: {type: string, description: 'DEVICE:INODE of the directory, in decimal; fail unless the agent sees the same'}
-                moved_from: {type: string, description: 'the former path, whose bucket the directory keeps'}
+                moved_from: {type: string, description: 'the former path, whose bucket the directory keeps, as do the directories below it'}
       responses: {'200': *oneDirectory, default: *failure}
   /v1/ingestions:
     get:

@@ -217,7 +217,9 @@ def test_saved_answers_outrank_a_later_failure(folder: Folder, job: framedb.RowJ
     job.run(Model(), limit=1)
 
     ((info, line),) = folder.objects.items(f"results/{folder.name}.saved/")
-    failure = json.dumps({"hash": json.loads(line)["hash"], "failed": True}, separators=(",", ":")) + "\n"
+    failure = (
+        json.dumps({"hash": json.loads(line.splitlines()[-1])["hash"], "failed": True}, separators=(",", ":")) + "\n"
+    )
     folder.objects.put(f"{info.key}z", failure.encode(), meta=info.meta)
     assert calls_of(job) == ["b"]
 

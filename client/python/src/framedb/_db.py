@@ -259,6 +259,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
         rows: Literal[True],
+        fields: str | Sequence[str] | None = ...,
     ) -> RowJob: ...
 
     @overload
@@ -289,6 +290,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         size: str | None = None,
         resume: bool = True,
         rows: bool = False,
+        fields: str | Sequence[str] | None = None,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
 
@@ -312,18 +314,23 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         for 0. `size`, such as "640x360", scales them. Both belong to the version. With `resume=False`, a video
         starts again after an error or an interruption, so that a tracker or a counter sees all its frames in a row.
         With `rows`, they are tables in JSONL, CSV, TSV or Parquet, or an earlier job's results, and it gets their rows.
+        `fields` gives it only those columns, so that a change of any other costs no call.
         """
         if fps is None and size is not None:
             raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
         if fps is None and not resume:
             raise invalid("resume", "it applies to the videos of a job with fps: give fps too, or leave it out")
+        if fields is not None and not rows:
+            raise invalid("fields", "it selects the columns of a job on rows: give rows=True too")
         if rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
         client = self._client_for_directories() if names_directory(folder) else self._client
         if fps is not None:
             return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size, resume=resume)
-        return (RowJob if rows else Job)(client, folder, name, version, include, exclude, kind)
+        if rows:
+            return RowJob(client, folder, name, version, include, exclude, kind, fields=fields)
+        return Job(client, folder, name, version, include, exclude, kind)
 
     def _client_for_directories(self) -> Client:
         if not self._client.settings.defaults:
@@ -628,6 +635,7 @@ def job(
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
     rows: Literal[True],
+    fields: str | Sequence[str] | None = ...,
 ) -> RowJob: ...
 
 
@@ -658,9 +666,10 @@ def job(
     size: str | None = None,
     resume: bool = True,
     rows: bool = False,
+    fields: str | Sequence[str] | None = None,
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
     options["rows"] = rows
-    found: Job = connect().job(folder, name, kind=kind, resume=resume, **options)
+    found: Job = connect().job(folder, name, kind=kind, resume=resume, fields=fields, **options)
     return found

@@ -28,6 +28,7 @@ from .._video.losses import DamagedVideoError, Loss
 from .._video.packets import Packets, SegmentPackets, open_video, ticks_after
 from .._video.pixels import Converter
 from .bad_input import Decoding
+from .checkpoints.calls import KEY, Usage, watched
 from .item import JobItem
 
 if TYPE_CHECKING:
@@ -43,10 +44,11 @@ _MJPEG = (".mjpeg", ".mjpg")  # any other file with several JPEGs is a photo wit
 class JobFrame(FrameData):
     """A frame that a job with `fps` gives to its function. It is upright, and stays valid after the call."""
 
-    key: str
+    key: str = watched(KEY)
     """The key of the object."""
-    source: str
+    source: str = watched(KEY)
     """The camera of a recording, and otherwise the object's key. `origin` is the same."""
+    origin = watched(KEY)
     time: float | None
     """When a recording's frame was taken, in seconds since 1970. None for a file."""
     position: float
@@ -58,6 +60,7 @@ class JobFrame(FrameData):
 
     _fingerprint = b""  # only the frames of a linked video have one
     _has_read_restarted = False
+    _usage: Usage | None = None
 
     def __init__(self, key: str, width: int, height: int, convert: Callable[[], Any]) -> None:
         self.key = self.source = self.origin = key
@@ -76,10 +79,10 @@ class JobFrame(FrameData):
     def restarted(self, value: bool) -> None:
         self.__dict__["restarted"] = value
 
-    def _copy(self, follows: bool) -> JobFrame:
+    def _copy(self, follows: bool, usage: Usage) -> JobFrame:
         """Return the frame for one attempt. Unlike `copy.copy`, it converts no pixels."""
         frame = JobFrame.__new__(JobFrame)
-        frame.__dict__.update(self.__dict__, meta=deepcopy(self.meta))
+        frame.__dict__.update(self.__dict__, meta=deepcopy(self.meta), _usage=usage)
         if not follows:
             frame.restarted = True
         return frame
@@ -98,7 +101,9 @@ class JobFrame(FrameData):
 
     def __getstate__(self) -> dict[str, Any]:
         """Return the state for pickling, with a copy of the pixels."""
-        return {**super().__getstate__(), "_convert": None}
+        if self._usage:
+            self._usage.note(KEY)
+        return {**super().__getstate__(), "_convert": None, "_usage": None}
 
     def __repr__(self) -> str:
         return f"<JobFrame {self.key!r} at {self.position:.3f} s, {self.size}>"

@@ -162,6 +162,7 @@ class Job:
     directory = ""
     """The real path, for a job on a directory."""
     kind: Kind | None = None
+    _selected_fields: tuple[str, ...] | None = None
     _has_version = _has_parts = False
 
     def __init__(
@@ -290,6 +291,7 @@ class Job:
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
         superseded) and UnavailableError.
         """
+        from .checkpoints.function import describe_function
         from .executor.preparation import Preparer
         from .run import Run
         from .workers.threads import work
@@ -314,6 +316,7 @@ class Job:
         if limit is not None:
             limit = whole_number("limit", limit, 1, _MAX_LIMIT)
         hello["fingerprint"] = fingerprint(function)
+        hello["function"] = describe_function(function, prepare, self._selected_fields)
         if not prefetch:
             hello["no_prefetch"] = True
 

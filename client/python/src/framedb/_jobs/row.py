@@ -6,6 +6,7 @@ import pickle
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .checkpoints.calls import KEY, NUMBER, SOURCE, Usage
 from .item import JobItem
 
 _IMMUTABLE = frozenset((str, int, float, bool, bytes, type(None)))
@@ -18,31 +19,54 @@ class JobRow(Mapping[str, Any]):
     `source`, those must be equal too. Pickling counts as using both, so give `dict(row)` to another process.
     """
 
-    __slots__ = ("_copies", "_fields", "_has_read_number", "_has_read_source", "_item", "_line", "_number")
+    __slots__ = (
+        "_copies",
+        "_fields",
+        "_has_read_number",
+        "_has_read_source",
+        "_item",
+        "_line",
+        "_number",
+        "_read_names",
+        "_usage",
+    )
 
-    def __init__(self, item: JobItem, number: int, fields: dict[str, Any], line: int = 0) -> None:
+    def __init__(
+        self, item: JobItem, number: int, fields: dict[str, Any], line: int = 0, usage: Usage | None = None
+    ) -> None:
         self._item, self._number, self._fields, self._line = item, number, fields, line
         self._has_read_number = self._has_read_source = False
         self._copies: dict[str, Any] = {}  # which the function may change, while `_fields` serves all attempts
+        self._read_names: set[str] = set()
+        self._usage = usage
+
+    def _note(self, *uses: int) -> None:
+        if self._usage:
+            for what in uses:
+                self._usage.note(what)
 
     @property
     def key(self) -> str:
         """The key of the object."""
+        self._note(KEY)
         return self._item.key
 
     @property
     def number(self) -> int:
         """Counts the rows of the object from 0. The answer for an earlier job's row has that row's number."""
         self._has_read_number = True
+        self._note(NUMBER)
         return self._number
 
     @property
     def source(self) -> JobItem:
         """The first input of a chain of jobs. In the first step, that is the row's own file."""
         self._has_read_source = self._item._rows_know_source = True
+        self._note(KEY, SOURCE)
         return self._item.source
 
     def __getitem__(self, name: str) -> Any:
+        self._read_names.add(name)
         value = self._fields[name]
         if type(value) in _IMMUTABLE:
             return value
@@ -59,6 +83,8 @@ class JobRow(Mapping[str, Any]):
 
     def __reduce__(self) -> tuple[Any, ...]:
         self._has_read_number = self._has_read_source = self._item._rows_know_source = True
+        if self._usage:
+            self._usage.note_all()
         return JobRow, (self._item, self._number, self._fields | self._copies, self._line)
 
     def __repr__(self) -> str:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import contextlib
 import itertools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
-from .._errors import Error
+from .._errors import Error, invalid
 from .job import Job, JobCounts
 from .row import JobRow
 from .wire import Message
@@ -25,6 +25,10 @@ class RowJob(Job):
     """
 
     _has_parts = True
+
+    def __init__(self, *arguments: Any, fields: str | Iterable[str] | None = None, **named: Any) -> None:
+        self._selected_fields = None if fields is None else _names(fields)
+        super().__init__(*arguments, **named)
 
     def run(self, function: Callable[[Any], Any], **options: Any) -> JobCounts:
         """Call a function for each row that has no answer, in each object that has no result.
@@ -56,7 +60,16 @@ class RowJob(Job):
     def _part_kind(self) -> PartKind:
         from .inputs.row_parts import RowParts
 
-        return RowParts(self.name)
+        return RowParts(self.name, self._selected_fields)
 
     def _hello(self) -> Message:
         return {**super()._hello(), "rows": True}
+
+
+def _names(given: Any) -> tuple[str, ...]:
+    names = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
+    if not names or not all(isinstance(name, str) for name in names):
+        raise invalid("fields", f'{given!r:.100} does not name columns: give a list such as ["text"], or None for all')
+
+    # A set has another order in each process, and the function sees the order.
+    return tuple(dict.fromkeys(map(str, sorted(names) if isinstance(given, (set, frozenset)) else names)))

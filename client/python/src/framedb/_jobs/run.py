@@ -66,6 +66,8 @@ class Run:
         self._agent_warning = threading.Lock()  # is taken once
 
         self.kind, self.preparer = kind, preparer
+        if kind and hello.get("function"):
+            kind.calls.function = hello["function"]["fingerprint"].encode()
         self._plan_calls()
 
     def _plan_calls(self) -> None:
@@ -135,12 +137,14 @@ class Run:
         if self._agent_warning.acquire(blocking=False):
             _log.warning("job %s: %s", self.name, printable(text))
 
-    def log_changed_function(self, kept: int) -> None:
+    def log_changed_function(self, change: Message) -> None:
         """Log that the job has results from before a change of the function."""
         if self._changed_function.acquire(blocking=False):
             note = "job %s: the function has changed under the version %s, and the results so far are kept (%d): %s"
             remedy = "to compute them again, give a new version= or call job.redo(all=True)"
-            _log.warning(note, self.name, printable(self._hello["version"]), kept, remedy)
+            if names := change.get("mixture", {}).get("differences"):
+                remedy = f"it differs in {printable(', '.join(names)):.300}; {remedy}"
+            _log.warning(note, self.name, printable(self._hello["version"]), change["kept"], remedy)
 
     def _log_refusal(self, error: BaseException) -> None:
         note = "job %s: a call was refused, so it is repeated later, and the job slows down if that is frequent: %.500s"

@@ -1,4 +1,4 @@
-"""Tells whether a job's function has changed between two runs."""
+"""The fingerprint of a function's own code. Stored jobs have these, so the method must not change."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ import linecache
 import sys
 import warnings
 from types import CodeType
-from typing import Any
+from typing import Any, TypeAlias
+
+Definition: TypeAlias = ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef
 
 _UNCOUNTED = ("ctx", "kind", "type_comment", "annotation", "returns")
 
@@ -23,15 +25,14 @@ def fingerprint(function: Any) -> str:
     The agent compares only the hashes of one method.
     """
     with contextlib.suppress(Exception):  # a callable may answer anything
-        code = _code(function)
-        if found := _definitions(code):
-            return _hash("python", [[_plain(node.args), _plain(_body(node))] for node in found])
-        return _hash(str(sys.implementation.cache_tag), _compiled(code))  # as with `python -c`
+        code, sources = _code(function), Sources()
+        method = "python" if sources.definitions(code) else sys.implementation.cache_tag  # as with `python -c`
+        return f"{method}:{short_hash(sources.form(code))}"
     return ""
 
 
-def _hash(method: str, value: Any) -> str:
-    return f"{method}:{hashlib.sha256(ascii(value).encode()).hexdigest()[:16]}"
+def short_hash(value: Any) -> str:
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:16]
 
 
 def _code(function: Any) -> CodeType:
@@ -45,26 +46,52 @@ def _code(function: Any) -> CodeType:
     return code
 
 
-def _definitions(code: CodeType) -> list[ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef]:
-    """Return the functions of that name which begin on the code's line. Only lambdas can be several."""
-    linecache.checkcache(code.co_filename)
+class Sources:
+    """Finds the source of functions and classes. It parses each file once."""
+
+    def __init__(self) -> None:
+        self._nodes = functools.cache(_parse)
+
+    def definitions(self, code: CodeType) -> list[Definition]:
+        """Return the functions of that name which begin on the code's line. Only lambdas can be several."""
+        return [
+            node
+            for node in self._nodes(code.co_filename)
+            if not isinstance(node, ast.ClassDef)
+            and getattr(node, "name", "<lambda>") == code.co_name
+            and min(part.lineno for part in (node, *getattr(node, "decorator_list", ()))) == code.co_firstlineno
+        ]
+
+    def form(self, code: CodeType) -> Any:
+        """Return what counts of a function's source, or else of its bytecode."""
+        return [[_plain(node.args), _plain(body_of(node))] for node in self.definitions(code)] or _compiled(code)
+
+    def class_form(self, kind: type) -> Any:
+        """Return what counts of a class's fields. Their annotations do, because they may be a schema."""
+        file = getattr(sys.modules.get(kind.__module__), "__file__", None) or ""
+        return [
+            [_plain(field), _plain(getattr(field, "annotation", None))]
+            for node in self._nodes(file)
+            if isinstance(node, ast.ClassDef) and node.name == kind.__name__
+            for field in node.body
+            if isinstance(field, (ast.Assign, ast.AnnAssign))
+        ]
+
+
+def _parse(file: str) -> list[Definition | ast.ClassDef]:
+    linecache.checkcache(file)
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # the compiler has given them already
-            tree = ast.parse("".join(linecache.getlines(code.co_filename)))
+            tree = ast.parse("".join(linecache.getlines(file)))
     except (SyntaxError, ValueError):
         return []
 
-    return [
-        node
-        for node in ast.walk(tree)
-        if isinstance(node, (ast.Lambda, ast.FunctionDef, ast.AsyncFunctionDef))
-        and getattr(node, "name", "<lambda>") == code.co_name
-        and min(part.lineno for part in (node, *getattr(node, "decorator_list", ()))) == code.co_firstlineno
-    ]
+    kinds = ast.Lambda, ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef
+    return [node for node in ast.walk(tree) if isinstance(node, kinds)]
 
 
-def _body(node: ast.Lambda | ast.FunctionDef | ast.AsyncFunctionDef) -> Any:
+def body_of(node: Definition) -> Any:
     has_docstring = not isinstance(node, ast.Lambda) and ast.get_docstring(node) is not None
     return node.body[1:] if has_docstring and isinstance(node.body, list) else node.body
 

@@ -1,61 +1,50 @@
-"""The answers for the parts of one object. Their lines lie in a temporary file, and memory has a few numbers for each.
-
-A saved line has the `hash` of all that its answer depends on. So it is found again wherever its row has moved:
-
-    {"hash":"…","value":{"answer":"Paris"}}
-    {"hash":"…","reads":"n","value":7}
-    {"hash":"…","failed":true}
-    {"hash":"…","failed":true,"crashes":1}
-
-The hash of a frame covers only its position, so it holds only within one version of a file. The frames of a linked
-video therefore also have a `fingerprint`, which takes the place of the hash once the file's time or ctime has changed:
-
-    {"hash":"…","fingerprint":"…","value":null}
-"""
+"""The answers for the parts of one object. Their lines lie in a temporary file, and memory has a few numbers."""
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import io
-import itertools
 import math
 import re
 import threading
 import time
 from array import array
-from collections.abc import Callable, Iterable, Iterator
-from hashlib import blake2b
+from collections.abc import Callable, Iterator
 
-from ..._errors import Error
+from ..._errors import Error, InvalidArgumentError
 from ..._storage.objects import Objects
 from ..inputs.parts import Part, PartKind
 from ..item import JobItem
 from ..rows import Rows
 from ..wire import Message
+from .column_sets import ColumnSets
 from .hashtable import HashTable
+from .row_content import hash_of_selection
+from .saved_lines import (
+    FAILED,
+    HASH_SIZE,
+    UNKNOWN,
+    Earlier,
+    Found,
+    by_fingerprint,
+    digest_in,
+    hash_field,
+    hash_of,
+    parse,
+    with_call,
+)
+from .selected_rows import SelectedRows
 
 SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
+MAX_RESULT = 10 << 30  # bytes, as for any object
+TOO_LARGE = "the answers for one file may have 10 GiB: read them with partial=True, and split the rest of the file"
 
 _MAX_UNSAVED = 4 << 20  # bytes
-_HASH_SIZE = 16
-_LINE = re.compile(rb'\{(?:"row":\d+,)?"hash":"([0-9a-f]{32})",(?:"reads":"(n|s|ns)",)?')
-_FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{32}",.*\n)')
-_FAILED = b'"failed":true'
-_CRASHES = re.compile(_FAILED + rb',"crashes":(\d{1,3})')
+_CRASHES = re.compile(FAILED + rb',"crashes":(\d{1,3})')
 
 # The states of a part without an answer. Any other has the offset of its line.
 _OPEN, _SUSPECT, _FAILED_FOR_GOOD = -1, -2, -3
-
-
-def _hash(data: bytes) -> bytes:
-    return blake2b(data, digest_size=_HASH_SIZE).digest()
-
-
-def _by_fingerprint(lines: Iterable[bytes]) -> Iterator[bytes]:
-    """Yield the lines that have a fingerprint, with that as their hash."""
-    for line in lines:
-        if match := _FINGERPRINTED.match(line):
-            yield b'{"hash":' + match[1]
 
 
 class Saver:
@@ -63,6 +52,8 @@ class Saver:
 
     def __init__(self, send: Callable[[bytes], None]) -> None:
         self._send = send
+        self.is_kept = False
+        """The lines outlive the object's result."""
         self._lock = threading.Lock()  # guards all below
         self._lines: list[bytes] = []
         self._size = 0
@@ -88,8 +79,8 @@ class Saver:
                 self._lines, self._size, self._since, self._began = [], 0, math.inf, math.inf
 
     def end(self, worth_saving: float) -> None:
-        """Prepare for the object's result. The lines are dropped, unless their calls have taken this many seconds."""
-        if time.monotonic() - self._began >= worth_saving:
+        """Prepare for the object's result. Lines that it would discard are sent if they have taken so many seconds."""
+        if self.is_kept or time.monotonic() - self._began >= worth_saving:
             self.save()
         with self._lock:
             self._lines = []
@@ -99,32 +90,43 @@ class Answers:
     """Only one thread may use it. `source` returns a checksum of the chain's first input, once a part needs it."""
 
     def __init__(self, kind: PartKind, source: Callable[[], str], saver: Saver) -> None:
-        self._kind, self._source, self._saver = kind, functools.cache(source), saver
-        self._lines = Rows()
-        self._earlier = HashTable("Q")  # the offset of each line that was loaded, plus 1
-        self._reads: set[str] = set()  # what the calls for those lines have read
+        self._kind, self._calls, self._saver = kind, kind.calls, saver
+        self._key = ""
+
+        def save(line: bytes) -> None:
+            saver.add(line, time.monotonic())
+
+        self._lines, self._save = Rows(), save
+        self._earlier = Earlier(self._lines, functools.cache(source))
         self._equals = HashTable("I")  # how many parts have had a content
         self._crashes: dict[bytes, int] = {}  # by the hash of a line
+        self._columns = ColumnSets(self._earlier, save)
+        names = self._calls.fields
+        self._selected = SelectedRows(names, self._earlier, self._columns, save) if names else None
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
+        self._functions: set[bytes] = set()
+        self._size = 0  # of the result
+        self._failed = 0
         self.count = 0
         self.has_read_source = False
 
     def load(self, item: JobItem, where: Message, version: str) -> None:
         """Read the earlier answers that the agent has named. Those that are gone or damaged only cost their calls."""
         objects = Objects(item._client, item.bucket)
+        self._key, self._saver.is_kept = item.key, where.get("kept", False)
 
-        for load in self._load_previous, self._load_saved:
+        for load in self._load_saved, self._load_previous:
             try:
                 load(objects, item, where, version)
             except Error as e:
                 if e.code not in ("not_found", "conflict", "precondition_failed", "corrupt"):
                     raise
 
-    def _load_previous(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
-        if key := where.get("previous"):
-            with objects.open(key) as file:
-                self._load_lines(file)
+        if self._selected and self._earlier.reads:
+            # The pass that makes the calls meets the same damage, and reports it.
+            with contextlib.suppress(InvalidArgumentError), contextlib.closing(self._kind.read(item)) as parts:
+                self._selected.reserve(parts)
 
     def _load_saved(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
         if not (prefix := where.get("saved")):
@@ -136,100 +138,167 @@ class Answers:
                 continue
 
             is_same_file = info.key.startswith(prefix) and info.meta.get("job-input") == item.checksum
-            lines = io.BytesIO(data)
-            self._load_lines(lines if is_same_file or self._kind.survives_changes else _by_fingerprint(lines))
+            lines, call = io.BytesIO(data), _call_of(info.meta.get("job-function"))
+            for line in lines if is_same_file or self._kind.survives_changes else by_fingerprint(lines):
+                self._load_line(line, call)
 
-    def _load_lines(self, lines: Iterable[bytes]) -> None:
-        for line in lines:
-            match = _LINE.match(line)
-            if not match or not line.endswith(b"}\n"):
-                continue
-
-            digest = bytes.fromhex(match[1].decode())
-            if mark := _CRASHES.match(line, match.end()):
+    def _load_line(self, line: bytes, default_call: bytes) -> None:
+        if head := parse(line):
+            self._earlier.add(head, head["call"] or default_call)
+            if mark := _CRASHES.match(line, head.end()):
+                digest = digest_in(head, "hash")
                 self._crashes[digest] = max(int(mark[1]), self._crashes.get(digest, 0))
-            if not line.startswith(_FAILED, match.end()) or not self._earlier.get(digest):
-                self._earlier.set(digest, 1 + self._lines.add(b"{" + line[match.start(1) - len(b'"hash":"') :]))
-                self._reads.add((match[2] or b"").decode())
+        else:
+            self._columns.load(line)
+
+        if self._selected:
+            self._selected.bindings.load(line, head)
+
+    def _load_previous(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
+        """Also save the answers that only the previous result has, because the next one replaces it."""
+        if not (key := where.get("previous")):
+            return
+
+        call = _call_of(where.get("previous_functions"))
+        with objects.open(key) as file:
+            for head in filter(None, map(parse, file)):
+                digest = digest_in(head, "hash")
+                if self._selected:
+                    self._selected.bindings.rank(digest)
+
+                saved = self._earlier.get(digest)
+                if not saved or not saved.is_answer:
+                    self._earlier.add(head, call)
+                    if self._saver.is_kept:
+                        self._save(with_call(head, call))
 
     def is_open(self, part: Part) -> bool:
-        """Report whether a part needs a call. An object's parts must come in their order, perhaps several times."""
+        """Report whether a part needs a call. An object's parts must come in their order, perhaps several times.
+
+        A part whose answer would not fit the result gets a fault.
+        """
         is_new = part.index == len(self._states)
         if not is_new and self._states[part.index] not in (_OPEN, _SUSPECT):
             return False
 
-        part.digest = _hash(self._kind.content(part))
+        part.digest = hash_of(self._kind.content(part))
         if is_new:
-            self._occurrences.append(self._equals.increment(part.digest))
             self._places.append(part.place)
-            self._states.append(self._find(part) if self._reads and not part.fault else _OPEN)
+            self._states.append(_OPEN)
+            self._take_earlier(part)
+        if self._states[part.index] >= 0:
+            return False
+
         if self._crashes:
             part.crashes = self._crashes.get(self._identity(part, ""), 0)
-        return self._states[part.index] < 0
 
-    def _find(self, part: Part) -> int:
-        """Return the state that earlier workers have left for a part."""
-        candidates = ((reads, self._identity(part, reads)) for reads in self._reads)
-        fingerprinted = [("", part.fingerprint[:_HASH_SIZE])] if part.fingerprint else []
+        # The calls in progress will need about as much room as the earlier ones.
+        if self._size * (len(self._states) - self._failed) > MAX_RESULT * self.count:
+            part.fault = part.fault or TOO_LARGE
+        return True
 
-        state = _OPEN
-        for reads, digest in itertools.chain(candidates, fingerprinted):
-            offset = self._earlier.get(digest) - 1
-            match = _LINE.match(line := self._lines.line_at(offset)) if offset >= 0 else None
-            if not match or match[1] != digest.hex().encode():
-                continue
+    def _take_earlier(self, part: Part) -> None:
+        if self._selected:
+            found, occurrence = self._selected.find(part)
+        else:
+            occurrence = self._equals.increment(part.digest)
+            found = self._find(part, occurrence) if self._earlier.reads and not part.fault else None
+        self._occurrences.append(occurrence)
 
-            if not line.startswith(_FAILED, match.end()):
-                self.count += 1
-                self.has_read_source |= "s" in reads
-                return offset
-            state = _SUSPECT
-        return state
+        if not found:
+            return
+        if not found.is_answer:
+            self._states[part.index] = _SUSPECT
+        elif self._admit(part, with_call(found.head, b""), found.reads, found.head["function"] or UNKNOWN):
+            self._states[part.index] = found.offset
 
-    def _identity(self, part: Part, reads: str) -> bytes:
-        """Equal parts each have an answer of their own. Their number tells them apart, or else their order."""
-        occurrence = self._occurrences[part.index]
-        if not reads and not occurrence:
-            return part.digest
+    def _find(self, part: Part, occurrence: int) -> Found | None:
+        found = self._earlier.find(part.digest, occurrence, part.place)
+        if part.fingerprint and not (found and found.is_answer):
+            found = self._earlier.get(part.fingerprint[:HASH_SIZE]) or found
+        if part.row and not found:
+            self._warn_of_other_columns(part)
+        return found
 
-        place = b"n%d" % part.place if "n" in reads else b"o%d" % occurrence
-        return _hash(b"%s %s %s" % (part.digest, place, self._source().encode() if "s" in reads else b""))
+    def _warn_of_other_columns(self, part: Part) -> None:
+        self._columns.guess(part.row, part.place)
+        if names := self._columns.difference(part.row):
+            note = f"{self._key} has other columns than before ({names!r:.200}), so such rows get new calls"
+            remedy = "to keep their answers, give framedb.job the columns that the function reads, as fields=[...]"
+            self._calls.warn_once("columns", f"{note}: {remedy}")
+
+    def _admit(self, part: Part, line: bytes, reads: str, function: bytes) -> bool:
+        """Count an answer for the result, or give its part a fault if it does not fit."""
+        size = self._size + len(self._kind.result_line(part.place, line))
+        if size > MAX_RESULT:
+            part.fault = TOO_LARGE
+            return False
+
+        self._size = size
+        self._functions.add(function)
+        self.count += 1
+        self.has_read_source |= "s" in reads
+        return True
 
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""
         return self._states[part.index] == _SUSPECT
 
     def add(self, part: Part, reads: str, fields: bytes, began: float) -> None:
-        """Keep the answer of a call that has begun at this time."""
+        """Keep the answer of a call that has begun at this time. If it does not fit, its part gets a fault."""
+        head = self._head(part, reads)
         if part.fingerprint:
-            fields = b'"fingerprint":"%s",%s' % (part.fingerprint[:_HASH_SIZE].hex().encode(), fields)
+            head += hash_field(b"fingerprint", part.fingerprint[:HASH_SIZE])
 
-        line = self._line(part, reads, b'"reads":"%s",%s' % (reads.encode(), fields) if reads else fields)
-        self._states[part.index] = self._lines.add(line)
-        self.count += 1
-        self.has_read_source |= "s" in reads
-        self._saver.add(line, began)
+        line = b"%s%s}\n" % (head, fields)
+        if self._admit(part, line, reads, self._calls.function):
+            self._states[part.index] = self._lines.add(line)
+
+        if part.row:
+            self._columns.note(part.argument._fields)
+        self._saver.add(b"%s%s%s}\n" % (head, self._describe_call(part, reads), fields), began)
+
+    def _describe_call(self, part: Part, reads: str) -> bytes:
+        call = b'"function":"%s","used":"%s",' % (self._calls.function, self._calls.usage.letters())
+        if self._selected:
+            return call + self._selected.describe(part, reads)
+
+        # If the job gets these fields as its option, the answer outlasts any change of the others.
+        if part.row and (names := part.given._read_names) and names != part.row.keys():
+            selection = hash_of_selection(part.row, names)
+            call += hash_field(b"fields", self._earlier.identity(selection, 0, part.place, reads))
+        return call
 
     def suspect(self, part: Part) -> None:
         """Let later workers know that a part has failed."""
         if not part.fault and not self.is_suspect(part):
-            self._saver.add(self._line(part, "", _FAILED), time.monotonic())
+            self._save(b"%s%s}\n" % (self._head(part, ""), FAILED))
 
     def crash_mark(self, part: Part) -> bytes:
         """Return the line that says that a worker has died during this attempt."""
-        return self._line(part, "", b'%s,"crashes":%d' % (_FAILED, part.crashes + 1))
+        return b'%s%s,"crashes":%d}\n' % (self._head(part, ""), FAILED, part.crashes + 1)
 
     def fail(self, part: Part) -> None:
         """Give a part no further call."""
         self.suspect(part)
+        self._failed += self._states[part.index] != _FAILED_FOR_GOOD
         self._states[part.index] = _FAILED_FOR_GOOD
 
     def reopen(self, index: int) -> None:
         """Take back a failure."""
+        self._failed -= self._states[index] == _FAILED_FOR_GOOD
         self._states[index] = _OPEN
 
-    def _line(self, part: Part, reads: str, fields: bytes) -> bytes:
-        return b'{"hash":"%s",%s}\n' % (self._identity(part, reads).hex().encode(), fields)
+    def _identity(self, part: Part, reads: str) -> bytes:
+        return self._earlier.identity(part.digest, self._occurrences[part.index], part.place, reads)
+
+    def _head(self, part: Part, reads: str) -> bytes:
+        head = b"{" + hash_field(b"hash", self._identity(part, reads))
+        return b'%s"reads":"%s",' % (head, reads.encode()) if reads else head
+
+    def functions(self) -> list[str]:
+        """Return the fingerprints of the functions that have computed the answers."""
+        return sorted({function for named in self._functions for function in named.decode().split(",")})
 
     def seen(self) -> int:
         """Return how many parts `is_open` has had."""
@@ -250,8 +319,15 @@ class Answers:
     def result(self) -> Iterator[bytes]:
         """Yield the lines of the result, in the order of the parts."""
         for place, offset in zip(self._places, self._states, strict=True):
-            if offset >= 0:
-                yield self._kind.result_line(place, self._lines.line_at(offset))
+            if found := self._earlier.at(offset):
+                line = with_call(found.head, b"") if found.head["call"] else found.head.string
+                yield self._kind.result_line(place, line)
 
     def close(self) -> None:
         self._lines.close()
+
+
+def _call_of(functions: str | None) -> bytes:
+    """Describe the call of a line that does not, by the metadata of its object."""
+    is_usable = functions and re.fullmatch(r"[-\w:,]+", functions, re.ASCII)
+    return b'"function":"%s",' % (str(functions).encode() if is_usable else UNKNOWN)

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
+from types import MappingProxyType
 from typing import Any, Protocol
 
+from ..checkpoints.calls import Calls
 from ..executor.batches import Half
 from ..executor.preparation import Preparation
 from ..item import JobItem
@@ -24,6 +26,8 @@ class Part:
         self.fingerprint = fingerprint
         """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
 
+    row: Mapping[str, Any] = MappingProxyType({})
+    """All fields of a row, also those that the function does not get."""
     owner: Any = None
     """The worker of its object, which has a `name` and `is_lost()`."""
     index = 0
@@ -65,6 +69,7 @@ class Part:
 class PartKind(Protocol):
     """The rows or the frames of one call of `run`. Several threads use it at once."""
 
+    calls: Calls
     noun: str
     content_type: str
     is_ordered: bool

@@ -2,36 +2,21 @@
 
 from __future__ import annotations
 
-import hashlib
-import json
 import logging
 from collections.abc import Generator
 from typing import Any
 
 from ..._encoding.answers import encode_answer
 from ..._encoding.forms import ANSWERS, split_result
-from ..._encoding.npz import to_npy
 from ..bar import printable
+from ..checkpoints.calls import Calls
+from ..checkpoints.row_content import row_content, select
 from ..item import JobItem
 from ..row import JobRow
 from .parts import Part
 from .records import read_records
 
 _log = logging.getLogger("framedb")
-
-_SCALARS = frozenset((str, int, float, bool, type(None)))
-
-
-def _stand_in(value: Any) -> Any:
-    """Return what represents a value that JSON lacks. Those of Parquet, such as dates, have an exact `repr`."""
-    if hasattr(value, "dtype") and hasattr(value, "flags"):
-        return {"\0array": hashlib.sha256(to_npy(value)).hexdigest()}
-    if isinstance(value, bytes):
-        return {"\0bytes": hashlib.sha256(value).hexdigest()}
-    return {"\0other": repr(value)}
-
-
-_canonical = json.JSONEncoder(separators=(",", ":"), sort_keys=True, default=_stand_in, check_circular=False).encode
 
 
 class RowParts:
@@ -40,8 +25,8 @@ class RowParts:
     noun, content_type, is_ordered, survives_changes = "row", ANSWERS, False, True
     is_decoded, resumes = False, True
 
-    def __init__(self, name: str) -> None:
-        self._name = name
+    def __init__(self, name: str, fields: tuple[str, ...] | None = None) -> None:
+        self._name, self.calls = name, Calls(name, fields)
         self._guesses: set[str] = set()  # each is logged for the first file only
 
     def is_skipped(self, item: JobItem) -> bool:
@@ -54,15 +39,26 @@ class RowParts:
                 _log.warning("job %s: %s: %s", self._name, printable(item.key), guess)
 
         for number, (fields, line, fault) in read_records(item, warn):
-            yield Part(JobRow(item, number, fields or {}, line), number, fault)
+            part = Part(JobRow(item, number, fields or {}, line), number, fault)
+            part.row = part.argument._fields
+            if self.calls.fields and not fault:
+                self._select(part, self.calls.fields)
+            yield part
+
+    def _select(self, part: Part, names: tuple[str, ...]) -> None:
+        """Keep only these fields. A row may lack some, but a misspelled name must not leave all rows empty."""
+        selected = part.argument._fields = select(part.row, names)
+
+        if not selected:
+            part.fault = f"it has none of the fields {list(names)!r:.200}: give fields= some of {list(part.row)!r:.200}"
+        elif len(selected) < len(names):
+            missing = [name for name in names if name not in selected]
+            where = f"{part.argument.key}, {self.describe(part)},"
+            self.calls.warn_once("fields", f"{where} lacks the fields {missing!r:.200}, and is processed without them")
 
     def content(self, part: Part) -> bytes:
-        fields = part.argument._fields
-        if _SCALARS.issuperset(map(type, fields.values())):  # as in most tables, and quicker
-            return ascii(sorted(fields.items())).encode()
-
         try:
-            return _canonical(fields).encode()
+            return row_content(part.argument._fields)
         except RecursionError:
             part.fault = "it is nested too deeply"
             return b""
@@ -72,7 +68,7 @@ class RowParts:
 
     def copy(self, part: Part) -> JobRow:
         row = part.argument
-        return JobRow(row._item, row._number, row._fields, row._line)
+        return JobRow(row._item, row._number, row._fields, row._line, self.calls.usage)
 
     def share_reads(self, batch: list[Part]) -> None:
         rows = [part.given for part in batch]

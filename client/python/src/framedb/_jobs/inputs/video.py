@@ -18,6 +18,7 @@ from ..._transport.client import path
 from ..._values import meta_text, parse_time
 from ..._video.period import period_query
 from ..bar import printable
+from ..checkpoints.calls import Calls
 from ..frames import JobFrame, Segment, read_frames
 from ..item import JobItem
 from .parts import Part
@@ -43,6 +44,7 @@ class FrameParts:
     ) -> None:
         self._name, self._version, self._fps, self._size = name, version, fps, size
         self._fill, self.is_ordered, self.resumes = fill, is_ordered, resumes
+        self.calls = Calls(name)
         self._restart_warning = threading.Lock()  # is taken once
 
     def is_skipped(self, item: JobItem) -> bool:
@@ -62,7 +64,7 @@ class FrameParts:
         return bool(before and segment and _follows(before, segment)) and "after-loss" not in item.meta
 
     def copy(self, part: Part) -> Any:
-        return part.argument._copy(part.follows)
+        return part.argument._copy(part.follows, self.calls.usage)
 
     def share_reads(self, batch: list[Part]) -> None:
         pass

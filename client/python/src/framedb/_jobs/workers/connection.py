@@ -88,7 +88,7 @@ def upgrade(agent: Agent, target: str, hello: Message, timeout: float, warn: Cal
         raise
 
     if warning := response.headers.get("Framedb-Job-Warning"):
-        warn(warning)
+        warn(warning.encode("latin-1").decode(errors="replace"))  # it may have paths, in UTF-8
 
     return cast(socket.socket, connection.sock)
 
@@ -107,7 +107,7 @@ class Connection:
         bell: Bell,
         signals: Signals,
         bar: Bar | None,
-        warn_kept: Callable[[int], None] | None = None,
+        warn_kept: Callable[[Message], None] | None = None,
     ) -> None:
         self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
         self._warn_kept = warn_kept
@@ -409,7 +409,7 @@ class Connection:
             if self._bar and "progress" in message:
                 self._bar.update(message["progress"])
             if message["op"] == "changed" and self._warn_kept:
-                self._warn_kept(message["kept"])
+                self._warn_kept(message)
 
         with self._changed:
             for message, data in messages:

@@ -122,6 +122,9 @@ class PartWorker:
         except Exception as e:
             self.error = e
             return False
+
+        if part.fault:
+            self.fail_part(part, {"message": part.fault}, 0)
         return True
 
     def fail_part(self, part: Part, cause: Message, good_start: int) -> None:
@@ -249,6 +252,7 @@ class PartWorker:
     def _send(self, fields: Message, lines: Iterable[bytes]) -> None:
         """Send a result in pieces, of which the first has the fields."""
         head, data = {"op": "result", **self._about_item()}, bytearray()
+        fields = {**fields, "functions": self.answers.functions()}
 
         for line in lines:
             data += line

@@ -1,0 +1,130 @@
+"""The lines in which a worker saves the answers for the parts of one object. docs/job-protocol.md has each field.
+
+A line has the `hash` of all that its answer depends on. So it is found again wherever its row has moved:
+
+    {"hash":"…","function":"python2:…","used":"","value":{"answer":"Paris"}}
+    {"hash":"…","reads":"n","function":"python2:…","used":"kn","value":7}
+    {"hash":"…","failed":true}
+    {"hash":"…","failed":true,"crashes":1}
+
+The hash of a frame covers only its position, so it holds only within one version of a file. The frames of a linked
+video therefore also have a `fingerprint`, which takes the place of the hash once the file's time or ctime has changed.
+
+The fields from `function` on describe the call. A result lacks them, so equal answers give equal bytes, and a later
+step is not repeated.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+from hashlib import blake2b
+from typing import NamedTuple
+
+from ..rows import Rows
+from .hashtable import HashTable
+
+HASH_SIZE = 16
+FAILED = b'"failed":true'
+UNKNOWN = b"unknown"  # the function of an answer that names none
+
+_HEAD = re.compile(
+    rb'\{(?:"row":\d+,)?(?P<start>)"hash":"(?P<hash>[0-9a-f]{32})",(?:"reads":"(?P<reads>n|s|ns)",)?'
+    rb'(?:"fingerprint":"[0-9a-f]{32}",)?'
+    rb'(?P<call>(?:"function":"(?P<function>[-\w:,]+)",)?(?:"used":"[a-z]*",)?'
+    rb'(?:"fields":"(?P<fields>[0-9a-f]{32})",)?(?:"whole":"(?P<whole>[0-9a-f]{32})",)?)'
+)
+_FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{32}",.*\n)')
+
+
+def hash_of(data: bytes) -> bytes:
+    return blake2b(data, digest_size=HASH_SIZE).digest()
+
+
+def hash_field(name: bytes, digest: bytes) -> bytes:
+    return b'"%s":"%s",' % (name, digest.hex().encode())
+
+
+def digest_in(line: re.Match[bytes], name: str) -> bytes:
+    """Return one of a line's hashes, which is empty if the line lacks it."""
+    return bytes.fromhex((line[name] or b"").decode())
+
+
+def parse(line: bytes) -> re.Match[bytes] | None:
+    """Return the fields before an answer's value, or None for any other line."""
+    return _HEAD.match(line) if line.endswith(b"}\n") else None
+
+
+def with_call(head: re.Match[bytes], call: bytes) -> bytes:
+    """Return a line without its row's number, and with these fields in place of those that describe its call."""
+    line = head.string
+    return b"{%s%s%s" % (line[head.start("start") : head.start("call")], call, line[head.end() :])
+
+
+def by_fingerprint(lines: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield the lines that have a fingerprint, with that as their hash."""
+    for line in lines:
+        if match := _FINGERPRINTED.match(line):
+            yield b'{"hash":' + match[1]
+
+
+class Found(NamedTuple):
+    """An earlier line, and where it lies."""
+
+    offset: int
+    head: re.Match[bytes]
+
+    @property
+    def is_answer(self) -> bool:
+        return not self.head.string.startswith(FAILED, self.head.end())
+
+    @property
+    def reads(self) -> str:
+        return (self.head["reads"] or b"").decode()
+
+
+class Earlier:
+    """Finds the lines of earlier workers. They lie in `lines`, and memory has their offsets.
+
+    `source` returns a checksum of the chain's first input.
+    """
+
+    def __init__(self, lines: Rows, source: Callable[[], str]) -> None:
+        self._lines, self._source = lines, source
+        self._offsets = HashTable("Q")  # each plus 1
+        self.reads: list[str] = []
+        """What the calls have read. It is empty if there are no lines."""
+
+    def add(self, head: re.Match[bytes], call: bytes) -> None:
+        """Keep a line in place of any other with its hash. A failure replaces nothing."""
+        digest, found = digest_in(head, "hash"), Found(0, head)
+        if found.is_answer or not self._offsets.get(digest):
+            self._offsets.set(digest, 1 + self._lines.add(with_call(head, call)))
+        if found.reads not in self.reads:
+            self.reads = sorted([*self.reads, found.reads])
+
+    def at(self, offset: int) -> Found | None:
+        head = _HEAD.match(self._lines.line_at(offset)) if offset >= 0 else None
+        return Found(offset, head) if head else None
+
+    def get(self, digest: bytes) -> Found | None:
+        found = self.at(self._offsets.get(digest) - 1)
+        return found if found and found.head["hash"] == digest.hex().encode() else None
+
+    def find(self, content: bytes, occurrence: int, place: int) -> Found | None:
+        """Return the answer for a part, or else the mark of its failure."""
+        failure = None
+        for reads in self.reads:
+            found = self.get(self.identity(content, occurrence, place, reads))
+            if found and found.is_answer:
+                return found
+            failure = failure or found
+        return failure
+
+    def identity(self, content: bytes, occurrence: int, place: int, reads: str) -> bytes:
+        """Equal parts each have an answer of their own. Their number tells them apart, or else their order."""
+        if not reads and not occurrence:
+            return content
+
+        where = b"n%d" % place if "n" in reads else b"o%d" % occurrence
+        return hash_of(b"%s %s %s" % (content, where, self._source().encode() if "s" in reads else b""))

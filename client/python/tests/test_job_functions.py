@@ -1,0 +1,113 @@
+"""What counts as a change of a job's function, and the warnings that follow from one."""
+
+from __future__ import annotations
+
+import functools
+import json
+import runpy
+from pathlib import Path
+from typing import Any
+
+import pytest
+from jobs import Folder
+
+import framedb
+from framedb._jobs.checkpoints.fingerprint import fingerprint
+from framedb._jobs.checkpoints.function import describe_function
+
+HEAD = "import argparse, contextlib, dataclasses, functools, re, typing\n"
+WRAPS = "def d(g):\n @functools.wraps(g)\n def w(*a, **k): return g(*a, **k)\n return w\n"
+
+
+def differences(before: Any, after: Any) -> list[str]:
+    return [name for name, part in before["parts"].items() if after["parts"].get(name, part) != part]
+
+
+@pytest.mark.parametrize(
+    ("source", "name"),
+    [
+        ("def f(x): return $", "its code"),
+        ("PROMPT = '$'\ndef f(x): return [PROMPT.format(y) for y in x]", "PROMPT"),
+        ("MAX_TOKENS = $\nf = lambda x: MAX_TOKENS", "MAX_TOKENS"),
+        ("M = [{'role': {'$'}}]\ndef f(x): return M + [x]", "M"),
+        ("R = re.compile('$')\ndef f(x): return R.match(x)", "R"),
+        ("P = $\ndef f(x, p=P): p = p or 0", "p"),
+        ("f = functools.partial(lambda model, x: model, $)", "model"),
+        ("f = functools.partial(lambda x, **options: options, heat=$)", "heat"),
+        ("def make(p):\n return lambda x: p\nf = make($)", "p"),
+        ("def ask(x): return $\ndef f(x): return ask(x) or f(x)", "ask"),
+        ("P = $\n@functools.cache\ndef ask(x): return P\ndef f(x): return ask(x)", "P"),
+        ("def d(g):\n return lambda x: g(x)\n@d\ndef f(x): return $", "g"),
+        (WRAPS + "@d\ndef f(x): return $", "its code"),
+        ("P = $\n@contextlib.contextmanager\ndef f(x): yield P", "P"),
+        ("args = argparse.Namespace(model=$, workers=$)\ndef f(x): return args.model", "args.model"),
+        ("class C:\n def __call__(s, x): s.ask()\n def ask(s): s.p\nf = C()\nf.p = $", "s.p"),
+        ("class C(typing.NamedTuple):\n p: int\nc = C($)\ndef f(x): return c.p", "c.p"),
+        ("@dataclasses.dataclass\nclass C:\n p: int\nc = C($)\ndef f(x): return str(c)", "c"),
+        ("class Schema:\n field$: int\ndef f(x): return Schema", "Schema"),
+        ("P = $\nf = eval('lambda x: P')", "P"),
+        ("P = $\ndef f(x):\n P = 0\n return P", ""),
+        ("n = $\ndef count():\n global n\n n += 1\ndef f(x): return count(), n", ""),
+        ("def make(n):\n def f(x):\n  nonlocal n\n  n += 1\n  return n\n return f\nf = make($)", ""),
+        ("calls = [$]\ndef f(x): calls.append(x)", ""),
+        ("calls = [$]\nf = eval('lambda x: calls.append(x)')", ""),
+        ("stats = {'a': {'n': $}}\ndef f(x): stats['a']['n'] += 1", ""),
+        ("class C:\n def __call__(s, x): s.n = s.n + 1\nf = C()\nf.n = $", ""),
+        ("API_KEY = hfToken = '$'\ndef f(x): return API_KEY, hfToken", ""),
+        ("H = {'Authorization': '$', 'a': 1}\ndef f(x): return H", ""),
+        (WRAPS + "f = functools.partial(d(lambda password, x: password), '$')", ""),
+        ("class C:\n @property\n def p(s): raise SystemExit\nc = C()\ndef f(x): return c.p, __file__", ""),
+        ("L = [$]\nL.append(L)\nO = [$, object()]\nB = [$] * 200_000\ndef f(x): return L, O, B", ""),
+    ],
+)
+def test_function_differs_in_what_it_reads(tmp_path: Path, source: str, name: str) -> None:
+    found: list[Any] = []
+    for value in "12":
+        (file := tmp_path / f"{value}.py").write_text(HEAD + source.replace("$", value))
+        found.append(describe_function(runpy.run_path(str(file))["f"]))
+
+    assert differences(*found) == ([name] if name else [])
+    assert (found[0]["fingerprint"] != found[1]["fingerprint"]) == bool(name)
+
+
+def test_function_includes_prepare_and_fields() -> None:
+    plain, text = describe_function(ask), describe_function(ask, fields=["text"])
+    assert differences(plain, describe_function(ask, prepare=lambda x: x)) == ["prepare"]
+    assert differences(text, describe_function(ask, fields=["title"])) == ["fields="]
+    assert (differences(plain, text), describe_function(len)) == ([], None)
+
+
+def test_function_keeps_its_released_fingerprint() -> None:
+    assert fingerprint(lambda x: x + 1) == "python:1ddbea2345b4626d"
+
+
+def ask(prompt: str, _: Any) -> dict[str, str]:
+    return {"answer": prompt}
+
+
+@pytest.mark.parametrize("rows", [False, True])
+def test_function_that_is_edited_after_a_trial_warns(
+    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture, tmp_path: Path, rows: Any
+) -> None:
+    def function(prompt: str, _: Any) -> dict[str, str]:
+        logged.append(caplog.text)
+        return {"answer": prompt}
+
+    logged: list[str] = []
+    lines = {f"{i}.jsonl": json.dumps({"n": i}).encode() for i in range(4)}
+    folder.put({"a.jsonl": b"\n".join(lines.values())} if rows else lines)
+    job = db.job(folder.path, folder.name, rows=rows)
+
+    job.run(functools.partial(function, "old"), limit=1)
+    job.run(functools.partial(function, "new"))
+    assert all(words in logged[1] for words in ("differs in prompt", "kept (1)", "version=", "redo"))
+
+    for read in job.table, functools.partial(job.export, tmp_path / "a.csv"):
+        caplog.clear()
+        read()
+        assert "several functions, which differ in prompt" in caplog.text
+
+    caplog.clear()
+    job.redo(all=True)
+    job.run(functools.partial(function, "new"))
+    assert (job.table()["answer"].to_pylist(), caplog.text) == (["new"] * 4, "")
