@@ -110,6 +110,47 @@ def test_directory_uses_the_named_agent(home: Path, agent: Agent, monkeypatch: p
     assert not (home / "data").exists()
 
 
+@pytest.mark.slow
+def test_directory_that_was_renamed_is_read_without_a_bucket_and_run_with_a_warning(
+    home: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    def size(item: framedb.JobItem) -> int:
+        logged.append(caplog.text)
+        return item.size
+
+    logged: list[str] = []
+    with framedb.connect("personal") as db:
+        db.job("./docs", "sizes").run(size)
+        (home / "docs").rename(home / "bücher")
+
+        job = pickle.loads(pickle.dumps(db.job("./bücher", "sizes")))
+        for read in job.table, job.status, lambda: job.export("a.csv"), lambda: list(db.job(job, "next").results()):
+            with pytest.raises(framedb.NotFoundError, match="job move OLD NEW"):
+                read()
+        assert len(db.buckets()) == 1
+
+        db.job("./bücher", "sizes").run(size)
+        assert f"framedb job move {home}/docs '{home}/bücher'" in logged[2]
+        assert job.status().done == 2
+        job._client.close()
+
+
+@pytest.mark.slow
+def test_directory_has_a_chain_that_also_runs_by_its_bucket(home: Path) -> None:
+    def run_chain(folder: str) -> list[tuple[int, int]]:
+        jobs = [db.job(folder, "first")]
+        for name in "second", "third":
+            jobs.append(db.job(jobs[-1], name))
+        return [(job.run(lambda item: item.size).stored, len(job.table())) for job in jobs]
+
+    with framedb.connect("personal") as db:
+        assert run_chain("./docs") == [(2, 2)] * 3
+
+        (home / "docs" / "new.txt").write_text("new")
+        assert run_chain(f"{db.job('./docs', 'first').bucket}/d/") == [(1, 3)] * 3
+        assert run_chain("./docs") == [(0, 3)] * 3
+
+
 def test_bucket_that_is_a_directory_gets_a_hint(home: Path, agent: Agent) -> None:
     with framedb.connect(agent.addr) as db, pytest.raises(framedb.NotFoundError, match=r"give '\./docs'"):
         db.job("docs", "words").run(len)

@@ -304,7 +304,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         patterns, such as "*.txt", and `exclude` leaves some out. They apply to what this handle processes and reads.
 
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
-        a bucket of its own at once, and its keys are relative to it. Your personal agent keeps its results, unless
+        a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
         `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
 
         A job in place of `folder` makes this one its next step: the objects are that job's results, and `item.source`
@@ -670,6 +670,6 @@ def job(
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
-    options["rows"] = rows
-    found: Job = connect().job(folder, name, kind=kind, resume=resume, fields=fields, **options)
+    options |= {"rows": rows, "fields": fields}
+    found: Job = connect().job(folder, name, kind=kind, resume=resume, **options)
     return found

@@ -24,15 +24,15 @@ def names_directory(folder: Any) -> bool:
 
 @dataclass(frozen=True)
 class Directory:
-    """A directory with its bucket. The keys of its files begin with `folder`."""
+    """A directory with its bucket, which is empty if it has none yet. The keys of its files begin with `folder`."""
 
     path: str
-    bucket: str
-    folder: str
+    bucket: str = ""
+    folder: str = "d/"
 
     @classmethod
-    def link(cls, client: Client, given: str | os.PathLike[str]) -> Directory:
-        """Return a directory, which gets a bucket if it has none. One that is gone must have its bucket already."""
+    def find(cls, client: Client, given: str | os.PathLike[str], create: bool = False) -> Directory:
+        """Return a directory. With `create`, it gets a bucket if it has none. One that is gone must have its bucket."""
         real, file_id = _describe(given)
         fields = {"path": real, "file_id": file_id}
 
@@ -44,9 +44,20 @@ class Directory:
                 raise ConflictError("the agent is too old for a job on a directory", remedy=remedy) from e
             if not file_id:
                 raise _missing(real) from None
+            if not create:
+                return cls(real)
             found = client.request("POST", path("directories"), json_body=fields, wait=_NEW_BUCKET_WAIT).json()
 
         return cls(found["path"], found["bucket"], found["folder"])
+
+
+def existing_bucket(client: Client, directory: str) -> str:
+    """Return the bucket of a directory. Raises NotFoundError, as for an unknown job, if it has none."""
+    if bucket := Directory.find(client, directory).bucket:
+        return bucket
+
+    remedy = "run the job first; if the directory has moved there, `framedb job move OLD NEW` keeps its results"
+    raise NotFoundError(f"no job has run on {directory!r}", field="name", remedy=remedy)
 
 
 def check_exists(directory: str) -> None:

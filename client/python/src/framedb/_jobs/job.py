@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import functools
 import logging
 import os
 import shlex
@@ -17,9 +18,9 @@ from .._values import whole_number
 from .bar import printable
 from .chain import warn_of_earlier_steps
 from .checkpoints.fingerprint import fingerprint
-from .directory import Directory, check_exists, names_directory, suggesting_directory
+from .directory import Directory, check_exists, existing_bucket, names_directory, suggesting_directory
 from .item import JobItem
-from .readers.results import SCAN_WAIT, read_results, read_sample
+from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
@@ -155,7 +156,6 @@ class Job:
     """The processing of a folder, returned by `framedb.job`. It can be pickled."""
 
     name: str
-    bucket: str
     folder: str
     _client: Client
 
@@ -175,17 +175,8 @@ class Job:
         exclude: str | Sequence[str] = (),
         kind: Kind | None = None,
     ) -> None:
-        earlier = folder if isinstance(folder, Job) else None
-        if isinstance(folder, Job):
-            folder = f"{folder.bucket}/results/{folder.name}/{folder._prefix}"
-
-        is_directory = names_directory(folder)
-        if not is_directory and (not isinstance(folder, str) or not folder.partition("/")[0].strip(".")):
-            remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
-            raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
-        if not is_directory and str(folder).partition("/")[0].endswith(":"):
-            remedy = "link its objects with `framedb bucket link BUCKET/FOLDER/ ORIGIN:PREFIX`, and give BUCKET/FOLDER/"
-            raise invalid("folder", f"{folder!r:.100} is a URL: {remedy}")
+        if not isinstance(folder, Job) and not names_directory(folder):
+            _check_folder(folder)
         if not isinstance(name, str) or not name or "." in name or "/" in name:
             raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
         if not isinstance(version, (str, int)) or version == "":
@@ -197,13 +188,35 @@ class Job:
         self._has_version = not isinstance(version, _DefaultVersion)
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
 
-        if is_directory:
-            self.directory, self.bucket, self.folder = dataclasses.astuple(Directory.link(client, folder))
+        self._locate(client, folder)
+
+    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
+        self._client = client
+        if isinstance(folder, Job):
+            self.directory, self._client = folder.directory, folder._client
+            bucket, self.folder = vars(folder).get("bucket", ""), f"results/{folder.name}/{folder._prefix}"
+        elif names_directory(folder):
+            self.directory, bucket, self.folder = dataclasses.astuple(Directory.find(client, folder))
         else:
-            self.bucket, _, self.folder = str(folder).partition("/")
-        if earlier:
-            self.directory, client = earlier.directory, earlier._client
-        self._client, self._path = client, path("jobs", self.bucket, name)
+            bucket, _, self.folder = str(folder).partition("/")
+
+        if bucket:
+            self.bucket = bucket
+
+    @functools.cached_property
+    def bucket(self) -> str:
+        """The bucket or the set. A directory gets its bucket from `run`, `sample` or this attribute."""
+        return Directory.find(self._client, self.directory, create=True).bucket
+
+    def _existing_bucket(self) -> str:
+        """Return `bucket` for a reader, which creates none."""
+        if "bucket" not in vars(self):
+            self.bucket = existing_bucket(self._client, self.directory)
+        return self.bucket
+
+    @functools.cached_property
+    def _path(self) -> str:
+        return path("jobs", self._existing_bucket(), self.name)
 
     @overload
     def run(
@@ -321,7 +334,7 @@ class Job:
             hello["no_prefetch"] = True
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
-        target, kind = f"{self._path}/work", self._part_kind()
+        target, kind = path("jobs", self.bucket, self.name, "work"), self._part_kind()
         preparer = None if prepare is None else Preparer(prepare, prepare_workers)
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
         with self._explaining(reads_inputs=True):
@@ -363,7 +376,7 @@ class Job:
     def _sample(self, n: int, fields: Message) -> list[JobItem]:
         query = {"n": whole_number("n", n, 1, _MAX_SAMPLE), "folder": self.folder, **self._selection(), **fields}
         with self._explaining(reads_inputs=True):
-            return read_sample(self._client, f"{self._path}/sample", query, self._prefix)
+            return read_sample(self._client, path("jobs", self.bucket, self.name, "sample"), query, self._prefix)
 
     @property
     def _prefix(self) -> str:
@@ -451,7 +464,9 @@ class Job:
         """
         from .readers.table import join
 
-        return join(self._read_results(warn=True, partial=partial), self.bucket, columns, files=bool(self.directory))
+        return join(
+            self._read_results(warn=True, partial=partial), self._existing_bucket(), columns, files=bool(self.directory)
+        )
 
     def export(
         self, path: str | os.PathLike[str], columns: Sequence[str] | None = None, *, partial: bool = False
@@ -469,7 +484,10 @@ class Job:
         from .readers.result_rows import ResultRows
 
         return export(
-            ResultRows(self._read_results(warn=True, partial=partial), self.bucket, columns, bool(self.directory)), path
+            ResultRows(
+                self._read_results(warn=True, partial=partial), self._existing_bucket(), columns, bool(self.directory)
+            ),
+            path,
         )
 
     def status(self) -> JobStatus:
@@ -533,6 +551,8 @@ class Job:
 
         if not warn:
             return
+        if counts and "mixture" in counts:
+            warn_of_mixture(self.name, counts["mixture"])
 
         counts = counts or self._request("GET", "")
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
@@ -577,6 +597,15 @@ class Job:
 
     def __repr__(self) -> str:
         return f"<Job {self.name} on {self.directory or self.bucket + '/' + self.folder!r}, version {self.version}>"
+
+
+def _check_folder(folder: Any) -> None:
+    if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
+        remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
+        raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
+    if folder.partition("/")[0].endswith(":"):
+        remedy = "link its objects with `framedb bucket link BUCKET/FOLDER/ ORIGIN:PREFIX`, and give BUCKET/FOLDER/"
+        raise invalid("folder", f"{folder!r:.100} is a URL: {remedy}")
 
 
 def _patterns(field: str, given: Any) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import logging
 import weakref
 from collections.abc import Callable, Generator, Iterator
 from urllib.parse import parse_qs, urlencode
@@ -11,6 +12,7 @@ from urllib.parse import parse_qs, urlencode
 from ..._errors import ConflictError, Error, NotFoundError, error_from_json
 from ..._transport.client import Backoff, Client, final_error, is_transient
 from ..._transport.http import NoResponseError
+from ..bar import printable
 from ..item import JobItem
 from ..wire import Message, Parser, has_feature, older_agent
 
@@ -57,6 +59,13 @@ def read_results(
             backoff = Backoff(client.settings.retry_for)
         if not backoff.wait(error.retry_after):
             raise final_error(error, uncertain=False)
+
+
+def warn_of_mixture(job: str, mixture: Message) -> None:
+    names = printable(", ".join(mixture.get("differences", ()))) or "their code or constants"
+    note = "job %s: its results come from several functions, which differ in %.300s: %s"
+    remedy = "to compute all with one function, give a new version= or call job.redo(all=True)"
+    logging.getLogger("framedb").warning(note, job, names, remedy)
 
 
 def read_sample(client: Client, target: str, fields: Message, prefix: str) -> list[JobItem]:
@@ -112,6 +121,8 @@ def _items(
                 yield message["item"], data
             elif message["op"] == "end":
                 progress.update(message.get("progress", {}))
+                if "mixture" in message:
+                    progress["mixture"] = message["mixture"]
                 return
             elif message["op"] == "error":
                 error = error_from_json(message["error"])
