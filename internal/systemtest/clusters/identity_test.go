@@ -13,7 +13,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/forward"
@@ -32,14 +31,10 @@ func forgetFreedPorts(a *agenttest.Agent) {
 	a.StartReady()
 }
 
-// remoteStore returns the store of a new program that connects as from another node.
-func remoteStore(a *agenttest.Agent, id wire.FrameDBID) *objects.Store {
+// newStore returns the store of a new program, which has cached no location.
+func newStore(a *agenttest.Agent, id wire.FrameDBID) *objects.Store {
 	a.T.Helper()
-	api, err := client.New(client.Config{Addrs: []string{a.Addr()}, AddrsOnly: true, Password: a.Password(), RetryFor: polltest.Timeout})
-	agenttest.Must(a.T, err)
-	a.T.Cleanup(api.Close)
-
-	store, err := api.Objects(a.T.Context(), id)
+	store, err := a.Client().Objects(a.T.Context(), id)
 	agenttest.Must(a.T, err)
 	return store
 }
@@ -72,7 +67,10 @@ func TestStoreFollowsItsNameAndNotItsAddress(t *testing.T) {
 			t.Parallel()
 			a := agenttest.Start(t, usualPorts)
 			a.Framedb(noun+" create alpha"+flags, 0)
-			early, late := remoteStore(a, "alpha"), remoteStore(a, "alpha")
+			if noun == "storage" { // the path of a socket has the instance's name, so only TCP can mislead
+				agenttest.Must(t, os.Remove(a.RedisSocket("_alpha")))
+			}
+			early, late := newStore(a, "alpha"), newStore(a, "alpha")
 			agenttest.Must(t, errors.Join(putText(t, early, "first"), putText(t, late, "second")))
 
 			a.Framedb(noun+" remove alpha --yes", 0)
@@ -84,8 +82,8 @@ func TestStoreFollowsItsNameAndNotItsAddress(t *testing.T) {
 
 			a.Framedb(noun+" create alpha"+flags, 0)
 			agenttest.Must(t, errors.Join(putText(t, early, "early"), putText(t, late, "late")))
-			wantKeys(t, remoteStore(a, "alpha"), "early late")
-			wantKeys(t, remoteStore(a, "beta"), "")
+			wantKeys(t, newStore(a, "alpha"), "early late")
+			wantKeys(t, newStore(a, "beta"), "")
 		})
 	}
 }

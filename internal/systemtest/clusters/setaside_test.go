@@ -17,7 +17,7 @@ func TestStatusNamesDataThatWasSetAsideUntilItIsDeleted(t *testing.T) {
 	t.Parallel()
 	a := agenttest.Start(t)
 	a.Framedb("cluster create c --node-tag node-1 --replicas 1", 0)
-	agenttest.Must(t, putText(t, remoteStore(a, "c"), "acknowledged"))
+	agenttest.Must(t, putText(t, newStore(a, "c"), "acknowledged"))
 	a.MustStop()
 
 	// An agent does this when it returns after a takeover.
