@@ -20,6 +20,7 @@ func TestJobOnALink(t *testing.T) {
 		"stores no result for a file that has changed": linkedJobComparesStamp,
 		"fails a file that changes in each call":       linkedJobFailsRestlessFile,
 		"pauses while the mount is missing":            linkedJobPauses,
+		"waits for a missing mount when it is new":     linkedJobAwaitsMount,
 		"fails for a name that it cannot show":         linkedJobNamesFaults,
 		"begins while the scan runs":                   linkedJobBeginsEarly,
 		"counts an edit before its scan only once":     linkedJobAwaitsEditedFile,
@@ -160,6 +161,21 @@ func linkedJobPauses(fx *fixture) {
 
 	origin.Mount()
 	w.finish(3, 0)
+}
+
+func linkedJobAwaitsMount(fx *fixture) {
+	origin := fx.linkDocs("a")
+	fx.call(http.MethodPost, "/v1/buckets/corpus/scan", "{}")
+	origin.Write("b.txt", "b")
+	origin.Unmount()
+
+	// No file that a scan has seen is an input.
+	w := fx.connect("corpus/upper", jobwire.Hello{Folder: "docs/", JobSelection: wire.JobSelection{Exclude: []string{"a"}}})
+	w.await(jobwire.OpProgress)
+	fx.awaitStatus("corpus/upper", func(job wire.Job) bool { return strings.Contains(job.Paused, "its mount may be missing") })
+
+	origin.Mount()
+	w.finish(1, 0, "docs/b.txt")
 }
 
 func linkedJobNamesFaults(fx *fixture) {

@@ -76,14 +76,21 @@ func salvageFile(t *testing.T, path string) (*objects.Store, wire.BucketSalvage)
 	if !bytes.Equal(readFile(t, path), before) {
 		t.Error("the damaged file has changed")
 	}
-	wantNoCopy(t, path)
+	wantNothingLeft(t, path)
 	return store, report
 }
 
-func wantNoCopy(t *testing.T, path string) {
+func wantNothingLeft(t *testing.T, path string) {
 	t.Helper()
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(path), "*", "*")); len(left) > 0 {
 		t.Errorf("got %v, want the copy deleted", left)
+	}
+
+	descriptors, _ := filepath.Glob("/proc/self/fd/*")
+	for _, descriptor := range descriptors {
+		if file, _ := os.Readlink(descriptor); strings.HasPrefix(file, filepath.Dir(path)) {
+			t.Errorf("got %s still open, want it closed", file)
+		}
 	}
 }
 
@@ -187,6 +194,9 @@ func TestFormerKeepsItsChecksumsForRealDamage(t *testing.T) {
 		if strings.Contains(report.Incomplete, "checksums") || report.Lost+report.Bare == 0 {
 			t.Errorf("%s: got %+v, want the losses that the checksums show", name, report)
 		}
+		if want := slices.Contains(offsets, metadata); (report.Bare > 0) != want {
+			t.Errorf("%s: got %d objects without their metadata, want some: %t", name, report.Bare, want)
+		}
 	}
 }
 
@@ -231,7 +241,7 @@ func TestFormerIsGivenUpOnlyForItsOwnDamage(t *testing.T) {
 		if _, err := sqlitedb.OpenFormer(t.Context(), path); !errors.Is(err, wire.ErrCorrupt) || errors.Is(err, sqlstore.ErrFormerUntried) {
 			t.Errorf("%d bytes: got %v, want only ErrCorrupt", len(content), err)
 		}
-		wantNoCopy(t, path)
+		wantNothingLeft(t, path)
 	}
 
 	path := killedDatabase(t)
