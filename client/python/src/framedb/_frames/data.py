@@ -211,7 +211,7 @@ class Data:
                     self._clusters[name].set_members(members)
 
         if not (self._rechecking and self._rechecking.is_alive()):
-            self._rechecking = threading.Thread(target=recheck, daemon=True, name="framedb cluster")
+            self._rechecking = threading.Thread(target=recheck, daemon=True, name="framedb recheck")
             with contextlib.suppress(RuntimeError):  # the interpreter is shutting down
                 self._rechecking.start()
 
