@@ -100,7 +100,8 @@ type gauge struct {
 	value func(m *instance.Member) (value float64, ok bool)
 }
 
-func gauges() []gauge {
+// gauges returns the gauges of the members of one cluster.
+func gauges(members []instance.Member) []gauge {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("framedb_redis_"+name, help, []string{"cluster", "framedb_id"}, nil)
 	}
@@ -116,7 +117,25 @@ func gauges() []gauge {
 		{desc("connected_clients", "Connections of clients."), seen(func(i *instance.Info) int64 { return i.Clients })},
 		{desc("keys", "Keys in database 0."), seen(func(i *instance.Info) int64 { return i.Keys })},
 		{desc("ops_per_second", "Commands per second, as reported by Redis."), seen(func(i *instance.Info) int64 { return i.OpsPerSecond })},
+		{desc("replica_lag_bytes", "Bytes of the master's writes that the replica lacks."), func(m *instance.Member) (float64, bool) {
+			lag, known := replicaLag(m, members)
+			return float64(lag), known
+		}},
 	}
+}
+
+// replicaLag returns how far a replica is behind. known is false unless it and its master answer.
+func replicaLag(replica *instance.Member, members []instance.Member) (bytes int64, known bool) {
+	if !replica.Answers() || replica.Info.Role != wire.RoleReplica {
+		return 0, false
+	}
+
+	for _, m := range members {
+		if m.Answers() && replica.Info.Follows == (wire.Endpoint{Host: m.Redis.Host, Port: m.Redis.Port}) {
+			return max(m.Info.Offset-replica.Info.Offset, 0), true // the replica may have been asked later
+		}
+	}
+	return 0, false
 }
 
 func boolToFloat(b bool) float64 {
@@ -128,7 +147,7 @@ func boolToFloat(b bool) float64 {
 
 // Describe implements prometheus.Collector.
 func (g *redisGauges) Describe(ch chan<- *prometheus.Desc) {
-	for _, g := range gauges() {
+	for _, g := range gauges(nil) {
 		ch <- g.desc
 	}
 }
@@ -142,7 +161,7 @@ func (g *redisGauges) Collect(ch chan<- prometheus.Metric) {
 		}
 		members, _ := record.Seen()
 		for i := range members {
-			for _, g := range gauges() {
+			for _, g := range gauges(members) {
 				if value, ok := g.value(&members[i]); ok {
 					ch <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, value, string(name), string(members[i].ID))
 				}

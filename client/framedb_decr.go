@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // maxDecrCalls bounds the DecrBatchKeys calls that wait in a delete channel.
@@ -57,14 +58,23 @@ func (db *FrameDB) RegisterFrameDeleteChannel(source wire.SourceID) error {
 // (the queue is full), ErrOutcomeUnknown (no reply within RetryFor). For a batch above
 // wire.MaxDecrements, earlier steps stay applied or queued.
 func (db *FrameDB) DecrBatchKeys(ctx context.Context, source wire.SourceID, batch []wire.Decrement) ([]wire.Decremented, error) {
+	return db.DecrBatchKeysWith(ctx, source, batch, frames.DecrementOptions{})
+}
+
+// DecrBatchKeysWith is like [FrameDB.DecrBatchKeys], but can wait for replicas. A call that
+// waits bypasses the source's delete channel.
+//
+// ErrUnavailable with Field "replicas" means that the master has applied the batch, but too few
+// replicas confirmed it in time. A retry with the same ID changes nothing, and waits again.
+func (db *FrameDB) DecrBatchKeysWith(ctx context.Context, source wire.SourceID, batch []wire.Decrement, opts frames.DecrementOptions) ([]wire.Decremented, error) {
 	if err := db.checkOpen(); err != nil {
 		return nil, err
 	}
 	db.mu.Lock()
 	d := db.deleters[source]
 	db.mu.Unlock()
-	if d == nil {
-		return db.decrement(ctx, source, requestID(ctx), batch)
+	if d == nil || opts.Replicas != 0 {
+		return db.decrement(ctx, source, requestID(ctx), batch, opts)
 	}
 	batch = slices.Clone(batch) // the caller may reuse its slice
 	sizes := db.requiredSizes()
@@ -86,7 +96,7 @@ func (db *FrameDB) DecrBatchKeys(ctx context.Context, source wire.SourceID, batc
 
 // decrement applies the batch in steps. Each step derives its token from the batch's, so
 // the whole call is idempotent.
-func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error) {
+func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wire.RequestID, batch []wire.Decrement, opts frames.DecrementOptions) ([]wire.Decremented, error) {
 	results := make([]wire.Decremented, 0, len(batch))
 	for part := range slices.Chunk(batch, wire.MaxDecrements) {
 		step := token
@@ -94,7 +104,7 @@ func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wi
 			step += wire.RequestID("/" + strconv.Itoa(n))
 		}
 		err := db.withRoute(ctx, source, func(ts targets) error {
-			stepResults, err := db.decrementStep(ctx, source, ts.best(db.tags), step, part)
+			stepResults, err := db.decrementStep(ctx, source, ts.best(db.tags), step, part, opts)
 			if err == nil {
 				results = append(results, stepResults...)
 			}
@@ -110,14 +120,14 @@ func (db *FrameDB) decrement(ctx context.Context, source wire.SourceID, token wi
 // decrementStep applies a batch on the current cluster and, if frames are missing, on the
 // source's former clusters. Each cluster gets the whole batch with the same token, so
 // retries stay idempotent even if the source moves. A frame exists on only one cluster.
-func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t target, token wire.RequestID, batch []wire.Decrement) ([]wire.Decremented, error) {
+func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t target, token wire.RequestID, batch []wire.Decrement, opts frames.DecrementOptions) ([]wire.Decremented, error) {
 	sizes, err := db.defaultSizes(t, batch)
 	if err != nil {
 		return nil, err
 	}
-	results, err := t.cluster.DecrementIn(ctx, token, batch, sizes)
+	results, err := t.cluster.DecrementWith(ctx, token, batch, sizes, opts)
 	if lacksRoute(err) {
-		results, err = db.client.DecrementFrames(WithRequestID(ctx, token), source, wire.DecrementFrames{NodeTag: t.NodeTag, Decrements: batch})
+		results, err = db.client.DecrementFramesWith(WithRequestID(ctx, token), source, wire.DecrementFrames{NodeTag: t.NodeTag, Decrements: batch}, opts)
 		return results, wrapTargetError(t, err)
 	}
 	if err != nil {
@@ -128,8 +138,8 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 		if !slices.ContainsFunc(results, func(r wire.Decremented) bool { return r.Missing }) {
 			break
 		}
-		before, err := db.decrementFormer(ctx, cluster, token, batch, sizes)
-		if errors.Is(err, wire.ErrOutcomeUnknown) {
+		before, err := db.decrementFormer(ctx, cluster, token, batch, sizes, opts)
+		if errors.Is(err, wire.ErrOutcomeUnknown) || replicawait.IsUnconfirmed(err) {
 			return nil, err
 		} else if err != nil {
 			r.suspend(cluster)
@@ -148,11 +158,11 @@ func (db *FrameDB) decrementStep(ctx context.Context, source wire.SourceID, t ta
 // decrementFormer applies the batch on a former cluster and returns the results by key. It
 // skips counts that are not integers instead of failing, because the batch is already
 // applied on the current cluster.
-func (db *FrameDB) decrementFormer(ctx context.Context, c *frames.Cluster, token wire.RequestID, batch []wire.Decrement, sizes []string) (map[string]wire.Decremented, error) {
-	ctx, cancel := context.WithTimeout(ctx, formerTimeout)
+func (db *FrameDB) decrementFormer(ctx context.Context, c *frames.Cluster, token wire.RequestID, batch []wire.Decrement, sizes []string, opts frames.DecrementOptions) (map[string]wire.Decremented, error) {
+	ctx, cancel := context.WithTimeout(ctx, formerTimeout+replicawait.For(opts.Replicas, opts.ReplicaTimeout).Longest())
 	defer cancel()
 	for {
-		results, err := c.DecrementIn(ctx, token, batch, sizes)
+		results, err := c.DecrementWith(ctx, token, batch, sizes, opts)
 		if err == nil {
 			return byKey(results), nil
 		}

@@ -117,7 +117,7 @@ func (d *deleteChannel) apply(batch []wire.Decrement) {
 			d.unsent += len(batch)
 			return
 		}
-		_, err := d.db.decrement(d.db.lastCtx, d.source, token, batch)
+		_, err := d.db.decrement(d.db.lastCtx, d.source, token, batch, frames.DecrementOptions{})
 		if err == nil {
 			return
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // The methods in this file access frames through an agent, which costs a copy and a hop.
@@ -65,7 +66,16 @@ func (c *Client) WriteFrameTelling(ctx context.Context, frame wire.FrameKey, siz
 // Errors: ErrNotFound (no such mapping), ErrUnavailable (not applied),
 // ErrOutcomeUnknown, ErrInvalidArgument with the field named.
 func (c *Client) DecrementFrames(ctx context.Context, source wire.SourceID, d wire.DecrementFrames) ([]wire.Decremented, error) {
-	return c.decrement(ctx, newRequest(http.MethodPost, framesPath).at(source).sub("decr").text(d.AppendJSON(nil)))
+	return c.DecrementFramesWith(ctx, source, d, frames.DecrementOptions{})
+}
+
+// DecrementFramesWith is like [Client.DecrementFrames], but can wait for replicas.
+//
+// ErrUnavailable with Field "replicas" means that the master has applied the batch, but too few
+// replicas confirmed it in time, or the agent is too old to wait.
+func (c *Client) DecrementFramesWith(ctx context.Context, source wire.SourceID, d wire.DecrementFrames, opts frames.DecrementOptions) ([]wire.Decremented, error) {
+	r := newRequest(http.MethodPost, framesPath).at(source).sub("decr").text(d.AppendJSON(nil))
+	return c.decrement(ctx, r.replicated(replicawait.For(opts.Replicas, opts.ReplicaTimeout)))
 }
 
 // decrement sends a request whose response is a wire.DecrementResults.

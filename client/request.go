@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // request describes one call of the v1 API. Its builder methods return modified copies.
@@ -29,6 +30,8 @@ type request struct {
 	ownIDs bool
 	// wait is how long the agent was asked to wait before it answers.
 	wait time.Duration
+	// replicas is what the answer must confirm.
+	replicas replicawait.Wait
 	// once forbids a retry after an unknown outcome.
 	once bool
 	// err is the first validation error. It prevents sending.
@@ -74,6 +77,15 @@ func (r request) waiting(d time.Duration) request {
 	d = max(d, 0).Round(time.Millisecond)
 	r.wait = d
 	return r.with("wait", d.String())
+}
+
+// replicated asks the agent to wait for replicas.
+func (r request) replicated(wait replicawait.Wait) request {
+	r.replicas, r.wait = wait, wait.Longest()
+	for key, values := range wait.Query() {
+		r = r.with(key, values[0])
+	}
+	return r.fail(wait.Validate())
 }
 
 func (r request) json(v any) request {

@@ -130,7 +130,7 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 	if r.changes() {
 		c.written.update(res)
 	}
-	return answer, nil
+	return answer, r.replicas.CheckAnswer(res.Header)
 }
 
 // writeIndex is the Raft index of the client's latest change. Requests send it in

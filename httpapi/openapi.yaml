@@ -1572,11 +1572,22 @@ paths:
       description: >-
         Within ten minutes, repeating a batch with the same source, node_tag and Idempotency-Key changes nothing and returns
         the first result. A different batch with the same key is applied separately.
-      parameters: *keyed
+      parameters:
+      - {$ref: '#/components/parameters/key'}
+      - &replicaAck
+        name: ack
+        in: query
+        description: >-
+          `master`, the default, or `replicated:n`, which waits until n replicas of the cluster have the write. 503 with the
+          field `replicas` means that only the master is known to have it. A retry waits again.
+        schema: {type: string}
+      - &replicaWait {name: wait, in: query, description: 'how long to wait for replicas: 3s by default, and at most 10s', schema: {type: string}}
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/DecrementFrames'}}}}
       responses:
         '200':
           description: the result for each frame, in request order
+          headers: &replicaHeaders
+            X-Framedb-Replicas: {description: 'at least so many replicas have the write; an agent that ignores `ack` omits it', schema: {type: integer}}
           content:
             application/json:
               schema: {type: object, required: [results], properties: {results: {type: array, items: {$ref: '#/components/schemas/Decremented'}}}}
@@ -2000,10 +2011,13 @@ paths:
       parameters:
       - {name: X-Framedb-Ttl, in: header, description: "time to live, such as 90s or 24h, or in seconds", schema: {type: string}}
       - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
+      - *replicaAck
+      - *replicaWait
       requestBody: {content: *objectStream}
       responses:
         '200':
           description: all objects are stored
+          headers: *replicaHeaders
           content: &receipt
             application/json:
               schema:
@@ -2144,18 +2158,20 @@ paths:
       - {name: X-Framedb-Copy-Source, in: header, description: '<framedb_id>/<percent-encoded key>', schema: {type: string}}
       - *ifMatch
       - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
+      - *replicaAck
+      - *replicaWait
       requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
       responses:
-        '200': {description: an existing object was replaced, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
-        '201': {description: the key is new, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
+        '200': {description: an existing object was replaced, headers: *replicaHeaders, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
+        '201': {description: the key is new, headers: *replicaHeaders, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
         default: *failure
     delete:
       operationId: deleteObject
       tags: [objects]
       summary: Delete an object
-      parameters: [*ifMatch]
+      parameters: [*ifMatch, *replicaAck, *replicaWait]
       responses:
-        '204': {description: the object was deleted}
+        '204': {description: the object was deleted, headers: *replicaHeaders}
         default: *failure
   /v1/framedbs/{framedb_id}/bodies/{body}:
     parameters:

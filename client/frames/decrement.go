@@ -3,9 +3,11 @@ package frames
 import (
 	"context"
 	"strconv"
+	"time"
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // maxAnswer bounds the reply to one batch, at 20 bytes per count.
@@ -33,6 +35,26 @@ func (c *Cluster) Decrement(ctx context.Context, token wire.RequestID, batch []w
 // DecrementIn is like [Cluster.Decrement], but decrements without sizes also delete the
 // given sizes. A retry is recognized even if it passes different sizes.
 func (c *Cluster) DecrementIn(ctx context.Context, token wire.RequestID, batch []wire.Decrement, sizes []string) ([]wire.Decremented, error) {
+	return c.DecrementWith(ctx, token, batch, sizes, DecrementOptions{})
+}
+
+// DecrementOptions says when a decrement is acknowledged.
+type DecrementOptions struct {
+	// Replicas is the number of replicas that must confirm the decrement (Redis WAIT).
+	Replicas int
+	// ReplicaTimeout bounds the wait for replicas. The default is 3 s, and the maximum 10 s.
+	ReplicaTimeout time.Duration
+}
+
+// DecrementWith is like [Cluster.DecrementIn], but can wait for replicas.
+//
+// ErrUnavailable with Field "replicas" means that the master has applied the batch, but too few
+// replicas confirmed it in time. A retry with the same token changes nothing, and waits again.
+func (c *Cluster) DecrementWith(ctx context.Context, token wire.RequestID, batch []wire.Decrement, sizes []string, opts DecrementOptions) ([]wire.Decremented, error) {
+	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
+	if err := wait.Validate(); err != nil {
+		return nil, err
+	}
 	if err := checkDecrements("decrements", token, batch); err != nil {
 		return nil, err
 	}
@@ -45,7 +67,7 @@ func (c *Cluster) DecrementIn(ctx context.Context, token wire.RequestID, batch [
 	plan := planOf(batch, sizes)
 	var reply any
 	var key string
-	err := c.client().DoTracked(ctx, token != "", func(cn *redismaster.Conn) (err error) {
+	err := c.client().DoReplicated(ctx, token != "", wait, func(cn *redismaster.Conn) (err error) {
 		reply, err = countLibrary.Invoke(cn, fnDecrement, func(command, target string) (any, error) {
 			key = appendDecrement(cn, command, target, token, batch, plan)
 			if err := cn.Flush(); err != nil {

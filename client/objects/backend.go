@@ -68,6 +68,11 @@ type Hider interface {
 	Hidden(ctx context.Context) (Backend, error)
 }
 
+// Replicator is a Backend that can wait for replicas, in Put too. Store refuses that wish for any other.
+type Replicator interface {
+	DeleteWith(ctx context.Context, key Key, opts DeleteOptions) error
+}
+
 // RangeOpener is a Backend that opens an object more cheaply if it knows the range. Store
 // still calls Section, and OpenRange accepts a range outside the object.
 type RangeOpener interface {

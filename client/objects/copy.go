@@ -13,6 +13,9 @@ type CopyOptions struct {
 	Condition // applies to the destination
 	// Progress, if not nil, is called with the number of bytes of each read.
 	Progress func(n int)
+	// Replicas and ReplicaTimeout are as in PutOptions.
+	Replicas       int
+	ReplicaTimeout time.Duration
 }
 
 // Copy streams an object to the same or another Store, including its content type, user
@@ -29,6 +32,7 @@ func Copy(ctx context.Context, dst *Store, to Key, src *Store, from Key, opts Co
 	info := r.Info()
 	put := PutOptions{
 		Size: &info.Size, ContentType: info.ContentType, User: info.User, Expires: info.Expires, Condition: opts.Condition,
+		Replicas: opts.Replicas, ReplicaTimeout: opts.ReplicaTimeout,
 	}
 	if !info.Linked {
 		put.Checksum = &info.Sum

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // Store accesses the objects of one instance. It is safe for concurrent use.
@@ -66,6 +67,12 @@ type PutOptions struct {
 	// direct connection to the instance, the object expires later by the time that the put takes.
 	Expires time.Time
 	Condition
+	// Replicas is the number of a cluster's replicas that must confirm the write (Redis WAIT).
+	// ErrUnavailable with Field "replicas" then means that the master has the write, but too few
+	// replicas confirmed it in time, or the agent is too old to wait.
+	Replicas int
+	// ReplicaTimeout bounds the wait for replicas. The default is 3 s, and the maximum 10 s.
+	ReplicaTimeout time.Duration
 }
 
 // maxTTL, about 292 years, can be rounded up to whole milliseconds without an overflow.
@@ -87,6 +94,9 @@ func (o PutOptions) validate() error {
 	if o.IfAbsent && (o.IfPresent || len(o.IfMatch) > 0) {
 		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "it cannot be combined with if-match"))
 	}
+	if err := replicawait.For(o.Replicas, o.ReplicaTimeout).Validate(); err != nil {
+		return err
+	}
 	return checkMetadata(o.ContentType, o.User)
 }
 
@@ -107,6 +117,9 @@ func (s *Store) Put(ctx context.Context, key Key, r io.Reader, opts PutOptions) 
 	b, err := s.space(ctx)
 	if err != nil {
 		return Info{}, err
+	}
+	if _, waits := b.(Replicator); opts.Replicas > 0 && !waits {
+		return Info{}, replicawait.NotACluster()
 	}
 	if !opts.Expires.IsZero() { // for a backend that knows only a TTL
 		opts.TTL = max(time.Until(opts.Expires), time.Millisecond)
@@ -187,17 +200,41 @@ func (s *Store) Exists(ctx context.Context, key Key) (bool, error) {
 // Errors besides those of Store: ErrNotFound (a condition that needs an object
 // gives ErrPrecondition instead), ErrPrecondition.
 func (s *Store) Delete(ctx context.Context, key Key, cond Condition) error {
+	return s.DeleteWith(ctx, key, DeleteOptions{Condition: cond})
+}
+
+// DeleteOptions says how an object is deleted.
+type DeleteOptions struct {
+	Condition
+	// Replicas and ReplicaTimeout are as in PutOptions.
+	Replicas       int
+	ReplicaTimeout time.Duration
+}
+
+// DeleteWith is like Delete, but can wait for replicas. It also waits before it returns
+// ErrNotFound, so a retry confirms an earlier delete.
+func (s *Store) DeleteWith(ctx context.Context, key Key, opts DeleteOptions) error {
 	if err := key.Validate(); err != nil {
 		return err
 	}
-	if cond.IfAbsent {
+	if err := replicawait.For(opts.Replicas, opts.ReplicaTimeout).Validate(); err != nil {
+		return err
+	}
+	if opts.IfAbsent {
 		return wire.InField("if_absent", wire.Errorf(wire.CodeInvalidArgument, "this condition cannot be used to delete"))
 	}
 	b, err := s.space(ctx)
 	if err != nil {
 		return err
 	}
-	return b.Delete(ctx, key, cond)
+
+	if opts.Replicas == 0 {
+		return b.Delete(ctx, key, opts.Condition)
+	}
+	if replicator, waits := b.(Replicator); waits {
+		return replicator.DeleteWith(ctx, key, opts)
+	}
+	return replicawait.NotACluster()
 }
 
 // Sweep frees abandoned uploads, replaced versions and expired objects. Call it

@@ -19,7 +19,7 @@ var (
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/serverid",
 		"internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
-		"internal/yamlfile",
+		"internal/replicawait", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -39,7 +39,7 @@ var carried = []string{
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",
 	"internal/buffers", "internal/clocks", "internal/deadpeer", "internal/personal", "internal/reach", "internal/serverid", "internal/retry", "internal/textfile",
-	"internal/units",
+	"internal/replicawait", "internal/units",
 }
 
 // layer lists the FrameDB packages that a directory tree may import, besides itself.

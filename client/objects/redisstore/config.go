@@ -37,6 +37,9 @@ type Config struct {
 	// Larger objects are split. Default 64 MiB.
 	PartSize int64
 	Logger   *slog.Logger // nil is silent
+	// Waiting has further connections to the same master, for commits that wait for replicas. A
+	// slow replica then delays no other call. Default Master.
+	Waiting Master
 }
 
 // BlockSize is how much is sent, read and checked at once, in bytes.
@@ -64,6 +67,7 @@ type Backend struct {
 var (
 	_ objects.Backend     = (*Backend)(nil)
 	_ objects.Sorter      = (*Backend)(nil)
+	_ objects.Replicator  = (*Backend)(nil)
 	_ objects.Hider       = (*Backend)(nil)
 	_ objects.RangeOpener = (*Backend)(nil)
 )
@@ -71,6 +75,9 @@ var (
 // New makes the backend; it does not dial. It panics when PartSize is not a
 // multiple of BlockSize.
 func New(cfg Config) *Backend {
+	if cfg.Waiting == nil {
+		cfg.Waiting = cfg.Master
+	}
 	if cfg.UploadTTL == 0 {
 		cfg.UploadTTL = time.Hour
 	}

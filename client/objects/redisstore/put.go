@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // Put sends a single-block object with its commit. A larger object is first uploaded block
@@ -33,7 +34,7 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	u.buf = b.bufs.Get(int(min(size, BlockSize)))
 	defer func() { b.bufs.Put(u.buf) }()
 	info, err := u.run(ctx)
-	if err != nil && !errors.Is(err, wire.ErrOutcomeUnknown) { // else the parts may be in use
+	if err != nil && !errors.Is(err, wire.ErrOutcomeUnknown) && !replicawait.IsUnconfirmed(err) { // else the parts may be in use
 		u.abandon(ctx)
 	}
 	return info, err
@@ -170,8 +171,9 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 		Key: u.key, Size: u.src.Size(), Sum: u.src.Sum(), ContentType: u.opts.ContentType, User: u.opts.User,
 	}
 	keys := append(append(u.b.space.keys(u.key), donePrefix+u.version), u.parts...)
+	wait := replicawait.For(u.opts.Replicas, u.opts.ReplicaTimeout)
 	var answer []string
-	err := u.b.conditional(ctx, u.key, u.opts.Condition, func(cond, known string) ([]string, error) {
+	err := u.b.conditional(ctx, u.key, u.opts.Condition, func(cond, known string) (_ []string, err error) {
 		args := []any{u.version, info.Size, info.Sum.String(), u.sums, info.ContentType, encodeUser(info.User),
 			int64((u.opts.TTL + time.Millisecond - 1) / time.Millisecond), cond, known,
 			u.b.cfg.ReadGrace.Milliseconds(), u.b.cfg.PartSize, doneTTL.Milliseconds(),
@@ -179,10 +181,7 @@ func (u *upload) commit(ctx context.Context, block []byte) (objects.Info, error)
 		if len(u.parts) == 0 {
 			args = append(args, block)
 		}
-		err := u.b.once(ctx, "put", func(ctx context.Context, rdb *redis.Client) (err error) {
-			answer, err = putScript.Run(ctx, rdb, keys, args...).StringSlice()
-			return err
-		})
+		answer, err = u.b.apply(ctx, change{op: "put", script: putScript, keys: keys, args: args, wait: wait})
 		return answer, err
 	})
 	if err != nil {
@@ -285,6 +284,11 @@ func (u *upload) abandon(ctx context.Context) {
 
 // Delete atomically removes an object's value, metadata and parts.
 func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Condition) error {
+	return b.DeleteWith(ctx, key, objects.DeleteOptions{Condition: c})
+}
+
+// DeleteWith is like Delete, but can wait for replicas.
+func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
@@ -293,11 +297,10 @@ func (b *Backend) Delete(ctx context.Context, key objects.Key, c objects.Conditi
 	if b.space.hidden() {
 		grace = 0
 	}
-	return b.conditional(ctx, key, c, func(cond, known string) (answer []string, err error) {
-		err = b.once(ctx, "delete", func(ctx context.Context, rdb *redis.Client) (err error) {
-			answer, err = deleteScript.Run(ctx, rdb, keys, cond, known, grace.Milliseconds(), doneTTL.Milliseconds(), string(key)).StringSlice()
-			return err
-		})
-		return answer, err
+
+	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
+	return b.conditional(ctx, key, opts.Condition, func(cond, known string) ([]string, error) {
+		args := []any{cond, known, grace.Milliseconds(), doneTTL.Milliseconds(), string(key)}
+		return b.apply(ctx, change{op: "delete", script: deleteScript, keys: keys, args: args, wait: wait})
 	})
 }

@@ -32,14 +32,14 @@ const (
 
 // withRetries runs the idempotent f until it succeeds, fails permanently or runs out of
 // attempts. sent reports whether an unanswered attempt may have reached Redis.
-func (b *Backend) withRetries(ctx context.Context, f func(context.Context, *redis.Client) error) (sent bool, err error) {
+func (b *Backend) withRetries(ctx context.Context, master Master, f func(context.Context, *redis.Client) error) (sent bool, err error) {
 	pause := retry.NewBackoff(firstPause, maxPause)
 	pause.Multiplier = 2
 	for try := range maxTries {
 		if try > 0 && !pause.Sleep(ctx) {
 			return sent, contextError(ctx)
 		}
-		rdb, merr := b.cfg.Master.Redis(ctx)
+		rdb, merr := master.Redis(ctx)
 		if merr != nil {
 			return sent, merr
 		}
@@ -61,18 +61,18 @@ func (b *Backend) withRetries(ctx context.Context, f func(context.Context, *redi
 
 // read runs f with retries. It is for calls that change no visible object.
 func (b *Backend) read(ctx context.Context, f func(context.Context, *redis.Client) error) error {
-	_, err := b.withRetries(ctx, f)
+	_, err := b.withRetries(ctx, b.cfg.Master, f)
 	return err
 }
 
 // once runs a commit with retries. The commit's version lets Redis recognize a repeat.
-func (b *Backend) once(ctx context.Context, op string, f func(context.Context, *redis.Client) error) error {
+func (b *Backend) once(ctx context.Context, master Master, op string, f func(context.Context, *redis.Client) error) error {
 	if ctx.Err() != nil {
 		return contextError(ctx)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
 	defer cancel()
-	sent, err := b.withRetries(ctx, f)
+	sent, err := b.withRetries(ctx, master, f)
 	if sent && err != nil {
 		return wire.Errorf(wire.CodeOutcomeUnknown, "%s: the change may or may not have been applied: %v", op, err)
 	}

@@ -1,6 +1,7 @@
 package reststore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // Put uses chunked encoding with the checksum in a trailer. The announced size and
@@ -24,6 +26,8 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	if err != nil {
 		return info, badRequest(err)
 	}
+	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
+	req.URL.RawQuery = wait.Query().Encode()
 	req.ContentLength = -1
 	req.Trailer = http.Header{wire.HeaderChecksum: nil}
 	body.trailer = req.Trailer
@@ -35,7 +39,10 @@ func (b *Backend) Put(ctx context.Context, key objects.Key, src *objects.Source,
 	ended, failed := body.stop()
 	switch {
 	case err == nil:
-		return stored(res)
+		info, err = stored(res)
+		return info, cmp.Or(err, wait.CheckAnswer(res.Header))
+	case replicawait.IsUnconfirmed(err):
+		return info, err
 	case failed != nil:
 		return info, failed
 	case ended && errors.Is(err, errNoAnswer), ended && ctx.Err() != nil:

@@ -1,6 +1,7 @@
 package reststore
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 	"github.com/framedb/framedb/internal/storage/listing"
 )
 
@@ -38,7 +40,10 @@ type Backend struct {
 	id   wire.FrameDBID
 }
 
-var _ objects.Backend = (*Backend)(nil)
+var (
+	_ objects.Backend    = (*Backend)(nil)
+	_ objects.Replicator = (*Backend)(nil)
+)
 
 // New makes the backend; it does not dial.
 func New(cfg Config) *Backend {
@@ -96,14 +101,23 @@ func (b *Backend) List(ctx context.Context, opts objects.ListOptions) (page obje
 
 // Delete removes an object.
 func (b *Backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
-	res, err := b.do(ctx, http.MethodDelete, key, func(req *http.Request) { setCondition(req.Header, cond) })
+	return b.DeleteWith(ctx, key, objects.DeleteOptions{Condition: cond})
+}
+
+// DeleteWith is like Delete, but can wait for replicas.
+func (b *Backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+	wait := replicawait.For(opts.Replicas, opts.ReplicaTimeout)
+	res, err := b.do(ctx, http.MethodDelete, key, func(req *http.Request) {
+		setCondition(req.Header, opts.Condition)
+		req.URL.RawQuery = wait.Query().Encode()
+	})
 	if err != nil {
-		if errors.Is(err, errNoAnswer) && !neverSent(err) {
+		if errors.Is(err, errNoAnswer) && !neverSent(err) && !replicawait.IsUnconfirmed(err) {
 			return unknown(err)
 		}
 		return err
 	}
-	return res.Body.Close()
+	return cmp.Or(res.Body.Close(), wait.CheckAnswer(res.Header))
 }
 
 // CopyFrom asks the agent to copy an object from instance id to this one.

@@ -215,7 +215,16 @@ func (s *Service) Decrement(c *gin.Context, in *wire.DecrementFrames) (web.Reply
 	if err != nil {
 		return web.Reply{}, err
 	}
-	results, err := to.Decrement(c.Request.Context(), token, in.Decrements)
+	wait, err := web.ReplicaWait(c, s.cfg.Store.View, wire.FrameDBID(to.mapping.Cluster))
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	opts := frames.DecrementOptions{Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
+	results, err := to.DecrementWith(c.Request.Context(), token, in.Decrements, nil, opts)
+	if err == nil {
+		wait.Confirm(c.Writer.Header())
+	}
 	c.Set(web.Changed, err == nil)
 	s.decremented(c, to.Cluster, results)
 	return web.Reply{Body: &wire.DecrementResults{Results: results}}, err

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/replicawait"
 	"github.com/framedb/framedb/internal/storage/localfile"
 )
 
@@ -158,9 +159,16 @@ func (s *Service) DeleteObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
-	if err := at.store.Delete(c.Request.Context(), at.key, cond); err != nil {
+	wait, err := s.replicaWait(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
+
+	opts := objects.DeleteOptions{Condition: cond, Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
+	if err := at.store.DeleteWith(c.Request.Context(), at.key, opts); err != nil {
 		return web.Reply{}, objectError(err)
 	}
+	wait.Confirm(c.Writer.Header())
 	return web.EmptyReply(c, http.StatusNoContent)
 }
 
@@ -169,13 +177,18 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
+	wait, err := s.replicaWait(c)
+	if err != nil {
+		return web.Reply{}, err
+	}
 	if c.Request.Header[wire.HeaderCopySource] != nil {
-		return s.copyObject(c, at)
+		return s.copyObject(c, at, wait)
 	}
 	opts, err := putOptions(c.Request)
 	if err != nil {
 		return web.Reply{}, err
 	}
+	opts.Replicas, opts.ReplicaTimeout = wait.Replicas, wait.Timeout
 	size := int64(-1)
 	if opts.Size != nil {
 		size = *opts.Size
@@ -197,7 +210,12 @@ func (s *Service) PutObject(c *gin.Context) (web.Reply, error) {
 	}
 	defer room.Release()
 	info, err := at.store.Put(c.Request.Context(), at.key, room.Reader(web.NewUpload(c.Writer, c.Request)), opts)
-	return objectStored(c, info, err)
+	return objectStored(c, wait, info, err)
+}
+
+// replicaWait returns what a write to the instance of the path waits for.
+func (s *Service) replicaWait(c *gin.Context) (replicawait.Wait, error) {
+	return web.ReplicaWait(c, s.cfg.View, wire.FrameDBID(c.Param("framedb_id")))
 }
 
 // uploadMemory returns what a write to the instance of the path needs. A negative size means unknown.
@@ -212,12 +230,13 @@ func (s *Service) reserveRoom(c *gin.Context, size int64) (*objectguard.Room, er
 
 // objectStored responds to an upload or a copy. It renews the write deadline, which a long
 // transfer may have passed.
-func objectStored(c *gin.Context, info objects.Info, err error) (web.Reply, error) {
+func objectStored(c *gin.Context, wait replicawait.Wait, info objects.Info, err error) (web.Reply, error) {
 	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Now().Add(web.WriteTimeout))
 	if err != nil {
 		return web.Reply{}, objectError(err)
 	}
 	c.Set(web.Changed, true)
+	wait.Confirm(c.Writer.Header())
 	c.Header("ETag", info.Sum.ETag())
 	if info.Created.Equal(info.Modified) {
 		return web.Created(info)
@@ -248,7 +267,7 @@ func refuseEarly(r *http.Request, at objectRef, cond objects.Condition) error {
 
 // copyObject copies the object that HeaderCopySource names. There is no request body, so
 // no minimum rate applies.
-func (s *Service) copyObject(c *gin.Context, to objectRef) (web.Reply, error) {
+func (s *Service) copyObject(c *gin.Context, to objectRef, wait replicawait.Wait) (web.Reply, error) {
 	from, err := s.copySource(c.Request, web.ScopeOf(c))
 	if err != nil {
 		return web.Reply{}, err
@@ -274,8 +293,9 @@ func (s *Service) copyObject(c *gin.Context, to objectRef) (web.Reply, error) {
 		defer room.Release()
 	}
 	http.NewResponseController(web.Unwrap(c.Writer)).SetWriteDeadline(time.Time{})
-	info, err := objects.Copy(c.Request.Context(), to.store, to.key, from.store, from.key, objects.CopyOptions{Condition: cond})
-	return objectStored(c, info, err)
+	opts := objects.CopyOptions{Condition: cond, Replicas: wait.Replicas, ReplicaTimeout: wait.Timeout}
+	info, err := objects.Copy(c.Request.Context(), to.store, to.key, from.store, from.key, opts)
+	return objectStored(c, wait, info, err)
 }
 
 func (s *Service) GetObject(c *gin.Context) (web.Reply, error) {

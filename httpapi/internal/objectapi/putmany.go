@@ -18,6 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/replicawait"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectstream"
 )
@@ -98,6 +99,11 @@ func (s *Service) newStreamPut(c *gin.Context) (*streamPut, error) {
 	if err != nil {
 		return nil, err
 	}
+	wait, err := s.replicaWait(c)
+	if err != nil {
+		return nil, err
+	}
+	opts.Replicas, opts.ReplicaTimeout = wait.Replicas, wait.Timeout
 
 	store := s.cfg.Objects.Store(id)
 	if _, err := store.Stat(c.Request.Context(), reach.ProbeKey); err != nil && !objectstream.IsAboutOneObject(err) {
@@ -253,6 +259,9 @@ func (p *streamPut) putEach(ctx context.Context) {
 			}
 
 			_, e.err = p.store.Put(ctx, e.Key, bytes.NewReader(e.data), p.optionsOf(e))
+			if replicawait.IsUnconfirmed(e.err) {
+				return wire.Errorf(wire.CodeUnavailable, "not stored, because too few replicas confirmed an earlier object")
+			}
 			if errors.Is(e.err, wire.ErrUnavailable) {
 				return e.err
 			}
@@ -276,6 +285,7 @@ func (p *streamPut) reply(cause error) (web.Reply, error) {
 	}
 
 	p.c.Set(web.Changed, true)
+	replicawait.For(p.opts.Replicas, p.opts.ReplicaTimeout).Confirm(p.c.Writer.Header())
 	if cause != nil {
 		p.receipt.Error = p.cfg.Web.ToWire(p.c, cause)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/replicawait"
 )
 
 // AnnouncingKey is an empty key that a write with Options.Once sets before the frames that it
@@ -289,9 +290,10 @@ func (o *Options) confirm(cn *redismaster.Conn, done bool, err error) error {
 	if isLost(err) {
 		return err
 	}
-	if n, _ := reply.(int64); done && n < int64(o.Replicas) {
-		return redismaster.Final(wire.InField("replicas", wire.Errorf(wire.CodeUnavailable,
-			"the master has the write, but %d of %d replicas confirmed it within %v", n, o.Replicas, o.replicaTimeout())))
+
+	confirmed, _ := reply.(int64)
+	if err := replicawait.For(o.Replicas, o.replicaTimeout()).CheckCount(confirmed); done && err != nil {
+		return redismaster.Final(err)
 	}
 	return nil
 }

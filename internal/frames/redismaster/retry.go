@@ -108,7 +108,7 @@ func (c *Client) endAttempt(ctx context.Context, l *link, cn *Conn, repeatable b
 		}
 		return classifyReply(err)
 	}
-	sent := cn.Sent()
+	sent := cn.mayHaveWritten()
 	l.put(cn, false)
 	if ctx.Err() != nil {
 		err = errors.Join(err, ctx.Err())
@@ -160,14 +160,19 @@ func classifyAuth(err error) error {
 // then ends with ErrUnavailable or because ctx ended, it returns ErrOutcomeUnknown
 // instead.
 func (c *Client) DoTracked(ctx context.Context, repeatable bool, op func(*Conn) error) error {
+	return c.doTracked(ctx, repeatable, StallTimeout, op)
+}
+
+// doTracked lets the master be silent for up to stall.
+func (c *Client) doTracked(ctx context.Context, repeatable bool, stall time.Duration, op func(*Conn) error) error {
 	uncertain := false
 	err := c.Do(ctx, repeatable, func(cn *Conn) error {
-		end := cn.Within(ctx, StallTimeout)
+		end := cn.Within(ctx, stall)
 		err := op(cn)
 		if !end() {
 			cn.Broken = true
 		}
-		if err != nil && resp.CodeOf(err) == "" && cn.Sent() && !IsFinal(err) {
+		if err != nil && resp.CodeOf(err) == "" && cn.mayHaveWritten() && !IsFinal(err) {
 			uncertain = true
 		}
 		return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/replicawait"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
@@ -23,6 +24,7 @@ type backend struct {
 var (
 	_ objects.Backend     = (*backend)(nil)
 	_ objects.Sorter      = (*backend)(nil)
+	_ objects.Replicator  = (*backend)(nil)
 	_ objects.Hider       = (*backend)(nil)
 	_ objects.RangeOpener = (*backend)(nil)
 )
@@ -127,7 +129,12 @@ func (b *backend) Hidden(context.Context) (objects.Backend, error) {
 }
 
 func (b *backend) Put(ctx context.Context, key objects.Key, src *objects.Source, opts objects.PutOptions) (objects.Info, error) {
-	info, err := call(ctx, b, func(db database) (objects.Info, error) { return db.Put(ctx, key, src, opts) })
+	info, err := call(ctx, b, func(db database) (objects.Info, error) {
+		if _, waits := db.(objects.Replicator); opts.Replicas > 0 && !waits {
+			return objects.Info{}, replicawait.NotACluster()
+		}
+		return db.Put(ctx, key, src, opts)
+	})
 	if err == nil {
 		b.observe(key, nil)
 	}
@@ -178,6 +185,12 @@ func (b *backend) ListSorted(ctx context.Context, opts objects.ListOptions) (obj
 
 func (b *backend) Delete(ctx context.Context, key objects.Key, cond objects.Condition) error {
 	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, db.Delete(ctx, key, cond) })
+	b.observe(key, err)
+	return err
+}
+
+func (b *backend) DeleteWith(ctx context.Context, key objects.Key, opts objects.DeleteOptions) error {
+	_, err := call(ctx, b, func(db database) (struct{}, error) { return struct{}{}, objects.New(db).DeleteWith(ctx, key, opts) })
 	b.observe(key, err)
 	return err
 }

@@ -67,11 +67,18 @@ func (p *Pool) openMemory(o *instance, place Place) {
 	if len(place.Passwords) > 0 {
 		password = place.Passwords[0]
 	}
-	cluster := frames.New(frames.Config{
+	cfg := frames.Config{
 		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.directoryOf(o), Logger: p.cfg.Logger,
-	}, place.Cluster, place.Members)
-	o.backend = redisstore.New(redisstore.Config{Master: cluster, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
-	o.members, o.close = cluster.SetMembers, cluster.Close
+	}
+	cluster := frames.New(cfg, place.Cluster, place.Members)
+	waiting := frames.New(cfg, place.Cluster, place.Members)
+
+	o.backend = redisstore.New(redisstore.Config{Master: cluster, Waiting: waiting, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
+	o.members = func(members []wire.Instance) {
+		cluster.SetMembers(members)
+		waiting.SetMembers(members)
+	}
+	o.close = func() error { return errors.Join(cluster.Close(), waiting.Close()) }
 }
 
 // openStorage logs in with the first password that works. It prefers the unix socket.

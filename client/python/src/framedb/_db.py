@@ -24,9 +24,10 @@ from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
 from ._storage.objects import Objects
 from ._transport.client import Client, path
+from ._transport.replicas import confirmed, replicated
 from ._transport.settings import DEFAULT_RETRY_FOR, Settings
 from ._transport.tls import HAS_TLS
-from ._values import Announcement
+from ._values import Announcement, header_value
 from ._video.cameras import CameraCalls
 
 
@@ -156,14 +157,22 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         for fields in self._client.pages(path("frames", source), {"limit": 1000}, "frames"):
             yield StoredFrame(fields["frame"], fields["count"], fields.get("sizes") or {})
 
-    def ack(self, key: str, uses: int = 1) -> int:
+    def ack(self, key: str, uses: int = 1, *, replicas: int = 0, request_id: str = "") -> int:
         """Decrement the reference count of a frame that was read by key, and return it. At 0 the frame is deleted.
 
         Frames of a consumer are acknowledged by the consumer instead.
+
+        The call waits until this many `replicas` have the decrement. After 3 s it raises UnavailableError with the
+        field "replicas", which means that the master has it. For ten minutes, a retry with the same `request_id`
+        changes nothing, and waits again.
         """
         frame, source, _ = split_key(key)
         body = {"decrements": [{"key": count_key(frame), "by": uses, "sizes": []}]}
-        (result,) = self._client.request("POST", path("frames", source, "decr"), json_body=body).json()["results"]
+        target = replicated(path("frames", source, "decr"), replicas)
+        headers = {"Idempotency-Key": header_value("request_id", request_id)} if request_id else {}
+
+        response = self._client.request("POST", target, json_body=body, headers=headers)
+        (result,) = confirmed(response, replicas).json()["results"]
         return int(result["remaining"])
 
     def consume(

@@ -18,6 +18,7 @@ from urllib.parse import quote
 from .._errors import Error, invalid
 from .._transport.client import Client, path
 from .._transport.http import DESCRIPTOR_HEADER, Agent, Response, read_body
+from .._transport.replicas import confirmed, replicated
 from .._transport.settings import read_token
 from .._values import header_text, header_value, meta_headers
 from .folder import Folder
@@ -88,6 +89,7 @@ class Objects:
         ttl: float | None = None,
         meta: Mapping[str, Any] | None = None,
         progress: Progress | None = None,
+        replicas: int = 0,
     ) -> ObjectInfo:
         """Store an object from bytes, a path, an open binary file or an iterable of bytes.
 
@@ -97,6 +99,9 @@ class Objects:
 
         `content_type` defaults to what the key or the path's name suggests if the content is a path, as in
         `framedb object put`, and else to "application/octet-stream".
+
+        On a cluster, the call waits until this many `replicas` have the object. After 3 s it raises UnavailableError
+        with the field "replicas", which means that the master has the object.
         """
         if isinstance(content, str):
             raise invalid("content", "a str could be a file name or the content: give a pathlib.Path or bytes")
@@ -107,23 +112,25 @@ class Objects:
             headers["X-Framedb-Ttl"] = f"{float(ttl):f}s"
         if isinstance(content, os.PathLike):
             with open(content, "rb") as file:
-                return self._put(key, file, headers, progress)
-        return self._put(key, content, headers, progress)
+                return self._put(key, file, headers, progress, replicas)
+        return self._put(key, content, headers, progress, replicas)
 
-    def _put(self, key: str, content: Any, headers: dict[str, str], progress: Progress | None) -> ObjectInfo:
+    def _put(
+        self, key: str, content: Any, headers: dict[str, str], progress: Progress | None, replicas: int
+    ) -> ObjectInfo:
         if isinstance(content, (bytes, bytearray, memoryview)) or hasattr(content, "__array_interface__"):
             content = _as_bytes(content)
         start, size = _measure(content)
         if size is not None:
             headers["Content-Length"] = str(size)
-        target = self._object_path(key)
+        target = replicated(self._object_path(key), replicas)
 
         def send(agent: Agent) -> ObjectInfo:
             if start is not None and hasattr(content, "seek"):
                 content.seek(start)
             body = _chunks(content, size, progress)
             response = agent.request("PUT", target, body, headers, self._client.settings.timeout, once=True)
-            return ObjectInfo.of(response.json())
+            return ObjectInfo.of(confirmed(response, replicas).json())
 
         try:
             return self._client.run(send, mutates=True, once=start is None)
@@ -311,9 +318,9 @@ class Objects:
         for fields, data in Folder(self._client, self._tar, prefix, after, get):
             yield ObjectInfo.of(fields), data
 
-    def delete(self, key: str) -> None:
-        """Delete an object. Raises NotFoundError."""
-        self._client.request("DELETE", self._object_path(key))
+    def delete(self, key: str, *, replicas: int = 0) -> None:
+        """Delete an object, and wait for `replicas` as `put` does. Raises NotFoundError."""
+        confirmed(self._client.request("DELETE", replicated(self._object_path(key), replicas)), replicas)
 
     def storage_options(self) -> dict[str, Any]:
         """Return the options with which pandas and s3fs reach `s3://<instance>/` at the agent's S3 endpoint.

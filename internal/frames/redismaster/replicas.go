@@ -1,0 +1,38 @@
+package redismaster
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/framedb/framedb/internal/replicawait"
+)
+
+// DoReplicated is like DoTracked, but each attempt that succeeds also waits for replicas. If the
+// master changes meanwhile, op counts as unanswered. See replicawait.IsUnconfirmed for a further error.
+func (c *Client) DoReplicated(ctx context.Context, repeatable bool, wait replicawait.Wait, op func(*Conn) error) error {
+	if wait.Replicas == 0 {
+		return c.DoTracked(ctx, repeatable, op)
+	}
+
+	var confirmed int64
+	err := c.doTracked(ctx, repeatable, StallTimeout+wait.Timeout, func(cn *Conn) error {
+		if err := op(cn); err != nil {
+			return err
+		}
+
+		cn.Command("PUBLISH", replicawait.Channel, "")
+		cn.Command("WAIT", strconv.Itoa(wait.Replicas), Milliseconds(wait.Timeout))
+		replies, err := cn.Replies(2)
+		if err != nil {
+			cn.hasWritten = true
+			return replicawait.Interrupted(err)
+		}
+
+		confirmed, _ = replies[1].(int64)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return wait.CheckCount(confirmed)
+}
