@@ -37,7 +37,10 @@ func (w *worker) failover(ctx context.Context, a Failover) error {
 	if err := pauseWrites(ctx, master, handover); err != nil {
 		return fmt.Errorf("hold writes on %s: %w", address(a.Pause), normalizeError(err))
 	}
-	err := w.caughtUp(ctx, a)
+	err := suspendPings(ctx, master)
+	if err == nil {
+		err = w.caughtUp(ctx, a)
+	}
 	if err == nil && a.Fence {
 		err = fence(ctx, master)
 	}

@@ -50,18 +50,19 @@ func (p *planner) fenced(m *Member) bool {
 	return m.Answers() && p.mayFence() && have[minReplicasName] == "1" && have[maxLagName] == fenceLag
 }
 
-// unfence removes the fence from members that have become replicas, and from a member that
-// all Sentinels still name as master while no failover is in progress.
+// unfence removes the fences that hand-overs have left.
 func (p *planner) unfence() {
 	for i := range p.Seen.Members {
-		m := &p.Seen.Members[i]
-		if !p.fenced(m) {
-			continue
-		}
-		if !m.reportsMaster() || m == p.masterMember() && !p.Seen.failingOver() && !p.Seen.anySentinelUnreachable() {
+		if m := &p.Seen.Members[i]; p.fenced(m) && p.handoverHasEnded(m) {
 			p.do(Unfence{Member: m.ID, Redis: m.redis()})
 		}
 	}
+}
+
+// handoverHasEnded reports whether a member has become a replica, or all Sentinels still name it
+// as master while no failover is in progress.
+func (p *planner) handoverHasEnded(m *Member) bool {
+	return !m.reportsMaster() || (m == p.masterMember() && !p.Seen.failingOver() && !p.Seen.anySentinelUnreachable())
 }
 
 // promotion returns the replica that a Sentinel has chosen but not yet seen as

@@ -30,7 +30,7 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 	for _, m := range d.Members {
 		o.Members = append(o.Members, Member{Member: m, Says: sentinel.Report{Err: errNotRunning}, InfoErr: errNotRunning})
 	}
-	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName,
+	parameters := append(slices.Sorted(maps.Keys(spec.Settings)), priorityName, serveStaleName, minReplicasName, maxLagName, pingPeriodName,
 		redisconf.ClientMemory, redisconf.OutputBuffer, backlogName, tlsPortName, tlsFileName)
 	var wg job.Group
 	wg.Go(func() { w.querySentinels(ctx, &o) })

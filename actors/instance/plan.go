@@ -169,6 +169,7 @@ func (p *planner) options(m *Member) map[string]string {
 			options[name] = value
 		}
 	}
+	p.resumePings(m, options)
 	empty := have.RefusesStale && !m.hasData()
 	if have.RefusesStale && !empty {
 		options[serveStaleName] = "yes" // otherwise the member would refuse reads during each failover

@@ -1,0 +1,77 @@
+package actors_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/testkit/tiertest"
+)
+
+func TestHandoverCopiesNoData(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	const period = "repl-ping-replica-period"
+	fx := newFixture(t, newMachine(t)).start()
+	pinging := spec(3)
+	pinging.Settings = wire.RedisSettings{period: "1"} // nearly each hand-over would meet a PING
+	pinging.DownAfter = 60_000
+	fx.create("alpha", pinging)
+
+	fullCopies := func() (counts string) {
+		fx.ready("alpha")
+		fx.replicated("alpha")
+		for _, member := range fx.store.View().InstancesOf("alpha") {
+			rdb := fx.redisOf(*member)
+			counts += rdb.InfoMap(t.Context(), "stats").Item("Stats", "sync_full") + " "
+			eventually(t, func() error {
+				if got := rdb.ConfigGet(t.Context(), period).Val()[period]; got != "1" {
+					return fmt.Errorf("%s has the period %q, want 1", member.ID, got)
+				}
+				return nil
+			})
+		}
+		return counts
+	}
+
+	before := fullCopies()
+	for n := 1; n <= 3; n++ {
+		eventually(t, func() error { return fx.Failover(t.Context(), "alpha", wire.ClusterName("alpha").Member(n%3)) })
+		if got := fullCopies(); got != before {
+			t.Fatalf("got the full copies %s after hand-over %d, want %s", got, n, before)
+		}
+	}
+}
+
+func TestReplicaLagIsExported(t *testing.T) {
+	t.Parallel()
+	fx := newFixture(t, newMachine(t)).start()
+	measured := spec(2)
+	measured.EnableMetrics = true
+	fx.create("alpha", measured)
+	master := fx.redisOf(fx.member(fx.ready("alpha").Status.Master))
+	replica := fx.redisOf(fx.member("alpha-redis-node-1"))
+
+	const size = 50_000
+	awaitLag := func(isBehind bool) {
+		t.Helper()
+		eventually(t, func() error {
+			fx.SynchronizeCluster(t.Context(), "alpha")
+			families, err := fx.registry.Gather()
+			for _, f := range families {
+				lags := f.GetMetric()
+				if f.GetName() == "framedb_redis_replica_lag_bytes" && len(lags) == 1 && (lags[0].GetGauge().GetValue() >= size) == isBehind {
+					return nil
+				}
+			}
+			return fmt.Errorf("want one replica for which a lag of %d bytes is %v (%v)", size, isBehind, err)
+		})
+	}
+
+	replica.Do(t.Context(), "CLIENT", "PAUSE", 600_000, "WRITE")
+	master.Set(t.Context(), "frame", strings.Repeat("x", size), 0)
+	awaitLag(true)
+	replica.ClientUnpause(t.Context())
+	awaitLag(false)
+}
