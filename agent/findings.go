@@ -144,6 +144,13 @@ func (a *agent) raftFindings() (list []wire.Finding) {
 			What:   fmt.Sprintf("the leader %s reaches only %d of %d agents, so it takes over no cluster and no camera: the others may still run them", a.node, reached, registered),
 			Remedy: "Repair the network, or start the agents that are down. Remove the nodes that are gone for good."})
 	}
+
+	lagging := a.store.Lagging()
+	for _, name := range slices.Sorted(maps.Keys(lagging)) {
+		list = append(list, wire.Finding{Grade: wire.GradeWrong, Check: findings.Raft, Node: name, Command: "framedb raft status",
+			What:   fmt.Sprintf("agent %s hears the leader %s but is %.0f s behind it, so it serves old mappings", name, a.node, lagging[name].Seconds()),
+			Remedy: "Check that large packets pass between the two nodes (MTU), and that the agent's disk works."})
+	}
 	return list
 }
 

@@ -17,6 +17,7 @@ type Client struct {
 	cfg       Config
 	log       *slog.Logger
 	agents    *agents
+	detour    *detour
 	written   writeIndex
 	locations *locationCache
 	opened    *pool.Pool // connections of Objects
@@ -38,7 +39,7 @@ func New(cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{cfg: cfg, log: cfg.Logger, agents: agents, maxSilence: maxSilence}
+	c := &Client{cfg: cfg, log: cfg.Logger, agents: agents, detour: &detour{agents: agents}, maxSilence: maxSilence}
 	c.locations = newLocationCache(c)
 	c.authority = redisdial.NewAuthority(authorityTTL, c.fetchAuthority)
 	c.opened = pool.New(pool.Config{
@@ -51,6 +52,7 @@ func New(cfg Config) (*Client, error) {
 // Close closes idle connections. Calls in progress continue.
 func (c *Client) Close() {
 	c.opened.Close()
+	c.detour.awaitSearch(context.Background())
 	c.agents.close()
 }
 

@@ -12,14 +12,14 @@ const clustersPath = "/v1/clusters"
 
 // Clusters returns all clusters, sorted by name.
 func (c *Client) Clusters(ctx context.Context) ([]wire.Cluster, error) {
-	return doJSON[[]wire.Cluster](ctx, c, newRequest(http.MethodGet, clustersPath))
+	return doJSON[[]wire.Cluster](ctx, c, stateRead(clustersPath))
 }
 
 // Cluster returns one cluster.
 //
 // Errors: ErrNotFound, ErrInvalidArgument (invalid name).
 func (c *Client) Cluster(ctx context.Context, name wire.ClusterName) (wire.Cluster, error) {
-	return doJSON[wire.Cluster](ctx, c, newRequest(http.MethodGet, clustersPath).at(name))
+	return doJSON[wire.Cluster](ctx, c, stateRead(clustersPath).at(name))
 }
 
 // CreateCluster creates a cluster and waits up to wait (0 to 10 minutes) for all members

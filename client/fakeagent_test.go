@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ type fakeAgent struct {
 	status wire.Status // served outside the script, like /readyz
 	// unready answers /readyz, if not nil.
 	unready http.HandlerFunc
+	// staleness, in milliseconds, and index describe its state in each answer.
+	staleness, index atomic.Int64
 
 	mu     sync.Mutex
 	script []http.HandlerFunc // guarded by mu
@@ -46,7 +49,13 @@ func (f *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		refuse(wire.CodeWrongDeployment, 0)(w, r)
 		return
 	}
+	w.Header().Set(wire.HeaderStaleness, strconv.FormatInt(f.staleness.Load(), 10))
+	if index := f.index.Load(); index > 0 {
+		w.Header().Set(wire.HeaderIndex, strconv.FormatInt(index, 10))
+	}
 	switch r.URL.Path {
+	case "/v1/session":
+		return
 	case "/v1/status":
 		ok(f.status)(w, r)
 		return

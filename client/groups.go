@@ -19,7 +19,7 @@ func (c *Client) Groups(ctx context.Context, cluster wire.ClusterName) (wire.Gro
 //
 // Errors: ErrNotFound, ErrInvalidArgument.
 func (c *Client) Group(ctx context.Context, name wire.GroupName) (wire.GroupRecord, error) {
-	return doJSON[wire.GroupRecord](ctx, c, newRequest(http.MethodGet, groupsPath).at(name))
+	return doJSON[wire.GroupRecord](ctx, c, stateRead(groupsPath).at(name))
 }
 
 // CreateGroup declares a permanent group. It collects the frames that are written from now

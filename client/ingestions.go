@@ -12,14 +12,14 @@ const ingestionsPath = "/v1/ingestions"
 
 // Ingestions returns all stored ingestion configurations, sorted by source.
 func (c *Client) Ingestions(ctx context.Context) ([]wire.Ingestion, error) {
-	return doJSON[[]wire.Ingestion](ctx, c, newRequest(http.MethodGet, ingestionsPath))
+	return doJSON[[]wire.Ingestion](ctx, c, stateRead(ingestionsPath))
 }
 
 // Ingestion returns the ingestion configuration of a source.
 //
 // Errors: ErrNotFound (the source uses the defaults), ErrInvalidArgument.
 func (c *Client) Ingestion(ctx context.Context, source wire.SourceID) (wire.Ingestion, error) {
-	return doJSON[wire.Ingestion](ctx, c, newRequest(http.MethodGet, ingestionsPath).at(source))
+	return doJSON[wire.Ingestion](ctx, c, stateRead(ingestionsPath).at(source))
 }
 
 // PutIngestion creates or completely replaces the ingestion configuration of a source.

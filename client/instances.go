@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/framedb/framedb/client/wire"
 )
@@ -16,7 +15,7 @@ const instancesPath = "/v1/instances"
 // Errors: ErrNotFound, ErrInvalidArgument (invalid ID), ErrUnavailable (no member of the
 // cluster has started yet).
 func (c *Client) Resolve(ctx context.Context, id wire.FrameDBID) (wire.Resolved, error) {
-	return doJSON[wire.Resolved](ctx, c, newRequest(http.MethodGet, instancesPath).at(id))
+	return doJSON[wire.Resolved](ctx, c, stateRead(instancesPath).at(id))
 }
 
 // InstanceQuery filters instances. The zero value matches all.
@@ -27,6 +26,6 @@ type InstanceQuery struct {
 
 // Instances returns the matching instances, sorted by ID.
 func (c *Client) Instances(ctx context.Context, q InstanceQuery) ([]wire.Resolved, error) {
-	r := newRequest(http.MethodGet, instancesPath).with("cluster", string(q.Cluster)).with("node_tag", string(q.NodeTag))
+	r := stateRead(instancesPath).with("cluster", string(q.Cluster)).with("node_tag", string(q.NodeTag))
 	return doJSON[[]wire.Resolved](ctx, c, r)
 }

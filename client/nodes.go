@@ -37,7 +37,7 @@ func (c *Client) Status(ctx context.Context) (wire.Status, error) {
 
 // Agents returns all agents that the responding agent knows, including dead ones.
 func (c *Client) Agents(ctx context.Context) ([]wire.Member, error) {
-	s, err := doJSON[wire.Status](ctx, c, newRequest(http.MethodGet, statusPath))
+	s, err := doJSON[wire.Status](ctx, c, newRequest(http.MethodGet, "/v1/status").with("brief", "true"))
 	return s.Members, err
 }
 
@@ -52,7 +52,7 @@ func (c *Client) Credentials(ctx context.Context) (string, error) {
 
 // Nodes returns the registered nodes, sorted by name.
 func (c *Client) Nodes(ctx context.Context) ([]wire.Node, error) {
-	return doJSON[[]wire.Node](ctx, c, newRequest(http.MethodGet, nodesPath))
+	return doJSON[[]wire.Node](ctx, c, stateRead(nodesPath))
 }
 
 // LabelNode sets a node's label, which acts as an additional node tag. An empty label

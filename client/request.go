@@ -32,6 +32,10 @@ type request struct {
 	wait time.Duration
 	// replicas is what the answer must confirm.
 	replicas replicawait.Wait
+	// readsState means that every agent answers alike, from its copy of the replicated state.
+	readsState bool
+	// freshness, if not nil, receives that of each answer.
+	freshness *freshness
 	// once forbids a retry after an unknown outcome.
 	once bool
 	// err is the first validation error. It prevents sending.
@@ -39,6 +43,11 @@ type request struct {
 }
 
 func newRequest(method, path string) request { return request{method: method, path: path} }
+
+// stateRead returns a read that may leave an agent without a leader.
+func stateRead(path string) request {
+	return request{method: http.MethodGet, path: path, readsState: true}
+}
 
 // at validates a name and appends it to the path. Invalid names such as "" and ".." could
 // select another route.

@@ -53,6 +53,9 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 			return nil, id.Validate()
 		}
 	}
+	if !r.changes() && ctx.Value(consistentKey{}) != nil {
+		r = r.with("consistent", "true")
+	}
 	pauses := newBackoff(limit, maxPause)
 	unknown := false // an attempt may have taken effect
 	for {
@@ -63,7 +66,13 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 			}
 			return nil, callError(ctx, err, unknown)
 		}
-		body, err := c.try(ctx, agent, r, id)
+
+		var body []byte
+		if r.readsState {
+			body, err = c.tryRead(ctx, agent, r)
+		} else {
+			body, err = c.try(ctx, agent, r, id)
+		}
 		if err == nil {
 			return body, nil
 		}
@@ -120,6 +129,9 @@ func (c *Client) try(ctx context.Context, a *agent, r request, id wire.RequestID
 		return nil, newTransportError(a.addr, cause(ctx, err))
 	}
 	defer res.Body.Close()
+	if r.freshness != nil {
+		*r.freshness = freshnessOf(res.Header)
+	}
 	if res.StatusCode >= http.StatusBadRequest {
 		return nil, errorOfResponse(a, res)
 	}

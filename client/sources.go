@@ -18,7 +18,7 @@ const sourcePage = 1000
 //
 // Errors: ErrNotFound (it has no mapping), ErrInvalidArgument.
 func (c *Client) Source(ctx context.Context, source wire.SourceID) (wire.SourceRoutes, error) {
-	return doJSON[wire.SourceRoutes](ctx, c, newRequest(http.MethodGet, sourcesPath).at(source))
+	return doJSON[wire.SourceRoutes](ctx, c, stateRead(sourcesPath).at(source))
 }
 
 // Sources iterates in order over the sources whose ID starts with prefix. It fetches them
@@ -27,7 +27,7 @@ func (c *Client) Sources(ctx context.Context, prefix string) iter.Seq2[wire.Sour
 	return func(yield func(wire.Source, error) bool) {
 		after := ""
 		for {
-			r := newRequest(http.MethodGet, sourcesPath).
+			r := stateRead(sourcesPath).
 				with("prefix", prefix).with("after", after).withInt("limit", sourcePage)
 			page, err := doJSON[[]wire.Source](ctx, c, r)
 			if err != nil {

@@ -12,14 +12,14 @@ const storagePath = "/v1/storage"
 
 // PersistentInstances returns all persistent instances, sorted by ID.
 func (c *Client) PersistentInstances(ctx context.Context) ([]wire.PersistentInstance, error) {
-	return doJSON[[]wire.PersistentInstance](ctx, c, newRequest(http.MethodGet, storagePath))
+	return doJSON[[]wire.PersistentInstance](ctx, c, stateRead(storagePath))
 }
 
 // PersistentInstance returns one persistent instance.
 //
 // Errors: ErrNotFound, ErrInvalidArgument (invalid ID).
 func (c *Client) PersistentInstance(ctx context.Context, id wire.FrameDBID) (wire.PersistentInstance, error) {
-	return doJSON[wire.PersistentInstance](ctx, c, newRequest(http.MethodGet, storagePath).at(id))
+	return doJSON[wire.PersistentInstance](ctx, c, stateRead(storagePath).at(id))
 }
 
 // CreateStorage creates a persistent instance and waits up to wait (0 to 10 minutes) for

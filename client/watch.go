@@ -6,6 +6,7 @@ import (
 	"iter"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -27,6 +28,8 @@ const (
 // It reconnects automatically without missing or repeating events. OpReset may come at any
 // time and means that all rows follow again. To resume in a new Watch, pass an index below
 // that of the last event received, because more events with that index may follow.
+//
+// It leaves an agent that is cut off from the leader, if another agent has one.
 //
 // The iteration ends by yielding the context's error or a permanent error, such as
 // ErrInvalidArgument for an unknown table.
@@ -52,6 +55,8 @@ type watch struct {
 	skip run
 	// progressed is set once this connection has delivered a message.
 	progressed bool
+	// next, if not nil, is the agent for the next connection, because the last one had no leader.
+	next *agent
 }
 
 // run counts consecutive events with the same index.
@@ -66,12 +71,18 @@ func (w *watch) run(ctx context.Context) error {
 	pauses := newBackoff(forever, maxWatchPause)
 	for {
 		tries, after := 1, time.Duration(0)
-		agent, err := w.client.agents.current(ctx)
+		agent, err := w.chooseAgent(ctx)
 		if err == nil {
 			w.progressed, w.skip = false, w.begun
 			if err = w.follow(ctx, agent); err == nil {
 				return nil
 			}
+			if w.next != nil {
+				w.client.log.Info("watch leaves an agent without a leader", "from", agent.addr, "to", w.next.addr)
+				continue
+			}
+
+			w.client.detour.forget(agent)
 			var shouldRetry bool
 			if shouldRetry, after = retryable(err); !shouldRetry && ctx.Err() == nil {
 				return err
@@ -89,9 +100,19 @@ func (w *watch) run(ctx context.Context) error {
 	}
 }
 
+func (w *watch) chooseAgent(ctx context.Context) (*agent, error) {
+	if next := w.next; next != nil {
+		w.next = nil
+		return next, nil
+	}
+	return w.client.agents.current(ctx)
+}
+
 // follow yields the events of one connection. It returns nil when the caller stops
 // iterating.
 func (w *watch) follow(ctx context.Context, a *agent) error {
+	var leaderCheck sync.WaitGroup
+	defer leaderCheck.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ctx, release := w.client.agents.guard(ctx, a, watchGuardInterval)
@@ -111,6 +132,12 @@ func (w *watch) follow(ctx context.Context, a *agent) error {
 	if res.StatusCode != http.StatusOK {
 		return errorOfResponse(a, res)
 	}
+
+	leaderCheck.Go(func() {
+		w.next = w.client.detour.awaitBetter(ctx, a)
+		cancel()
+	})
+
 	stream := newMessages(res.Body)
 	for {
 		dead.Stop() // no timeout during yield, or before the first heartbeat

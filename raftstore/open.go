@@ -175,10 +175,12 @@ func (s *Store) start(conf *raft.Config, snaps *snapshots) (record, error) {
 		return record{}, err
 	}
 	s.contacts, s.heartbeats = newContacts(s.cfg.hooks.split.gap), newHeartbeats(s.cfg.hooks.failureDelay)
+	s.lags = newLags(s.cfg.hooks.split.gap)
 	transport := s.cfg.hooks.transport(s.transport)
 	transport = stallTransport{transport, s.isStalled}
 	transport = heartbeatTransport{transport, s.heartbeats}
 	transport = contactTransport{transport, s.contacts}
+	transport = lagTransport{transport, s.lags, func() uint64 { return s.View().Index() }}
 	s.raft, err = newRaft(conf, s.cfg.hooks.fsm(fsm{s.state}), s.logs, snaps, transport)
 	return deploymentID, err
 }

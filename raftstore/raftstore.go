@@ -137,6 +137,7 @@ type Store struct {
 	port       *peer.Port
 	transport  *raft.NetworkTransport
 	contacts   *contacts
+	lags       *lags
 	heartbeats *heartbeats
 	calls      *peer.Server
 	leader     *leaderLink

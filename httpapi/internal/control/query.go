@@ -56,11 +56,9 @@ func (s *Service) Reads(prepare func(*gin.Context) (ViewQuery, error), tables ..
 // a linearizable read (?consistent) or a minimum index (HeaderMinIndex).
 func (s *Service) Freshen(c *gin.Context, r web.Route) error {
 	header := c.Writer.Header()
-	if err := s.catchUpAsRequested(c, r); err != nil {
-		return err
-	}
+	err := s.catchUpAsRequested(c, r) // a refusal has the header too
 	header[wire.HeaderStaleness] = []string{strconv.FormatInt(s.cfg.Store.Staleness().Milliseconds(), 10)}
-	return nil
+	return err
 }
 
 func (s *Service) catchUpAsRequested(c *gin.Context, r web.Route) error {

@@ -18,6 +18,7 @@ from .._errors import Error, OutcomeUnknownError, PermissionDeniedError, Unavail
 from .._fork import register
 from .._values import json_default
 from . import personal
+from .detour import STATE_ROUTE, Detour
 from .http import Agent, Body, NoResponseError, Response
 from .settings import Address, Settings, is_local_socket
 
@@ -71,6 +72,7 @@ class Client:
         self._found = False  # an agent was there, so this client waits for one instead of reporting other addresses
         self._has_explained_wait = False
         self._lock = threading.RLock()
+        self._detour = Detour()
         self._index = 0  # Raft index of this client's latest change; reads must include it
         self.status: dict[str, Any] = {}  # of the current agent, from when it was chosen
         register(self)
@@ -105,16 +107,19 @@ class Client:
             body, all_headers["Content-Type"] = json.dumps(json_body, default=json_default).encode(), "application/json"
         if mutates and not once and not own_ids:
             all_headers.setdefault("Idempotency-Key", os.urandom(16).hex())
+        reads_state = method == "GET" and STATE_ROUTE.fullmatch(target)
         target = f"{target}?{urlencode(q)}" if q else target
 
-        def send(agent: Agent) -> Response:
+        def send(agent: Agent, timeout: float = self.settings.timeout) -> Response:
             if self._index or mutates:
                 all_headers["X-Framedb-Min-Index"] = str(self._index)
-            response = agent.request(method, target, body, all_headers, self.settings.timeout + wait, once)
+            response = agent.request(method, target, body, all_headers, timeout + wait, once)
             if mutates:
                 self._index = max(self._index, int(response.headers.get("X-Framedb-Index") or 0))
             return response
 
+        if reads_state:
+            return self.run(lambda agent: self._detour.read(send, self.agents, self.settings.timeout, agent))
         return self.run(send, mutates, once)
 
     def run(self, call: Callable[[Agent], T], mutates: bool = False, once: bool = False) -> T:
@@ -300,6 +305,7 @@ class Client:
     def after_fork(self) -> None:
         """Drop the parent's connections in a forked child."""
         self._lock = threading.RLock()
+        self._detour = Detour()
         for agent in self.agents():
             agent.after_fork()
 

@@ -121,6 +121,8 @@ class Agent:
         self.address = address
         self.deployment = deployment  # expected at a discovered address; "" for one from the user
         self.failed_at = 0.0
+        self.staleness = 0.0  # seconds without word from the leader, as of the latest read
+        self.index = 0  # Raft index of the latest read
         self._settings = settings
         self.token = read_token(settings.token_file)
         self._lock = threading.Lock()
@@ -173,6 +175,8 @@ class Agent:
         if response.status == 401 and _repeatable(body) and self.has_new_token():
             connection.close()
             connection, response = self._exchange(method, target, body, headers, timeout, once)
+        if method == "GET":
+            self._note_freshness(response.headers)
         if response.status < 400:
             return connection, response
         try:
@@ -182,6 +186,12 @@ class Agent:
             raise NoResponseError(self, e, sent=True) from e
         self.release(connection, response)
         raise self.decode_error(response.status, response.headers, failure)
+
+    def _note_freshness(self, headers: http.client.HTTPMessage) -> None:
+        if (staleness := headers.get("X-Framedb-Staleness", "")).isdecimal():
+            self.staleness = int(staleness) / 1000
+        if (index := headers.get("X-Framedb-Index", "")).isdecimal():
+            self.index = int(index)
 
     def decode_error(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> Exception:
         """Return the error in a failed response."""
