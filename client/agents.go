@@ -48,6 +48,8 @@ type agents struct {
 	// anyFound is set once an agent has been ready. From then on, the client waits for an agent
 	// instead of reporting the refusal of some other address.
 	anyFound atomic.Bool
+	// own is the unix socket that has last served the client, or nil.
+	own atomic.Pointer[agent]
 
 	// mu guards the remaining fields. It is a channel because a probe may hold it for a
 	// second, and waiting callers must be able to cancel.
@@ -183,6 +185,9 @@ func (a *agents) refreshLocked(ctx context.Context) {
 	}
 	a.refreshAt, a.active.node, a.leader = time.Now().Add(refreshInterval), s.Node, s.Leader
 	defer func() {
+		if a.active.socket != "" {
+			a.own.Store(a.active)
+		}
 		if a.token == nil && a.active.socket != "" {
 			a.needsNoToken.Store(true)
 		}

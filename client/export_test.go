@@ -26,3 +26,11 @@ func KeepLocation(c *Client, id wire.FrameDBID) {
 	defer at.mu.Unlock()
 	at.fetched = time.Now().Add(24 * time.Hour)
 }
+
+// ExpireLocation makes the next call refresh the location of an instance.
+func ExpireLocation(c *Client, id wire.FrameDBID) { c.locations.Doubt(id) }
+
+// Passwords returns those with which the client connects to a persistent instance.
+func Passwords(ctx context.Context, c *Client, id wire.FrameDBID) ([]string, error) {
+	return c.passwordsOf(ctx, id)
+}

@@ -132,7 +132,8 @@ func findPassword(ctx context.Context, c *Client, cfg Config) (string, error) {
 	}
 	path := os.Getenv(EnvPasswordFile)
 	if path == "" || c.cfg.isPersonal() {
-		return c.Credentials(ctx)
+		creds, err := c.login(ctx, "")
+		return creds.Password, err
 	}
 	b, err := textfile.Read(path)
 	if err != nil {

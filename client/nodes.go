@@ -46,7 +46,7 @@ func (c *Client) Agents(ctx context.Context) ([]wire.Member, error) {
 // Errors: ErrForbidden (the call did not use the agent's unix socket, or the caller is
 // neither root nor the agent's user).
 func (c *Client) Credentials(ctx context.Context) (string, error) {
-	creds, err := doJSON[wire.Credentials](ctx, c, newRequest(http.MethodGet, credentialsPath))
+	creds, err := c.credentials(ctx, "")
 	return creds.Password, err
 }
 

@@ -122,8 +122,8 @@ func newLocationCache(c *Client) *locationCache {
 	return &locationCache{client: c, entries: map[wire.FrameDBID]*locationEntry{}}
 }
 
-// Locate returns the cached location or refreshes it. It returns a stale one if no agent
-// is reachable.
+// Locate returns the cached location or refreshes it. A failed refresh keeps the location for
+// another locationTTL, unless the instance is gone. Each new connection checks the server's identity.
 func (p *locationCache) Locate(ctx context.Context, id wire.FrameDBID) (pool.Place, error) {
 	if err := id.Validate(); err != nil {
 		return pool.Place{}, wire.InField("framedb_id", err)
@@ -147,9 +147,11 @@ func (p *locationCache) Locate(ctx context.Context, id wire.FrameDBID) (pool.Pla
 	switch {
 	case err == nil:
 		at.location, at.fetched, at.valid = location, time.Now(), true
-	case at.valid && ctx.Err() == nil && (errors.Is(err, wire.ErrUnavailable) || errors.Is(err, wire.ErrTimeout)):
+	case ctx.Err() != nil:
+		return pool.Place{}, err
+	case at.valid && !pool.IsGone(err) && !errors.As(err, &indirectError{}):
 		p.client.log.Warn("cannot locate the instance; using its last known address", "framedb", id, "err", err)
-		return at.location, nil
+		at.fetched = time.Now()
 	default:
 		at.valid = false
 		return pool.Place{}, err
@@ -307,9 +309,9 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 // the agent refuses, it falls back to the configured deployment password, which is the
 // default for all instances.
 func (c *Client) passwordsOf(ctx context.Context, id wire.FrameDBID) ([]string, error) {
-	creds, err := c.CredentialsOf(ctx, id)
+	creds, err := c.login(ctx, id)
 	switch {
-	case errors.Is(err, wire.ErrForbidden) && (c.cfg.Password != "" || os.Getenv(EnvPasswordFile) != ""):
+	case errors.Is(err, wire.ErrForbidden) && c.cfg.hasPassword():
 		creds.Password, err = findPassword(ctx, c, c.cfg)
 	case err == nil && creds.Former != "":
 		return []string{creds.Password, creds.Former}, nil

@@ -36,6 +36,8 @@ type request struct {
 	readsState bool
 	// freshness, if not nil, receives that of each answer.
 	freshness *freshness
+	// only, if not nil, is the one agent that can answer.
+	only *agent
 	// once forbids a retry after an unknown outcome.
 	once bool
 	// err is the first validation error. It prevents sending.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"io"
@@ -67,6 +68,7 @@ func (c *Client) sendFor(ctx context.Context, r request, limit time.Duration) ([
 			return nil, callError(ctx, err, unknown)
 		}
 
+		agent = cmp.Or(r.only, agent)
 		var body []byte
 		if r.readsState {
 			body, err = c.tryRead(ctx, agent, r)

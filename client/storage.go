@@ -58,5 +58,5 @@ func (c *Client) CredentialsOf(ctx context.Context, id wire.FrameDBID) (wire.Cre
 	if err := id.Validate(); err != nil {
 		return wire.Credentials{}, err
 	}
-	return doJSON[wire.Credentials](ctx, c, newRequest(http.MethodGet, credentialsPath).with("framedb_id", string(id)))
+	return c.credentials(ctx, id)
 }
