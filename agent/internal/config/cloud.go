@@ -25,6 +25,9 @@ func defaultEphemeralLabels() []string {
 		"cloud.google.com/gke-preemptible=true",
 		"kubernetes.azure.com/scalesetpriority=spot",
 		"kubernetes.azure.com/priority=spot",
+		"node-lifecycle=spot",
+		"node-role.kubernetes.io/spot-worker",
+		"machine.openshift.io/interruptible-instance",
 	}
 }
 
