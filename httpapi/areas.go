@@ -180,7 +180,8 @@ func newAreas(cfg *Config, s *sharedDeps) areas {
 			Planner: s.planner,
 		}),
 		resources: resources.New(resources.Config{
-			Node: cfg.Node, Ingest: ingest.Status,
+			Driver: cfg.Driver,
+			Node:   cfg.Node, Ingest: ingest.Status,
 			Password: cfg.Password, Store: cfg.Store, Raft: cfg.Raft, GiveUpNode: cfg.giveUpNode, Web: s.web, Control: s.control, Stopping: s.stopping,
 			Planner: s.planner, Usage: usage,
 		}),

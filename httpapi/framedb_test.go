@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -104,8 +105,13 @@ func TestFrameDBInstancesIncludeAllClusters(t *testing.T) {
 }
 
 func storageOf(id, tag, size, replication, params string) string {
+	notes := ""
+	if strings.Contains(replication, `"tikv":3`) {
+		notes = fmt.Sprintf(`,"notes":["persistent instance %s asks for 3 TiKV servers, but outside Kubernetes it is one server with one copy of its data. %s"]`,
+			id, findings.ThreeCopies)
+	}
 	return fmt.Sprintf(`{"framedb_id":"%s","node_id":"n1","node_tag":"%s","node_selector":{"framedb":"%[2]s"},"storage_size":"%s","replication":%s,"db_params":%s,
-		"url":"mysql://127.0.0.1:4000","status":"ready","engine":"mariadb","version":"10.11"}`, id, tag, size, replication, params)
+		"url":"mysql://127.0.0.1:4000","status":"ready","engine":"mariadb","version":"10.11"%s}`, id, tag, size, replication, params, notes)
 }
 
 func TestCompatRoutesManagePersistentInstances(t *testing.T) {

@@ -3989,6 +3989,7 @@ components:
       type: object
       required: [framedb_id, node_tag, storage_size, replicas, generation, status, create_index, modify_index]
       properties: &persistentInstance
+        notes: &storageNotes {type: array, items: {type: string}, description: 'says that there is one copy, although more were requested'}
         framedb_id: {$ref: '#/components/schemas/FrameDBID'}
         node_tag: *storageTag
         <<: *storageSpec
@@ -4107,6 +4108,7 @@ components:
         storage_size: {$ref: '#/components/schemas/StorageSize'}
         replication: {$ref: '#/components/schemas/StorageReplicas'}
         db_params: {$ref: '#/components/schemas/StorageParameters'}
+        notes: *storageNotes
         url: {type: string, description: 'mysql://host:port; on Kubernetes mysql://<framedb_id>.framedb-storage.svc.cluster.local:4000'}
         status: {$ref: '#/components/schemas/Phase'}
         reason: {type: string}

@@ -78,10 +78,10 @@ func TestStoragePodsRequireAgentAndDriverSupport(t *testing.T) {
 		t.Errorf("the store has changed, or holds the field: %s", a.store.tables(t))
 	}
 	older = nil
-	if p := decoded[wire.PersistentInstance](t, patch("{"+pods)); string(p.Kubernetes.Resources) != `{"tikv":{"cpu":4}}` {
+	if p := decoded[notedStorage](t, patch("{"+pods)); string(p.Kubernetes.Resources) != `{"tikv":{"cpu":4}}` {
 		t.Errorf("the settings were not stored: %+v", p)
 	}
-	if p := decoded[wire.PersistentInstance](t, patch(`{"kubernetes":{}}`)); !p.Kubernetes.IsZero() || p.Generation != 3 {
+	if p := decoded[notedStorage](t, patch(`{"kubernetes":{}}`)); !p.Kubernetes.IsZero() || p.Generation != 3 {
 		t.Errorf("the settings remain: %+v", p)
 	}
 }

@@ -13,15 +13,15 @@ import (
 
 func TestV1RoutesManageStorage(t *testing.T) {
 	a := newAPI(t)
-	p := decoded[wire.PersistentInstance](t, a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3},"parameters":{"tikv":{"a": 1}}}`).want(t, 201))
+	p := decoded[notedStorage](t, a.post("/v1/storage", `{"framedb_id":"disk","node_tag":"node-1","replicas":{"tikv":3},"parameters":{"tikv":{"a": 1}}}`).want(t, 201))
 	if p.Status.Phase != wire.PhaseReady || p.Status.Engine != wire.EngineMariaDB || p.StorageSize != "10Gi" || p.Replicas != (wire.StorageReplicas{PD: 1, TiKV: 3, TiDB: 1}) || p.Generation != 1 {
 		t.Errorf("created %+v", p)
 	}
-	p = decoded[wire.PersistentInstance](t, a.do("PATCH", "/v1/storage/disk", `{"replicas":{"tidb":2},"storage_size":"20Gi"}`).want(t, 200))
+	p = decoded[notedStorage](t, a.do("PATCH", "/v1/storage/disk", `{"replicas":{"tidb":2},"storage_size":"20Gi"}`).want(t, 200))
 	if p.Replicas != (wire.StorageReplicas{PD: 1, TiKV: 3, TiDB: 2}) || p.StorageSize != "20Gi" || p.Status.ObservedGeneration != 2 || string(p.Parameters.TiKV) != `{"a":1}` {
 		t.Errorf("updated %+v", p)
 	}
-	if p = decoded[wire.PersistentInstance](t, a.do("PATCH", "/v1/storage/disk", `{"storage_size":"20Gi"}`).want(t, 200)); p.Generation != 2 {
+	if p = decoded[notedStorage](t, a.do("PATCH", "/v1/storage/disk", `{"storage_size":"20Gi"}`).want(t, 200)); p.Generation != 2 {
 		t.Errorf("the present size is a change: %+v", p)
 	}
 	if list := decoded[[]wire.PersistentInstance](t, a.get("/v1/storage").want(t, 200)); len(list) != 1 || list[0].ID != "disk" {
@@ -30,7 +30,7 @@ func TestV1RoutesManageStorage(t *testing.T) {
 	if r := decoded[wire.Resolved](t, a.get("/v1/instances/disk").want(t, 200)); r.Engine != wire.EngineMariaDB || r.URL != "mysql://127.0.0.1:4000" || r.Socket == "" {
 		t.Errorf("resolved %+v", r)
 	}
-	if p = decoded[wire.PersistentInstance](t, a.do("DELETE", "/v1/storage/disk", "").want(t, 200)); p.ID != "disk" {
+	if p = decoded[notedStorage](t, a.do("DELETE", "/v1/storage/disk", "").want(t, 200)); p.ID != "disk" {
 		t.Errorf("removed %+v", p)
 	}
 	if body := a.get("/v1/storage").body; body != `[]` {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 func (a *app) storageCommand() *cobra.Command {
@@ -76,7 +77,7 @@ func oneCopyNote(p *wire.PersistentInstance) string {
 
 	note := fmt.Sprintf("%s is on one %s server, which keeps one copy of its data", p.ID, cmp.Or(p.Status.Engine, wire.EngineTiDB))
 	if asksForMore {
-		note += "; --pd, --tikv and --tidb take effect only on Kubernetes. For more copies, use --external with a replicated database"
+		note += "; --pd, --tikv and --tidb take effect only on Kubernetes. " + findings.ThreeCopies
 	}
 	return note
 }

@@ -37,3 +37,17 @@ func TestStatusNamesAnAddressThatIsDown(t *testing.T) {
 		t.Errorf("got %+v for an instance that no address serves, want nothing", got)
 	}
 }
+
+func TestStatusNotesOneCopyWhereMoreWereRequested(t *testing.T) {
+	p := wire.PersistentInstance{ID: "corpus"}
+	p.Replicas.TiKV = 3
+	s := wire.Status{Leader: "n1", Driver: "process", Storage: []wire.PersistentInstance{p}}
+	if got := OfStatus(&s, nil); len(got) != 1 || !got[0].Notice || got[0].What != OneCopy(&p, s.Driver) {
+		t.Errorf("got %+v, want a notice of one copy", got)
+	}
+
+	s.Storage[0].External = &wire.ExternalStorage{Address: "a:4000"}
+	if got := OfStatus(&s, nil); len(got) != 0 {
+		t.Errorf("got %+v for an external database, want nothing", got)
+	}
+}

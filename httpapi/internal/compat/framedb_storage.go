@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/findings"
 )
 
 // This file serves /framedb/persistent-instances.
@@ -114,6 +115,7 @@ type storageInfo struct {
 	Reason      string                  `json:"reason,omitempty"`
 	Engine      wire.Engine             `json:"engine"` // empty until the database was queried
 	Version     string                  `json:"version"`
+	Notes       []string                `json:"notes,omitempty"`
 }
 
 // port returns the URL's port, or 0 if there is none yet.
@@ -129,6 +131,7 @@ func (s *Service) storageInfoOf(p *wire.PersistentInstance) storageInfo {
 		ID: p.ID, Node: p.Status.Node, NodeTag: p.NodeTag, Selector: map[string]wire.NodeTag{nodeLabel: p.NodeTag},
 		Size: p.StorageSize, Replication: p.Replicas, Params: p.Parameters, URL: s.storageURL(p),
 		Status: p.Status.Phase, Reason: p.Status.Reason, Engine: p.Status.Engine, Version: p.Status.Version,
+		Notes: findings.OneCopyNotes(p, s.cfg.Driver),
 	}
 }
 

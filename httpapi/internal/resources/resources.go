@@ -14,6 +14,7 @@ import (
 // Config configures a Service. Fields that httpapi.Config has too are described there.
 type Config struct {
 	Node     wire.NodeName
+	Driver   string
 	Password string
 	Store    control.Store
 	Raft     Raft

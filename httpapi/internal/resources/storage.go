@@ -6,6 +6,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/control"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -18,12 +19,22 @@ func (s *Service) GetStorage(c *gin.Context) (control.ViewQuery, error) {
 	return func(v *state.View) (any, error) { return control.PersistentIn(v, id) }, err
 }
 
+// notedStorage is the answer to a change of a persistent instance.
+type notedStorage struct {
+	wire.PersistentInstance
+	Notes []string `json:"notes,omitempty"`
+}
+
+func (s *Service) withNotes(p wire.PersistentInstance) notedStorage {
+	return notedStorage{p, findings.OneCopyNotes(&p, s.cfg.Driver)}
+}
+
 func (s *Service) CreateStorage(c *gin.Context, in *wire.CreateStorage) (web.Reply, error) {
 	row, err := s.cfg.Control.CreateStorage(c, *in)
 	if err != nil {
 		return web.Reply{}, err
 	}
-	return web.Created(row)
+	return web.Created(s.withNotes(row))
 }
 
 func (s *Service) UpdateStorage(c *gin.Context, in *wire.UpdateStorage) (web.Reply, error) {
@@ -32,7 +43,7 @@ func (s *Service) UpdateStorage(c *gin.Context, in *wire.UpdateStorage) (web.Rep
 		return web.Reply{}, err
 	}
 	row, err := s.cfg.Control.UpdateStorage(c, id, *in)
-	return web.Reply{Body: row}, err
+	return web.Reply{Body: s.withNotes(row)}, err
 }
 
 func (s *Service) RemoveStorage(c *gin.Context) (web.Reply, error) {
