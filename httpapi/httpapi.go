@@ -20,6 +20,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/internal/deadpeer"
 	"github.com/framedb/framedb/internal/feature"
 )
 
@@ -171,11 +172,23 @@ func (cfg *Config) newHTTPServer(h http.Handler) *http.Server {
 	return server
 }
 
-func (cfg *Config) dialOther(ctx context.Context, network, addr string) (net.Conn, error) {
+// vanishedAfter is how long the machine of another agent may answer nothing. With the interval of
+// the check, a request to it ends within 20 s.
+const vanishedAfter = 18 * time.Second
+
+func (cfg *Config) dialOther(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+	ctx, cancel := context.WithTimeout(ctx, vanishedAfter)
+	defer cancel()
+
 	if cfg.Dial != nil {
-		return cfg.Dial(ctx, addr)
+		conn, err = cfg.Dial(ctx, addr)
+	} else {
+		conn, err = new(net.Dialer).DialContext(ctx, network, addr)
 	}
-	return new(net.Dialer).DialContext(ctx, network, addr)
+	if err == nil {
+		deadpeer.Watch(conn, vanishedAfter)
+	}
+	return conn, err
 }
 
 // engine returns a gin router with the API's routes and no default middleware.

@@ -26,6 +26,7 @@ type DataLoss = wire.DataLoss
 // action depends on it.
 type lossDetector struct {
 	master    Info      // as last seen
+	seenAt    time.Time // when that was
 	holders   []string  // run IDs of that master and its replicas
 	downSince time.Time // when all members were found stopped, if no master had been seen yet
 	absent    bool      // the cluster is being recreated, and that loss is recorded
@@ -49,7 +50,7 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	if lost = lost && !keepsData; lost {
 		d.last = DataLoss{At: o.At, Keys: keys}
 	}
-	d.master, d.holders, d.absent = m.Info, nil, false
+	d.master, d.seenAt, d.holders, d.absent = m.Info, o.At, nil, false
 	for i := range o.Members {
 		if other := &o.Members[i]; other.Answers() {
 			d.holders = append(d.holders, other.Info.Origin.RunID)
@@ -85,10 +86,16 @@ func (d *lossDetector) observeAbsence(in *Input, self wire.NodeName) bool {
 
 // lostBy reports whether the present master cannot have the data of the former one.
 func (d *lossDetector) lostBy(master Origin, now time.Time) (keys int64, lost bool) {
-	if d.holders == nil { // the agent restarted too, or is a new owner
-		const slack = 5 * time.Second // Uptime is rounded, and was read later than the timestamp now
+	const slack = 5 * time.Second // Uptime is rounded, and was read later than the timestamp now
+	if d.holders == nil {         // the agent restarted too, or is a new owner
 		return -1, !d.downSince.IsZero() && master.Uptime <= now.Sub(d.downSince)+slack
 	}
+
+	// A member that ran beside the former master has not restarted, even if a split hid it.
+	if master.Uptime-slack > now.Sub(d.seenAt) {
+		return 0, false
+	}
+
 	history := d.master.Origin.ReplID
 	return d.master.Keys, !slices.Contains(d.holders, master.RunID) && history != master.ReplID && history != master.FormerReplID
 }

@@ -3,6 +3,8 @@ package instance
 import (
 	"testing"
 	"time"
+
+	"github.com/framedb/framedb/client/wire"
 )
 
 func TestMasterDataLossIsDetected(t *testing.T) {
@@ -25,6 +27,26 @@ func TestMasterDataLossIsDetected(t *testing.T) {
 	} {
 		if _, lost := c.before.lostBy(c.master, now); lost != c.lost {
 			t.Errorf("%s: lost is %v", c.name, lost)
+		}
+	}
+}
+
+func TestDataLossIsNotReportedForAMemberThatASplitHid(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{time.Hour: false, time.Minute + time.Second: true} {
+		var d lossDetector
+		in := healthy(3)
+		in.Cluster.Status.Phase, in.Seen.At = wire.PhaseReady, time.Now()
+		in.Seen.Members[0].Info.Origin = Origin{RunID: "a", ReplID: "1"}
+		in.Seen.Members[1].InfoErr = errUnobserved
+		d.observe(&in.Cluster, &in.Seen)
+
+		// Two failovers later, its history no longer names the first master.
+		promote(in, 1)
+		in.Seen.At = in.Seen.At.Add(time.Minute)
+		in.Seen.Members[1].InfoErr = nil
+		in.Seen.Members[1].Info.Origin = Origin{RunID: "b", ReplID: "3", FormerReplID: "2", Uptime: uptime}
+		if got := d.observe(&in.Cluster, &in.Seen); got != want {
+			t.Errorf("got the loss %v for a master that has run for %v, want %v", got, uptime, want)
 		}
 	}
 }

@@ -30,3 +30,19 @@ func TestTablesShowNoStaleHealthOfADeadOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusNamesADeadNodeBeforeItsEffects(t *testing.T) {
+	t.Parallel()
+	f, st := newFakeAPI(t), status()
+	st.Node, st.Members[0].Alive = st.Members[1].Name, false
+	archive := &st.Storage[0].Status
+	archive.Phase, archive.Engine = wire.PhaseDegraded, wire.EngineMariaDB
+	f.answer("GET /v1/status", st)
+
+	got := strings.Join(strings.Fields(cliFixture{api: f}.run(t, "status").stdout), " ")
+	for _, want := range []string{"DEGRADED " + st.Members[0].Gone(), "archive node-1 degraded mariadb 0/1"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %s\nwant %q", got, want)
+		}
+	}
+}

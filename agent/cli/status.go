@@ -115,8 +115,12 @@ func (st *statusReport) markStale() {
 		}
 	}
 	for i := range st.Storage {
-		if p := &st.Storage[i].Status; p.Phase == wire.PhaseReady && st.unavailable(p.Owner) {
+		switch p := &st.Storage[i].Status; {
+		case !st.unavailable(p.Owner):
+		case p.Phase == wire.PhaseReady:
 			p.Phase, p.Reason = phaseUnknown, ownerAway
+		default:
+			p.Ready = wire.StorageReplicas{} // the owner counted them before it went away
 		}
 	}
 }
@@ -148,10 +152,23 @@ func (s *session) printStatus(st *statusReport, term uint64, addr string, now ti
 	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
 	s.printFindings(st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
-		s.printFindings(st, "DEGRADED", degraded)
+		s.printFindings(st, "DEGRADED", causesFirst(degraded))
 	} else {
 		fmt.Fprintln(s.out, "nothing is degraded")
 	}
+}
+
+// causesFirst moves missing agents before the other findings, which they often cause.
+func causesFirst(list []wire.Finding) []wire.Finding {
+	var agents, others []wire.Finding
+	for _, f := range list {
+		if f.Check == findings.Members {
+			agents = append(agents, f)
+		} else {
+			others = append(others, f)
+		}
+	}
+	return append(agents, others...)
 }
 
 func (s *session) printFindings(st *statusReport, heading string, list []wire.Finding) {
