@@ -41,6 +41,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
 	list = append(list, a.mover.Findings()...)
+	list = append(list, a.tornBackupFindings()...)
 	list = append(list, a.versionFindings()...)
 	list = append(list, a.traitFindings()...)
 	list = append(list, a.unsaved.findings()...)

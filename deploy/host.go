@@ -92,6 +92,9 @@ type PartState struct {
 	Empty bool
 	// BackedUp is when the append-only files last changed, or zero if there are none.
 	BackedUp time.Time
+	// BackupTorn says that those files end in zeros, and BackupIntact that they hold data and do not.
+	// Older agents set neither.
+	BackupTorn, BackupIntact bool
 }
 
 // Routes describes a cluster across nodes as the store knows it.

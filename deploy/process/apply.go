@@ -88,6 +88,9 @@ func (a *clusterApply) startAndEnd(ctx context.Context) error {
 		a.startMembers(ctx)
 		a.startSentinels(ctx, firstMasterClaim(a.c, 0))
 	} else {
+		if err := a.replaceTornMaster(ctx); err != nil {
+			return err
+		}
 		a.startSentinels(ctx, nil)
 		if a.claims = a.Driver.claims(ctx, a.runningSentinels()); len(a.claims) == 0 {
 			a.claims = a.followed(ctx)
@@ -319,7 +322,7 @@ type launch struct {
 
 // startAll starts servers in parallel. It records failures, which the next Apply retries.
 func (a *clusterApply) startAll(ctx context.Context, starts []launch) {
-	errs := parallel(starts, func(st launch) error { return a.start(ctx, st.server, st.conf) })
+	errs := parallel(starts, func(st launch) error { return a.startRepaired(ctx, st) })
 	for i, st := range starts {
 		if errs[i] != nil {
 			a.fail(st.server, errs[i])

@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/appendonly"
 )
 
 // partName is the file that holds the deploy.Part of a cluster across nodes.
@@ -121,6 +122,8 @@ func (a *clusterApply) readPartState(ctx context.Context, state *deploy.PartStat
 	m := a.c.member(state.Member.Ordinal)
 	if a.spec.Backup {
 		state.BackedUp = lastChange(filepath.Join(m.dir, "appendonlydir"))
+		backup := appendonly.Inspect(m.dir)
+		state.BackupTorn, state.BackupIntact = backup.Torn, backup.Intact
 	}
 	if !state.Member.Redis.Running {
 		return

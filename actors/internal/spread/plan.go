@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/appendonly"
 )
 
 // The functions in this file are pure.
@@ -220,9 +221,22 @@ func (ms members) seed() *member {
 		}
 	}
 	if named != nil && (!named.BackedUp.IsZero() || best.BackedUp.IsZero()) {
-		return nil
+		return ms.successorOfTorn(named)
 	}
 	return best
+}
+
+// successorOfTorn returns the member that starts in place of a master whose backup is torn, or nil.
+func (ms members) successorOfTorn(master *member) *member {
+	backups := make([]appendonly.State, len(ms))
+	for i, m := range ms {
+		backups[i] = appendonly.State{Torn: m.BackupTorn, Intact: m.BackupIntact, Changed: m.BackedUp}
+	}
+
+	if i, found := appendonly.Successor(backups[master.ordinal], backups); found {
+		return &ms[i]
+	}
+	return nil
 }
 
 // waitingFor names a node whose silence keeps members from starting, with the remedy.
