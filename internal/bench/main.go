@@ -38,7 +38,7 @@ var groups = []group{
 	{"stored", measureStored}, {"objects", measureObjects}, {"local", measureLocal}, {"s3", measureS3}, {"consensus", measureConsensus}, {"failover", measureFailover}, {"tls", measureTLS},
 	{"fleet", measureFleet}, {"hops", measureHops}, {"batch", measureBatch}, {"job", measureJob},
 	{"links", measureLinks}, {"files", measureFiles}, {"recording", measureRecording}, {"busy", measureBusy}, {"personal", measurePersonal},
-	{"distant", measureDistant},
+	{"distant", measureDistant}, {"replicas", measureReplicas},
 }
 
 // bench holds the flags and the results. Like a test, a measurement stops at its first

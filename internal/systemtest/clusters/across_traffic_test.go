@@ -79,6 +79,12 @@ func (tr *traffic) pauses() (write, take time.Duration) {
 	return tr.writes.pause, tr.takes.pause
 }
 
+func (tr *traffic) forgetPauses() {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	tr.writes.pause, tr.takes.pause = 0, 0
+}
+
 func (tr *traffic) awaitWrites(when string) { tr.t.Helper(); tr.awaitMore(&tr.writes, "writes "+when) }
 func (tr *traffic) awaitTakes(when string) {
 	tr.t.Helper()
@@ -170,7 +176,9 @@ func runGo(l *agenttest.Lab, i int, kind, addr, source string, replicas int) *pr
 
 func programChild(ctx context.Context, kind string) int {
 	replicas, _ := strconv.Atoi(os.Args[2])
-	kinds := map[string]func(context.Context, string, int) error{"consume": writeAndConsume, "read": writeAndRead, "sentinel": writeAndReadWithSentinel}
+	kinds := map[string]func(context.Context, string, int) error{
+		"consume": writeAndConsume, "read": writeAndRead, "sentinel": writeAndReadWithSentinel, "books": keepBooks,
+	}
 	if err := kinds[kind](ctx, os.Args[1], replicas); err != nil {
 		fmt.Println(err)
 		return 1
