@@ -577,7 +577,7 @@ paths:
               schema:
                 type: object
                 required: [success, result]
-                properties: {success: {const: true}, result: {type: array, items: {$ref: '#/components/schemas/SeedMemory'}}, data: {type: array, description: the same as result}}
+                properties: {success: {const: true}, result: {type: array, items: {$ref: '#/components/schemas/SeedMemory'}}, data: {type: array, items: {$ref: '#/components/schemas/SeedMemory'}, description: the same as result}}
         default: *failure
     post:
       operationId: seedCreateMemory
@@ -688,7 +688,7 @@ paths:
               schema:
                 type: object
                 required: [success, result]
-                properties: {success: {const: true}, result: {type: array, items: {$ref: '#/components/schemas/SeedStorage'}}, data: {type: array, description: the same as result}}
+                properties: {success: {const: true}, result: {type: array, items: {$ref: '#/components/schemas/SeedStorage'}}, data: {type: array, items: {$ref: '#/components/schemas/SeedStorage'}, description: the same as result}}
         default: *failure
     post:
       operationId: seedCreateStorage
@@ -2010,7 +2010,7 @@ paths:
         A body above 128 MiB gets 413.
       parameters:
       - {name: X-Framedb-Ttl, in: header, description: "time to live, such as 90s or 24h, or in seconds", schema: {type: string}}
-      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
+      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {type: string, enum: ['*']}}
       - *replicaAck
       - *replicaWait
       requestBody: {content: *objectStream}
@@ -2115,7 +2115,10 @@ paths:
             X-Framedb-Expires: {description: when the object expires, schema: {type: string, format: date-time}}
             X-Framedb-Linked: {description: 'a link shows the file: the checksum is a stamp, not a hash of the bytes', schema: {const: 'true'}}
             X-Framedb-Foreign: {description: 'another program wrote the bytes with the database''s own commands: the checksum was computed when they were read', schema: {const: 'true'}}
-          content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}
+          content: &objectBytes
+            # Generators of clients need a concrete type, and the format.
+            application/octet-stream: {schema: {type: string, format: binary}}
+            '*/*': {schema: {type: string, contentMediaType: application/octet-stream}}
         '206': *object
         '304': {description: the client's copy is current, headers: *objectHeaders}
         default: *failure
@@ -2157,10 +2160,10 @@ paths:
       - {name: X-Framedb-Size, in: header, description: 'the length of a chunked body, so that it can be refused before it is sent', schema: {type: integer, minimum: 0}}
       - {name: X-Framedb-Copy-Source, in: header, description: '<framedb_id>/<percent-encoded key>', schema: {type: string}}
       - *ifMatch
-      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {const: '*'}}
+      - {name: If-None-Match, in: header, description: 'only *: there must be no such object', schema: {type: string, enum: ['*']}}
       - *replicaAck
       - *replicaWait
-      requestBody: {content: {'*/*': {schema: {type: string, contentMediaType: application/octet-stream}}}}
+      requestBody: {content: *objectBytes}
       responses:
         '200': {description: an existing object was replaced, headers: *replicaHeaders, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
         '201': {description: the key is new, headers: *replicaHeaders, content: {application/json: {schema: {$ref: '#/components/schemas/ObjectInfo'}}}}
