@@ -88,7 +88,7 @@ type PartState struct {
 	Follows wire.Endpoint
 	// Synced is true for a replica that is connected to its master and has the data.
 	Synced bool
-	// Empty is true for a replica without data; see NeverSynced.
+	// Empty is true for a replica without data beyond its backup; see NeverSynced.
 	Empty bool
 	// BackedUp is when the append-only files last changed, or zero if there are none.
 	BackedUp time.Time

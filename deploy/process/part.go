@@ -137,6 +137,13 @@ func (a *clusterApply) readPartState(ctx context.Context, state *deploy.PartStat
 	if err != nil {
 		return
 	}
+
+	// After a power cut, replicas may start before their master's node. Until they sync, their keys
+	// are only those of their backups. Sentinel never promotes them, so the master must not wait for that.
+	if a.spec.Backup {
+		info, _, _ = strings.Cut(info, "# Keyspace")
+	}
+
 	if master, err := a.queryMaster(ctx, at); err == nil {
 		state.Follows, state.Empty = master, deploy.NeverSynced(info)
 		state.Synced = strings.Contains(info, "\nmaster_link_status:up\r\n")
