@@ -4,6 +4,7 @@ package atomicfile
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"io"
 	"io/fs"
@@ -18,17 +19,23 @@ import (
 // It writes to path + ".part" first, which also replaces what a crash left there. Two calls
 // for one path must not overlap.
 func Write(path string, content []byte, mode fs.FileMode) error {
-	return replace(path, bytes.NewReader(content), mode, 0)
+	return replace(path, path+".part", bytes.NewReader(content), mode, 0)
 }
 
 // Copy is like [Write], but reads the content from r. It suits directories that others write
 // to, because it fails if the temporary name is a symbolic link.
 func Copy(path string, r io.Reader, mode fs.FileMode) error {
-	return replace(path, r, mode, syscall.O_NOFOLLOW)
+	return replace(path, path+".part", r, mode, syscall.O_NOFOLLOW)
 }
 
-func replace(path string, r io.Reader, mode fs.FileMode, flag int) error {
-	part := path + ".part"
+// CopyShared is like [Copy], for a path that several programs may write at once. Its temporary name is hidden
+// and random, so the next call does not replace what a crash leaves.
+func CopyShared(path string, r io.Reader, mode fs.FileMode) error {
+	dir, _ := filepath.Split(path)
+	return replace(path, dir+".framedb-"+rand.Text()+".part", r, mode, os.O_EXCL)
+}
+
+func replace(path, part string, r io.Reader, mode fs.FileMode, flag int) error {
 	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|flag, mode)
 	if err != nil {
 		return err

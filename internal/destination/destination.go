@@ -105,7 +105,7 @@ func (d Destination) Copy(ctx context.Context, r io.Reader, mode fs.FileMode) er
 	if d.IsStream() {
 		return d.stream(ctx, r, mode)
 	}
-	return atomicfile.Copy(d.Path, r, mode)
+	return atomicfile.CopyShared(d.Path, r, mode)
 }
 
 // MakeDir is like os.MkdirAll, but also creates the target of a dangling link.

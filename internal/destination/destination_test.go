@@ -156,3 +156,15 @@ func TestFindRefusesAForeignLinkInASharedDirectory(t *testing.T) {
 		t.Errorf("got %v, want it refused", err)
 	}
 }
+
+func TestCopyMayOverlapWithAnother(t *testing.T) {
+	path := t.TempDir() + "/out"
+	r, w := io.Pipe()
+	first := make(chan error)
+	go func() { first <- copyTo(t.Context(), path, r) }()
+
+	io.WriteString(w, "first")
+	must(t, copyTo(t.Context(), path, strings.NewReader("the second")), w.Close())
+	must(t, <-first)
+	expectFile(t, path, "first")
+}
