@@ -81,9 +81,15 @@ func (photo Photo) filters(size image.Point) string {
 	tileHeight, top, height := shrinkAxis(photo.Tile.Y, photo.Visible.Min.Y, photo.Visible.Dy(), stored.Y)
 	turns := [...]string{1: "null", "hflip", "hflip,vflip", "vflip", "transpose=cclock_flip", "transpose=clock", "transpose=clock_flip", "transpose=cclock"}
 
+	toRGB := "format=rgb24"
+	if photo.Format == PhotoTIFF { // only that may have alpha, which is put on white
+		toRGB = "format=rgba,split[ground][top];[ground]format=rgb24,lutrgb=255:255:255[white];[white][top]overlay=format=rgb," + toRGB
+	}
+
 	return strings.Join([]string{
 		fmt.Sprintf("crop=%d:%d:0:0:exact=1", photo.Tile.X, photo.Tile.Y), // an encoder may have added a margin
-		fmt.Sprintf("scale=%d:%d:flags=area,format=rgb24", tileWidth, tileHeight),
+		fmt.Sprintf("scale=%d:%d:flags=area", tileWidth, tileHeight),
+		toRGB,
 		fmt.Sprintf("tile=%dx%d", photo.Grid.X, photo.Grid.Y),
 		fmt.Sprintf("crop=%d:%d:%d:%d", width, height, left, top),
 		turns[photo.Orientation],

@@ -39,7 +39,7 @@ func openEncoded(h images.Header, data []byte) (picture, error) {
 	default:
 		bytesPerPixel, decode = 4, bmp.Decode
 	}
-	return picture{h, "image/" + string(h.Format), pixelsOf(h) * bytesPerPixel, func() (rowReader, error) {
+	return picture{Header: h, contentType: "image/" + string(h.Format), memory: pixelsOf(h) * bytesPerPixel, decode: func() (rowReader, error) {
 		img, err := decode(bytes.NewReader(data))
 		if errors.Is(err, bmp.ErrUnsupported) { // such as run lengths or 16 bits
 			err = errBrowserOnly

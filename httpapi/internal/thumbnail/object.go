@@ -71,6 +71,7 @@ func (s Scaler) ofObject(ctx context.Context, ffmpeg FFmpeg, data []byte, width 
 	if err != nil {
 		return t, err
 	}
+	p.needsGround = mayHaveAlpha(p, data)
 	t.OriginalWidth, t.OriginalHeight = p.Upright()
 	t.Data, t.ContentType, err = s.scale(ctx, p, data, width)
 
@@ -97,6 +98,9 @@ func openFile(data []byte) (p picture, format video.PhotoFormat, err error) {
 		format = video.PhotoJPEG
 	}
 	p, err = openEncoded(header, data)
+	if err == nil && header.Format == images.WebP {
+		p = withLossyAlpha(p, data)
+	}
 	return p, format, err
 }
 

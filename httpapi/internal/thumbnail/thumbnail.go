@@ -47,6 +47,8 @@ type picture struct {
 	contentType string
 	memory      int64 // that decode takes, in bytes
 	decode      func() (rowReader, error)
+	// needsGround is true if the rows have alpha, and are put on white.
+	needsGround bool
 }
 
 // rowReader writes row y of the stored pixels to rgba, which has four bytes for each.
@@ -87,8 +89,9 @@ var errTooLarge = fmt.Errorf("too large to decode within %d MiB", maxDecoded>>20
 
 // scale does the work of Make. original has the bytes from which p was opened.
 func (s Scaler) scale(ctx context.Context, p picture, original []byte, width int) (data []byte, contentType string, err error) {
+	fits := p.contentType != "" && p.Orientation == 1 && p.Width <= width && p.Height <= maxHeight
 	switch {
-	case p.contentType != "" && p.Orientation == 1 && p.Width <= width && p.Height <= maxHeight:
+	case fits && (!p.needsGround || p.memory > maxDecoded):
 		return original, p.contentType, nil
 	case p.Width > maxSide || p.Height > maxSide || p.memory > maxDecoded:
 		return nil, "", fmt.Errorf("%s is %w", p.Size(), errTooLarge)
@@ -102,14 +105,24 @@ func (s Scaler) scale(ctx context.Context, p picture, original []byte, width int
 		return nil, "", web.RetryableError(wire.CodeOverloaded, "too many pictures are being scaled; retry later")
 	}
 	pixels, err := p.decode()
-	if errors.Is(err, errBrowserOnly) && p.contentType != "" {
+	if (fits && err != nil) || (errors.Is(err, errBrowserOnly) && p.contentType != "") {
 		return original, p.contentType, nil
 	}
 	if err != nil {
 		return nil, "", err
 	}
+
+	isTransparent := false
+	if p.needsGround {
+		pixels = onWhite(pixels, &isTransparent)
+	}
+	small := shrink(p.Header, pixels, width)
+	if fits && !isTransparent {
+		return original, p.contentType, nil
+	}
+
 	var out bytes.Buffer
-	err = jpeg.Encode(&out, shrink(p.Header, pixels, width), &jpeg.Options{Quality: pictureQuality})
+	err = jpeg.Encode(&out, small, &jpeg.Options{Quality: pictureQuality})
 	return out.Bytes(), "image/jpeg", err
 }
 

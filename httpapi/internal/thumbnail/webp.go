@@ -5,9 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"image"
+	"slices"
 
 	"golang.org/x/image/vp8"
 	"golang.org/x/image/vp8l"
+	"golang.org/x/image/webp"
 
 	"github.com/framedb/framedb/client/ingest/images"
 )
@@ -16,7 +18,7 @@ import (
 // would refuse animations, and take the colors of a lossy picture for those of JPEG.
 func openWebP(h images.Header, data []byte) (picture, error) {
 	p := picture{Header: h, contentType: "image/webp"}
-	kind, body := firstBitstream(data[12:])
+	kind, body, _ := firstBitstream(data[12:])
 	switch kind {
 	case "VP8L":
 		config, err := vp8l.DecodeConfig(bytes.NewReader(body))
@@ -45,23 +47,64 @@ func openWebP(h images.Header, data []byte) (picture, error) {
 	return p, errors.New("it is cut off")
 }
 
-// firstBitstream returns the first chunk with pixels, which may be part of an animation.
-func firstBitstream(chunks []byte) (kind string, body []byte) {
+// withLossyAlpha gives a lossy picture its alpha. Package webp gets a file that has only that picture.
+func withLossyAlpha(p picture, data []byte) picture {
+	kind, body, alpha := firstBitstream(data[12:])
+	if kind != "VP8 " || alpha == nil {
+		return p
+	}
+
+	p.memory += 10*pixelsOf(p.Header) + 3*int64(len(data)) // the alpha is a lossless picture
+	p.decode = func() (rowReader, error) {
+		const hasAlpha = 0x10
+		header := binary.LittleEndian.AppendUint64([]byte{hasAlpha, 0, 0, 0}, uint64(p.Width-1)|uint64(p.Height-1)<<24)[:10]
+		chunks := slices.Concat([]byte("WEBP"), riffChunk("VP8X", header), riffChunk("ALPH", alpha), riffChunk(kind, body))
+
+		decoded, err := webp.Decode(bytes.NewReader(riffChunk("RIFF", chunks)))
+		if img, isWhole := decoded.(*image.NYCbCrA); isWhole {
+			return premultipliedRows(img), err
+		}
+		return rowsOf(decoded), err
+	}
+	return p
+}
+
+func riffChunk(kind string, body []byte) []byte {
+	return slices.Concat(binary.LittleEndian.AppendUint32([]byte(kind), uint32(len(body))), body, make([]byte, len(body)%2))
+}
+
+func premultipliedRows(img *image.NYCbCrA) rowReader {
+	opaque := videoRows(&img.YCbCr)
+
+	return func(y int, rgba []byte) {
+		opaque(y, rgba)
+		for at, sample := range rgba {
+			rgba[at] = byte(int(sample) * int(img.A[img.AOffset(at/4, y)]) / 255)
+		}
+	}
+}
+
+// firstBitstream returns the first chunk with pixels, which may be part of an animation, and the
+// alpha before it.
+func firstBitstream(chunks []byte) (kind string, body, alpha []byte) {
 	const frameHeader = 16 // of an animation, before the frame's own chunks
 	for len(chunks) >= 8 {
 		kind, n, rest := string(chunks[:4]), int64(binary.LittleEndian.Uint32(chunks[4:])), chunks[8:]
 		switch {
 		case n > int64(len(rest)):
-			return "", nil
+			return "", nil, nil
 		case kind == "VP8 " || kind == "VP8L":
-			return kind, rest[:n]
+			return kind, rest[:n], alpha
 		case kind == "ANMF" && n >= frameHeader:
 			chunks = rest[frameHeader:n]
 		default:
+			if kind == "ALPH" {
+				alpha = rest[:n]
+			}
 			chunks = rest[min(n+n&1, int64(len(rest))):]
 		}
 	}
-	return "", nil
+	return "", nil, nil
 }
 
 func videoRows(img *image.YCbCr) rowReader {
@@ -69,6 +112,7 @@ func videoRows(img *image.YCbCr) rowReader {
 		for x := range len(rgba) / 4 {
 			c := img.YCbCrAt(x, y)
 			rgba[4*x], rgba[4*x+1], rgba[4*x+2] = videoToRGB(c.Y, c.Cb, c.Cr)
+			rgba[4*x+3] = 255
 		}
 	}
 }

@@ -1,0 +1,69 @@
+package thumbnail
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/framedb/framedb/internal/video"
+)
+
+// strokes returns a PNG whose left upper quarter is black. The rest is transparent.
+func strokes() []byte {
+	img := image.NewNRGBA(image.Rect(0, 0, 64, 64))
+	for i := range 32 * 32 {
+		img.Set(i%32, i/32, color.Black)
+	}
+
+	var out bytes.Buffer
+	png.Encode(&out, img)
+	return out.Bytes()
+}
+
+func convertedStrokes(t *testing.T, codec string) []byte {
+	t.Helper()
+	cmd := exec.Command("ffmpeg", strings.Fields("-v error -i - -c:v "+codec+" -f image2pipe -")...)
+	cmd.Stdin = bytes.NewReader(strokes())
+
+	data, err := cmd.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+func TestOfObjectPutsTransparencyOnWhite(t *testing.T) {
+	for _, codec := range []string{"png", "tiff", "libwebp", "libwebp -lossless 1"} {
+		data := convertedStrokes(t, codec)
+		for _, width := range []int{32, 64} {
+			if got, want := describe(t, "ffmpeg", data, width), fmt.Sprintf("64x64 as %dx%[1]d kwww", width); got != want {
+				t.Errorf("%s: got %s, want %s", codec, got, want)
+			}
+		}
+	}
+}
+
+func TestOfPhotoPutsTransparencyOnWhite(t *testing.T) {
+	photo := video.Photo{
+		Format: video.PhotoTIFF, Data: [][]byte{convertedStrokes(t, "tiff")},
+		Tile: image.Pt(64, 64), Grid: image.Pt(1, 1), Visible: image.Rect(0, 0, 64, 64), Orientation: 1,
+	}
+
+	small, err := ofPhoto(t.Context(), FFmpeg{Program: "ffmpeg", Timeout: 5 * time.Minute}, photo, 32)
+	if got := describe(t, "", small.Data, 32); err != nil || got != "32x32 as 32x32 kwww" {
+		t.Errorf("got %s, %v, want black on white", got, err)
+	}
+}
+
+func TestMakeLeavesTransparencyBlack(t *testing.T) {
+	small, _, err := NewScaler().Make(t.Context(), Frame{Data: strokes(), Size: "64x64"}, 32)
+	if got := describe(t, "", small, 32); err != nil || got != "32x32 as 32x32 kkkk" {
+		t.Errorf("got %s, %v, want all black", got, err)
+	}
+}
