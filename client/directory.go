@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -150,7 +151,14 @@ func realPath(path string) string {
 // JobOn returns the job of this name on a directory. The keys of its items, results and failures are
 // relative to the directory. JobOptions.Folder must stay empty.
 func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
-	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder}
+	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder, lastRun: new(atomic.Pointer[time.Time])}
+}
+
+// SelectsFile reports whether a file with this path below the job's directory would be an input, by the last run of
+// the chain's first step. Ask it before you write results there. An older agent always says false.
+func (j *Job) SelectsFile(ctx context.Context, name string) (bool, error) {
+	status, err := doJSON[wire.Job](ctx, j.client, j.request(http.MethodGet).with("counts", "false").with("file", name))
+	return status.SelectsFile, err
 }
 
 // relative returns a key as the job's program sees it.

@@ -1,16 +1,12 @@
 package client
 
 import (
-	"bufio"
 	"context"
-	"errors"
-	"io"
-	"iter"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
@@ -35,6 +31,8 @@ type Job struct {
 	directory string
 	// earlier precedes the folder for a later step: it is "results/NAME/" for each step before it, the nearest first.
 	earlier string
+	// lastRun is when a run of this handle has ended. It is nil unless the job is on a directory.
+	lastRun *atomic.Pointer[time.Time]
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
@@ -47,6 +45,9 @@ func (c *Client) Job(bucket wire.FrameDBID, name wire.JobName) *Job {
 func (j *Job) Then(name wire.JobName) *Job {
 	next := *j
 	next.name, next.earlier = name, jobwire.ResultsFolder(j.name)+j.earlier
+	if j.lastRun != nil {
+		next.lastRun = new(atomic.Pointer[time.Time])
+	}
 	return &next
 }
 
@@ -106,115 +107,4 @@ func (j *Job) ForcePrune(ctx context.Context) (wire.ChangedJob, error) {
 // Errors: ErrConflict (the job has workers).
 func (j *Job) Remove(ctx context.Context) (wire.ChangedJob, error) {
 	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodDelete))
-}
-
-// Results yields the results of the present inputs and version, bucket by bucket and in the order of the
-// keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
-// and files are closed when the loop goes on. An error is the last thing that is yielded.
-func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
-	return j.SelectedResults(ctx, wire.JobSelection{})
-}
-
-// SelectedResults is like [Job.Results], for the inputs of a selection.
-//
-// Errors: ErrConflict (the agent is too old).
-func (j *Job) SelectedResults(ctx context.Context, selection wire.JobSelection) iter.Seq2[*JobItem, error] {
-	return func(yield func(*JobItem, error) bool) {
-		position := ""
-		pauses := newBackoff(j.client.cfg.RetryFor, maxPause)
-
-		for {
-			before := position
-			err := j.readResults(ctx, selection, position, func(item *JobItem) bool {
-				defer item.release()
-				position = string(item.Bucket) + "/" + string(item.stored)
-				return yield(item, nil)
-			})
-			if err == nil {
-				return
-			}
-
-			if position != before {
-				pauses = newBackoff(j.client.cfg.RetryFor, maxPause)
-			}
-			if !errors.Is(err, errResultsCut) || !pauses.next(ctx, 1, 0) {
-				yield(nil, callError(ctx, err, false))
-				return
-			}
-		}
-	}
-}
-
-var errResultsCut = wire.Errorf(wire.CodeUnavailable, "the connection has ended before the last result")
-
-// readResults makes one request. It returns nil after the last result, or when f returns false.
-func (j *Job) readResults(ctx context.Context, selection wire.JobSelection, after string, f func(*JobItem) bool) error {
-	body, err := j.openResults(ctx, selection, after)
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-
-	for in := bufio.NewReaderSize(body, 64<<10); ; {
-		m, err := jobwire.Read(in)
-		switch {
-		case err != nil:
-			return errResultsCut
-		case m.Op == jobwire.OpEnd:
-			return nil
-		case m.Op == jobwire.OpError && m.Error != nil:
-			return m.Error
-		case m.Op != jobwire.OpItem:
-			continue
-		}
-
-		item, err := newJobItem(j.client, m)
-		if err != nil {
-			return err
-		}
-		item.Key = objects.Key(j.relative(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name))))
-		if !f(item) {
-			return nil
-		}
-	}
-}
-
-func (j *Job) openResults(ctx context.Context, selection wire.JobSelection, after string) (io.ReadCloser, error) {
-	r := j.request(http.MethodGet).sub("results").with("after", after)
-	if r.err != nil {
-		return nil, r.err
-	}
-
-	req, err := http.NewRequestWithContext(ctx, r.method, r.url("http://agent"), nil)
-	if err != nil {
-		return nil, err
-	}
-	query := req.URL.Query()
-	query["include"], query["exclude"] = selection.Include, selection.Exclude
-	if selection.Kind != "" {
-		query.Set("kind", string(selection.Kind))
-	}
-	req.URL.RawQuery = query.Encode()
-
-	res, err := j.client.Transport().RoundTrip(req)
-	if err != nil {
-		return nil, err
-	}
-
-	if res.StatusCode != http.StatusOK {
-		defer res.Body.Close()
-		refusal, _ := responseError(res)
-		return nil, refusal
-	}
-
-	isSelective := len(selection.Include)+len(selection.Exclude) > 0
-	if isSelective && !jobwire.HasFeature(res.Header, jobwire.FeatureSelection) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("selection")
-	}
-	if selection.Kind != "" && !jobwire.HasFeature(res.Header, jobwire.FeatureKind) {
-		res.Body.Close()
-		return nil, jobwire.ErrOlderAgent("kind")
-	}
-	return res.Body, nil
 }

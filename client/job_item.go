@@ -35,6 +35,7 @@ type JobItem struct {
 	sum      objects.Sum
 	isInline bool
 	isLinked bool
+	path     string // of the original, if the agent wants it described in the start
 	// isSuspect is true if a worker has died or hung while it had the item.
 	isSuspect bool
 	data      []byte
@@ -68,8 +69,21 @@ func newJobItem(c *Client, m *jobwire.Message) (*JobItem, error) {
 	return &JobItem{
 		Bucket: m.Item.Bucket, Key: key, Size: m.Item.Size, ContentType: m.Item.ContentType, User: m.Item.User,
 		client: c, id: m.ID, stored: key, sum: sum, isInline: m.Item.Inline, isSuspect: m.Item.Alone, data: m.Data,
-		isLinked: m.Item.Linked, source: source, noSource: m.Item.NoSource,
+		isLinked: m.Item.Linked, path: m.Item.Path, source: source, noSource: m.Item.NoSource,
 	}, nil
+}
+
+// seenFiles describes the originals of items just before their call.
+func seenFiles(items []*JobItem) (seen []jobwire.SeenFile) {
+	for _, item := range items {
+		if item.path == "" {
+			continue
+		}
+		if info, err := os.Stat(item.path); err == nil {
+			seen = append(seen, jobwire.SeenFile{ID: item.id, Size: info.Size(), ModifiedMS: info.ModTime().UnixMilli()})
+		}
+	}
+	return seen
 }
 
 // Source returns the first input of a chain of jobs, for an item of its function. In the first step, that is the

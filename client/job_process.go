@@ -68,6 +68,8 @@ func (jc *jobConn) process(call *jobCall) {
 		return
 	}
 	defer endTurn()
+
+	start.Seen = seenFiles(call.items)
 	jc.send(start)
 
 	began := time.Now()

@@ -163,6 +163,13 @@ func (j *Job) run(
 	}
 	workers.Wait()
 
+	if run.hasEnded && j.lastRun != nil {
+		j.lastRun.Store(new(time.Now()))
+	}
+	for line := range strings.Lines(run.summary.Drift) {
+		run.warnOfAgent(strings.TrimSpace(line))
+	}
+
 	if !run.hasEnded && run.trial != nil && run.trial.left == 0 {
 		return run.endTrial(ctx)
 	}

@@ -2278,6 +2278,9 @@ paths:
       summary: Show a job with its objects in work and its first failures
       parameters:
       - {name: counts, in: query, description: 'false gives only the folder and the version, which costs no listing', schema: {type: boolean, default: true}}
+      - {name: scan, in: query, description: 'scan the directory first, for a job on one', schema: {type: boolean}}
+      - {name: file, in: query, description: 'a path below that directory, for `selects_file`', schema: {type: string}}
+      - {name: exclude, in: query, description: further patterns that leave out `file`, schema: {type: array, items: {type: string}}}
       responses:
         '200': {description: the job, content: {application/json: {schema: {$ref: '#/components/schemas/Job'}}}}
         default: *failure
@@ -2301,6 +2304,9 @@ paths:
       - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
       - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio]}}
       - {name: partial, in: query, description: 'also the partial results of inputs that have no whole one, of a job on rows or frames', schema: {type: boolean}}
+      - {name: missing_inputs, in: query, description: also the results whose inputs are gone, schema: {type: boolean}}
+      - {name: scan, in: query, description: 'scan the directory first, for a job on one, unless `after` is given', schema: {type: boolean, default: true}}
+      - {name: escape_formulas, in: query, description: 'in CSV, put an apostrophe before a text that a spreadsheet would compute', schema: {type: boolean, default: true}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
@@ -2308,7 +2314,7 @@ paths:
       - *recordingTo
       responses:
         '200':
-          description: 'items, or CSV with the header `Framedb-Job-Missing`, which counts the inputs that are left or have failed'
+          description: 'items, or CSV. Its header `Framedb-Job-Missing` counts the inputs that are left or have failed, `Framedb-Job-Missing-Inputs` the results whose files are gone, and `Framedb-Job-Escaped` the cells with an added apostrophe'
           content:
             application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
             text/csv: {schema: {type: string}}
@@ -3899,6 +3905,9 @@ components:
         version: {type: string}
         other_case: {type: integer, description: objects that include leaves out only because of letter case}
         left_out: {type: string, description: "what the folder has beside the job's objects", examples: ['200 .xml, 10 symbolic links']}
+        drift: {type: string, description: 'a line for the linked files that have vanished during the run, and one for those that have appeared'}
+        missing_inputs: {type: integer, description: 'the results whose files are gone; only at the end of a stream of results'}
+        selects_file: {type: boolean, description: whether the last run of the chain's first step would select `file`}
         unmatched: {type: string, description: a line for each pattern that matches no object}
         stopped: {type: string, description: 'why the last run has stopped a worker as broken, while objects are left and no worker runs'}
         done: {type: integer}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"mime"
+	"os"
 	"slices"
 	"strings"
 	"unicode"
@@ -18,6 +19,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to
@@ -25,8 +27,9 @@ const jobResultsHelp = `Each line is a JSON object with "key", the key of the in
 "content_type" instead; fetch it with framedb object get. The frames of a video, and
 the rows that a function has yielded, have both: their "value" is a list.
 
-Results of deleted or changed inputs and of other versions are left out. For a set
-of buckets, "bucket" names the member. The output is JSON also with -o table.
+A directory is scanned first. Results of deleted or changed inputs and of other
+versions are left out. For a set of buckets, "bucket" names the member. The output is
+JSON also with -o table.
 
 With -o csv, each field of a JSON object is a column, a list of objects gives a row for
 each, and other nested values are JSON in their cell. A text that a spreadsheet would
@@ -46,8 +49,15 @@ type jobResultLine struct {
 	ContentType string `json:"content_type,omitempty"`
 }
 
+type resultsFlags struct {
+	client.JobResultsOptions
+	escapeFormulas bool
+}
+
 func (a *app) jobResults() *cobra.Command {
-	var selection wire.JobSelection
+	var flags resultsFlags
+	selection := &flags.Selection
+
 	cmd := &cobra.Command{
 		Use:               "results DIRECTORY|BUCKET[/FOLDER] NAME",
 		Short:             "Print a job's results as JSON lines or CSV",
@@ -55,7 +65,7 @@ func (a *app) jobResults() *cobra.Command {
 		Example:           "  framedb job results ./photos detect -o csv > boxes.csv\n  framedb job results corpus/docs/ words",
 		ValidArgsFunction: a.completeJob,
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
-			return printJobResults(ctx, s, args, selection)
+			return printJobResults(ctx, s, args, flags)
 		}),
 	}
 
@@ -63,13 +73,15 @@ func (a *app) jobResults() *cobra.Command {
 	addKindFlag(cmd, &selection.Kind, "print only the results of")
 	f.StringArrayVar(&selection.Include, "include", nil, "print only the results of inputs whose names match this pattern; may be repeated")
 	f.StringArrayVar(&selection.Exclude, "exclude", nil, "leave out the inputs whose names match this pattern; may be repeated")
+	f.BoolVar(&flags.MissingInputs, "missing-inputs", false, "also print the results whose inputs are gone")
+	f.BoolVar(&flags.escapeFormulas, "escape-formulas", true, "in CSV, put an apostrophe before a text that a spreadsheet would compute")
 	f.VarP(resultsFormat{&a.output}, "output", "o", "output format: json or csv")
 	f.Lookup("output").DefValue = string(formatJSON)
 	must(cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"json", "csv"}, cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 
-func printJobResults(ctx context.Context, s *session, args []string, selection wire.JobSelection) error {
+func printJobResults(ctx context.Context, s *session, args []string, flags resultsFlags) error {
 	where, folder := args[0], ""
 	if !namesDirectory(where) {
 		where, folder, _ = strings.Cut(where, "/")
@@ -81,7 +93,7 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 	}
 
 	var status wire.Job
-	if folder != "" || s.output == formatCSV {
+	if folder != "" {
 		if status, err = job.Status(ctx); err != nil {
 			return err
 		}
@@ -91,16 +103,48 @@ func printJobResults(ctx context.Context, s *session, args []string, selection w
 			status.Name, status.Folder, folder)
 	}
 
-	if s.output != formatCSV {
-		return s.printResultLines(ctx, job, target, selection)
+	var end wire.JobProgress
+	flags.OnEnd = func(progress wire.JobProgress) { end = progress }
+
+	write := s.printResultLines
+	if s.output == formatCSV {
+		write = s.printResultsCSV
 	}
-	if err := s.printResultsCSV(ctx, job, target, selection); err != nil {
+	if err := write(ctx, job, target, flags); err != nil {
 		return err
 	}
-	if coversLastRun(selection, status) {
+
+	s.noteOutputAmongInputs(ctx, job, target)
+	if end.MissingInputs > 0 && !flags.MissingInputs {
+		s.note("warning: results whose files are gone are left out (%d): --missing-inputs includes them", end.MissingInputs)
+	}
+	if s.output != formatCSV {
+		return nil
+	}
+
+	status, err = job.Status(ctx) // after the reader's scan
+	if err == nil && coversLastRun(flags.Selection, status) {
 		s.noteMissingResults(status, where)
 	}
-	return nil
+	return err
+}
+
+// noteOutputAmongInputs warns if the shell has sent the output to a file that the next run would process.
+func (s *session) noteOutputAmongInputs(ctx context.Context, job *client.Job, target jobTarget) {
+	out, isFile := s.out.(*os.File)
+	if !isFile || target.Path == "" {
+		return
+	}
+
+	path, _ := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", out.Fd())) // only Linux has it
+	name, isBelow := strings.CutPrefix(path, target.Path+"/")
+	if !isBelow {
+		return
+	}
+	if isInput, _ := job.SelectsFile(ctx, name); isInput { // the results are complete in any case
+		s.note("warning: the next run takes this output for an input: write it to another directory, or run the job with --exclude %s",
+			printable(shell.Quote(name)))
+	}
 }
 
 // coversLastRun reports whether a selection has all the objects that a job's status counts. Those are the last run's.
@@ -114,11 +158,11 @@ func coversLastRun(selection wire.JobSelection, status wire.Job) bool {
 	return hasKind && hasIncluded && hasAll(status.Exclude, selection.Exclude)
 }
 
-func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {
+func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, flags resultsFlags) error {
 	var damaged int
 	var firstDamage error
 
-	for result, err := range job.SelectedResults(ctx, selection) {
+	for result, err := range job.ReadResults(ctx, flags.JobResultsOptions) {
 		if err != nil {
 			return err
 		}

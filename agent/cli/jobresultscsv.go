@@ -30,7 +30,7 @@ func (f resultsFormat) Set(s string) error {
 }
 
 // printResultsCSV makes the file here, so that a broken connection resumes and an older agent serves too.
-func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target jobTarget, selection wire.JobSelection) error {
+func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target jobTarget, flags resultsFlags) error {
 	rows, err := os.CreateTemp("", "framedb-csv-")
 	if err != nil {
 		return fmt.Errorf("the rows need a temporary file; TMPDIR chooses its directory: %w", err)
@@ -39,7 +39,8 @@ func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target j
 	os.Remove(rows.Name()) // the open file stays
 
 	table := resultcsv.New(rows)
-	for result, err := range job.SelectedResults(ctx, selection) {
+	table.KeepFormulas = !flags.escapeFormulas
+	for result, err := range job.ReadResults(ctx, flags.JobResultsOptions) {
 		if err == nil {
 			err = addResult(ctx, table, target, result)
 		}
@@ -48,10 +49,19 @@ func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target j
 		}
 	}
 
-	if !s.terminal(s.out) {
-		return table.WriteCSV(s.out)
+	out := s.out
+	if s.terminal(out) {
+		out = &printableLines{out: out}
 	}
-	return table.WriteCSV(&printableLines{out: s.out})
+	if err := table.WriteCSV(out); err != nil {
+		return err
+	}
+
+	if table.Escaped() > 0 {
+		s.note("warning: an apostrophe keeps spreadsheets from computing %s: for a program, give --escape-formulas=false",
+			plural(table.Escaped(), "cell"))
+	}
+	return nil
 }
 
 func addResult(ctx context.Context, table *resultcsv.Table, target jobTarget, result *client.JobItem) error {

@@ -14,7 +14,8 @@ func testJobCSV(fx jobFixture) {
 	fx.run("job run corpus/csv/ csv --content-type application/json -- grep .", 1)
 
 	want := "key,label,box,text\r\ncsv/=a,'=1+1,\"{\"\"xmin\"\":-1}\",\r\ncsv/=a,\x1b[2J,,\r\ncsv/b,,," + long + "\r\n"
-	const warning = "warning: the CSV lacks objects that are left or have failed (1): see framedb --addr "
+	const warning = "warning: an apostrophe keeps spreadsheets from computing 1 cell: for a program, give --escape-formulas=false\n" +
+		"warning: the CSV lacks objects that are left or have failed (1): see framedb --addr "
 	for _, target := range []string{"corpus", "corpus/csv", "corpus/csv/"} {
 		if got, code := fx.execute(fx.Context(), "job results -o csv "+target+" csv"); code != 0 || !strings.HasPrefix(got, want+warning) {
 			fx.Errorf("%s: got %.200q and the exit code %d, want %.200q and a warning", target, got, code, want)
@@ -25,7 +26,15 @@ func testJobCSV(fx jobFixture) {
 	if got != want || res.Header.Get("Framedb-Job-Missing") != "1" || res.Header.Get("Content-Disposition") != "attachment; filename=csv.csv" {
 		fx.Errorf("got %.200q with %v from the route, want %.200q", got, res.Header, want)
 	}
-	for _, query := range []string{"format=xlsx", "format=csv&after=corpus/results/csv/csv/b"} {
+	if got := res.Header.Get("Framedb-Job-Escaped"); got != "1" {
+		fx.Errorf("got %q escaped cells, want 1", got)
+	}
+	if _, got := fx.getResults("corpus/csv", "format=csv&escape_formulas=false"); got != strings.Replace(want, "'", "", 1) {
+		fx.Errorf("got %.200q, want no apostrophe", got)
+	}
+	fx.run("job results corpus csv -o csv --include =* --escape-formulas=false", 0, `csv/=a,=1\+1,`, "!apostrophe")
+
+	for _, query := range []string{"format=csv&escape_formulas=no", "scan=no", "missing_inputs=no", "format=xlsx", "format=csv&after=corpus/results/csv/csv/b"} {
 		if res, got := fx.getResults("corpus/csv", query); res.StatusCode != http.StatusBadRequest {
 			fx.Errorf("%s: got %s, %.200q, want 400", query, res.Status, got)
 		}
@@ -49,7 +58,7 @@ func testJobCSV(fx jobFixture) {
 	}
 
 	fx.answers = "\n"
-	fx.run("job results corpus csv -o csv --include =*", 0, `\ncsv/=a,\\x1b\[2J,\n$`, "!\x1b")
+	fx.run("job results corpus csv -o csv --include =* --escape-formulas=false", 0, `\ncsv/=a,\\x1b\[2J,\n$`, "!\x1b")
 }
 
 func (fx jobFixture) getResults(job, query string) (*http.Response, string) {

@@ -34,6 +34,8 @@ type Job struct {
 	Kind    FileKind `json:"kind,omitempty"`
 	Include []string `json:"include,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`
+	// SelectsFile answers a request that names a file of the Directory: it is true if that would be an input.
+	SelectsFile bool `json:"selects_file,omitempty"`
 	JobProgress
 	// Stopped says why the last run has stopped a worker as broken, and how that worker's last call has failed.
 	// It is empty while the job has workers, and when nothing is left.
@@ -89,6 +91,11 @@ type JobProgress struct {
 	LeftOut string `json:"left_out,omitempty"`
 	// Unmatched has a line for each pattern of Include and Exclude that matches no object, with its likely spelling.
 	Unmatched string `json:"unmatched,omitempty"`
+	// Drift has a line that names the linked files which have vanished during a run, and one for those which have
+	// appeared. It is empty for a run that follows its folder.
+	Drift string `json:"drift,omitempty"`
+	// MissingInputs counts the results whose files are gone from their directory. Only a reader of results gets it.
+	MissingInputs int64 `json:"missing_inputs,omitempty"`
 	// Reused counts the linked files whose times have changed, and whose bytes this run has found to be the same.
 	// Their results stay, without a call.
 	Reused int64 `json:"reused,omitempty"`

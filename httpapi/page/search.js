@@ -57,6 +57,9 @@ export class Results {
 		if (!this.#search || (this.#isOutdated && !job.workers && !isInUse)) this.#restart(); else this.#drawProgress();
 		if (this.#viewer) return;
 
+		// Files may have been replaced since the last run. A later update then has other counts, or reports the error.
+		if (job.directory && !job.workers) send(`${this.url}?counts=false&scan=true`, { signal: this.signal, timeout: csvTimeout }).catch(() => {});
+
 		this.#viewer = new Viewer({
 			bucket: this.bucket, folder: job.folder, grid: () => this.#grid, reload: () => this.#restart(true), signal: this.signal,
 			lookUp: async (bucket, key, signal) => (await outcomesOf(bucket, key, signal)).find((o) => o.job === this.name),
@@ -174,7 +177,14 @@ export class Results {
 			// The header also counts the files that the job's kind and patterns leave out.
 			const missing = Math.min(Number(headers.get('Framedb-Job-Missing')), this.#job.left + this.#job.failed);
 			save(body, `${this.name}.csv`);
-			announce(`${this.name}.csv is ready.${missing ? ` It lacks ${count(missing, 'object')} without a result.` : ''}`);
+
+			const [gone, escaped] = ['Missing-Inputs', 'Escaped'].map((name) => Number(headers.get(`Framedb-Job-${name}`)));
+			announce([
+				`${this.name}.csv is ready.`,
+				missing && `It lacks ${count(missing, 'object')} without a result.`,
+				gone && `It lacks the results of ${count(gone, 'missing file')}; framedb job results --missing-inputs includes them.`,
+				escaped && `An apostrophe keeps spreadsheets from computing ${count(escaped, 'cell')}; framedb job results --escape-formulas=false omits it.`,
+			].filter(Boolean).join(' '));
 		} finally {
 			pressed.disabled = false;
 		}

@@ -64,15 +64,18 @@ func (c *coordinator) summaryLocked() wire.Job {
 	job.Paused = c.writeError
 
 	var found surveys
+	var drifted drift
 	for _, sc := range c.scanners {
 		found = append(found, sc.survey)
 		n := sc.countsLocked()
 		n.addTo(&job)
+		drifted.join(sc.linked.drift)
 		job.Reused += sc.linked.reused
 		job.Counting = job.Counting || !sc.isCounted || (sc.linked.scan != nil && !sc.linked.isKnown)
 		job.Paused = cmp.Or(job.Paused, sc.trouble)
 	}
 	found.addTo(&job.JobProgress)
+	job.Drift = drifted.String()
 
 	// The lowest text, so that it does not change with the order of the map.
 	for _, w := range c.workers {

@@ -128,7 +128,7 @@ func dependsOnSource(result, input *bodies.Entry) bool {
 
 // openFile returns the linked file whose checksum would settle whether a result counts, or nil.
 func (d *definition) openFile(p pair) *bodies.Entry {
-	if p.result == nil || p.result.Damaged || p.result.User[metaVersion] != d.Version {
+	if p.input == nil || p.result == nil || p.result.Damaged || p.result.User[metaVersion] != d.Version {
 		return nil
 	}
 

@@ -273,7 +273,7 @@ func (c *coordinator) report(w *worker, n notes.Note) {
 		c.scheduler.Return(w.id, n.Ref)
 	case notes.Drop:
 		if sc := c.scannerOf(n.Ref.Bucket); sc != nil && n.HasChanged {
-			sc.linked.noteChange(n.Ref.Key)
+			sc.linked.noteChange(n.Ref.Key, n.IsRewritten)
 		}
 		if n.Reason == "" {
 			c.scheduler.Drop(w.id, n.Ref)

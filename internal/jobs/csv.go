@@ -12,14 +12,23 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/resultcsv"
 	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
+// CSVSummary is what a reader should know of a CSV file.
+type CSVSummary struct {
+	// JobProgress is that of the end of Results.
+	wire.JobProgress
+	// Escaped counts the cells that have got an apostrophe.
+	Escaped int
+}
+
 // ResultsCSV writes what Results has as CSV. It reads all results first, so that the header has all columns, and a
-// result that fails leaves nothing half written. Then it calls open with the number of inputs that have no result.
+// result that fails leaves nothing half written. Then it calls open.
 //
 // Errors: those of Results and of resultcsv.Table; ErrUnavailable if the disk lacks room for the rows.
-func (s *Service) ResultsCSV(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, open func(missing int64) io.Writer) error {
+func (s *Service) ResultsCSV(
+	ctx context.Context, id ID, scope Scope, query ResultsQuery, escapeFormulas bool, open func(CSVSummary) io.Writer,
+) error {
 	directory, err := s.directoryOf(ctx, id)
 	if err != nil {
 		return err
@@ -32,10 +41,12 @@ func (s *Service) ResultsCSV(ctx context.Context, id ID, scope Scope, chosen wir
 	defer spool.Close()
 
 	table := resultcsv.New(roomySpool{spool})
-	var missing int64
-	err = s.Results(ctx, id, scope, chosen, "", func(m *jobwire.Message) error {
+	table.KeepFormulas = !escapeFormulas
+
+	var progress wire.JobProgress
+	err = s.Results(ctx, id, scope, query, func(m *jobwire.Message) error {
 		if m.Op == jobwire.OpEnd {
-			missing = m.Progress.Left
+			progress = *m.Progress
 			return nil
 		}
 		return s.addResult(ctx, table, id, directory, m)
@@ -43,7 +54,7 @@ func (s *Service) ResultsCSV(ctx context.Context, id ID, scope Scope, chosen wir
 	if err != nil {
 		return err
 	}
-	return table.WriteCSV(open(missing))
+	return table.WriteCSV(open(CSVSummary{progress, table.Escaped()}))
 }
 
 // directoryOf returns the folder that the keys of a job on a directory lack, and "" for any other job.
@@ -53,8 +64,7 @@ func (s *Service) directoryOf(ctx context.Context, id ID) (string, error) {
 		return "", err
 	}
 
-	bucket, found := s.cfg.View().Persistent(id.Bucket)
-	if found && dirbucket.LinkOf(bucket) != nil && jobwire.FirstKey(job.definition.Folder) == dirbucket.Folder {
+	if s.isOnDirectory(job) {
 		return job.definition.Folder, nil
 	}
 	return "", nil

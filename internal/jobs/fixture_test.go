@@ -241,7 +241,7 @@ func (w worker) finish(done, failed int64, wantKeys ...string) *jobwire.Message 
 
 // countsOf returns a progress without its words about the rest of the folder.
 func countsOf(p wire.JobProgress) wire.JobProgress {
-	p.LeftOut, p.Unmatched = "", ""
+	p.LeftOut, p.Unmatched, p.Drift = "", "", ""
 	return p
 }
 

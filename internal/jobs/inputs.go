@@ -40,6 +40,8 @@ type selection struct {
 	missing *int64
 	// withPartial makes results yield the partial result of an input that has no whole one. It still counts as missing.
 	withPartial bool
+	// gone, if not nil, finds the results whose inputs are gone. Only results may be called then.
+	gone *orphanFinder
 	// earlier, if not nil, counts what the earlier steps of a chain lack.
 	earlier *lack
 	// mixture gets each result that a reader is sent.
@@ -168,7 +170,12 @@ func (s selection) listPairs(ctx context.Context, f func(pair) error) error {
 			return err
 		}
 
-		result, err := results.find(ctx, folder+string(input.Key))
+		key := folder + string(input.Key)
+		if err := s.gone.passUntil(ctx, &results, key, f); err != nil {
+			return err
+		}
+
+		result, err := results.find(ctx, key)
 		if err != nil {
 			return err
 		}
@@ -176,7 +183,7 @@ func (s selection) listPairs(ctx context.Context, f func(pair) error) error {
 			return err
 		}
 	}
-	return nil
+	return s.gone.passUntil(ctx, &results, beyondKeys, f)
 }
 
 // results yields the results of the present inputs and version.
@@ -184,6 +191,12 @@ func (s selection) results(ctx context.Context) entries {
 	return func(yield func(*bodies.Entry, error) bool) {
 		partialOf := s.partialFinder(ctx)
 		err := s.pairs(ctx, func(p pair) (err error) {
+			if p.input == nil {
+				if !yield(p.result, nil) {
+					return errEnough
+				}
+				return nil
+			}
 			if s.missing != nil && !s.definition.isFor(p.result, p.input) {
 				*s.missing++
 			}

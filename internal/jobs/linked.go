@@ -44,6 +44,11 @@ type linkedFiles struct {
 	// changes counts the calls in a row during which a file has changed, within one run.
 	changes map[objects.Key]int
 	run     string
+	// rewritten has the files that a call of this run has changed.
+	rewritten map[objects.Key]bool
+	// first has the files with which this run has begun, and drift says how the latest listing differs.
+	first *roster
+	drift drift
 	// reused counts the files that this run has compared, and found to have the same bytes.
 	reused int64
 }
@@ -109,6 +114,7 @@ func (p *pass) dueScan() (scan *linkScan, mayGoOn bool) {
 	p.watchedFolder = p.sourceFolder
 	if linked.run != p.runID {
 		linked.changes, linked.reused, linked.run = nil, 0, p.runID
+		linked.rewritten, linked.first, linked.drift = nil, nil, drift{}
 	}
 	if !hasLinks {
 		*linked = linkedFiles{}
@@ -214,7 +220,14 @@ func (c *coordinator) errLeftOutLocked() *wire.Error {
 }
 
 // noteChange counts a call during which a linked file has changed.
-func (l *linkedFiles) noteChange(key objects.Key) {
+func (l *linkedFiles) noteChange(key objects.Key, isRewritten bool) {
+	if isRewritten {
+		if l.rewritten == nil {
+			l.rewritten = map[objects.Key]bool{}
+		}
+		l.rewritten[key] = true
+	}
+
 	if l.changes == nil || len(l.changes) >= maxRestless {
 		l.changes = map[objects.Key]int{}
 	}
@@ -232,6 +245,10 @@ func (p *pass) awaitsStampLocked(key objects.Key) bool {
 // obstacleLocked returns why a linked file is not offered again, or "". A job that follows its folder
 // gives it new chances when it changes once more.
 func (p *pass) obstacleLocked(key objects.Key) string {
+	if p.linked.rewritten[key] && !p.isFollowed {
+		return "its file has changed during its call, so the call is not repeated: let the function write to another directory. " +
+			"If another program has changed the file, run the job again"
+	}
 	if p.linked.changes[key] < maxChanges {
 		return ""
 	}

@@ -137,8 +137,10 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 		sel.survey = newSurvey(p.c.key.ID, &p.definition, directoryOf(p.member, &p.definition))
 	}
 
+	files := p.newRollCall()
 	err = p.walk(sel, func(c candidate, v verdict) error {
 		n.count(c, v)
+		files.note(c.input)
 		p.noteExpiry(c, v)
 		if p.horizon.began == 0 {
 			p.horizon.extend(c.input)
@@ -179,6 +181,7 @@ func (p *pass) count() (overflow string, hasLast bool, err error) {
 	if sel.survey != nil {
 		sel.survey.ofLinks = p.linked.leftOut
 	}
+	files.finishLocked(&p.linked)
 	p.scanner.survey = sel.survey
 	p.scanner.counted, p.scanner.tallied, p.isCounted = n, p.tallied, true
 	if p.owed > 0 {

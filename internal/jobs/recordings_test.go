@@ -110,7 +110,7 @@ func testKeptResultsOfOthers(fx *fixture) {
 
 	var got []string
 	people, scope := jobs.ID{Bucket: "corpus", Name: "people"}, jobs.Scope{Narrow: true, Sources: []string{"gate"}}
-	err := fx.secondService(func(string) {}).Results(fx.t.Context(), people, scope, wire.JobSelection{}, "", func(m *jobwire.Message) error {
+	err := fx.secondService(func(string) {}).Results(fx.t.Context(), people, scope, jobs.ResultsQuery{}, func(m *jobwire.Message) error {
 		if m.Op == jobwire.OpItem {
 			got = append(got, m.Item.Key)
 		}

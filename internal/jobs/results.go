@@ -15,23 +15,28 @@ import (
 // resultsPageBytes bounds the small results that are read together.
 const resultsPageBytes = 2 << 20
 
+// ResultsQuery says which results a reader wants.
+type ResultsQuery struct {
+	Selection wire.JobSelection
+	// After is empty, or "BUCKET/KEY" of the last item that the caller has.
+	After string
+	// Partial adds the partial results of the inputs that have no whole one.
+	Partial bool
+	// MissingInputs adds the results whose inputs are gone.
+	MissingInputs bool
+	// NoScan takes a directory as its latest scan has seen it.
+	NoScan bool
+}
+
 // Results calls f for each result of the chosen inputs and the present version, bucket by bucket and in the order
-// of the keys. Each message is an item, whose key is that of the result. position is empty, or
-// "BUCKET/KEY" of the last item that the caller has. The last message is an end, whose progress says how many of the
-// inputs after that position have no result.
+// of the keys. Each message is an item, whose key is that of the result. The last message is an end, whose progress
+// counts the inputs without a result, and the results without a file, after the query's position.
+// A directory is scanned before the first item.
 //
 // Errors: those of Status, and f's. If a bucket of a set does not answer, the results end there with
 // an error. Otherwise a caller that goes on after its last item would skip that bucket.
-func (s *Service) Results(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, f func(*jobwire.Message) error) error {
-	return s.results(ctx, id, scope, chosen, position, false, f)
-}
-
-// ResultsWithPartial is like Results. For an input without a result, it gives the partial one, if there is one.
-func (s *Service) ResultsWithPartial(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, f func(*jobwire.Message) error) error {
-	return s.results(ctx, id, scope, chosen, position, true, f)
-}
-
-func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, position string, withPartial bool, f func(*jobwire.Message) error) error {
+func (s *Service) Results(ctx context.Context, id ID, scope Scope, query ResultsQuery, f func(*jobwire.Message) error) error {
+	chosen, position := query.Selection, query.After
 	if err := checkSelection(chosen); err != nil {
 		return err
 	}
@@ -51,7 +56,14 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
 	}
 
-	var missing int64
+	isOnDirectory := s.isOnDirectory(job)
+	if isOnDirectory && position == "" && !query.NoScan {
+		if err := s.scanDirectory(ctx, job); err != nil {
+			return err
+		}
+	}
+
+	var missing, gone int64
 	var earlier lack
 	mixed := &mixture{definition: &job.definition}
 	gap := slices.IndexFunc(job.unreachable, func(bucket wire.FrameDBID) bool { return string(bucket) >= lastBucket })
@@ -61,7 +73,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		}
 
 		sel := s.selectionOf(job, member, scope)
-		sel.missing, sel.withPartial = &missing, withPartial
+		sel.missing, sel.withPartial = &missing, query.Partial
 		sel.earlier, sel.comparison = &earlier, sel.bucket.compareIfPossible()
 		sel.mixture = mixed
 		if string(member.ID) < lastBucket {
@@ -70,6 +82,11 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 			sel.from = after(objects.Key(lastInput))
 		}
 
+		if isOnDirectory || (query.MissingInputs && !job.definition.isOnRecordings()) {
+			if sel.gone, err = sel.newOrphanFinder(ctx, query.MissingInputs, &gone); err != nil {
+				return err
+			}
+		}
 		if err := sel.sendResults(ctx, f); err != nil {
 			return err
 		}
@@ -79,7 +96,7 @@ func (s *Service) results(ctx context.Context, id ID, scope Scope, chosen wire.J
 		return job.incomplete("the results are incomplete (to read one bucket of the set, give its name)")
 	}
 
-	progress := &wire.JobProgress{Left: missing}
+	progress := &wire.JobProgress{Left: missing, MissingInputs: gone}
 	earlier.addTo(progress)
 	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress, Mixture: mixed.summary()})
 }

@@ -92,6 +92,7 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 		Results: results,
 
 		CheckSource: s.checkSource,
+		PathOf:      s.pathsFor(w, &d),
 	}
 	if d.Parts {
 		job.Parts = workerParts{results}

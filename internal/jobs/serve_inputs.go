@@ -101,3 +101,7 @@ func (w workerInputs) State(ctx context.Context, t *schedule.Task) (bodies.FileS
 func (w workerInputs) Checksum(ctx context.Context, t *schedule.Task) (objects.Sum, bodies.FileState, error) {
 	return w.service.cfg.Links.Checksum(ctx, t.Bucket, t.Key, t.Sum, t.Changed)
 }
+
+func (w workerInputs) Sketch(ctx context.Context, t *schedule.Task) (objects.Info, objects.Sum, error) {
+	return w.service.cfg.Links.Sketch(ctx, t.Bucket, t.Key)
+}

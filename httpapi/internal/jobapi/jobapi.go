@@ -183,12 +183,27 @@ func (s *Service) GetJob(c *gin.Context) (web.Reply, error) {
 		if err != nil {
 			return wire.Job{}, wire.InField("counts", wire.Errorf(wire.CodeInvalidArgument, "give true or false"))
 		}
-		if !hasCounts {
-			return s.jobs.Describe(ctx, id)
+
+		scans, err := web.ParseFlag(c.Request.URL.Query(), "scan")
+		if scans {
+			err = s.jobs.Rescan(ctx, id, scope)
+		}
+		if err != nil {
+			return wire.Job{}, err
 		}
 
-		job, err := s.jobs.Status(ctx, id, scope)
-		s.addDirectory(&job, scope)
+		var job wire.Job
+		if hasCounts {
+			job, err = s.jobs.Status(ctx, id, scope)
+			s.addDirectory(&job, scope)
+		} else {
+			job, err = s.jobs.Describe(ctx, id)
+		}
+
+		if file := c.Query("file"); file != "" && err == nil {
+			c.Header(jobwire.HeaderFeatures, jobwire.Features)
+			job.SelectsFile, err = s.jobs.SelectsFile(ctx, id, file, c.QueryArray("exclude"))
+		}
 		return job, err
 	})
 }
@@ -253,21 +268,21 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 	query, err := web.QueryOf(c)
 	chosen, badSelection := selectionOf(query)
 	withPartial, badPartial := web.ParseFlag(query, "partial")
-	if err := web.FirstError(err, badSelection, badPartial); err != nil {
+	missingInputs, badMissing := web.ParseFlag(query, "missing_inputs")
+	scans, badScan := web.ParseFlag(query, "scan")
+	if err := web.FirstError(err, badSelection, badPartial, badMissing, badScan); err != nil {
 		return web.Reply{}, err
 	}
-	if query.Has("format") {
-		return s.resultsCSV(c, query, chosen)
-	}
 
-	results := s.jobs.Results
-	if withPartial {
-		results = s.jobs.ResultsWithPartial
+	wanted := jobs.ResultsQuery{Selection: chosen, MissingInputs: missingInputs, NoScan: query.Has("scan") && !scans}
+	if query.Has("format") {
+		return s.resultsCSV(c, query, wanted)
 	}
+	wanted.After, wanted.Partial = query.Get("after"), withPartial
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
-			return results(ctx, id, scope, chosen, query.Get("after"), send)
+			return s.jobs.Results(ctx, id, scope, wanted, send)
 		})
 	})
 }

@@ -34,9 +34,12 @@ const FeatureOutage = "outage"
 // FeaturePrefetch means that the agent knows no_prefetch.
 const FeaturePrefetch = "prefetch"
 
+// FeatureMissingInputs means that the agent knows missing_inputs and scan, in a request for results.
+const FeatureMissingInputs = "missing_inputs"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
 const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
-	"," + FeatureOutage
+	"," + FeatureOutage + "," + FeatureMissingInputs
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

@@ -53,6 +53,9 @@ type Message struct {
 	ID  uint64   `json:"id,omitempty"`
 	IDs []uint64 `json:"ids,omitempty"`
 
+	// Seen, in a start, describes the files of the items that have a Path, as they are just before the call.
+	Seen []SeenFile `json:"seen,omitempty"`
+
 	Hello *Hello `json:"hello,omitempty"`
 	Item  *Item  `json:"item,omitempty"`
 
@@ -91,6 +94,14 @@ type Message struct {
 	// Bytes is the length of Data. Write sets it.
 	Bytes int    `json:"bytes,omitempty"`
 	Data  []byte `json:"-"`
+}
+
+// SeenFile lets the agent tell a change before a call from a change during it.
+type SeenFile struct {
+	ID   uint64 `json:"id"`
+	Size int64  `json:"size"`
+	// ModifiedMS is in milliseconds since 1970, rounded down.
+	ModifiedMS int64 `json:"modified_ms"`
 }
 
 // Hello says what a worker wants to do.
@@ -152,6 +163,8 @@ type Item struct {
 	Linked bool `json:"linked,omitempty"`
 	// Content is the true checksum of a linked file, if the agent knows it. Unlike the stamp, it follows the bytes.
 	Content string `json:"content,omitempty"`
+	// Path names the file of a job on a directory, which the worker describes in its start.
+	Path string `json:"path,omitempty"`
 	// Inline is true if the message's data is the object. Otherwise the worker reads it with If-Match.
 	Inline bool `json:"inline,omitempty"`
 	// Alone forbids to put the item into a batch, because a batch with it has died or hung.

@@ -79,6 +79,8 @@ type Note struct {
 	Reason   string         `json:"reason,omitempty"`
 	// HasChanged says that a dropped task is a linked file whose stamp is no longer the listed one.
 	HasChanged bool `json:"has_changed,omitempty"`
+	// IsRewritten, with HasChanged, says that the file has got other bytes during its call, and must get no further one.
+	IsRewritten bool `json:"is_rewritten,omitempty"`
 	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
 	Ahead int `json:"ahead,omitempty"`
 

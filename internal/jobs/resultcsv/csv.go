@@ -46,11 +46,15 @@ type Result struct {
 
 // Table collects rows. Its memory does not grow with their number.
 type Table struct {
+	// KeepFormulas turns off the apostrophe before a text that a spreadsheet would compute. Set it before Add.
+	KeepFormulas bool
+	escaped      int
+
 	file     io.ReadWriteSeeker
 	spool    *bufio.Writer // has the cells and the length of each row, and then its text
 	splitter splitter
 
-	names    []string
+	names    []string // as cells
 	columns  map[string]int
 	needsBOM bool
 }
@@ -97,7 +101,7 @@ func (t *Table) column(name string) int {
 	at, found := t.columns[name]
 	if !found {
 		at = len(t.names)
-		t.columns[name], t.names = at, append(t.names, name)
+		t.columns[name], t.names = at, append(t.names, t.textCell(name))
 	}
 	return at
 }
@@ -113,7 +117,7 @@ func (t *Table) addRow(r row) error {
 		if at == len(cells) {
 			cells = append(cells, "")
 		}
-		cells[at] = cellOf(field.Value)
+		cells[at] = t.cellOf(field.Value)
 	}
 
 	line := strings.Join(cells, ",")
@@ -151,12 +155,8 @@ func (t *Table) WriteCSV(w io.Writer) error {
 
 func (t *Table) header() string {
 	t.column("key")
-	cells := make([]string, len(t.names))
-	for i, name := range t.names {
-		cells[i] = textCell(name)
-	}
 
-	line := strings.Join(cells, ",") + "\r\n"
+	line := strings.Join(t.names, ",") + "\r\n"
 	if t.needsBOM || !isASCII(line) {
 		return byteOrderMark + line
 	}
@@ -177,20 +177,24 @@ func copyRow(out *bufio.Writer, in *bufio.Reader, missing int) error {
 	return err
 }
 
-func cellOf(value json.RawMessage) string {
+func (t *Table) cellOf(value json.RawMessage) string {
 	switch value[0] {
 	case 'n':
 		return ""
 	case '"':
 		var text string
 		json.Unmarshal(value, &text) // it is valid
-		return textCell(text)
+		return t.textCell(text)
 	}
 	return quoted(string(bytes.ToValidUTF8(value, []byte("\uFFFD"))))
 }
 
-func textCell(text string) string {
-	if formula.MatchString(text) {
+// Escaped returns how many cells have got an apostrophe.
+func (t *Table) Escaped() int { return t.escaped }
+
+func (t *Table) textCell(text string) string {
+	if !t.KeepFormulas && formula.MatchString(text) {
+		t.escaped++
 		text = "'" + text
 	}
 	return quoted(text)

@@ -33,6 +33,8 @@ type basis struct {
 	content objects.Sum
 	before  bodies.FileState
 
+	original original
+
 	hasSource, hasReadSource bool
 
 	// The call has begun at started, for a batch of this many items. took is the item's share of its time.
@@ -73,6 +75,7 @@ func (se *session) noteStates(items []*lease) {
 			state, err := se.job.Inputs.State(ctx, &l.task)
 			if err == nil {
 				se.noteState(l, state)
+				se.sketchOriginal(ctx, l)
 			} else if errors.Is(err, wire.ErrUnavailable) {
 				giveUp()
 			}
@@ -93,7 +96,7 @@ func (se *session) noteContent(l *lease, content objects.Sum) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 
-	l.basis.content = content
+	l.basis.content, l.basis.original.sketch = content, content
 }
 
 // addSource gives an item the first input of its chain, or the reason why it cannot have that.

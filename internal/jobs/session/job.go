@@ -33,6 +33,8 @@ type Job struct {
 	Parts   Parts // nil unless the worker may save parts
 	// CheckSource returns why the worker cannot have the first inputs of its chain, or nil. It does not block.
 	CheckSource func() error
+	// PathOf returns the path of an input. It is nil unless this is the first step on a directory.
+	PathOf func(objects.Key) string
 }
 
 // Control is how a session takes part in its job.
@@ -90,6 +92,8 @@ type Inputs interface {
 	ConfirmAll(ctx context.Context, bucket wire.FrameDBID, tasks []*schedule.Task) map[objects.Key]bool
 	// State returns what tells a linked file from others with its stamp. It has the errors of Confirm.
 	State(ctx context.Context, t *schedule.Task) (bodies.FileState, error)
+	// Sketch is like links.Service.Sketch. It takes the file in any version.
+	Sketch(ctx context.Context, t *schedule.Task) (objects.Info, objects.Sum, error)
 	// Checksum reads a linked file, and also returns its state afterwards. It has the errors of Confirm.
 	Checksum(ctx context.Context, t *schedule.Task) (objects.Sum, bodies.FileState, error)
 }

@@ -81,6 +81,7 @@ func (se *session) handle(m *jobwire.Message) error {
 	case jobwire.OpSave:
 		return se.takeSave(m)
 	case jobwire.OpStart:
+		se.noteSeen(m.Seen)
 		se.start(m)
 	case jobwire.OpResult:
 		return se.takeResult(m)
@@ -185,7 +186,7 @@ func (se *session) giveUp(m *jobwire.Message) {
 
 	n := noteOfAnswer(m)
 	if file := se.linkedFileOf(l); file != nil && n.Kind != notes.Return {
-		se.unwatched(func() { n = se.judgeLinked(file, n) })
+		se.unwatched(func() { n = se.withRewrite(l, se.judgeLinked(file, n)) })
 	}
 
 	if n.Kind == notes.Fail {

@@ -197,7 +197,7 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, errAbandoned), se.storing.Err() != nil:
 		// The worker says why, or the end of the session returns the object.
 	case errors.Is(err, wire.ErrPrecondition):
-		se.settle(l, notes.Note{Kind: notes.Drop, HasChanged: wire.AsError(err).Field == fieldInput})
+		se.settle(l, se.withRewrite(l, notes.Note{Kind: notes.Drop, HasChanged: wire.AsError(err).Field == fieldInput}))
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
 		se.failResult(l, "its result cannot be stored: "+wire.AsError(err).Message)
 	case isFaultOfInput(err):

@@ -90,6 +90,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 
 		item := itemOf(t)
 		item.Inline, item.Parts = isInline, parts[l]
+		item.Path = se.guardedPath(l)
 		se.addSource(item, l)
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}

@@ -142,3 +142,14 @@ func (s selection) hidesPath(name string) (hidden string, why wire.LeftOutReason
 }
 
 func (s selection) makesKey(name string) bool { return objects.Key(s.folder+name).Validate() == nil }
+
+// WouldShow reports whether a link would show a file with this key, if there were one.
+func (s *Service) WouldShow(bucket wire.FrameDBID, key objects.Key) bool {
+	l := s.linkOf(bucket, key)
+	if l == nil {
+		return false
+	}
+
+	_, why := l.selection().hidesPath(l.nameOf(key))
+	return why == ""
+}

@@ -192,3 +192,24 @@ func TestDirectoryMustBeTheOneThatTheAgentSees(t *testing.T) {
 	u.run("job run ./photos"+countWords, 0, summary+"words 1 0 0 1")
 	wantRefusal("GET", "?file_id=1:1&path="+u.path("photos"), "")
 }
+
+func TestDirectoryResultsNameTheirMissingFiles(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	u.write("docs/a.txt", "one")
+	u.run("job run ./docs"+countWords, 0)
+
+	agenttest.Must(t, os.Remove(u.path("docs/a.txt")))
+	u.run("job results ./docs words", 0, "are left out (1): --missing-inputs")
+	u.run("job results ./docs words -o csv --missing-inputs", 0, "a.txt,1")
+
+	out, err := os.Create(u.path("docs/words.csv"))
+	agenttest.Must(t, err)
+	defer out.Close()
+
+	var warnings strings.Builder
+	redirected := u.command("job results ./docs words -o csv")
+	redirected.Stdout, redirected.Stderr = out, &warnings
+	agenttest.Must(t, redirected.Run())
+	agenttest.Must(t, agenttest.ContainsAll(warnings.String(), "--exclude words.csv"))
+}

@@ -1,0 +1,185 @@
+package client
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+)
+
+// recentRun is how long the last scan of a run stands for a reader that has the same Job.
+const recentRun = time.Minute
+
+// JobResultsOptions says which results [Job.ReadResults] yields.
+type JobResultsOptions struct {
+	Selection wire.JobSelection
+	// MissingInputs includes the results whose inputs are gone.
+	MissingInputs bool
+	// OnEnd, if not nil, gets Left and MissingInputs after the last result. If the connection broke, they count from
+	// there. Without it, results that are left out because their files are gone cause a warning in the client's
+	// Logger, or else in slog's default logger.
+	OnEnd func(wire.JobProgress)
+}
+
+// Results yields the results of the present inputs and version, bucket by bucket and in the order of the
+// keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
+// and files are closed when the loop goes on. An error is the last thing that is yielded.
+//
+// A directory is scanned first, unless a run of j has ended within the last minute.
+func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
+	return j.SelectedResults(ctx, wire.JobSelection{})
+}
+
+// SelectedResults is like [Job.Results], for the inputs of a selection.
+//
+// Errors: ErrConflict (the agent is too old).
+func (j *Job) SelectedResults(ctx context.Context, selection wire.JobSelection) iter.Seq2[*JobItem, error] {
+	return j.ReadResults(ctx, JobResultsOptions{Selection: selection})
+}
+
+// ReadResults is like [Job.SelectedResults], with further options.
+func (j *Job) ReadResults(ctx context.Context, opts JobResultsOptions) iter.Seq2[*JobItem, error] {
+	return func(yield func(*JobItem, error) bool) {
+		position := ""
+		pauses := newBackoff(j.client.cfg.RetryFor, maxPause)
+
+		for {
+			before := position
+			err := j.readResults(ctx, opts, position, func(item *JobItem) bool {
+				defer item.release()
+				position = string(item.Bucket) + "/" + string(item.stored)
+				return yield(item, nil)
+			})
+			if err == nil {
+				return
+			}
+
+			if position != before {
+				pauses = newBackoff(j.client.cfg.RetryFor, maxPause)
+			}
+			if !errors.Is(err, errResultsCut) || !pauses.next(ctx, 1, 0) {
+				yield(nil, callError(ctx, err, false))
+				return
+			}
+		}
+	}
+}
+
+var errResultsCut = wire.Errorf(wire.CodeUnavailable, "the connection has ended before the last result")
+
+// readResults makes one request. It returns nil after the last result, or when f returns false.
+func (j *Job) readResults(ctx context.Context, opts JobResultsOptions, after string, f func(*JobItem) bool) error {
+	body, err := j.openResults(ctx, opts, after)
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+
+	for in := bufio.NewReaderSize(body, 64<<10); ; {
+		m, err := jobwire.Read(in)
+		switch {
+		case err != nil:
+			return errResultsCut
+		case m.Op == jobwire.OpEnd:
+			j.endResults(opts, m.Progress)
+			return nil
+		case m.Op == jobwire.OpError && m.Error != nil:
+			return m.Error
+		case m.Op != jobwire.OpItem:
+			continue
+		}
+
+		item, err := newJobItem(j.client, m)
+		if err != nil {
+			return err
+		}
+		item.Key = objects.Key(j.relative(strings.TrimPrefix(m.Item.Key, jobwire.ResultsFolder(j.name))))
+		if !f(item) {
+			return nil
+		}
+	}
+}
+
+func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after string) (io.ReadCloser, error) {
+	r := j.request(http.MethodGet).sub("results").with("after", after)
+	if r.err != nil {
+		return nil, r.err
+	}
+
+	req, err := http.NewRequestWithContext(ctx, r.method, r.url("http://agent"), nil)
+	if err != nil {
+		return nil, err
+	}
+	query, selection := req.URL.Query(), opts.Selection
+	query["include"], query["exclude"] = selection.Include, selection.Exclude
+	if selection.Kind != "" {
+		query.Set("kind", string(selection.Kind))
+	}
+	if opts.MissingInputs {
+		query.Set("missing_inputs", "true")
+	}
+	if j.hasJustRun() {
+		query.Set("scan", "false")
+	}
+	req.URL.RawQuery = query.Encode()
+
+	res, err := j.client.Transport().RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+
+	if res.StatusCode != http.StatusOK {
+		defer res.Body.Close()
+		refusal, _ := responseError(res)
+		return nil, refusal
+	}
+
+	if opts.MissingInputs && !jobwire.HasFeature(res.Header, jobwire.FeatureMissingInputs) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("missing_inputs")
+	}
+
+	isSelective := len(selection.Include)+len(selection.Exclude) > 0
+	if isSelective && !jobwire.HasFeature(res.Header, jobwire.FeatureSelection) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("selection")
+	}
+	if selection.Kind != "" && !jobwire.HasFeature(res.Header, jobwire.FeatureKind) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("kind")
+	}
+	return res.Body, nil
+}
+
+func (j *Job) hasJustRun() bool {
+	if j.lastRun == nil {
+		return false
+	}
+
+	ended := j.lastRun.Load()
+	return ended != nil && time.Since(*ended) < recentRun
+}
+
+func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
+	switch {
+	case progress == nil: // an older agent
+	case opts.OnEnd != nil:
+		opts.OnEnd(*progress)
+	case progress.MissingInputs > 0 && !opts.MissingInputs:
+		log := j.client.log
+		if log.Handler() == slog.DiscardHandler {
+			log = slog.Default()
+		}
+		log.Warn("results whose files are gone are left out: JobResultsOptions.MissingInputs includes them",
+			"job", j.name, "results", progress.MissingInputs)
+	}
+}

@@ -1,0 +1,86 @@
+package jobs
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/dirbucket"
+)
+
+// isOnDirectory reports whether a job is a step on a directory that programs name by its path.
+func (s *Service) isOnDirectory(job *storedJob) bool {
+	bucket, found := s.cfg.View().Persistent(job.Bucket)
+	return found && dirbucket.LinkOf(bucket) != nil && jobwire.FirstKey(job.definition.Folder) == dirbucket.Folder
+}
+
+// pathsFor returns session.Job.PathOf. A narrow token sees no origins.
+func (s *Service) pathsFor(w Worker, d *definition) func(objects.Key) string {
+	bucket, found := s.cfg.View().Persistent(w.Job.Bucket)
+	if !found || w.Scope.Narrow {
+		return nil
+	}
+
+	directory := directoryOf(bucket, d)
+	if directory == "" {
+		return nil
+	}
+	return func(key objects.Key) string {
+		return directory + "/" + strings.TrimPrefix(string(key), dirbucket.Folder)
+	}
+}
+
+// scanDirectory brings the listing of a job's directory up to date, if it can. A directory that is unavailable
+// keeps its listing, so its results stay readable.
+func (s *Service) scanDirectory(ctx context.Context, job *storedJob) error {
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.SampleScanTimeout, sampleScanTimeout))
+	defer cancel()
+
+	s.cfg.Links.Scan(limited, job.Bucket, wire.ScanLinks{Folder: dirbucket.Folder}, nil) // it fails only with its context
+	return ctx.Err()
+}
+
+// Rescan scans a job's directory, and compares the files that may have changed. Status and Search, which read no
+// file, are up to date afterwards. It does nothing for any other job.
+//
+// Errors: those of Status.
+func (s *Service) Rescan(ctx context.Context, id ID, scope Scope) error {
+	job, err := s.load(ctx, id)
+	if err != nil || !s.isOnDirectory(job) {
+		return err
+	}
+	if err := s.scanDirectory(ctx, job); err != nil {
+		return err
+	}
+
+	sel := s.selectionOf(job, job.members[0], scope)
+	sel.comparison = sel.bucket.compareIfPossible()
+	return sel.pairs(ctx, func(pair) error { return nil })
+}
+
+// SelectsFile reports whether a file with this path below a job's directory would be an input. The last run of
+// the chain's first step decides, with these further patterns to exclude.
+//
+// Errors: those of Status.
+func (s *Service) SelectsFile(ctx context.Context, id ID, name string, exclude []string) (bool, error) {
+	further := wire.JobSelection{Exclude: exclude}
+	if err := checkSelection(further); err != nil {
+		return false, err
+	}
+	job, err := s.load(ctx, id)
+	if err != nil || !s.isOnDirectory(job) {
+		return false, err
+	}
+
+	first := &job.definition
+	earlier, err := s.bucket(id.Bucket).earlierSteps(ctx, first)
+	if len(earlier) > 0 {
+		first = earlier[len(earlier)-1]
+	}
+
+	isShown := s.cfg.Links.WouldShow(id.Bucket, objects.Key(dirbucket.Folder+name))
+	return isShown && isSelected(first.JobSelection, name) && isSelected(further, name), err
+}
