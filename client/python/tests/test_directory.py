@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from agents import Agent, program
+from agents import Agent, eventually, program
 
 import framedb
 from framedb._transport import personal, settings
@@ -183,3 +183,82 @@ def test_program_of_the_package_comes_before_path(home: Path, monkeypatch: pytes
     monkeypatch.setattr(personal, "__file__", str(packages / "framedb/_transport/personal.py"))
     monkeypatch.setattr(sys, "executable", str(home / "bin" / "python3"))
     assert Path(personal._find_program()).resolve() == script
+
+
+def write(name: str, text: str) -> None:
+    """Give a file an old time of its own, because a scan waits for a new file."""
+    Path(name).parent.mkdir(exist_ok=True)
+    Path(name).write_text(text)
+    os.utime(name, (1e9, 1e9 + sum(text.encode())))
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("home")
+def test_directory_is_scanned_for_its_readers(caplog: pytest.LogCaptureFixture) -> None:
+    for name in "abc":
+        write(f"pets/{name}", "cat")
+
+    with framedb.connect() as db:
+        job, reader = db.job("./pets", "kinds"), db.job("./pets", "kinds")
+        job.run(framedb.JobItem.text)
+        write("pets/a", "dog")
+        Path("pets/b").unlink()
+
+        assert job.export("all.csv") == 3
+        assert reader.table(missing_inputs=True)["key"].to_pylist() == ["b", "c"]
+        assert "missing_inputs" not in caplog.text
+        assert dict(reader.results()) == {"c": "cat"}
+        assert "(1): missing_inputs=True" in caplog.text
+
+        for name in "ac":
+            Path("pets", name).unlink()
+        assert (reader.export("all.csv"), Path("all.csv").read_text().count("cat")) == (0, 3)
+        assert reader.export("again.csv", missing_inputs=True) == 3
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("home")
+def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptureFixture) -> None:
+    write("pets/a", "cat")
+
+    with framedb.connect() as db:
+        job = db.job("./pets", "kinds", exclude="out")
+        job.run(framedb.JobItem.text)
+        assert [job.export(path) for path in ("pets.csv", "pets/out/a.csv", "pets/out/")] == [1, 1, 1]
+        db.job("./pets", "kinds", exclude="*.jsonl").export("pets/kinds.jsonl")
+        assert "for an input" not in caplog.text
+
+        job.export("pets/kinds.csv")
+        assert "exclude='kinds.csv'" in caplog.text
+        with pytest.raises(framedb.InvalidArgumentError, match=r"would be an input.*exclude="):
+            job.export("pets/masks/")
+        assert not Path("pets/masks").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("home")
+def test_directory_names_the_files_that_its_function_changes(caplog: pytest.LogCaptureFixture) -> None:
+    for name in ("a", "edited", "halved", "moved"):
+        write(f"pets/{name}", "12345678")
+
+    def meddle(item: framedb.JobItem) -> str:
+        text = item.text()
+        if item.key == "a":
+            eventually(lambda: not job.status().counting, "the first scan does not end")
+            write("pets/edited", "before its call")
+            write("pets/mask", "new")
+        elif item.key == "halved":
+            write(item.path, text[: len(text) // 2])
+        elif item.key == "moved":
+            Path(item.path).rename("done")
+        return text
+
+    with framedb.connect() as db:
+        job = db.job("./pets", "kinds")
+        with pytest.raises(framedb.JobFailedError, match="halved: its file has changed during its call"):
+            job.run(meddle)
+        assert dict(job.results()) == {"a": "12345678", "edited": "before its call", "mask": "new"}
+
+    assert Path("pets/halved").read_text() == "1234"
+    assert 'vanished during the run: "moved".' in caplog.text
+    assert 'count as inputs: "mask".' in caplog.text

@@ -24,7 +24,7 @@ from jobs import Folder
 
 import framedb
 from framedb._encoding import names
-from framedb._encoding.forms import decode, encode
+from framedb._encoding.forms import ANSWERS, decode, encode
 from framedb._jobs.readers import export as job_export
 from framedb._jobs.readers import export_parquet
 from framedb._jobs.readers import table as job_table
@@ -106,9 +106,19 @@ def test_export_that_fails_leaves_the_former_file(format: str, tmp_path: Path) -
 def test_export_refuses_a_bad_path(tmp_path: Path) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match=r"path.*\.csv, \.parquet or \.jsonl"):
         export([1], tmp_path / "out.xlsx")
-    with pytest.raises(framedb.InvalidArgumentError, match="missing' is not a directory"):
-        export([1], tmp_path / "missing" / "out.csv")
     assert not list(tmp_path.iterdir())
+
+    file = export([1], tmp_path / "missing" / "parents" / "out.csv")
+    with pytest.raises(framedb.InvalidArgumentError, match="csv' is not a directory"):
+        export([1], file / "out.csv")
+
+
+def test_exports_of_one_process_id_may_overlap(tmp_path: Path) -> None:
+    def values() -> Iterable[str]:
+        export(["inner"], tmp_path / "out.jsonl")
+        yield "outer"
+
+    assert read(export(values(), tmp_path / "out.jsonl")) == [{"key": "k0", "value": "outer"}]
 
 
 def test_export_needs_pyarrow_only_for_parquet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -201,6 +211,28 @@ def test_export_needs_no_more_memory_for_more_results(
 def test_table_names_the_parts_of_tuples(value: Any, stored: Any, columns: dict[str, Any]) -> None:
     assert repr(decode(*encode(value))) == repr(stored)
     assert job_table.join(results_of([value]), "b").to_pydict() == {"key": ["k0"], **columns}
+
+
+@pytest.mark.parametrize(
+    ("value", "want"),
+    [
+        (Found(640, 480), [640, 480]),
+        (pd.Series({"a": 1.0}), [1]),
+        (Found("cat", 0.5), {"label": "cat", "score": 0.5}),
+        (("cat", 0.5), {"value_0": "cat", "value_1": 0.5}),
+        (pd.Series({"value": 1.0, "other": 2.0}), 1),
+    ],
+)
+def test_table_has_the_value_of_a_tuple_on_request(value: Any, want: Any, tmp_path: Path) -> None:
+    assert job_table.join(results_of([value]), "b", ["value"])["value"].to_pylist() == [want]
+    assert read(export([value], tmp_path / "out.jsonl", ["value"])) == [{"key": "k0", "value": want}]
+
+
+@pytest.mark.parametrize("odd", [0, 3])
+def test_table_names_the_row_that_does_not_fit(odd: int) -> None:
+    lines = "".join(json.dumps({"row": n, "value": {"n": "N/A" if n == odd else n}}) + "\n" for n in range(5))
+    with pytest.raises(framedb.InvalidArgumentError, match=f"'n' of the result for row {odd} of 'a.csv'"):
+        job_table.join([("b", "a.csv", ANSWERS, lines.encode())], "b", ["n"])
 
 
 def test_names_reach_the_table_through_the_agent(folder: Folder) -> None:

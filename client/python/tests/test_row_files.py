@@ -11,6 +11,7 @@ import json
 import random
 from typing import Any
 
+import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
@@ -25,17 +26,20 @@ CSV = 'id,prompt\n1,"Grüße, du"\n2,"say ""hi""\ntwice"\n3,\n'
 JSONL = "".join(json.dumps(row, ensure_ascii=False) + "\n" for row in ROWS)
 
 
-def read(name: str, data: bytes | str, warnings: list[str] | None = None) -> list[Any]:
-    """Return the fields of each row, or its line and its fault."""
+def numbered(name: str, data: bytes | str, warnings: list[str] | None = None) -> list[tuple[int, lines.Record]]:
     data = data.encode() if isinstance(data, str) else data
     fields = {"key": name, "size": len(data), "bucket": "b", "checksum": "", "inline": True}
     item = framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
     try:
-        records = list(read_records(item, ([] if warnings is None else warnings).append))
+        return list(read_records(item, ([] if warnings is None else warnings).append))
     finally:
         item._release()
 
-    assert [number for number, _ in records] == list(range(len(records)))
+
+def read(name: str, data: bytes | str, warnings: list[str] | None = None) -> list[Any]:
+    """Return the fields of each row, or its line and its fault."""
+    records = numbered(name, data, warnings)
+    assert all(first < second for (first, _), (second, _) in itertools.pairwise(records))
     return [(record.line, record.fault) if record.fault else record.fields for _, record in records]
 
 
@@ -73,6 +77,20 @@ def test_csv_says_what_it_guesses(data: bytes | str, warning: str) -> None:
     warnings: list[str] = []
     assert read("a.csv", data, warnings) == ROWS
     assert [warning in text for text in warnings] == [True]
+
+
+@pytest.mark.parametrize("delimiter", [",", ";", "\t"])
+@pytest.mark.parametrize("odd", [",,", ",", " , , ", '"","",""', '""', "", "  ", "\xa0", "id,b,c"])
+def test_csv_numbers_its_records_as_pandas_does(delimiter: str, odd: str) -> None:
+    text = f"id,b,c\nx,1,2\n{odd}\ny,3,4\n{odd}\n\nz,5,6\n".replace(",", delimiter)
+    ids = pd.read_csv(io.StringIO(text), sep=delimiter)["id"]
+    assert [ids[number] + record.fields["id"] for number, record in numbered("a.csv", text)] == ["xx", "yy", "zz"]
+
+
+def test_row_prints_whole_as_a_dict() -> None:
+    fields = {"text": "long " * 200}
+    row = framedb.JobRow(None, 0, fields)
+    assert f"{row} {[row]}" == f"{fields} {[fields]}"
 
 
 def test_csv_of_one_column_keeps_its_commas() -> None:

@@ -15,6 +15,7 @@ from ._encoding.forms import decode_result
 from ._errors import ConflictError, Error, InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid
 from ._jobs.bar import printable
 from ._jobs.job import Job, _patterns
+from ._jobs.readers.reading import Reading
 from ._storage.objects import Objects
 from ._transport.client import path
 from ._transport.work import run_work
@@ -117,7 +118,7 @@ class ObjectDataset:
     def _add_labeled(self, bucket: str, keys: set[str], job: Job) -> None:
         """Keep the keys that have a result. Results come in the order of their keys."""
         assert self._labels is not None
-        for found_in, key, content_type, data in job._read_results():
+        for found_in, key, content_type, data in job._read_results(Reading(warns=False, in_pieces=False)):
             if found_in == bucket and key in keys:
                 self._keys.append(key.encode())
                 self._labels.append(content_type.encode() + b"\n" + data)

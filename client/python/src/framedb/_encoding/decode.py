@@ -15,6 +15,7 @@ from .formats import is_raw
 from .headers import ORIENTATION_TAG, Header, is_whole, probe
 from .imagefiles import AVIF, HEIC, RAW, REMEDIES, THUMBNAIL, kind_of
 from .pixels import from_pillow, from_raw, reorder, to_bgr, upright
+from .tiff import Tiff
 
 
 def decode(data: memoryview, format: str, width: int, height: int, copy: bool, native: bool) -> Any:
@@ -88,6 +89,9 @@ def _decompress_other(data: memoryview, kind: str) -> Any:
     """Return the upright pixels of a file that `kind_of` knows."""
     if kind in (RAW, THUMBNAIL):
         raise _unreadable(data, kind, "and OpenCV and Pillow cannot read the full image")
+
+    if kind == "TIFF" and (planes := [_decompress_other(memoryview(gray), kind) for gray in Tiff(data).deep_planes()]):
+        return reorder(required("numpy").dstack(planes), "rgba"[: len(planes)])
 
     picture = _heic(data) if kind == HEIC else _avif(data) if kind == AVIF else None
     if picture is None:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
 from .._errors import InvalidArgumentError
-from .lines import FENCE, MAX_ROW, TOO_LARGE, Lines, MalformedError, Record, has_undecoded_bytes
+from .lines import FENCE, MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, MalformedError, Record, has_undecoded_bytes
 
 _DELIMITERS = ",;\t|"
 _NO_DELIMITER = "\n"  # of a single column, whose cells a spreadsheet may leave without quotes
@@ -127,10 +127,11 @@ class DelimitedReader:
 
         while names:
             try:
-                cells = self._read_row()
+                cells = self._read_row(keep_empty=True)
                 if not cells:
                     return
-                if cells == header and len(header) > 1:  # files were joined
+                if cells == [""] or (cells == header and len(header) > 1):  # the latter if files were joined
+                    yield SKIPPED_RECORD
                     continue
                 if is_spaced:
                     cells[1:] = [cell.removeprefix(" ") for cell in cells[1:]]
@@ -166,8 +167,11 @@ class DelimitedReader:
             seen.add(name)
         return names
 
-    def _read_row(self) -> list[str]:
-        """Return the next row that is not empty, or no cells at the end."""
+    def _read_row(self, keep_empty: bool = False) -> list[str]:
+        """Return the next row that is not empty, or no cells at the end.
+
+        With `keep_empty`, a record of empty cells gives one empty cell. A blank line is no record, as in pandas.
+        """
         while True:
             self._line = self._lines.number + 1
             line = self._lines.read()
@@ -175,8 +179,12 @@ class DelimitedReader:
                 return []
 
             cells = self._split(line.removeprefix("\ufeff"))
-            if (text := "".join(cells)).strip(_BLANK) and not FENCE.fullmatch(line):
+            if FENCE.fullmatch(line):
+                continue
+            if (text := "".join(cells)).strip(_BLANK):
                 return cells if text.isascii() else self._decoded(cells, text)
+            if keep_empty and (len(cells) > 1 or line.strip(" \t\n")):
+                return [""]
 
     def _split(self, line: str) -> list[str]:
         further: list[str] = []

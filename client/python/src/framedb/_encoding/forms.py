@@ -143,18 +143,40 @@ def as_meta(value: Any) -> dict[str, Any]:
 
 
 def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
-    """Return the values that a function has returned for a batch of frames or rows. Raises InvalidArgumentError."""
-    remedy = f"with batch=, return a list with a dict or None for each {noun}, in their order"
-    if not isinstance(returned, Iterable) or isinstance(returned, (str, bytes, Mapping, Set)):
-        message = f"the function has returned a value of the type {type(returned).__name__}"
-        raise InvalidArgumentError(message, remedy=remedy)
-
-    values = list(returned)
+    """Return the values that a function has returned for a batch. Raises InvalidArgumentError."""
+    remedy = f"with batch=, return a list or a table with one result for each {noun}, in their order"
+    values = list(_batch_values(returned, remedy))
     if len(values) != count:
         raise InvalidArgumentError(
             f"the function has returned {len(values)} results for {count} {noun}s", remedy=remedy
         )
     return values
+
+
+def _batch_values(returned: Any, remedy: str) -> Iterable[Any]:
+    """Return the elements of a list, or the rows of a table. Iterating over a table would give its columns."""
+    if library := table_library(returned):
+        return _rows_of_table(returned, library)
+
+    is_other_table = hasattr(type(returned), "columns") or hasattr(type(returned), "__dataframe__")
+    is_list = isinstance(returned, Iterable) and not isinstance(returned, (str, bytes, bytearray, Mapping, Set))
+    if not is_list or is_other_table or is_file(returned):
+        message = f"the function has returned a value of the type {type(returned).__name__}"
+        raise InvalidArgumentError(message, remedy=remedy)
+
+    values: Iterable[Any] = returned
+    return values
+
+
+def _rows_of_table(table: Any, library: str) -> list[dict[str, Any]]:
+    names = [str(name) for name in (table.schema.names if library == "pyarrow" else table.columns)]
+    if len(set(names)) < len(names):
+        raise _unstorable((), "is a table with two columns of one name", "rename one")
+    if library != "pandas":
+        return list(table.to_pylist() if library == "pyarrow" else table.to_dicts())
+
+    rows = table.astype(object).where(table.notna(), None).itertuples(index=False, name=None)
+    return [dict(zip(names, row, strict=True)) for row in rows]
 
 
 def table_library(value: Any) -> str:

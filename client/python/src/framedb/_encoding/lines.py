@@ -35,6 +35,10 @@ class Record(NamedTuple):
     fault: str = ""
 
 
+SKIPPED_RECORD = Record(None)
+"""Takes a number and gets no call, so that the later rows have the numbers that pandas gives them."""
+
+
 class MalformedError(Exception):
     """A row cannot be read, but those after it can."""
 

@@ -9,6 +9,7 @@ from .._optional import installed, required
 from .formats import PACKED, YUV, raw_length
 
 _OPENCV = {"nv12": "NV12", "nv21": "NV21", "yuv420p": "I420", "yuyv422": "YUY2", "uyvy422": "UYVY"}
+_ROTATIONS = {3: "ROTATE_180", 6: "ROTATE_90_CLOCKWISE", 8: "ROTATE_90_COUNTERCLOCKWISE"}
 
 # BT.601 in fixed point, with the rounding of OpenCV: black, the factor of Y, those of U for blue and green, and those
 # of V for green and red.
@@ -91,8 +92,24 @@ def to_bgr(picture: Any, maximum: int = 255) -> Any:
     return picture if picture.shape[2] == 3 else reorder(picture, "bgr0")
 
 
+def on_white(picture: Any, maximum: int) -> Any:
+    """Return a picture with alpha as it looks on a white ground. Any other is returned as it is."""
+    if picture.shape[2:] != (4,) or picture[:, :, 3].min() == maximum:
+        return picture
+
+    np = required("numpy")
+    ink = (maximum - picture[:, :, :3]).astype(np.uint16 if maximum == 255 else np.uint32)
+    ink *= picture[:, :, 3:]
+    ink += maximum // 2
+    ink //= maximum
+    return maximum - ink.astype(picture.dtype)
+
+
 def upright(picture: Any, orientation: int) -> Any:
-    """Return a view of a picture as its EXIF orientation says to show it."""
+    """Return a picture as its EXIF orientation says to show it. It may be a view."""
+    if orientation in _ROTATIONS and picture.dtype == "u1" and (cv2 := installed("cv2")):
+        return cv2.rotate(picture, getattr(cv2, _ROTATIONS[orientation]))  # numpy copies a turned view byte by byte
+
     if orientation >= 5:
         picture = picture.swapaxes(0, 1)
     if orientation in (2, 3, 6, 7):

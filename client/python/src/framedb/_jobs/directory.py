@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -64,6 +64,25 @@ def check_exists(directory: str) -> None:
     """Raise NotFoundError for a directory that is gone. Its job would wait for it."""
     if not os.path.isdir(directory):
         raise _missing(directory)
+
+
+def seen_files(paths: Iterable[tuple[int, str]]) -> list[dict[str, Any]]:
+    """Describe the files of items just before their call, so that the agent blames it for no earlier change."""
+    seen = []
+    for item_id, file in paths:
+        with contextlib.suppress(OSError):
+            found = os.stat(file.encode())
+            seen.append({"id": item_id, "size": found.st_size, "modified_ms": found.st_mtime_ns // 1_000_000})
+    return seen
+
+
+def name_below(directory: str, file: str | os.PathLike[str]) -> str:
+    """Return the path below a directory to which a write would go, or "" if that is elsewhere."""
+    if not directory:
+        return ""
+
+    real = os.path.realpath(file)
+    return real.removeprefix(directory + "/") if real.startswith(directory + "/") else ""
 
 
 @contextlib.contextmanager

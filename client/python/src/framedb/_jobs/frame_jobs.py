@@ -20,6 +20,7 @@ from .._transport.client import Client, path
 from .._video.cameras import _lifetime
 from .._video.period import When, period_query
 from .job import Job, JobCounts, JobFailedError, JobStatus, WorkerBroken
+from .readers.reading import Reading
 from .wire import Message, older_agent
 
 if TYPE_CHECKING:
@@ -71,7 +72,10 @@ class FrameJob(Job):
 
         job = copy.copy(self)
         job._is_ordered = bool(ordered)
-        counts: JobCounts = Job.run(job, function, **options)
+        try:
+            counts: JobCounts = Job.run(job, function, **options)
+        finally:
+            self._last_run = job._last_run
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]
@@ -185,7 +189,9 @@ class RecordingJob:
         """Yield the key of each segment that has a result, and its lines. Those whose video is gone come too."""
         from .._encoding.forms import decode_result
 
-        for _, key, content_type, data in self._read_results(start, end, warn=False, partial=partial):
+        for _, key, content_type, data in self._read_results(
+            start, end, Reading(partial, warns=False, in_pieces=False)
+        ):
             yield key, decode_result(key, content_type, data)
 
     def table(
@@ -194,9 +200,7 @@ class RecordingJob:
         """Return a `pyarrow.Table` with a row for each result: `key`, `origin`, `time`, `version` and its fields."""
         from .readers.table import join
 
-        return join(
-            (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial)), "", columns
-        )
+        return join((("", *result[1:]) for result in self._read_results(start, end, Reading(partial))), "", columns)
 
     def export(
         self,
@@ -206,13 +210,17 @@ class RecordingJob:
         start: When = None,
         end: When = None,
         partial: bool = False,
+        flatten: bool = False,
+        escape_formulas: bool = True,
     ) -> int:
         """Write the rows of `table` to a file, as `Job.export` does."""
         from .readers.export import export
+        from .readers.flatten import FlatRows
         from .readers.result_rows import ResultRows
 
-        results = (("", *result[1:]) for result in self._read_results(start, end, warn=True, partial=partial))
-        return export(ResultRows(results, "", columns), path)
+        reading = Reading(partial)
+        results = (("", *result[1:]) for result in self._read_results(start, end, reading))
+        return export((FlatRows if flatten else ResultRows)(results, "", columns), path, reading, escape_formulas)
 
     def status(self) -> JobStatus:
         """Return the counts for the last run's cameras and period, the segments in work, and the first failures."""
@@ -238,9 +246,9 @@ class RecordingJob:
         """Delete the job with its results for all cameras, and return their number."""
         return sum(self._each(Job.remove))
 
-    def _read_results(self, start: When, end: When, warn: bool, partial: bool) -> Iterator[tuple[str, str, str, bytes]]:
+    def _read_results(self, start: When, end: When, reading: Reading) -> Iterator[tuple[str, str, str, bytes]]:
         def begin(job: _BucketJob) -> Iterator[tuple[str, str, str, bytes]]:
-            results = job._read_results(warn, partial)
+            results = job._read_results(reading)
             return itertools.chain(list(itertools.islice(results, 1)), results)
 
         return itertools.chain.from_iterable(self._each(begin, start, end))

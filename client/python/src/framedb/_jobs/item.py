@@ -13,12 +13,16 @@ from .._errors import ConflictError, Error, UnavailableError
 from .._storage.objects import Objects, Progress
 from .._transport.client import Client
 from .._transport.http import Response
+from .._values import whole_number
 from .bad_input import Decoding
+from .caveats import warn_once
 from .chain import ReadMark, first_key
 from .wire import older_agent
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray
+
+_MAX_SIDE = 65535  # of a JPEG
 
 # The mark of UTF-32 begins with that of UTF-16.
 _MARKS = (
@@ -140,16 +144,21 @@ class JobItem:
             return data.decode(encoding, errors)
 
     def numpy(self, *, native: bool = False) -> NDArray[Any]:
-        """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array."""
-        from .._encoding.decode import decode
+        """Return a picture as `Frame.numpy` does: height x width x 3, upright, BGR. An .npy file gives its array.
+
+        Transparent parts are put on white. `native=True` keeps the alpha and the depth.
+        """
+        return self._decode(memoryview(self.read()), native)
+
+    def _decode(self, data: memoryview, native: bool) -> NDArray[Any]:
+        from .._encoding.photos import decode_photo
         from .._encoding.placeholders import refuse_placeholder
 
-        data = memoryview(self.read())
         format, width, height, _ = identify(data, "", 0, 0)
         try:
             with Decoding(self, is_image=True):
                 refuse_placeholder(data)
-                picture: NDArray[Any] = decode(data, format or "unknown", width, height, True, native)
+                picture: NDArray[Any] = decode_photo(data, format or "unknown", width, height, native, self._warn)
         except Error as e:
             e.message = e.message.replace("the frame", "the object", 1)
             if self.content_type.startswith("video/"):
@@ -157,11 +166,23 @@ class JobItem:
             raise
         return picture
 
-    def image(self) -> Any:
-        """Return a picture as a `PIL.Image.Image`: upright and RGB."""
-        from .._encoding.decode import to_image
+    def image(self, *, at_least: int | None = None) -> Any:
+        """Return a picture as a `PIL.Image.Image`: upright and RGB, with transparent parts on white.
 
-        return to_image(self.numpy())
+        With `at_least`, a JPEG is decoded at 1/2, 1/4 or 1/8 of its size, as long as each side keeps that many pixels.
+        That is faster, but coordinates then refer to the smaller image. Other formats keep their size.
+        """
+        from .._encoding.decode import to_image
+        from .._encoding.photos import jpeg_image
+
+        if at_least is not None:
+            at_least = whole_number("at_least", at_least, 1, _MAX_SIDE)
+
+        data = self.read()
+        return jpeg_image(data, at_least, self._warn) or to_image(self._decode(memoryview(data), native=False))
+
+    def _warn(self, caveat: str) -> None:
+        warn_once(self.bucket, self.key, caveat)
 
     def value(self) -> Any:
         """Return what the function of an earlier job has returned. An unknown content type gives the bytes."""

@@ -8,7 +8,8 @@ import functools
 import logging
 import os
 import shlex
-from collections.abc import AsyncIterable, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+import time
+from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
 
@@ -16,10 +17,12 @@ from .._errors import Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
+from .caveats import forget_caveats
 from .chain import warn_of_earlier_steps
 from .checkpoints.fingerprint import fingerprint
 from .directory import Directory, check_exists, existing_bucket, names_directory, suggesting_directory
 from .item import JobItem
+from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
@@ -164,6 +167,8 @@ class Job:
     kind: Kind | None = None
     _selected_fields: tuple[str, ...] | None = None
     _has_version = _has_parts = False
+    _first_step: Job | None = None  # of a later step
+    _last_run = 0.0  # when a run of this handle has ended
 
     def __init__(
         self,
@@ -194,6 +199,7 @@ class Job:
         self._client = client
         if isinstance(folder, Job):
             self.directory, self._client = folder.directory, folder._client
+            self._first_step = folder._first_step or folder
             bucket, self.folder = vars(folder).get("bucket", ""), f"results/{folder.name}/{folder._prefix}"
         elif names_directory(folder):
             self.directory, bucket, self.folder = dataclasses.astuple(Directory.find(client, folder))
@@ -279,7 +285,7 @@ class Job:
         """Call a function for each object that has no result, and store what it returns.
 
         The function runs in this thread, and gets a `JobItem`. With `batch`, it gets a list of up to that many, and
-        returns a list of the same length. It may return None, bytes, a string, a file or `Path`, what JSON can hold,
+        returns a list or a table as long. It may return None, bytes, a string, a file or `Path`, what JSON can hold,
         arrays and tensors, also within dicts and lists, or a table of pyarrow, pandas or polars. Dataclasses and
         pydantic's models count as dicts. Without `batch`, it may be a generator of dicts, each of which is a row.
 
@@ -337,6 +343,7 @@ class Job:
         target, kind = path("jobs", self.bucket, self.name, "work"), self._part_kind()
         preparer = None if prepare is None else Preparer(prepare, prepare_workers)
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
+        forget_caveats()
         with self._explaining(reads_inputs=True):
             end = work(run)
         if run.trial and run.trial.left <= 0:
@@ -346,9 +353,16 @@ class Job:
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
+        self._note_last_scan(end.get("progress") or {})
         if counts.failed or end.get("message"):
             raise self._failed(counts, end)
         return counts
+
+    def _note_last_scan(self, progress: Message) -> None:
+        """Name the files that have come or gone. Only a run that has left nothing has surely scanned all."""
+        self._last_run = time.time() if progress.get("left") == 0 else 0.0
+        for line in progress.get("drift", "").splitlines():
+            _log.warning("job %s: %s", printable(self.name), printable(line))
 
     def _end_of_trial(self, end: Message, failures: list[Message]) -> Message:
         """Complete the counts. The agent takes a trial's failures for left, because they have had only one attempt."""
@@ -427,12 +441,18 @@ class Job:
         return error
 
     @overload
-    def results(self, *, with_bucket: Literal[False] = False, partial: bool = False) -> Iterator[tuple[str, Any]]: ...
+    def results(
+        self, *, with_bucket: Literal[False] = False, partial: bool = False, missing_inputs: bool = False
+    ) -> Iterator[tuple[str, Any]]: ...
 
     @overload
-    def results(self, *, with_bucket: Literal[True], partial: bool = False) -> Iterator[tuple[str, str, Any]]: ...
+    def results(
+        self, *, with_bucket: Literal[True], partial: bool = False, missing_inputs: bool = False
+    ) -> Iterator[tuple[str, str, Any]]: ...
 
-    def results(self, *, with_bucket: bool = False, partial: bool = False) -> Iterator[tuple[Any, ...]]:
+    def results(
+        self, *, with_bucket: bool = False, partial: bool = False, missing_inputs: bool = False
+    ) -> Iterator[tuple[Any, ...]]:
         """Yield the key of each input that has a result, and what the function has returned for it.
 
         Only results of the present inputs that this handle selects, and of the job's present version count. They
@@ -441,14 +461,20 @@ class Job:
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         With rows or frames, `partial` also gives the good ones of the objects in which others have failed or are left.
+
+        A directory is scanned first, unless this handle has finished a run within the last minute. Results whose files
+        are gone are left out with a warning. `missing_inputs=True` includes them.
         """
         from .._encoding.forms import decode_result
 
-        for bucket, key, content_type, data in self._read_results(partial=partial):
+        reading = Reading(partial, missing_inputs, warns=False, in_pieces=False)
+        for bucket, key, content_type, data in self._read_results(reading):
             result = decode_result(key, content_type, data)
             yield (bucket, key, result) if with_bucket else (key, result)
 
-    def table(self, columns: Sequence[str] | None = None, *, partial: bool = False) -> Any:
+    def table(
+        self, columns: Sequence[str] | None = None, *, partial: bool = False, missing_inputs: bool = False
+    ) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
         A dict gives one row, with a column for each field. Arrays become lists. A table and a generator give all their
@@ -456,7 +482,7 @@ class Job:
         Any other result is in the column `value`. A result's own field `key` is named `result_key`.
         `columns` selects fields. Numbers widen, and empty results take the type of the others.
 
-        A job with `fps` has a row for each frame, with its `position` in seconds. `partial` is as in `results`.
+        A job with `fps` has a row for each frame, with its `position` in seconds. The flags are as in `results`.
         A job on another job's results also has `first_key`, the key of the object with which that chain began.
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
@@ -464,31 +490,39 @@ class Job:
         """
         from .readers.table import join
 
-        return join(
-            self._read_results(warn=True, partial=partial), self._existing_bucket(), columns, files=bool(self.directory)
-        )
+        results = self._read_results(Reading(partial, missing_inputs))
+        return join(results, self._existing_bucket(), columns, files=bool(self.directory))
 
     def export(
-        self, path: str | os.PathLike[str], columns: Sequence[str] | None = None, *, partial: bool = False
+        self,
+        path: str | os.PathLike[str],
+        columns: Sequence[str] | None = None,
+        *,
+        partial: bool = False,
+        missing_inputs: bool = False,
+        flatten: bool = False,
+        escape_formulas: bool = True,
     ) -> int:
         """Write the results to a file that ends with .csv, .parquet or .jsonl, and return the number of rows.
 
-        The rows are those of `table`, except that a list of dicts gives a row for each. In CSV, other nested values
-        are JSON, and a text that a spreadsheet would compute gets an apostrophe before it. In Parquet, vectors of one
+        The rows are those of `table`, except that a list of dicts gives a row for each. `flatten` gives each field of a
+        nested dict a column, such as `box.xmin`. In CSV, other nested values are JSON, and a text that a spreadsheet
+        would compute gets an apostrophe before it, unless `escape_formulas` is false. In Parquet, vectors of one
         length are fixed-size lists. Only Parquet needs pyarrow.
 
-        Memory does not grow with the results. The file is replaced when it is complete. It logs a warning if objects
-        are left or have failed.
-        """
-        from .readers.export import export
-        from .readers.result_rows import ResultRows
+        Memory does not grow with the results. Missing directories are created, and the file is replaced when it is
+        complete. It logs a warning if objects are left or have failed. If there is no row then, an existing file stays.
 
-        return export(
-            ResultRows(
-                self._read_results(warn=True, partial=partial), self._existing_bucket(), columns, bool(self.directory)
-            ),
-            path,
+        A path that ends with a slash gets a file for each result, such as `masks/2026/a.jpg.png`, and their number is
+        returned. It deletes nothing. Raises InvalidArgumentError for a file that would be an input of the job.
+        """
+        from .readers.export_job import JobExport
+
+        bucket, first = self._existing_bucket(), self._first_step or self
+        export = JobExport(
+            self._client, self._path, bucket, self.directory, first.folder, first.exclude, self._read_results
         )
+        return export.write(path, columns, Reading(partial, missing_inputs), flatten, escape_formulas)
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -542,24 +576,31 @@ class Job:
         """Delete the job with all its results, and return their number. The inputs stay."""
         return int(self._request("DELETE", "")["results"])
 
-    def _read_results(self, warn: bool = False, partial: bool = False) -> Iterator[tuple[str, str, str, bytes]]:
-        query = {"folder": self.folder, **self._selection()} | ({"partial": "true"} if partial else {})
+    def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
+        query = {"folder": self.folder, **self._selection(), **reading.query(self._last_run)}
         with self._explaining():
             self._check_version()
             target = f"{self._path}/results"
-            counts = yield from read_results(self._client, target, query, self._check_older_agent, self._prefix)
+            counts = yield from read_results(
+                self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces
+            )
 
-        if not warn:
+        if (gone := counts.get("missing_inputs")) and not reading.missing_inputs:
+            reading.is_incomplete = True
+            note = "job %s: results whose files are gone are left out (%d): missing_inputs=True includes them"
+            _log.warning(note, self.name, gone)
+        if not reading.warns:
             return
-        if counts and "mixture" in counts:
+        if "mixture" in counts:
             warn_of_mixture(self.name, counts["mixture"])
 
-        counts = counts or self._request("GET", "")
+        counts = counts if "left" in counts else self._request("GET", "")
+        reading.is_incomplete |= any(map(counts.get, ("left", "failed", "earlier_left", "earlier_failed")))
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
         if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
             if self._has_parts:
-                note += "; it has their good parts" if partial else "; partial=True adds their good parts"
+                note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
 
     def _check_version(self) -> None:

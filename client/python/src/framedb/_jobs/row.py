@@ -88,4 +88,5 @@ class JobRow(Mapping[str, Any]):
         return JobRow, (self._item, self._number, self._fields | self._copies, self._line)
 
     def __repr__(self) -> str:
-        return f"<JobRow of {self.key!r}: {self._fields!r:.300}>"
+        """Print all fields as a dict does, because a row or a batch of rows may go into a prompt."""
+        return repr(self._fields)

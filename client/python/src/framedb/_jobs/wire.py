@@ -52,8 +52,10 @@ def encode(message: Message, data: bytes | memoryview = b"") -> bytes:
     return _to_json(message).encode() + b"\n" + data
 
 
-def encode_start(ids: list[int]) -> bytes:
+def encode_start(ids: list[int], seen: list[Message] | None = None) -> bytes:
     """Return a `start` as `encode` does, in a fraction of its time."""
+    if seen:
+        return encode({"op": "start", "ids": ids, "seen": seen})
     return f'{{"op":"start","ids":{ids}}}\n'.encode()
 
 

@@ -36,9 +36,9 @@ def open_destination(name: os.PathLike[str] | str) -> contextlib.AbstractContext
         try:
             found = path.lstat()
         except FileNotFoundError:
-            return _replace(path)
+            return replacing(path)
         if stat.S_ISREG(found.st_mode):
-            return _replace(path)
+            return replacing(path)
         if not stat.S_ISLNK(found.st_mode):
             return path.open("wb")
 
@@ -68,10 +68,11 @@ def _duplicate(descriptor: int, path: Path) -> IO[bytes]:
 
 
 @contextlib.contextmanager
-def _replace(path: Path) -> Iterator[IO[bytes]]:
-    part = path.with_name(f".{path.name}.{os.getpid()}.part")
+def replacing(path: Path) -> Iterator[IO[bytes]]:
+    """Give a file that gets a name if the block succeeds. It follows no symbolic link of that name."""
+    part = path.with_name(f".framedb-{os.urandom(12).hex()}.part")  # containers share process IDs
     try:
-        with part.open("wb") as file:
+        with part.open("xb") as file:
             yield file
         part.replace(path)
     finally:

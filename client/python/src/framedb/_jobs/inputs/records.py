@@ -13,7 +13,7 @@ from ..._encoding import forms
 from ..._encoding.answers import decode_answer
 from ..._encoding.delimited import DelimitedReader
 from ..._encoding.jsonl import read_jsonl
-from ..._encoding.lines import MAX_ROW, TOO_LARGE, Lines, Record
+from ..._encoding.lines import MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, Record
 from ..._errors import InvalidArgumentError
 from ..._optional import required
 from ..item import JobItem
@@ -40,7 +40,8 @@ def read_records(item: JobItem, warn: Callable[[str], None]) -> Iterator[tuple[i
             elif form in _VALUES and "job-input" in item.meta:
                 yield from enumerate(_of_result(item.value()))
             else:
-                yield from enumerate(_of_file(item, file, warn))
+                records = enumerate(_of_file(item, file, warn))
+                yield from ((number, record) for number, record in records if record is not SKIPPED_RECORD)
         except InvalidArgumentError:
             raise
         except ValueError as e:

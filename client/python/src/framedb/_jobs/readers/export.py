@@ -6,6 +6,7 @@ import base64
 import contextlib
 import datetime
 import json
+import logging
 import math
 import os
 import pickle
@@ -17,7 +18,10 @@ from typing import IO, Any
 
 from ..._errors import InvalidArgumentError, invalid
 from ..._storage.destination import open_destination
+from .reading import Reading
 from .result_rows import ORIGIN_COLUMNS, ResultRows, Row, column_name
+
+_log = logging.getLogger("framedb")
 
 _MAX_COLUMNS = 16384  # the most that spreadsheets open
 _BATCH = 256 << 10  # characters of CSV that are in memory together
@@ -28,27 +32,56 @@ _FORMULA = re.compile("[\t\r\n]|[ \0]*[-=+@\uff1d\uff0b\uff0d\uff20]")
 _NEEDS_QUOTES = re.compile('[",;\t\r\n]')
 
 
-def export(rows: ResultRows, path: str | os.PathLike[str]) -> int:
-    """Write the format that a path's extension names, and return the number of rows."""
+class _NoRowsError(Exception):
+    """Ends an export before it replaces its file."""
+
+
+def export(
+    rows: ResultRows, path: str | os.PathLike[str], reading: Reading | None = None, escape_formulas: bool = True
+) -> int:
+    """Write the format that a path's extension names, and return the number of rows. `reading` feeds the rows."""
     suffix = Path(path).suffix.lower() if isinstance(path, (str, os.PathLike)) else ""
     if suffix not in (".csv", ".jsonl", ".parquet"):
         raise invalid("path", f"{path!r:.200} names no format: give a path that ends with .csv, .parquet or .jsonl")
 
-    path = Path(path).expanduser()
-    if not path.parent.is_dir():
-        raise invalid("path", f"{str(path.parent)!r:.200} is not a directory: create it, or give another path")
+    path, cells = Path(path).expanduser(), _Cells(escape_formulas)
+    make_parents(path)
 
-    with open_destination(path) as out:
-        if suffix == ".jsonl":
-            return _write_lines(rows, out)
+    try:
+        with open_destination(path) as out:
+            count = _write(rows, path, cells, out)
+            if not count and reading and (reading.is_incomplete or not rows.has_results) and path.is_file():
+                raise _NoRowsError
+    except _NoRowsError:
+        note = "%r is left unchanged: there is no row to export, and work is left, has failed or has lost its inputs"
+        _log.warning(note, str(path))
+        return 0
 
-        with _spool_beside(path) as spool:
-            if suffix == ".csv":
-                return _write_csv(rows, spool, out)
+    if cells.escaped:
+        note = "%r has an apostrophe before each text that a spreadsheet would compute (%d): for a program, give %s"
+        _log.warning(note, str(path), cells.escaped, "escape_formulas=False")
+    return count
 
-            from .export_parquet import write_parquet
 
-            return write_parquet(rows, spool, out)
+def make_parents(path: Path) -> None:
+    """Create the directories above a file. Raises InvalidArgumentError if a file is in the way."""
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+    except (FileExistsError, NotADirectoryError) as e:
+        raise invalid("path", f"{str(path.parent)!r:.200} is not a directory: give another path") from e
+
+
+def _write(rows: ResultRows, path: Path, cells: _Cells, out: IO[bytes]) -> int:
+    if path.suffix.lower() == ".jsonl":
+        return _write_lines(rows, out)
+
+    with _spool_beside(path) as spool:
+        if path.suffix.lower() == ".csv":
+            return _write_csv(rows, cells, spool, out)
+
+        from .export_parquet import write_parquet
+
+        return write_parquet(rows, spool, out)
 
 
 def _spool_beside(path: Path) -> IO[bytes]:
@@ -115,32 +148,43 @@ def _write_lines(rows: ResultRows, out: IO[bytes]) -> int:
     return count
 
 
-def _cell(value: Any) -> str:
-    kind = type(value)
-    if kind is str:
-        return _quoted("'" + value if _FORMULA.match(value) else value)
-    if kind is int or kind is float:
-        return repr(value) if kind is int or math.isfinite(value) else ""
-    if value is None:
-        return ""
-    if kind in (list, dict, tuple, bool):
-        return _quoted(_json(value))
-    return _cell(_plain(value))
+class _Cells:
+    """Makes the cells of one CSV file, and counts those that have got an apostrophe."""
+
+    def __init__(self, escape_formulas: bool) -> None:
+        self._escape_formulas = escape_formulas
+        self.escaped = 0
+
+    def of(self, value: Any) -> str:
+        kind = type(value)
+        if kind is str:
+            if self._escape_formulas and _FORMULA.match(value):
+                self.escaped += 1
+                value = "'" + value
+            return _quoted(value)
+
+        if kind is int or kind is float:
+            return repr(value) if kind is int or math.isfinite(value) else ""
+        if value is None:
+            return ""
+        if kind in (list, dict, tuple, bool):
+            return _quoted(_json(value))
+        return self.of(_plain(value))
 
 
 def _quoted(text: str) -> str:
     return '"' + text.replace('"', '""') + '"' if _NEEDS_QUOTES.search(text) else text
 
 
-def _write_csv(rows: ResultRows, spool: IO[bytes], out: IO[bytes]) -> int:
+def _write_csv(rows: ResultRows, cells: _Cells, spool: IO[bytes], out: IO[bytes]) -> int:
     columns: dict[str, None] = {}
     batches, count, is_ascii = 0, 0, True
-    for width, lines in _batches(rows, columns):
+    for width, lines in _batches(rows, cells, columns):
         pickle.dump((width, lines), spool)
         batches, count, is_ascii = batches + 1, count + len(lines), is_ascii and all(map(str.isascii, lines))
 
     # Excel needs the byte-order mark to read UTF-8. ASCII gets none, because some programs take it for text.
-    header = ",".join(map(_cell, columns or dict.fromkeys(("key", *(rows.columns or ()))))) + "\r\n"
+    header = ",".join(map(cells.of, columns or dict.fromkeys(("key", *(rows.columns or ()))))) + "\r\n"
     out.write(header.encode("utf-8" if is_ascii and header.isascii() else "utf-8-sig", "replace"))
 
     spool.seek(0)
@@ -151,7 +195,7 @@ def _write_csv(rows: ResultRows, spool: IO[bytes], out: IO[bytes]) -> int:
     return count
 
 
-def _batches(rows: ResultRows, columns: dict[str, None]) -> Iterator[tuple[int, list[str]]]:
+def _batches(rows: ResultRows, cells: _Cells, columns: dict[str, None]) -> Iterator[tuple[int, list[str]]]:
     """Yield lines of CSV that have the same number of cells, with that number. New fields are added to `columns`."""
     lines: list[str] = []
     size = 0
@@ -164,7 +208,7 @@ def _batches(rows: ResultRows, columns: dict[str, None]) -> Iterator[tuple[int, 
         if has_new_fields:
             _add_columns(columns, row)
 
-        lines.append(",".join(map(_cell, map(row.get, columns))))
+        lines.append(",".join(map(cells.of, map(row.get, columns))))
         size += len(lines[-1])
 
     if lines:

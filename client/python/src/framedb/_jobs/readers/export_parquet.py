@@ -22,7 +22,11 @@ def write_parquet(rows: ResultRows, spool: IO[bytes], out: IO[bytes]) -> int:
     schema = required("pyarrow").schema([(name, builder.stored_type(name, kind)) for name, kind in types.items()])
     tables = (builder.join([piece], types).cast(schema) for piece in builder.spooled())
 
-    with pq.ParquetWriter(out, schema) as writer:
+    # The numbers of vectors never repeat, so their dictionary would only cost memory and time.
+    has_vectors = any(map(required("pyarrow").types.is_fixed_size_list, schema.types))
+    repeating = [field.name for field in schema if not field.type.num_fields] if has_vectors else True
+
+    with pq.ParquetWriter(out, schema, use_dictionary=repeating) as writer:
         for group in _groups(tables):
             writer.write_table(group)
     return builder.count

@@ -46,6 +46,8 @@ class ResultRows:
 
         self.columns = columns
         self._results, self._job_bucket, self._files = results, job_bucket, files
+        self.has_results = False
+        self._wants_value = "value" in (columns or ())
         self._tuples: set[int] = set()  # the lengths of the lists that have had values of several kinds
 
     def read(self, explode: bool = False, text_times: bool = False) -> Iterator[tuple[Origin, Any, int]]:
@@ -54,9 +56,10 @@ class ResultRows:
         A row begins with its origin's columns, and a table lacks them. With `explode`, a list of dicts gives a row for
         each. With `text_times`, a frame's `time` is in RFC 3339 rather than in seconds.
         """
-        fields = None if self.columns is None else frozenset(map(_own_name, self.columns)) | frozenset(self.columns)
+        fields = self._wanted_fields()
 
         for bucket, key, content_type, data in self._results:
+            self.has_results = True
             origin = {"key": key} if bucket == self._job_bucket else {"bucket": bucket, "key": key}
             if not self._files and key.startswith("results/") and (earlier := _EARLIER_JOBS.match(key)):
                 origin[FIRST_KEY] = key[earlier.end() :]
@@ -79,7 +82,10 @@ class ResultRows:
                     yield origin, _joined(origin, value), len(data)
                     continue
 
-                rows = self._rows_of(with_names(content_type, value), explode)
+                named = with_names(content_type, value)
+                rows = self._rows_of(named, explode)
+                if named is not value and self._wants_value:
+                    rows = self._with_values(rows, value if rows is named else [value])
                 for row in rows:
                     yield origin, _joined(origin, row), len(data) // len(rows)
 
@@ -88,6 +94,9 @@ class ResultRows:
         unknown = [name for name in self.columns or () if name not in found]
         if unknown and not ORIGIN_COLUMNS.issuperset(found):
             raise invalid("columns", f"no result has the field {unknown[0]!r}: choose among {list(found)!r:.400}")
+
+    def _wanted_fields(self) -> frozenset[str] | None:
+        return None if self.columns is None else frozenset(map(_own_name, self.columns)) | frozenset(self.columns)
 
     def _row_of_line(self, key: str, form: str, line: bytes, text_times: bool) -> Row:
         if form == ROWS:
@@ -102,11 +111,19 @@ class ResultRows:
             return value
         return [self._row_of(value)]
 
+    def _with_values(self, rows: list[Row], stored: list[Any]) -> list[Row]:
+        """Give NamedTuples and Series the column `value`. It has their list, unless no column could hold that."""
+        return [
+            {"value": row if type(value) is list and self._is_tuple(value) else value, **row}
+            for row, value in zip(rows, stored, strict=True)
+        ]
+
     def _row_of(self, value: Any) -> Row:
         if isinstance(value, dict):
             return value
         if type(value) is list and self._is_tuple(value):
-            return {f"value_{i}": element for i, element in enumerate(value)}
+            row = {f"value_{i}": element for i, element in enumerate(value)}
+            return {"value": row, **row} if self._wants_value else row
         return {} if value is None else {"value": value}
 
     def _is_tuple(self, elements: list[Any]) -> bool:

@@ -5,11 +5,14 @@ from __future__ import annotations
 import contextlib
 import http.client
 import logging
+import re
 import weakref
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
+from typing import IO
 from urllib.parse import parse_qs, urlencode
 
 from ..._errors import ConflictError, Error, NotFoundError, error_from_json
+from ..._storage.object_file import ObjectFile
 from ..._transport.client import Backoff, Client, final_error, is_transient
 from ..._transport.http import NoResponseError
 from ..bar import printable
@@ -18,16 +21,19 @@ from ..wire import Message, Parser, has_feature, older_agent
 
 SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
 _PIECE = 256 << 10
+_LINES = re.compile(r"application/vnd\.framedb\.(rows|frames|answers)\+jsonl")
 
 
 def read_results(
-    client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str
-) -> Generator[tuple[str, str, str, bytes], None, Message | None]:
+    client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str, in_pieces: bool = False
+) -> Generator[tuple[str, str, str, bytes], None, Message]:
     """Yield the bucket, the input's key, the content type and the bytes of each result.
 
     `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
-    The keys lack `prefix`. Return the counts of the inputs that have no result, or None if the agent has not counted
-    all. A damaged result raises its error only after all others.
+    The keys lack `prefix`. With `in_pieces`, a large result of JSON lines comes as several, each with whole lines.
+
+    Return the counts of the end, which lack `left` if the agent has not counted all inputs. A damaged result raises
+    its error only after all others.
     """
     after, backoff = "", Backoff(client.settings.retry_for)
     damage: Error | None = None
@@ -40,18 +46,21 @@ def read_results(
                 for item, data in items:  # a JobItem for each small result would take a tenth of a table's time
                     bucket, key = item["bucket"], item["key"]
                     try:
-                        whole = data if item.get("inline") else _read(JobItem(client, item, data))
+                        pieces = (data,) if item.get("inline") else _read(JobItem(client, item, data), in_pieces)
                     except Error as e:
                         if e.code != "corrupt":
                             raise
                         damage = damage or e
                     else:
-                        yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), whole
+                        for piece in pieces:
+                            yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), piece
                     after = f"{bucket}/{key}"
 
                 if damage:
                     raise damage
-                return None if began or "left" not in progress else progress
+                if began:
+                    progress.pop("left", None)
+                return progress
             except _InterruptedError as e:
                 error = e.error
 
@@ -94,14 +103,35 @@ class _InterruptedError(Exception):
         self.error = error
 
 
-def _read(item: JobItem) -> bytes:
+def _read(item: JobItem, in_pieces: bool) -> Iterable[bytes]:
     try:
-        return item.read()
+        if not in_pieces or not _LINES.match(item.content_type):
+            return (item.read(),)
+
+        file = item._bucket()._open_file(item._stored_key, item.checksum, "fetch")
+        return _spooled(_whole_lines(file)) if isinstance(file.raw, ObjectFile) else _whole_lines(file)
     except (ConflictError, NotFoundError) as e:  # the next listing has the result that replaces it, if there is one
         raise _InterruptedError(e) from e
     except Error as e:
         e.message = f"the result {item.key!r} cannot be read: {e.message}"
         raise
+
+
+def _whole_lines(file: IO[bytes]) -> Iterator[bytes]:
+    with file:
+        while piece := file.read(_PIECE):
+            yield piece + file.readline()
+
+
+def _spooled(pieces: Iterable[bytes]) -> Iterator[bytes]:
+    """Finish a download before its first row counts, because the result may be replaced meanwhile."""
+    from ..rows import Rows
+
+    spool, sizes = Rows(), []
+    for piece in pieces:
+        spool.add(piece)
+        sizes.append(len(piece))
+    return map(spool.read, sizes)
 
 
 def _items(
@@ -111,8 +141,9 @@ def _items(
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
-        if "kind" in parse_qs(target.partition("?")[2]) and not has_feature(response, "kind"):
-            raise older_agent("kind")
+        for option in ("kind", "missing_inputs"):
+            if option in parse_qs(target.partition("?")[2]) and not has_feature(response, option):
+                raise older_agent(option)
         if not has_feature(response, "selection"):
             if_older()
 

@@ -93,7 +93,7 @@ class TableBuilder:
             try:
                 self._note_type(name, column)
             except self._errors as e:
-                raise _misfit(origin["key"], name, e) from e
+                raise _misfit(origin, name, e) from e
         if table.num_rows:
             self._keep(piece)
 
@@ -105,7 +105,7 @@ class TableBuilder:
                 piece[name] = self._to_column(cells)
                 self._note_type(name, piece[name])
             except self._errors as e:
-                raise _misfit(rows[self._first_misfit(name, cells)]["key"], name, e) from e
+                raise _misfit(rows[self._odd_cell(name, cells)], name, e) from e
 
         if piece:
             self._keep(piece)
@@ -123,6 +123,15 @@ class TableBuilder:
             self._void_types.setdefault(name, column.type)
         else:
             self._types[name] = widen(known, column.type)
+
+    def _odd_cell(self, name: str, cells: list[Any]) -> int:
+        """Return the index of the cell to blame. If a text precedes many numbers, that is the text."""
+        is_first_piece = self._types.get(name) is None
+        misfit = self._first_misfit(name, cells)
+
+        kinds = [float if type(cell) is int else type(cell) for cell in cells]
+        first = next(index for index, cell in enumerate(cells) if cell is not None)
+        return first if is_first_piece and kinds.count(kinds[first]) < kinds.count(kinds[misfit]) else misfit
 
     def _first_misfit(self, name: str, cells: list[Any]) -> int:
         """Return the index of the first cell that does not fit to those before it."""
@@ -143,7 +152,7 @@ class TableBuilder:
             try:
                 column = self._pa.nulls(len(piece["key"]), kind) if column is None else conform(column, kind)
             except self._errors as e:
-                raise _misfit(self._key_of_misfit(piece["key"], column, kind), name, e) from e
+                raise _misfit({"key": self._key_of_misfit(piece["key"], column, kind)}, name, e) from e
             chunks += getattr(column, "chunks", [column])
         return self._pa.chunked_array(chunks, kind)
 
@@ -156,6 +165,12 @@ class TableBuilder:
         return str(keys[0])
 
 
-def _misfit(key: str, field: str, error: Exception) -> InvalidArgumentError:
-    message = f"the field {field!r} of the result for {key!r} does not fit into one column with the others: {error}"
+def _misfit(row: Row, field: str, error: Exception) -> InvalidArgumentError:
+    place = repr(row["key"])
+    if type(row.get("row")) is int:
+        place = f"row {row['row']} of {place}"
+    elif type(row.get("position")) is float:
+        place = f"the frame at {row['position']:.3f} s of {place}"
+
+    message = f"the field {field!r} of the result for {place} does not fit into one column with the others: {error}"
     return InvalidArgumentError(message, remedy=_REMEDY)

@@ -20,6 +20,7 @@ from ..._fork import register
 from ..._transport.dead_peer import check_peer
 from ..._transport.http import Agent
 from ..bar import Bar
+from ..directory import seen_files
 from ..executor.signals import STOP_SIGNALS, Signals
 from ..starter import PROGRESS, tell_starter
 from ..wire import MAX_DATA, PROTOCOL, Message, Parser, confirm, encode, encode_start
@@ -160,11 +161,12 @@ class Connection:
 
     def start(self, leases: list[Lease]) -> bool:
         """Tell the agent which items the user's code has, and wait until that is sent. False means that it was not."""
-        return self._start(encode_start([lease.id for lease in leases]))
+        return self._start(encode_start([lease.id for lease in leases], _seen(leases)))
 
     def start_more(self, leases: list[Lease], on_crash: bytes = b"") -> bool:
         """Add items to those that have started. If the process dies, the agent saves `on_crash` for the first."""
-        return self._start(encode({"op": "start", "ids": [lease.id for lease in leases], "more": True}, on_crash))
+        start = {"op": "start", "ids": [lease.id for lease in leases], "more": True, "seen": _seen(leases)}
+        return self._start(encode(start, on_crash))
 
     def _start(self, message: bytes) -> bool:
         with self._changed:
@@ -442,3 +444,8 @@ class Connection:
         self._taken[lease_id].is_revoked = True
         if all(lease.is_revoked for lease in self._taken.values()):
             self._signals.interrupt()
+
+
+def _seen(leases: list[Lease]) -> list[Message]:
+    """Describe the file of each lease, but only for its first start."""
+    return seen_files([(lease.id, path) for lease in leases if (path := lease.fields.pop("path", ""))])

@@ -1,0 +1,148 @@
+"""A job's image files as a viewer shows them. Unlike live frames, they may have transparency, pages or HDR."""
+
+from __future__ import annotations
+
+import io
+import re
+from collections.abc import Callable
+from typing import Any
+
+from .._optional import installed, required
+from .decode import decode
+from .headers import Header, is_whole, probe
+from .imagefiles import AVIF, HEIC, kind_of
+from .pixels import from_pillow, on_white, to_bgr, upright
+from .tiff import Tiff
+
+# What a function does not get of a file, and how to read that.
+_DIM = "uses only a small part of its 16 bits, so it is dark in 8 bits: scale item.numpy(native=True) yourself"
+_PAGES = "has several pages, and only the first is read: PIL.ImageSequence or tifffile reads all from item.open()"
+_ANIMATED = "is animated, and only its first frame is read: PIL.ImageSequence reads all from item.open()"
+_HDR = "is HDR, and is read with wrong colors: convert item.path to SDR, as with ffmpeg's filters zscale and tonemap"
+
+_DIM_BELOW = 1 << 14  # sensors have up to 14 bits
+_HEAD = 64 << 10  # bytes in which a file describes its colors
+# The transfer function PQ or HLG: in a box of HEIC or AVIF, a chunk of PNG, or an ICC profile.
+_HDR_MARKS = [
+    re.compile(mark + rb"[\x10\x12]", re.DOTALL) for mark in (rb"colrnclx..\0", rb"\0\0\0\x04cICP.", rb"cicp\0{4}.")
+]
+_TURNS = {
+    2: "FLIP_LEFT_RIGHT",
+    3: "ROTATE_180",
+    4: "FLIP_TOP_BOTTOM",
+    5: "TRANSPOSE",
+    6: "ROTATE_270",
+    7: "TRANSVERSE",
+    8: "ROTATE_90",
+}
+
+Warn = Callable[[str], None]
+"""Gets the rest of a sentence that begins with the file's name. It is the same for all files of a kind."""
+
+
+def decode_photo(data: memoryview, format: str, width: int, height: int, native: bool, warn: Warn) -> Any:
+    """Return the array of `JobItem.numpy`. Raises InvalidArgumentError."""
+    is_plain = format in ("npy", "jpeg")
+    picture = decode(data, format, width, height, True, native or not is_plain)
+    if format == "npy":
+        return picture
+
+    header = probe(data)
+    _warn_of_further_images(data, format, warn)
+    if not native:
+        _warn_of_hdr(data, header, warn)
+    if is_plain:
+        return picture
+
+    if picture.dtype.kind != "u":
+        return picture if native else decode(data, format, width, height, True, False)  # which refuses it
+    if picture.shape[2:] != (4,) and _may_hide_alpha(data, header):
+        picture = _with_hidden_alpha(picture, data, header)
+
+    if not native:
+        maximum = header.maximum if header else 65535 if picture.dtype == "u2" else 255
+        picture = on_white(picture, maximum)
+        if maximum == 65535 and 0 < required("numpy").atleast_3d(picture)[:, :, :3].max() < _DIM_BELOW:
+            warn(_DIM)
+        picture = to_bgr(picture, maximum)
+    return required("numpy").require(picture, requirements=["C", "W"])
+
+
+def _may_hide_alpha(data: memoryview, header: Header | None) -> bool:
+    """Report whether `decode` may have dropped a file's transparency."""
+    if header is None:
+        return kind_of(data) not in (HEIC, AVIF)
+    return header.format in ("gif", "bmp") or (header.format == "png" and b"tRNS" in bytes(data[: header.start]))
+
+
+def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) -> Any:
+    """Return a picture as BGRA, if Pillow finds a transparent pixel in its file."""
+    np, pillow = required("numpy"), installed("PIL.Image")
+    if pillow is None:
+        return picture
+
+    try:
+        image = pillow.open(io.BytesIO(data))
+        if image.mode[-1] not in "Aa" and "transparency" not in image.info:
+            return picture
+        whole = upright(from_pillow(image.convert("RGBA")), header.orientation if header else 1)
+    except (OSError, ValueError, SyntaxError, pillow.DecompressionBombError):
+        return picture
+
+    if whole.shape[:2] != picture.shape[:2] or whole[:, :, 3].min() == 255:
+        return picture
+    if picture.dtype == "u1":
+        return whole
+
+    colors = [picture] * 3 if picture.ndim == 2 else [picture]  # Pillow has only 8 of their bits
+    return np.dstack([*colors, whole[:, :, 3].astype(np.uint16) * 257])
+
+
+def _warn_of_further_images(data: memoryview, format: str, warn: Warn) -> None:
+    if format == "unknown" and kind_of(data) == "TIFF" and Tiff(data).has_further_page():
+        warn(_PAGES)
+    elif _is_animated(data, format):
+        warn(_ANIMATED)
+
+
+def _is_animated(data: memoryview, format: str) -> bool:
+    if format == "webp":
+        return bytes(data[12:16]) == b"VP8X" and bool(data[20] & 2)
+    if format == "png":
+        return b"\0\0\0\x08acTL" in bytes(data[:_HEAD])
+    if format == "gif":  # each frame has a graphic control extension
+        return len(re.findall(rb"!\xf9\x04....\0[,!]", data, re.DOTALL)) > 1
+    return bytes(data[4:12]) == b"ftypavis"
+
+
+def _warn_of_hdr(data: bytes | memoryview, header: Header | None, warn: Warn) -> None:
+    head = bytes(data[: header.start if header and header.start else _HEAD])
+
+    # With a gain map, the main image is SDR, and the mark belongs to another.
+    if any(mark.search(head) for mark in _HDR_MARKS) and b"\0\0tmap" not in head:
+        warn(_HDR)
+
+
+def jpeg_image(data: bytes, at_least: int | None, warn: Warn) -> Any:
+    """Return a usual JPEG as an upright RGB image of PIL, without an array. None leaves a file to `decode_photo`."""
+    pillow, header = required("PIL.Image"), probe(data)
+    if not header or header.format != "jpeg" or not is_whole(data, header):
+        return None
+
+    try:
+        file = required("PIL.JpegImagePlugin").JpegImageFile(io.BytesIO(data))
+        if at_least:
+            file.draft(None, (at_least, at_least))  # 1/2, 1/4 or 1/8 of each side
+
+        is_huge = pillow.MAX_IMAGE_PIXELS and file.width * file.height > pillow.MAX_IMAGE_PIXELS
+        if is_huge or file.mode not in ("RGB", "L"):
+            return None
+
+        turn = _TURNS.get(header.orientation)
+        image = file.transpose(pillow.Transpose[turn]) if turn else file.copy()
+    except (OSError, ValueError, SyntaxError):
+        return None
+
+    _warn_of_hdr(data, header, warn)
+    image.info = {}  # with its EXIF data, a library would turn it again
+    return image if image.mode == "RGB" else image.convert("RGB")

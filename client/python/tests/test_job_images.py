@@ -1,0 +1,156 @@
+"""A job's function gets an image as a viewer shows it, or a warning."""
+
+from __future__ import annotations
+
+import io
+import random
+import sys
+from typing import Any
+
+import cv2
+import numpy as np
+import pytest
+import tifffile
+from jobs import Folder
+from PIL import Image, ImageOps, PngImagePlugin
+from test_image_files import HEIC, STORED, item_of, tiff
+
+import framedb
+from framedb._encoding.decode import decode
+from framedb._encoding.tiff import Tiff
+from framedb._jobs.caveats import forget_caveats
+from framedb._jobs.frames import read_frames
+
+STROKES = Image.fromarray(np.uint8([[(0, 0, 0, 255), (0, 0, 0, 0)]]).repeat(32, 0).repeat(16, 1))
+DEEP = np.random.default_rng(1).integers(0, 65536, (40, 24, 3), np.uint16)
+PHOTO = Image.fromarray(STORED)
+
+
+def saved(image: Image.Image, format: str, **options: Any) -> bytes:
+    image.save(out := io.BytesIO(), format, **options)
+    return out.getvalue()
+
+
+def rgb_tiff(pixels: Any, **options: Any) -> bytes:
+    tifffile.imwrite(out := io.BytesIO(), pixels, photometric="rgb", **options)
+    return out.getvalue()
+
+
+def planar(pixels: Any, **options: Any) -> bytes:
+    return rgb_tiff(pixels.transpose(2, 0, 1), planarconfig="separate", **options)
+
+
+@pytest.fixture(params=["both", "pillow"])
+def decoders(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if request.param == "pillow":
+        monkeypatch.setitem(sys.modules, "cv2", None)
+
+
+TRANSPARENT = {
+    **{format: saved(STROKES, format) for format in ("PNG", "WEBP", "GIF", "TIFF", "AVIF")},
+    "gray": saved(STROKES.convert("LA"), "PNG"),
+    "palette": saved(STROKES.quantize(), "PNG"),
+    "color key": saved(STROKES.getchannel("A").point(lambda alpha: int(not alpha)), "PNG", transparency=1),
+    "deep PNG": cv2.imencode(".png", np.uint16(STROKES) * 257)[1].tobytes(),
+    "deep TIFF": rgb_tiff(np.uint16(STROKES) * 257),
+    "planar": planar(np.uint16(STROKES) * 257),
+}
+
+
+@pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize("name", TRANSPARENT)
+def test_image_with_transparency_is_put_on_white(name: str) -> None:
+    item = item_of(TRANSPARENT[name])
+    for pixels in (item.numpy(), np.asarray(item.image())):
+        assert np.allclose(pixels[0, [0, -1]], [[0] * 3, [255] * 3], atol=3)
+    assert (item.numpy(native=True)[0, [0, -1], 3] > 127).tolist() == [True, False]
+
+
+def test_image_blends_with_white_unless_it_is_a_live_frame() -> None:
+    data = saved(Image.new("RGBA", (1, 1), (200, 100, 0, 128)), "PNG")
+    assert [frame.numpy().tolist() for frame in read_frames(item_of(data), 0, "")] == [[[[127, 177, 227]]]]
+    assert decode(memoryview(data), "png", 1, 1, True, False).tolist() == [[[0, 100, 200]]]
+
+
+@pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"byteorder": ">", "rowsperstrip": 7}, {"bigtiff": True}, {"tile": (16, 16), "compression": "zlib"}],
+    ids=str,
+)
+def test_tiff_with_deep_planes_has_its_colors(options: dict[str, Any]) -> None:
+    item = item_of(planar(DEEP, **options))
+    assert np.array_equal(item.numpy(native=True), DEEP[:, :, ::-1])
+    assert np.array_equal(item.image(), DEEP >> 8)
+
+
+def test_tiff_directories_survive_any_damage() -> None:
+    files = [planar(DEEP[:2, :2], bigtiff=is_big) for is_big in (False, True)]
+    for rng in map(random.Random, range(2000)):
+        data = bytearray(rng.choice(files)[: rng.randrange(5, 2000)])
+        for _ in range(rng.randrange(6)):
+            data[rng.randrange(4, len(data))] = rng.choice([0, 1, 16, 255])
+
+        Tiff(data).has_further_page()
+        assert not any(list(Tiff(plane).deep_planes()) for plane in Tiff(data).deep_planes())
+
+
+def hdr_png() -> bytes:
+    chunks = PngImagePlugin.PngInfo()
+    chunks.add(b"cICP", bytes([9, 16, 0, 1]))
+    return saved(PHOTO, "PNG", pnginfo=chunks)
+
+
+SEVERAL = {"save_all": True, "append_images": [PHOTO.rotate(180)], "duration": 100}
+CAVEATS = [
+    ("native=True", saved(Image.fromarray(DEEP[:, :, 0] >> 4), "PNG")),
+    ("native=True", rgb_tiff(DEEP >> 4)),
+    ("several pages", saved(PHOTO.copy(), "TIFF", **SEVERAL)),
+    *(("animated", saved(PHOTO.copy(), format, **SEVERAL)) for format in ("WEBP", "GIF", "PNG")),
+    ("HDR", HEIC.replace(b"nclx\0\1\0\x0d", b"nclx\0\x09\0\x12")),
+    ("HDR", hdr_png()),
+    *(("", saved(PHOTO, format)) for format in ("JPEG", "WEBP", "GIF", "PNG", "TIFF")),
+    *(("", data) for data in (HEIC, rgb_tiff(DEEP), tiff({}, {"subfiletype": 1}, (64, 16)))),
+]
+
+
+@pytest.mark.parametrize(("words", "data"), CAVEATS, ids=[words for words, _ in CAVEATS])
+def test_image_warns_of_what_it_loses(words: str, data: bytes, caplog: pytest.LogCaptureFixture) -> None:
+    forget_caveats()
+    item_of(data).image()
+    assert [words in message for message in caplog.messages] == [True] * bool(words)
+
+
+def test_image_warning_comes_once_in_each_run(
+    db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture
+) -> None:
+    folder.put({f"{n}.{format}": saved(PHOTO.copy(), format, **SEVERAL) for n in "ab" for format in ("tiff", "webp")})
+    for version in (1, 2):
+        job = db.job(folder.path, folder.name, fps=0, version=version)
+        job.run(lambda frame: {"n": frame.number})
+        assert job.table()["n"].to_pylist() == [0] * 4
+        assert (caplog.text.count("several pages"), caplog.text.count("animated")) == (version, version)
+
+
+@pytest.mark.parametrize("mode", ["RGB", "L"])
+@pytest.mark.parametrize("orientation", range(1, 9))
+def test_image_of_a_jpeg_needs_no_array(mode: str, orientation: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    exif = Image.Exif()
+    exif[0x0112] = orientation
+    item = item_of(saved(PHOTO.convert(mode), "JPEG", exif=exif))
+
+    with monkeypatch.context() as without:
+        without.setitem(sys.modules, "numpy", None)
+        image = item.image()
+    assert np.array_equal(ImageOps.exif_transpose(image), item.numpy()[:, :, ::-1])
+
+
+def test_image_keeps_at_least_the_given_pixels() -> None:
+    data = saved(PHOTO, "JPEG")
+    assert [item_of(data).image(at_least=n).height for n in (1, 16, 17, 33, 500)] == [8, 16, 32, 64, 64]
+    assert item_of(saved(PHOTO, "PNG")).image(at_least=1).size == PHOTO.size
+
+    with pytest.raises(framedb.InvalidArgumentError, match="at_least"):
+        item_of(data).image(at_least=0)
+    with pytest.raises(framedb.InvalidArgumentError, match="cut off"):
+        item_of(data[:-20]).image(at_least=1)
