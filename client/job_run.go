@@ -27,7 +27,7 @@ const maxJobWorkers = 1024
 type JobOptions struct {
 	// Folder is the prefix of the inputs' keys, such as "docs/". Empty means the whole bucket.
 	Folder string
-	// Kind, if not empty, selects images, videos or audio files by their extensions.
+	// Kind, if not empty, selects images, videos, audio files or tables by their extensions.
 	Kind wire.FileKind
 	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
 	Include []string

@@ -2302,7 +2302,7 @@ paths:
       parameters:
       - {name: after, in: query, description: BUCKET/KEY of the last item that was received, schema: {type: string}}
       - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
-      - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio]}}
+      - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio, table]}}
       - {name: partial, in: query, description: 'also the partial results of inputs that have no whole one, of a job on rows or frames', schema: {type: boolean}}
       - {name: missing_inputs, in: query, description: also the results whose inputs are gone, schema: {type: boolean}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one, unless `after` is given', schema: {type: boolean, default: true}}
@@ -3899,7 +3899,7 @@ components:
         name: {type: string}
         folder: {type: string, description: the prefix of the inputs' keys}
         directory: {type: string, description: 'the path that the folder shows, for a job on a directory'}
-        kind: {enum: [image, video, audio]}
+        kind: {enum: [image, video, audio, table]}
         include: {type: array, description: 'of the last run; the counts cover what it, kind and exclude select', items: {type: string}}
         exclude: {type: array, items: {type: string}}
         version: {type: string}

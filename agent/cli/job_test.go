@@ -191,7 +191,7 @@ func testJobRefusals(fx jobFixture) {
 		"cat":                          "then --",
 		"--":                           "then the command",
 		"wc -w":                        "put -- before the command",
-		"--kind photo -- cat":          "give image, video or audio",
+		"--kind photo -- cat":          "give image, video, audio or table",
 		"-j 0 -- cat":                  "--workers 0",
 		"-j 9999 -- cat":               "1 to 1024",
 		"--content-type json -- cat":   "such as text/plain",

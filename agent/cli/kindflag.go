@@ -19,8 +19,8 @@ func (k *kindFlag) Set(text string) error {
 
 // addKindFlag adds --kind. action begins its help, as in "process only".
 func addKindFlag(cmd *cobra.Command, kind *wire.FileKind, action string) {
-	cmd.Flags().Var((*kindFlag)(kind), "kind", action+" the files of this kind, by their extensions: image, video or audio")
+	cmd.Flags().Var((*kindFlag)(kind), "kind", action+" the files of this kind, by their extensions: image, video, audio or table")
 
-	kinds := []cobra.Completion{string(wire.KindImage), string(wire.KindVideo), string(wire.KindAudio)}
+	kinds := []cobra.Completion{string(wire.KindImage), string(wire.KindVideo), string(wire.KindAudio), string(wire.KindTable)}
 	must(cmd.RegisterFlagCompletionFunc("kind", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp)))
 }

@@ -10,13 +10,15 @@ const (
 	// KindVideo leaves out the previews that cameras write as .LRV and .LRF.
 	KindVideo FileKind = "video"
 	KindAudio FileKind = "audio"
+	// KindTable has the files that a job on rows reads, also compressed ones. It leaves out .txt.
+	KindTable FileKind = "table"
 )
 
 // Validate returns an ErrInvalidArgument that lists the kinds. It accepts the zero value.
 func (k FileKind) Validate() error {
 	switch k {
-	case "", KindImage, KindVideo, KindAudio:
+	case "", KindImage, KindVideo, KindAudio, KindTable:
 		return nil
 	}
-	return Errorf(CodeInvalidArgument, "%.100q is not a kind of file: give image, video or audio", string(k))
+	return Errorf(CodeInvalidArgument, "%.100q is not a kind of file: give image, video, audio or table", string(k))
 }

@@ -24,7 +24,7 @@ const memberTimeout = 5 * time.Second
 // activeKey names a coordinator. Workers whose tokens or selections allow different objects have one each.
 type activeKey struct {
 	ID
-	scope, selection, version string
+	scope, selection, version, rowOptions string
 }
 
 // joinRequest is a notes.JoinRequest whose definition has been read.
@@ -101,7 +101,7 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 	defer admission.Unlock()
 
 	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
-	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version}
+	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version, join.Definition.RowOptions}
 	live := s.withLiveOwners(members)
 
 	for _, c := range s.coordinatorsOf(id) {

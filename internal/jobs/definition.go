@@ -24,6 +24,8 @@ const (
 	framesFormat = "framedb-job-2"
 	// format8 is that of a job which only agents of data format 8 understand, such as one with a kind.
 	format8 = "framedb-job-3"
+	// format10 is the same for data format 10.
+	format10 = "framedb-job-4"
 	// maxFormer is how many superseded versions a definition remembers.
 	maxFormer = 500
 )
@@ -50,6 +52,8 @@ type definition struct {
 	// Rows holds for all versions, or for none. Parts is true from the first worker on that may save parts.
 	Rows  bool `json:"rows,omitempty"`
 	Parts bool `json:"parts,omitempty"`
+	// RowOptions is a hash of those of the last run, or empty. Unlike the version, it does not concern saved answers.
+	RowOptions string `json:"row_options,omitempty"`
 	// ReadsSource is true once a result depends on the first input of the job's chain.
 	ReadsSource bool `json:"reads_source,omitempty"`
 }
@@ -70,6 +74,9 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 	d := definition{Format: definitionFormat, Name: name, Folder: hello.Folder, JobSelection: hello.JobSelection}
 	d.Version = cmp.Or(hello.Version, jobwire.DefaultVersion)
 	d.Rows = hello.Rows
+	if hello.RowOptions != "" {
+		d.RowOptions = objects.SumOf([]byte(hello.RowOptions)).String()
+	}
 	if d.Folder != "" && !strings.HasSuffix(d.Folder, "/") {
 		d.Folder += "/"
 	}
@@ -95,7 +102,7 @@ func definitionOf(name wire.JobName, hello *jobwire.Hello) (definition, error) {
 // isSameWork reports whether the workers of both definitions do the same.
 func (d *definition) isSameWork(other *definition) bool {
 	return d.Folder == other.Folder && d.Version == other.Version && isSameFrames(d.Frames, other.Frames) && d.Rows == other.Rows &&
-		selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
+		d.RowOptions == other.RowOptions && selectionKey(d.JobSelection) == selectionKey(other.JobSelection)
 }
 
 // selecting returns a copy with another selection.
@@ -183,7 +190,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 	for {
 		stored, err := b.definition(ctx, id.Name)
 		next := stored.withVersion(wanted.Version)
-		next.JobSelection, next.Frames = wanted.JobSelection, wanted.Frames
+		next.JobSelection, next.Frames, next.RowOptions = wanted.JobSelection, wanted.Frames, wanted.RowOptions
 		next.Parts = next.Parts || wanted.Parts
 		next.Format = next.format()
 		next.Stopped = ""
@@ -262,6 +269,9 @@ func (b bucket) confirm(ctx context.Context, id ID, wanted definition) (definiti
 		return wanted, err
 	case stored.Version != wanted.Version:
 		return wanted, errSuperseded(id, wanted.Version, stored.Version)
+	case stored.RowOptions != wanted.RowOptions:
+		return wanted, wire.InField("rows", wire.Errorf(wire.CodeConflict,
+			"a later run of job %s reads its tables with other options: give all workers the same, or use two job names", id.Name))
 	}
 
 	wanted.Former, wanted.FormerFrames = stored.Former, stored.FormerFrames

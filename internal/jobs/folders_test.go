@@ -67,7 +67,7 @@ func realFolderHasOtherKinds(fx *fixture) {
 		fx.t.Errorf("got %d results and %v for the kind video, want that of IMG_1.MOV", len(items), err)
 	}
 
-	fx.connect("corpus/other", selecting(wire.JobSelection{Kind: "photo"})).refused("kind", "give image, video or audio")
+	fx.connect("corpus/other", selecting(wire.JobSelection{Kind: "photo"})).refused("kind", "give image, video, audio or table")
 	fx.connect("corpus/other", selecting(wire.JobSelection{Kind: wire.KindAudio})).refused("folder", "Left out: 2 .jpg, 2 .xml")
 }
 

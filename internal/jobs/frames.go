@@ -46,6 +46,8 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 
 func (d *definition) format() string {
 	switch {
+	case d.Kind == wire.KindTable, d.RowOptions != "":
+		return format10
 	case d.Kind != "", d.Parts, d.ReadsSource:
 		return format8
 	case d.Frames != nil:

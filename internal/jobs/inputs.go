@@ -16,6 +16,7 @@ import (
 const (
 	metaInput   = "job-input"              // the checksum of the input
 	metaVersion = recording.MetaJobVersion // of the job
+	metaRows    = "job-rows"               // definition.RowOptions, unless that is empty
 	metaLinked  = "job-linked"             // of a result: present if its input, or the source of that, was a linked file
 	metaRead    = "job-read"               // of a result: "local" or "remote"; absent for a bucket in a store
 )
@@ -228,7 +229,19 @@ func (d *definition) isCurrent(outcome, input *bodies.Entry) bool {
 // isFor reports whether a result or a failure is for the input's content and the job's version.
 // A damaged object has no metadata, so it is not.
 func (d *definition) isFor(outcome, input *bodies.Entry) bool {
-	return outcome != nil && !outcome.Damaged && outcome.User[metaVersion] == d.Version && hasBasis(outcome, input)
+	return outcome != nil && d.hasMade(outcome) && hasBasis(outcome, input)
+}
+
+// hasMade is the part of isFor that needs no input.
+func (d *definition) hasMade(outcome *bodies.Entry) bool {
+	return !outcome.Damaged && outcome.User[metaVersion] == d.Version && outcome.User[metaRows] == d.RowOptions
+}
+
+// noteRowOptions adds to the metadata of a result or a failure.
+func (d *definition) noteRowOptions(user map[string]string) {
+	if d.RowOptions != "" {
+		user[metaRows] = d.RowOptions
+	}
 }
 
 // sumOf returns the zero checksum for a damaged input. Its result is thus left out, and it fails by name.

@@ -71,7 +71,7 @@ func (o *orphanFinder) isOrphan(ctx context.Context, result *bodies.Entry) (bool
 	}
 
 	for i, step := range o.steps {
-		if result.Damaged || result.User[metaVersion] != step.Version {
+		if !step.hasMade(result) {
 			break
 		}
 

@@ -61,6 +61,12 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	if err == nil && hello.Kind != "" {
 		err = s.cfg.Features.Require(feature.SQLite, "kind", "kind")
 	}
+	if err == nil && hello.Kind == wire.KindTable {
+		err = s.cfg.Features.Require(feature.Checkpoints, "kind", "the kind table")
+	}
+	if err == nil && hello.RowOptions != "" {
+		err = s.cfg.Features.Require(feature.Checkpoints, "rows", "an option in rows")
+	}
 	if err == nil && hello.MaxOutageMS > 0 {
 		err = s.cfg.Features.Require(feature.SQLite, "max_outage", "max_outage")
 	}

@@ -120,6 +120,7 @@ func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies
 	opts.Old, _ = bodies.ParseName(t.OldResult) // the zero name if there is none
 	opts.ContentType = contentType
 	opts.User = map[string]string{metaVersion: w.definition.Version}
+	w.definition.noteRowOptions(opts.User)
 	inputBasis().write(opts.User, t)
 	if t.HasReadSource {
 		sourceBasis().write(opts.User, t.Source)

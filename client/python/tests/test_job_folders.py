@@ -68,7 +68,7 @@ def test_first_run_finishes_the_images_among_annotations(
     assert len(images.sample()) == len(list(images.results())) == 3
     assert list(db.job(folder.path, folder.name, kind="video").results()) == []
 
-    with pytest.raises(framedb.InvalidArgumentError, match='give "image", "video" or "audio"'):
+    with pytest.raises(framedb.InvalidArgumentError, match='give "image", "video", "audio" or "table"'):
         db.job(folder.path, folder.name, kind="images")  # type: ignore[call-overload]
 
 

@@ -37,9 +37,12 @@ const FeaturePrefetch = "prefetch"
 // FeatureMissingInputs means that the agent knows missing_inputs and scan, in a request for results.
 const FeatureMissingInputs = "missing_inputs"
 
+// FeatureRowOptions means that the agent knows row_options.
+const FeatureRowOptions = "row_options"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
 const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
-	"," + FeatureOutage + "," + FeatureMissingInputs
+	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

@@ -24,7 +24,27 @@ func KindOf(name string) wire.FileKind {
 		"wav", "wma":
 		return wire.KindAudio
 	}
+
+	if isTable(strings.ToLower(path.Base(name))) {
+		return wire.KindTable
+	}
 	return ""
+}
+
+// isTable leaves out the files that describe a data set of Hugging Face, and those with which Excel locks a workbook.
+func isTable(base string) bool {
+	switch base {
+	case "dataset_dict.json", "dataset_info.json", "dataset_infos.json", "state.json":
+		return false
+	}
+
+	switch extension := path.Ext(base); extension {
+	case ".arrow", ".feather", ".parquet", ".xlsx":
+		return !strings.HasPrefix(base, "~$")
+	case ".gz", ".xz", ".zst":
+		base = strings.TrimSuffix(base, extension)
+	}
+	return slices.Contains([]string{".csv", ".json", ".jsonl", ".jsonlines", ".ndjson", ".tab", ".tsv"}, path.Ext(base))
 }
 
 // HasKind reports whether a kind selects a name.

@@ -12,7 +12,11 @@ func TestKindGoesByTheExtensionInAnyCase(t *testing.T) {
 		wire.KindImage: {"DCIM/100APPLE/IMG_0001.HEIC", "a.Jpeg", "scan.tiff", "clip.mp4.png"},
 		wire.KindVideo: {"IMG_0001.MOV", "GX010001.MP4", "AVCHD/00000.MTS", "webcam.mjpeg"},
 		wire.KindAudio: {"memo.m4a", "talk.WAV"},
-		"":             {"DSC_0001.NEF", "IMG_0002.DNG", "GL010001.LRV", "GX010001.THM", "IMG_0001.AAE", "a.jpg.xmp", "jpg", "a.jpg/README"},
+		wire.KindTable: {"a.CSV", "train/00.jsonl.zst", "a.json.xz", "a.xlsx", "a.parquet"},
+		"": {
+			"a.txt", "a.tar.gz", "a.jpg.gz", "sub/~$a.xlsx", "train/dataset_info.json",
+			"DSC_0001.NEF", "IMG_0002.DNG", "GL010001.LRV", "GX010001.THM", "IMG_0001.AAE", "a.jpg.xmp", "jpg", "a.jpg/README",
+		},
 	} {
 		for _, name := range names {
 			if got := objectdir.KindOf(name); got != kind {

@@ -309,7 +309,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         `folder` begins with a bucket, or with the name of a set of buckets. The results are in that bucket, below
         "results/NAME/". A new `version` processes everything again. Nothing is stored before `Job.run`.
 
-        `kind` selects objects by their extensions: "image", "video" or "audio". `include` selects by one or more
+        `kind` selects by extension: "image", "video", "audio" or "table". `include` selects by one or more
         patterns, such as "*.txt", and `exclude` leaves some out. They apply to what this handle processes and reads.
 
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from .inputs.parts import PartKind
 
 T = TypeVar("T")
-Kind = Literal["image", "video", "audio"]
+Kind = Literal["image", "video", "audio", "table"]
 
 _log = logging.getLogger("framedb")
 
@@ -187,7 +187,7 @@ class Job:
         if not isinstance(version, (str, int)) or version == "":
             raise invalid("version", f'{version!r:.100} is not a version: give a text, such as "minilm-2"')
         if kind is not None and kind not in get_args(Kind):
-            raise invalid("kind", f'{kind!r:.100} is not a kind of file: give "image", "video" or "audio"')
+            raise invalid("kind", f'{kind!r:.100} is not a kind of file: give "image", "video", "audio" or "table"')
 
         self.name, self.version, self.kind = name, str(version), kind
         self._has_version = not isinstance(version, _DefaultVersion)
