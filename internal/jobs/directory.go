@@ -19,8 +19,11 @@ func (s *Service) isOnDirectory(job *storedJob) bool {
 
 // pathsFor returns session.Job.PathOf. A narrow token sees no origins.
 func (s *Service) pathsFor(w Worker, d *definition) func(objects.Key) string {
+	if d.Folder != dirbucket.Folder || w.Scope.Narrow {
+		return nil
+	}
 	bucket, found := s.cfg.View().Persistent(w.Job.Bucket)
-	if !found || w.Scope.Narrow {
+	if !found {
 		return nil
 	}
 
