@@ -271,5 +271,5 @@ func (s *Service) claimInAny(id ID, wanted definition, members []*wire.Persisten
 
 // isVerdict reports whether an error is about the job itself, so that waiting cannot help.
 func isVerdict(err error) bool {
-	return err != nil && !notes.IsPassing(err) && slices.Contains([]string{"name", "version", "folder", "include", "bucket"}, wire.AsError(err).Field)
+	return err != nil && !notes.IsPassing(err) && slices.Contains([]string{"name", "version", "folder", "include", "bucket", "rows"}, wire.AsError(err).Field)
 }
