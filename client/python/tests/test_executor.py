@@ -232,6 +232,14 @@ def test_slots_are_filled_from_many_small_files(inputs: Numbered) -> None:
     assert inputs.answers() == list(range(16))
 
 
+@only("unordered frames")
+def test_batches_stay_full_while_videos_decode_at_once(inputs: Numbered) -> None:
+    inputs.fill(192, objects=4)
+    sizes = set()
+    inputs.run(lambda frames: sizes.add(len(frames)) or list(map(answer, frames)), batch=8, workers=4)
+    assert (sizes, inputs.answers()) == ({8}, list(range(192)))
+
+
 @pytest.mark.parametrize(("hard", "out"), [(1024, "40\n"), (64, "")])
 def test_workers_get_their_descriptors_or_an_error(folder: Folder, hard: int, out: str) -> None:
     folder.fill(40)

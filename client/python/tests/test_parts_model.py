@@ -59,10 +59,11 @@ def function(part):
     os.write(log, f"{name} {call}\\n".encode())
     return {"name": name, "call": call}
 
+options = {"workers": workers, "prepare": rng.choice([None, lambda part: part])}
 if kind == "rows":
-    framedb.job("model/rows/", kind, rows=True).run(function, workers=workers)
+    framedb.job("model/rows/", kind, rows=True).run(function, **options)
 else:
-    framedb.job("model/videos/", kind, fps=0).run(function, workers=workers, ordered=seed % 2 == 0)
+    framedb.job("model/videos/", kind, fps=0).run(function, ordered=seed % 2 == 0, **options)
 """
 
 

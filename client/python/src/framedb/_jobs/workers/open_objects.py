@@ -15,7 +15,7 @@ from ..run import Run
 from .connection import Connection, Lease
 from .part_worker import PartWorker
 
-_MIN_DECODED = 2  # frames that a decoder may be ahead; all decoders together may be a batch ahead
+_MIN_DECODED = 2  # frames that a decoder may be ahead, or else its share of a batch
 
 
 class OpenObjects:
@@ -74,13 +74,18 @@ class OpenObjects:
 
     def _ready_object(self, wait: bool) -> PartWorker | None:
         ready = [owner for owner in self.unread[: self._decoders] if owner.is_ready(self._read_ahead)]
+        queue = self._executor.queue
+        if queue and queue[-1].owner in self.unread and not self._run.batches_span_objects:
+            ready = [owner for owner in ready if owner is queue[-1].owner]  # any other would cut the batch short
+
         if ready:
             return ready[0]
         return self.unread[0] if wait else None
 
     def _read_ahead(self, parts: Generator[Part, None, None]) -> ReadAhead:
         def capacity() -> int:
-            return max(self._run.batch.size // max(len(self.unread), 1), _MIN_DECODED)
+            sharing = max(len(self.unread), 1) if self._run.batches_span_objects else 1
+            return max(self._run.batch.size // sharing, _MIN_DECODED)
 
         return ReadAhead(parts, capacity, self._executor.wake)
 

@@ -98,6 +98,7 @@ class PartLoop(Loop):
             if part is None:
                 if not self._may_open() or not (leases := self._take_more(1)):
                     return bool(objects.unread) or (self._may_open() and self._expects_more())
+                self._turns.note_call(self._connection, leases)
                 objects.open(leases[0])
                 continue
 
