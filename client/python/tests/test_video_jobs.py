@@ -73,8 +73,8 @@ def test_video_job_has_a_row_for_each_result(db: framedb.FrameDB, folder: Folder
 
 def test_video_job_names_what_fails(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
     video = make(tmp_path / "v.mkv").read_bytes()
-    folder.put({"cut": video[: len(video) // 2], **dict.fromkeys(["good", "large", "raises", "text"], video)})
-    ways = {"large": lambda: {"v": np.zeros(40_000)}, "raises": lambda: 1 / 0, "text": lambda: "a"}
+    folder.put({"cut": video[: len(video) // 2], **dict.fromkeys(["good", "large", "raises", "set"], video)})
+    ways = {"large": lambda: {"v": "x" * (8 << 20)}, "raises": lambda: 1 / 0, "set": set}
 
     job = db.job(folder.path, folder.name, fps=1)
     with pytest.raises(framedb.JobFailedError) as failed:
@@ -83,8 +83,8 @@ def test_video_job_names_what_fails(db: framedb.FrameDB, folder: Folder, tmp_pat
     causes = {Path(failure.key).name: failure.message for failure in failed.value.failures}
     assert "the video is cut off" in causes.pop("cut")
     assert causes.pop("raises") == "the frame at 1.000 s: ZeroDivisionError: division by zero"
-    assert "at most 65536" in causes.pop("large")
-    assert "the frame at 1.000 s: result cannot be stored: it has the type str" in causes.pop("text")
+    assert "at most 8388608" in causes.pop("large")
+    assert "the frame at 1.000 s: result cannot be stored: it has the type set" in causes.pop("set")
     assert folder.results() == {"good": [{"position": 1, "meta": {}}]}
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import base64
 import dataclasses
 import datetime
 import enum
 import functools
 import io
 import json
+import operator
 import os
 import re
 import sys
@@ -34,6 +36,7 @@ ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
 FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with its place and its `meta`
 ANSWERS = "application/vnd.framedb.answers+jsonl"  # a line for each row; see answers.py
 SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
+BASE64 = "base64:"  # begins the text for bytes in the `meta` of a frame, whose `bytes` has their places
 _PILLOW = "; library=pillow"  # after the type of a picture
 
 # The entry INDEX of an .npz has the `value` with null in place of each array. `arrays` and `bytes` map the names of the
@@ -119,18 +122,31 @@ def encode_row(row: Any, number: int) -> bytes:
 
 def with_lists(value: Any, place: Place = ()) -> Any:
     """Return a value as JSON holds it, with lists for its arrays. Raises InvalidArgumentError."""
-    parts = _Parts(lists=True)
-    plain = parts.split(value, place)
-    for found in parts.bytes:
+    plain, blobs = split_as_lists(value, place)
+    for found in blobs:
         raise _unstorable(found, "has bytes or a picture, which a row cannot hold", "store them in a job of their own")
-    for part in parts.named.values():
-        warn_of_lost_names(part)
     return plain
 
 
+def split_as_lists(value: Any, place: Place = ()) -> tuple[Any, dict[Place, bytes]]:
+    """Like `with_lists`, but bytes and pictures become None, and are returned by their places."""
+    parts = _Parts(lists=True)
+    plain = parts.split(value, place)
+    for part in parts.named.values():
+        warn_of_lost_names(part)
+    return plain, parts.bytes
+
+
 def as_meta(value: Any) -> dict[str, Any]:
-    """Return what a function has returned for a frame as a dict. Raises InvalidArgumentError."""
-    meta = value if isinstance(value, dict) else with_lists(value)
+    """Return what a function has returned for a live frame as a dict. Raises InvalidArgumentError."""
+    meta = known_meta(value if isinstance(value, dict) else with_lists(value))
+    if meta is None:
+        raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
+    return meta
+
+
+def known_meta(meta: Any) -> dict[str, Any] | None:
+    """Return a dict for a dict and for a list of boxes or labels, and otherwise None."""
     if isinstance(meta, dict):
         return meta
 
@@ -139,7 +155,7 @@ def as_meta(value: Any) -> dict[str, Any]:
             return {"boxes": meta}
         if all(entry.keys() == {"label", "score"} for entry in meta):
             return {"labels": [entry["label"] for entry in meta], "scores": [entry["score"] for entry in meta]}
-    raise _unstorable((), f"has the type {type(value).__name__}", "return a dict or None for a frame")
+    return None
 
 
 def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
@@ -156,7 +172,7 @@ def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
 def _batch_values(returned: Any, remedy: str) -> Iterable[Any]:
     """Return the elements of a list, or the rows of a table. Iterating over a table would give its columns."""
     if library := table_library(returned):
-        return _rows_of_table(returned, library)
+        return rows_of_table(returned, library)
 
     is_other_table = hasattr(type(returned), "columns") or hasattr(type(returned), "__dataframe__")
     is_list = isinstance(returned, Iterable) and not isinstance(returned, (str, bytes, bytearray, Mapping, Set))
@@ -168,7 +184,8 @@ def _batch_values(returned: Any, remedy: str) -> Iterable[Any]:
     return values
 
 
-def _rows_of_table(table: Any, library: str) -> list[dict[str, Any]]:
+def rows_of_table(table: Any, library: str) -> list[dict[str, Any]]:
+    """Return a dict for each row. `library` is that of `table_library`."""
     names = [str(name) for name in (table.schema.names if library == "pyarrow" else table.columns)]
     if len(set(names)) < len(names):
         raise _unstorable((), "is a table with two columns of one name", "rename one")
@@ -432,6 +449,9 @@ def _from_frame_line(line: bytes) -> Any:
     fields = json.loads(line)
     if "time" in fields:
         fields["time"] = parse_time(fields["time"])
+    for place in fields.pop("bytes", ()):
+        text = functools.reduce(operator.getitem, place, fields["meta"])
+        insert_part(fields["meta"], place, base64.b64decode(text.removeprefix(BASE64)))
     return fields
 
 
@@ -461,7 +481,7 @@ def _from_npz(data: bytes, for_table: bool, fields: frozenset[str] | None) -> An
         if part is None:
             entries = entries or from_zip(data)
             part = _from_entry(entries[name], kind, for_table)
-        _insert(value, place, part)
+        insert_part(value, place, part)
     return value
 
 
@@ -487,7 +507,8 @@ def _parts_of(index: dict[str, Any], fields: frozenset[str] | None) -> tuple[tup
     )
 
 
-def _insert(parent: Any, place: Place, part: Any) -> None:
+def insert_part(parent: Any, place: Place, part: Any) -> None:
+    """Put a part back at its place in a value."""
     for step in place[:-1]:
         parent = parent[step]
     parent[place[-1]] = part

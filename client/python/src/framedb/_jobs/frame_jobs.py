@@ -57,7 +57,7 @@ class FrameJob(Job):
     def run(self, function: Callable[[Any], Any], *, ordered: bool = True, **options: Any) -> JobCounts:
         """Call a function for the first frame of each 1/fps of each object that has no result.
 
-        It gets a `JobFrame`, and returns a dict or None. With `batch`, it gets a list of up to that many frames of one
+        It gets a `JobFrame`, and returns any result. With `batch`, it gets a list of up to that many frames of one
         object, and returns a list of the same length. An object's calls follow each other, as a tracker needs.
         With `ordered=False`, `workers` of them run at the same time, and with `prepare` a batch may span objects.
 

@@ -11,8 +11,10 @@ from datetime import datetime, timezone
 from typing import Any
 from urllib.parse import urlencode
 
+from ..._encoding.answers import MAX_ANSWER
 from ..._encoding.boxes import from_detections, is_detections
-from ..._encoding.forms import FRAMES, as_meta, with_lists
+from ..._encoding.forms import FRAMES, Place
+from ..._encoding.frame_values import frame_meta, with_texts
 from ..._errors import InvalidArgumentError, NotFoundError, UnavailableError
 from ..._transport.client import path
 from ..._values import meta_text, parse_time
@@ -25,7 +27,7 @@ from .parts import Part
 
 _log = logging.getLogger("framedb")
 
-_MAX_META = 64 << 10  # bytes of JSON
+_MAX_META = 64 << 10  # bytes of JSON, for a frame of a recording
 _MIN_GAP = 1.0  # seconds between two segments that do not follow each other
 _PATIENCE = 60  # seconds for an answer of the agent
 _MARGIN = 30  # seconds around a segment, so that a stage's gap shows even if little of it lies within
@@ -110,20 +112,25 @@ class FrameParts:
 
     def _line(self, frame: JobFrame, value: Any) -> bytes:
         """Return a line as a stage's: `recording.AppendResult` writes those, and their readers rely on the start."""
-        meta = as_meta(value)
+        meta = dict(frame_meta(value))
         if (boxes := meta.get("boxes")) is not None:
             meta = {**meta, "boxes": from_detections(boxes) if is_detections(boxes) else boxes}
             meta.setdefault("boxes_size", frame.size)
 
+        limit = MAX_ANSWER if frame.time is None else _MAX_META
+        places: list[Place] = []
         try:
-            text = meta_text(meta, _MAX_META)
-        except InvalidArgumentError:  # it may have dataclasses or dates
-            text = meta_text(with_lists(meta), _MAX_META)
+            text = meta_text(meta, limit)
+        except InvalidArgumentError:  # it may have dataclasses, dates, bytes or images
+            meta, places = with_texts(meta)
+            text = meta_text(meta, limit)
 
         head: dict[str, Any] = {"position": frame.position}
         if frame.time is not None:
             head = {"time": _time_text(frame.time), "source": f"{self._name}.{frame.source}", "origin": frame.source}
             head |= {"origin_id": f"{frame.source}-{round(frame.time * 1000)}", "version": self._version}
+        if places:
+            head["bytes"] = places
         return f'{_to_json(head)[:-1]},"meta":{text}}}'.encode()
 
 
