@@ -20,25 +20,28 @@ import framedb
 from framedb._encoding import lines
 from framedb._jobs.checkpoints.hashtable import HashTable
 from framedb._jobs.inputs.records import read_records
+from framedb._jobs.inputs.row_options import RowOptions
 
 ROWS = [{"id": "1", "prompt": "Grüße, du"}, {"id": "2", "prompt": 'say "hi"\ntwice'}, {"id": "3", "prompt": ""}]
 CSV = 'id,prompt\n1,"Grüße, du"\n2,"say ""hi""\ntwice"\n3,\n'
 JSONL = "".join(json.dumps(row, ensure_ascii=False) + "\n" for row in ROWS)
 
 
-def numbered(name: str, data: bytes | str, warnings: list[str] | None = None) -> list[tuple[int, lines.Record]]:
+def numbered(
+    name: str, data: bytes | str, warnings: list[str] | None = None, **options: str
+) -> list[tuple[int, lines.Record]]:
     data = data.encode() if isinstance(data, str) else data
     fields = {"key": name, "size": len(data), "bucket": "b", "checksum": "", "inline": True}
     item = framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
     try:
-        return list(read_records(item, ([] if warnings is None else warnings).append))
+        return list(read_records(item, ([] if warnings is None else warnings).append, RowOptions(**options)))
     finally:
         item._release()
 
 
-def read(name: str, data: bytes | str, warnings: list[str] | None = None) -> list[Any]:
+def read(name: str, data: bytes | str, warnings: list[str] | None = None, **options: str) -> list[Any]:
     """Return the fields of each row, or its line and its fault."""
-    records = numbered(name, data, warnings)
+    records = numbered(name, data, warnings, **options)
     assert all(first < second for (first, _), (second, _) in itertools.pairwise(records))
     return [(record.line, record.fault) if record.fault else record.fields for _, record in records]
 
@@ -132,7 +135,7 @@ def test_malformed_row_fails_alone_with_its_line(name: str, bad: bytes, fault: s
 @pytest.mark.parametrize(
     ("name", "data", "words"),
     [
-        ("a.json", '[\n{"a": 1}\n]', "not JSON Lines"),
+        ("a.jsonl", '[\n{"a": 1}\n]', "not JSON Lines"),
         ("README.md", "# Prompts", "not JSONL, CSV"),
         ("a.csv", b"PK\3\4", "workbook"),
         ("a.csv", "a,b,a\n1,2,3", "column 'a' twice"),

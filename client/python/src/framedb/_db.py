@@ -267,7 +267,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
-        rows: Literal[True],
+        rows: Literal[True] | dict[str, str],
         fields: str | Sequence[str] | None = ...,
     ) -> RowJob: ...
 
@@ -298,7 +298,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         fps: float | None = None,
         size: str | None = None,
         resume: bool = True,
-        rows: bool = False,
+        rows: bool | dict[str, str] = False,
         fields: str | Sequence[str] | None = None,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
@@ -322,23 +322,25 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         With `fps`, the objects are videos or pictures, and the function gets their frames: so many a second, or all
         for 0. `size`, such as "640x360", scales them. Both belong to the version. With `resume=False`, a video
         starts again after an error or an interruption, so that a tracker or a counter sees all its frames in a row.
-        With `rows`, they are tables in JSONL, CSV, TSV or Parquet, or an earlier job's results, and it gets their rows.
+        With `rows`, they are tables, such as JSONL, CSV or Parquet, or an earlier job's results, and it gets the rows.
+        `rows={"sheet": NAME}` chooses a workbook's sheet, and `rows={"format": "lines"}` takes each line of a text.
         `fields` gives it only those columns, so that a change of any other costs no call.
         """
         if fps is None and size is not None:
             raise invalid("size", "it scales the frames of a job with fps: give fps too, which may be 0 for all")
         if fps is None and not resume:
             raise invalid("resume", "it applies to the videos of a job with fps: give fps too, or leave it out")
-        if fields is not None and not rows:
+        has_rows = bool(rows) or isinstance(rows, dict)
+        if fields is not None and not has_rows:
             raise invalid("fields", "it selects the columns of a job on rows: give rows=True too")
-        if rows and fps is not None:
+        if has_rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
         client = self._client_for_directories() if names_directory(folder) else self._client
         if fps is not None:
             return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size, resume=resume)
-        if rows:
-            return RowJob(client, folder, name, version, include, exclude, kind, fields=fields)
+        if has_rows:
+            return RowJob(client, folder, name, version, include, exclude, kind, fields=fields, rows=rows)
         return Job(client, folder, name, version, include, exclude, kind)
 
     def _client_for_directories(self) -> Client:
@@ -643,7 +645,7 @@ def job(
     kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
-    rows: Literal[True],
+    rows: Literal[True] | dict[str, str],
     fields: str | Sequence[str] | None = ...,
 ) -> RowJob: ...
 
@@ -674,7 +676,7 @@ def job(
     fps: float | None = None,
     size: str | None = None,
     resume: bool = True,
-    rows: bool = False,
+    rows: bool | dict[str, str] = False,
     fields: str | Sequence[str] | None = None,
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""

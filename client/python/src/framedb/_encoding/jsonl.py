@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from typing import Any
 
 from .._errors import InvalidArgumentError
 from .lines import FENCE, Lines, MalformedError, Record, has_undecoded_bytes
@@ -36,6 +37,14 @@ def read_jsonl(lines: Lines) -> Iterator[Record]:
 
 
 def _record(text: str, line: int) -> Record:
+    fields = parse_row(text)
+    if type(fields) is not dict:
+        raise MalformedError('it is not an object, such as {"prompt": "Hello"}')
+    return Record(fields, line)
+
+
+def parse_row(text: str) -> Any:
+    """Return the one value of a text without white space around it. Raises MalformedError."""
     if not text.isascii() and has_undecoded_bytes(text):
         raise MalformedError("it is not UTF-8: save the file in that encoding")
 
@@ -48,6 +57,4 @@ def _record(text: str, line: int) -> Record:
 
     if end < len(text):
         raise MalformedError(f"it is not JSON (it goes on after character {end})")
-    if type(fields) is not dict:
-        raise MalformedError('it is not an object, such as {"prompt": "Hello"}')
-    return Record(fields, line)
+    return fields

@@ -7,6 +7,7 @@ import io
 import re
 import zlib
 from collections import deque
+from collections.abc import Iterator
 from typing import IO, Any, NamedTuple
 
 from .._errors import InvalidArgumentError
@@ -95,21 +96,44 @@ class Lines:
             size -= len(line)
         return list(self._returned)
 
+    def read_text(self, size: int) -> str:
+        """Return up to this many characters, for a format whose rows are not lines. Its reader sets `number`."""
+        return self._read_piece(size)
+
+    def count_skipped(self, characters: int) -> None:
+        """Count a part of a row that is too long. Raises InvalidArgumentError once there are too many."""
+        self._skipped += characters
+        if self._skipped > _MAX_SKIPPED:
+            message = f"line {self.number}: {TOO_LARGE}, by so much that the rest of the file is not read"
+            raise InvalidArgumentError(message, remedy="split it")
+
     def close(self) -> None:
         """Close the file too."""
         self._text.close()
 
     def _skip_rest(self) -> None:
         while (piece := self._read_piece()) and not piece.endswith("\n"):
-            self._skipped += len(piece)
-            if self._skipped > _MAX_SKIPPED:
-                message = f"line {self.number}: {TOO_LARGE}, by so much that the rest of the file is not read"
-                raise InvalidArgumentError(message, remedy="split it")
+            self.count_skipped(len(piece))
 
-    def _read_piece(self) -> str:
+    def _read_piece(self, size: int = 0) -> str:
         try:
-            return self._text.readline(MAX_ROW + 1)
+            return self._text.read(size) if size else self._text.readline(MAX_ROW + 1)
         except (EOFError, zlib.error, UnicodeError, OSError) as e:
             if getattr(e, "errno", None):
                 raise
             raise InvalidArgumentError(f"the file is damaged or cut off near line {max(self.number, 1)} ({e})") from e
+
+
+def read_plain_lines(lines: Lines) -> Iterator[Record]:
+    """Yield each line in the field `text`. A blank line only takes its number."""
+    while True:
+        try:
+            line = lines.read()
+            if not line:
+                return
+            if has_undecoded_bytes(line):
+                raise MalformedError("it is not UTF-8: save the file in that encoding")
+            record = Record({"text": line.removesuffix("\n")}, lines.number) if line.strip() else SKIPPED_RECORD
+        except MalformedError as e:
+            record = Record(None, lines.number, str(e))
+        yield record

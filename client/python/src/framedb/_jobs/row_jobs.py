@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, invalid
+from .inputs.row_options import NO_OPTIONS, RowOptions
 from .job import Job, JobCounts
 from .row import JobRow
 from .wire import Message
@@ -25,8 +26,12 @@ class RowJob(Job):
     """
 
     _has_parts = True
+    _row_options = NO_OPTIONS
 
-    def __init__(self, *arguments: Any, fields: str | Iterable[str] | None = None, **named: Any) -> None:
+    def __init__(
+        self, *arguments: Any, fields: str | Iterable[str] | None = None, rows: Any = True, **named: Any
+    ) -> None:
+        self._row_options = RowOptions.of(rows)
         self._selected_fields = None if fields is None else _names(fields)
         super().__init__(*arguments, **named)
 
@@ -60,10 +65,10 @@ class RowJob(Job):
     def _part_kind(self) -> PartKind:
         from .inputs.row_parts import RowParts
 
-        return RowParts(self.name, self._selected_fields)
+        return RowParts(self.name, self._selected_fields, self._row_options)
 
     def _hello(self) -> Message:
-        return {**super()._hello(), "rows": True}
+        return {**super()._hello(), "rows": True, "row_options": self._row_options.text()}
 
 
 def _names(given: Any) -> tuple[str, ...]:

@@ -32,6 +32,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("kind")
     if hello.get("rows") and not has_feature(response, "parts"):
         raise older_agent("rows")
+    if hello.get("row_options") and not has_feature(response, "row_options"):
+        raise older_agent("rows")
     if "frames" in hello and not has_feature(response, "frames"):
         raise older_agent("fps")
     if hello.get("no_prefetch") and not has_feature(response, "prefetch"):

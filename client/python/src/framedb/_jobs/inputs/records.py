@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import gzip
+import re
 import zlib
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import PurePosixPath
@@ -11,22 +12,31 @@ from typing import IO, Any, cast
 
 from ..._encoding import forms
 from ..._encoding.answers import decode_answer
+from ..._encoding.arrow_rows import ARROW_FILE, ARROW_STREAM, read_arrow
+from ..._encoding.compressed import unpacked
 from ..._encoding.delimited import DelimitedReader
+from ..._encoding.json_array import read_json_array
 from ..._encoding.jsonl import read_jsonl
-from ..._encoding.lines import MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, Record
+from ..._encoding.lines import MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, Record, read_plain_lines
+from ..._encoding.placeholders import refuse_placeholder
+from ..._encoding.sheet import read_sheet
 from ..._errors import InvalidArgumentError
 from ..._optional import required
 from ..item import JobItem
+from .row_options import NO_OPTIONS, RowOptions
 
 _GZIP, _PARQUET = b"\x1f\x8b", b"PAR1"
-_WORKBOOKS = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
+_ZIP, _OLD_WORKBOOK = b"PK\3\4", b"\xd0\xcf\x11\xe0"
+_COMPRESSION = re.compile(r"\.(gz|xz|zst)$")
 _JSONL, _CSV, _TSV = (".jsonl", ".ndjson", ".jsonlines"), (".csv",), (".tsv", ".tab")
 _VALUES = (forms.JSON, forms.JSON5, forms.NPZ, forms.NOTHING)
 _MAX_BATCH = 1024  # rows of Parquet that are Python's objects at the same time
 _MAX_UNPACKED = 4 * MAX_ROW  # bytes that the dictionaries of Parquet may add to a batch
 
 
-def read_records(item: JobItem, warn: Callable[[str], None]) -> Iterator[tuple[int, Record]]:
+def read_records(
+    item: JobItem, warn: Callable[[str], None], options: RowOptions = NO_OPTIONS
+) -> Iterator[tuple[int, Record]]:
     """Yield the number and the record of each row. Raises Error where the rest of the object cannot be read."""
     form = forms.form_of(item.content_type)
 
@@ -40,7 +50,7 @@ def read_records(item: JobItem, warn: Callable[[str], None]) -> Iterator[tuple[i
             elif form in _VALUES and "job-input" in item.meta:
                 yield from enumerate(_of_result(item.value()))
             else:
-                records = enumerate(_of_file(item, file, warn))
+                records = enumerate(_of_file(item, file, warn, options))
                 yield from ((number, record) for number, record in records if record is not SKIPPED_RECORD)
         except InvalidArgumentError:
             raise
@@ -63,30 +73,53 @@ def _of_line(form: str, line: bytes) -> Record:
     return Record({name: value[name] for name in ("origin", "time", "position") if name in value} | value["meta"])
 
 
-def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None]) -> Iterator[Record]:
+def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None], options: RowOptions) -> Iterator[Record]:
     head = _head_of(file)
+    if head:
+        refuse_placeholder(head)
+
     if head.startswith(_PARQUET):
         yield from _of_parquet(item)
-        return
+    elif head.startswith((ARROW_FILE, ARROW_STREAM)):
+        yield from read_arrow(item.unguarded_path, head)
+    elif head.startswith(_ZIP):
+        yield from read_sheet(file, options.sheet, warn)
+    else:
+        file, head = _as_text(file, head)
+        with contextlib.closing(Lines(file, head)) as lines:
+            yield from read_plain_lines(lines) if options.format else _of_text(item, lines, head, warn)
+
+
+def _as_text(file: IO[bytes], head: bytes) -> tuple[IO[bytes], bytes]:
+    """Return a file and its first bytes without their compression."""
     if head.startswith(_GZIP):
         file = cast("IO[bytes]", gzip.GzipFile(fileobj=file))
         head = _head_of(file)
-    if head.startswith(_WORKBOOKS):
-        raise InvalidArgumentError("it is a workbook or an archive", remedy="save each sheet as CSV, or unpack it")
+    elif stream := unpacked(file, head):
+        file, head = stream, stream.peek()
 
-    with contextlib.closing(Lines(file, head)) as lines:
-        yield from _of_text(item, lines, head, warn)
+    if head.startswith((_ZIP, _OLD_WORKBOOK)):
+        message = "it is a workbook that is old, encrypted or compressed"
+        raise InvalidArgumentError(message, remedy="save it as .xlsx without a password, or as CSV")
+    return file, head
 
 
 def _of_text(item: JobItem, lines: Lines, head: bytes, warn: Callable[[str], None]) -> Iterable[Record]:
-    ending, form = PurePosixPath(item.name.lower().removesuffix(".gz")).suffix, forms.form_of(item.content_type)
+    ending, form = PurePosixPath(_COMPRESSION.sub("", item.name.lower())).suffix, forms.form_of(item.content_type)
+    first = head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1]
+
     if ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
         return DelimitedReader(lines, ending in _TSV, warn)
-    if ending in _JSONL or not head or head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1] in (b"{", b"["):
+    if ending in _JSONL or not head or first == b"{":
         return read_jsonl(lines)
+    if first == b"[" and (ending in (".json", "") or form == forms.JSON):  # logs and Markdown may begin so too
+        return read_json_array(lines)
 
-    remedy = 'give it the ending .jsonl, .csv or .tsv if it is such a table, or leave it out, as with exclude="*.md"'
-    raise InvalidArgumentError("it is not JSONL, CSV, TSV or Parquet", remedy=remedy)
+    remedy = (
+        'give the job kind="table" to leave it out, or rows={"format": "lines"} to read each line of a text. '
+        "A table needs an ending such as .csv or .json"
+    )
+    raise InvalidArgumentError("it is not JSONL, CSV, TSV, a JSON array, Parquet, Arrow or .xlsx", remedy=remedy)
 
 
 def _head_of(file: IO[bytes]) -> bytes:

@@ -15,6 +15,7 @@ from ..item import JobItem
 from ..row import JobRow
 from .parts import Part
 from .records import read_records
+from .row_options import NO_OPTIONS, RowOptions
 
 _log = logging.getLogger("framedb")
 
@@ -25,8 +26,8 @@ class RowParts:
     noun, content_type, is_ordered, survives_changes = "row", ANSWERS, False, True
     is_decoded, resumes = False, True
 
-    def __init__(self, name: str, fields: tuple[str, ...] | None = None) -> None:
-        self._name, self.calls = name, Calls(name, fields)
+    def __init__(self, name: str, fields: tuple[str, ...] | None = None, options: RowOptions = NO_OPTIONS) -> None:
+        self._name, self._options, self.calls = name, options, Calls(name, fields)
         self._guesses: set[str] = set()  # each is logged for the first file only
 
     def is_skipped(self, item: JobItem) -> bool:
@@ -38,7 +39,7 @@ class RowParts:
                 self._guesses.add(guess)
                 _log.warning("job %s: %s: %s", self._name, printable(item.key), guess)
 
-        for number, (fields, line, fault) in read_records(item, warn):
+        for number, (fields, line, fault) in read_records(item, warn, self._options):
             part = Part(JobRow(item, number, fields or {}, line), number, fault)
             part.row = part.argument._fields
             if self.calls.fields and not fault:

@@ -1,0 +1,54 @@
+"""Reads the rows of Arrow's files and streams, as Feather and Hugging Face's `save_to_disk` write them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from .._errors import InvalidArgumentError
+from .._optional import required
+from .lines import MAX_ROW, TOO_LARGE, Record
+
+ARROW_FILE, ARROW_STREAM = b"ARROW1\0\0", b"\xff\xff\xff\xff"
+
+_MAX_BATCH = 1024  # rows that are Python's objects at the same time
+_SHARING = re.compile("dictionary<|_view|run_end_encoded<")  # types in which any number of rows may share one value
+
+
+def read_arrow(path: str, head: bytes) -> Iterator[Record]:
+    """Yield the records. Raises InvalidArgumentError where the file is damaged."""
+    pa = required("pyarrow")
+    try:
+        with pa.OSFile(path) as file:  # a mapped file would kill the process if somebody truncated it
+            if head.startswith(ARROW_FILE):
+                reader = pa.ipc.open_file(file)
+                batches = map(reader.get_batch, range(reader.num_record_batches))
+            else:
+                batches = pa.ipc.open_stream(file)
+
+            for batch in batches:
+                batch.validate(full=True)  # Arrow trusts the offsets in a file
+                yield from _of_batch(batch)
+    except (pa.ArrowException, OSError) as e:
+        raise InvalidArgumentError(f"the Arrow file is damaged or cut off ({e})") from e
+
+
+def _of_batch(batch: Any) -> Iterator[Record]:
+    shares_values = any(_SHARING.search(str(kind)) for kind in batch.schema.types)
+
+    for start in range(0, len(batch), _MAX_BATCH):
+        rows = batch.slice(start, _MAX_BATCH)
+        most = len(rows) * rows.get_total_buffer_size() if shares_values else rows.nbytes
+        if most <= MAX_ROW:
+            yield from map(Record, rows.to_pylist())
+        else:
+            yield from (_of_row(rows.slice(index, 1), shares_values) for index in range(len(rows)))
+
+
+def _of_row(row: Any, shares_values: bool) -> Record:
+    if shares_values or row.nbytes <= MAX_ROW:  # shared values count in `nbytes` of each row
+        (fields,) = row.to_pylist()
+        if sum(len(value) for value in fields.values() if isinstance(value, (str, bytes))) <= MAX_ROW:
+            return Record(fields)
+    return Record(None, fault=TOO_LARGE)
