@@ -35,6 +35,8 @@ type Photo struct {
 	Visible image.Rectangle
 	// Orientation is the EXIF orientation, from 1 to 8.
 	Orientation int
+	// OnWhite takes a fourth channel for alpha, and puts the image on white.
+	OnWhite bool
 }
 
 // ErrNotPhoto is returned when ffmpeg cannot decode a photo.
@@ -82,7 +84,7 @@ func (photo Photo) filters(size image.Point) string {
 	turns := [...]string{1: "null", "hflip", "hflip,vflip", "vflip", "transpose=cclock_flip", "transpose=clock", "transpose=clock_flip", "transpose=cclock"}
 
 	toRGB := "format=rgb24"
-	if photo.Format == PhotoTIFF { // only that may have alpha, which is put on white
+	if photo.OnWhite {
 		toRGB = "format=rgba,split[ground][top];[ground]format=rgb24,lutrgb=255:255:255[white];[white][top]overlay=format=rgb," + toRGB
 	}
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import random
+import struct
 import sys
 from typing import Any
 
@@ -64,6 +65,25 @@ def test_image_with_transparency_is_put_on_white(name: str) -> None:
     for pixels in (item.numpy(), np.asarray(item.image())):
         assert np.allclose(pixels[0, [0, -1]], [[0] * 3, [255] * 3], atol=3)
     assert (item.numpy(native=True)[0, [0, -1], 3] > 127).tolist() == [True, False]
+
+
+@pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize(("other_alpha", "expected"), [(0, [20, 50, 100]), (255, [255, 255, 255])])
+def test_bmp_is_opaque_if_all_its_alpha_is_zero(other_alpha: int, expected: list[int]) -> None:
+    header = struct.pack("<IiiHHI20x4I68x", 124, 2, 1, 1, 32, 3, 0xFF0000, 0xFF00, 0xFF, 0xFF000000)
+    data = struct.pack("<2sI4xI", b"BM", 146, 138) + header + bytes([20, 50, 100, 0, 0, 0, 0, other_alpha])
+    assert item_of(data).numpy()[0, 0].tolist() == expected
+
+
+def test_png_without_any_opaque_pixel_is_white() -> None:
+    assert item_of(saved(Image.new("L", (2, 2)), "PNG", transparency=0)).numpy().min() == 255
+
+
+@pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize("write", [rgb_tiff, planar])
+def test_tiff_with_an_infrared_band_has_its_colors(write: Any) -> None:
+    pixels = np.full((8, 8, 4), (100, 50, 20, 128), np.uint16) * 257
+    assert item_of(write(pixels, extrasamples=["unspecified"])).numpy()[0, 0].tolist() == [20, 50, 100]
 
 
 def test_image_blends_with_white_unless_it_is_a_live_frame() -> None:

@@ -37,7 +37,7 @@ func openEncoded(h images.Header, data []byte) (picture, error) {
 	case images.GIF:
 		bytesPerPixel, decode = 2, gif.Decode // interlaced rows are copied
 	default:
-		bytesPerPixel, decode = 4, bmp.Decode
+		bytesPerPixel, decode = 4, decodeBMP
 	}
 	return picture{Header: h, contentType: "image/" + string(h.Format), memory: pixelsOf(h) * bytesPerPixel, decode: func() (rowReader, error) {
 		img, err := decode(bytes.NewReader(data))

@@ -83,6 +83,7 @@ func (s Scaler) ofObject(ctx context.Context, ffmpeg FFmpeg, data []byte, width 
 	size := image.Pt(p.Width, p.Height)
 	return ofPhoto(ctx, ffmpeg, video.Photo{
 		Format: format, Data: [][]byte{data}, Tile: size, Grid: image.Pt(1, 1), Visible: image.Rectangle{Max: size}, Orientation: p.Orientation,
+		OnWhite: p.needsGround,
 	}, width)
 }
 

@@ -24,6 +24,7 @@ const (
 	tagPlanar       = 284 // 2 if each channel is stored by itself
 	tagTileWidth    = 322
 	tagTileHeight   = 323
+	tagExtraSamples = 338 // 0 if a further channel is not alpha
 )
 
 var (

@@ -91,6 +91,8 @@ def _with_hidden_alpha(picture: Any, data: memoryview, header: Header | None) ->
 
     if whole.shape[:2] != picture.shape[:2] or whole[:, :, 3].min() == 255:
         return picture
+    if image.format == "BMP" and not whole[:, :, 3].any():  # programs leave that byte unused, as in screenshots
+        return picture
     if picture.dtype == "u1":
         return whole
 
