@@ -96,6 +96,13 @@ def test_row_prints_whole_as_a_dict() -> None:
     assert f"{row} {[row]}" == f"{fields} {[fields]}"
 
 
+def test_row_prints_what_the_function_has_changed_and_counts_as_read() -> None:
+    row = framedb.JobRow(None, 0, {"id": 1, "messages": ["question"]})
+    row["messages"].insert(0, "system")
+    assert f"{row}" == "{'id': 1, 'messages': ['system', 'question']}"
+    assert row._read_names == {"id", "messages"}
+
+
 def test_csv_of_one_column_keeps_its_commas() -> None:
     texts = ["Hello, world", "Bye", "One; two, three, four", "Hi, you"]
     assert read("a.csv", "\n".join(["prompt", *texts])) == [{"prompt": text} for text in texts]

@@ -89,4 +89,4 @@ class JobRow(Mapping[str, Any]):
 
     def __repr__(self) -> str:
         """Print all fields as a dict does, because a row or a batch of rows may go into a prompt."""
-        return repr(self._fields)
+        return repr(dict(self))
