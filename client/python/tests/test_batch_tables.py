@@ -38,6 +38,12 @@ def test_batch_refuses_what_has_no_row_for_each_input(returned: Any) -> None:
         check_batch(returned, 1)
 
 
+@pytest.mark.parametrize("returned", ["a", b"a", bytearray(1), {"a": 1}, {"a"}, 1])
+def test_batch_refuses_a_single_value(returned: Any) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match="of the type"):
+        check_batch(returned, 1)
+
+
 @pytest.mark.parametrize("rows", [False, True])
 def test_batch_of_a_job_may_return_a_data_frame(rows: bool, db: framedb.FrameDB, folder: Folder) -> None:
     folder.put({"a.csv": b"text\none\n", "b.csv": b"text\ntwo\n"})

@@ -104,6 +104,18 @@ def test_tiff_with_deep_planes_has_its_colors(options: dict[str, Any]) -> None:
     assert np.array_equal(item.image(), DEEP >> 8)
 
 
+def test_tiff_of_floats_needs_native() -> None:
+    item = item_of(saved(Image.new("F", (2, 2), 0.5), "TIFF"))
+    assert item.numpy(native=True).tolist() == [[0.5, 0.5]] * 2
+    with pytest.raises(framedb.InvalidArgumentError, match="needs native=True"):
+        item.numpy()
+
+
+def test_tiff_parser_gets_no_other_format(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(Tiff, "deep_planes")
+    assert item_of(TRANSPARENT["AVIF"]).image().size == STROKES.size
+
+
 def test_tiff_directories_survive_any_damage() -> None:
     files = [planar(DEEP[:2, :2], bigtiff=is_big) for is_big in (False, True)]
     for rng in map(random.Random, range(2000)):
@@ -129,6 +141,7 @@ CAVEATS = [
     *(("animated", saved(PHOTO.copy(), format, **SEVERAL)) for format in ("WEBP", "GIF", "PNG")),
     ("HDR", HEIC.replace(b"nclx\0\1\0\x0d", b"nclx\0\x09\0\x12")),
     ("HDR", hdr_png()),
+    ("", saved(PHOTO, "JPEG", comment=b"colrnclx\0\x09\0\x10 \0\0tmap")),  # the marks of a gain map
     *(("", saved(PHOTO, format)) for format in ("JPEG", "WEBP", "GIF", "PNG", "TIFF")),
     *(("", data) for data in (HEIC, rgb_tiff(DEEP), tiff({}, {"subfiletype": 1}, (64, 16)))),
 ]
@@ -163,6 +176,17 @@ def test_image_of_a_jpeg_needs_no_array(mode: str, orientation: int, monkeypatch
         without.setitem(sys.modules, "numpy", None)
         image = item.image()
     assert np.array_equal(ImageOps.exif_transpose(image), item.numpy()[:, :, ::-1])
+
+
+def test_image_of_a_cmyk_jpeg_equals_its_array() -> None:
+    item = item_of(saved(Image.new("CMYK", (8, 8), (100, 50, 20, 90)), "JPEG"))
+    assert np.array_equal(item.image(), item.numpy()[:, :, ::-1])
+
+
+def test_image_refuses_a_cut_jpeg_that_pillow_would_pad(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("PIL.ImageFile.LOAD_TRUNCATED_IMAGES", True)
+    with pytest.raises(framedb.InvalidArgumentError, match="cut off"):
+        item_of(saved(PHOTO, "JPEG")[:-20]).image()
 
 
 def test_image_keeps_at_least_the_given_pixels() -> None:

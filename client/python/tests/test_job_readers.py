@@ -123,6 +123,11 @@ def test_export_to_a_directory_has_a_file_for_each_result(db: framedb.FrameDB, f
         later.export(tmp_path, ["value"])
 
 
+def test_export_takes_no_broken_header_for_an_image(tmp_path: Path) -> None:
+    export_files([("a", "application/octet-stream", b"\xff\xd8\xff" + bytes(40))], tmp_path, lambda path: False)
+    assert files_in(tmp_path) == ["a.bin"]
+
+
 @pytest.mark.parametrize("name", ["../a", "b/../a", "b//a", "link/a", "file"])
 def test_export_stays_within_its_directory(name: str, tmp_path: Path) -> None:
     (tmp_path / "out").mkdir()

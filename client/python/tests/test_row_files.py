@@ -103,6 +103,10 @@ def test_row_prints_what_the_function_has_changed_and_counts_as_read() -> None:
     assert row._read_names == {"id", "messages"}
 
 
+def test_csv_of_one_column_keeps_a_cell_that_equals_its_header() -> None:
+    assert read("a.csv", "word\ncat\nword\n") == [{"word": "cat"}, {"word": "word"}]
+
+
 def test_csv_of_one_column_keeps_its_commas() -> None:
     texts = ["Hello, world", "Bye", "One; two, three, four", "Hi, you"]
     assert read("a.csv", "\n".join(["prompt", *texts])) == [{"prompt": text} for text in texts]
