@@ -344,6 +344,7 @@ func (r *round) check(progress wire.JobProgress, mayBlameFine bool) {
 	}
 
 	progress.Reused, job.Reused = 0, 0
+	progress.Drift, job.Drift = "", ""
 	progress.LeftOut, job.LeftOut = "", "" // a file vanishes by getting a hidden name
 	want := wire.JobProgress{Done: int64(len(items)), Failed: int64(len(job.Failures))}
 	if len(open) > 0 || progress != want || job.JobProgress != want {
