@@ -59,6 +59,11 @@ func TestPageFiltersTheResultsOfAModel(t *testing.T) {
 		return results[name], nil
 	})
 	checkDownloadLacksOnlyFailures(b, "#/jobs/"+string(linked.Bucket)+"/photos")
+
+	// Opening a job scans its directory.
+	n.check(os.WriteFile(filepath.Join(dir, "IMG_00.jpg"), []byte("replaced"), 0o644))
+	b.eval("location.hash = " + quoted("#/jobs/"+string(linked.Bucket)+"/detr"))
+	b.waitForText(".job dd", "13 done, 1 left, 6 failed")
 }
 
 // writePhotos returns the result for each picture. Each of 12 streets has a car, and three have a person.
