@@ -234,6 +234,13 @@ def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptu
             job.export("pets/masks/")
         assert not Path("pets/masks").exists()
 
+        for name in ("pets/own.csv", "pets/own.jsonl", "pets/own.parquet"):
+            assert [job.export(name), job.export(name)] == [1, 1]
+            write(name, "keyword,text")
+            with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+                job.export(name)
+            assert Path(name).read_text() == "keyword,text"
+
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("home")
