@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
+import pickle
 import threading
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -99,12 +102,26 @@ def test_row_is_fresh_for_each_attempt(inputs: Numbered, error: type[Exception])
     def function(row: framedb.JobRow) -> None:
         row["messages"][0]["text"] += "!"
         row["messages"].insert(0, "system")
-        sent.append(json.dumps(row["messages"]))
+        sent.append(f"{row}")
         if len(sent) == 1:
             raise error
 
     inputs.run(function)
-    assert sent == ['["system", {"text": "a!"}]'] * 2
+    assert sent == [str({"messages": ["system", {"text": "a!"}]})] * 2
+
+
+def test_pickled_row_does_not_carry_a_large_file(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    size = (tmp_path / "a.csv").write_text("text\n" + ("x" * 5000 + "\n") * 40)
+    os.utime(tmp_path / "a.csv", (1e9, 1e9))  # a scan waits for a new file
+    db.create_link(folder.path, tmp_path.resolve())
+    pickles = []
+
+    db.job(folder.path, folder.name, rows=True).run(lambda row: pickles.append(pickle.dumps(row)))
+    assert max(map(len, pickles)) < 10_000
+
+    source = pickle.loads(pickles[0]).source
+    with contextlib.closing(source._client):
+        assert len(source.read()) == size
 
 
 @pytest.mark.parametrize("limits", [[None], [4, None]])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import contextlib
+import copy
 import io
 from collections.abc import Generator, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, BinaryIO
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from numpy.typing import NDArray
 
 _MAX_SIDE = 65535  # of a JPEG
+_MAX_SMALL = 128 << 10  # bytes; only a linked file comes with its item if it has more
 
 # The mark of UTF-32 begins with that of UTF-16.
 _MARKS = (
@@ -275,6 +277,15 @@ class JobItem:
             self._source._release()
         if self._resources:
             self._resources.close()
+
+    def _without_large_data(self) -> JobItem:
+        """Return the item for the pickle of a row, because each of many rows would carry the whole file."""
+        if self._data is None or self.size <= _MAX_SMALL:
+            return self
+
+        item = copy.copy(self)
+        item._data = None
+        return item
 
     def __getstate__(self) -> dict[str, Any]:
         """Return the state for pickling. The copy opens its own files."""

@@ -85,7 +85,7 @@ class JobRow(Mapping[str, Any]):
         self._has_read_number = self._has_read_source = self._item._rows_know_source = True
         if self._usage:
             self._usage.note_all()
-        return JobRow, (self._item, self._number, self._fields | self._copies, self._line)
+        return JobRow, (self._item._without_large_data(), self._number, self._fields | self._copies, self._line)
 
     def __repr__(self) -> str:
         """Print all fields as a dict does, because a row or a batch of rows may go into a prompt."""
