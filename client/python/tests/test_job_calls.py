@@ -155,7 +155,8 @@ def test_ctrl_c_waits_for_the_calls_in_progress(folder: Folder) -> None:
 
 
 @pytest.mark.slow
-def test_hanging_objects_leave_threads_for_the_others(folder: Folder) -> None:
+@pytest.mark.parametrize("prepare", [None, lambda item: item])
+def test_hanging_objects_leave_threads_for_the_others(folder: Folder, prepare: Any) -> None:
     """Three attempts for each would take all threads."""
     folder.fill(2)
     released, calls = threading.Event(), []
@@ -166,7 +167,7 @@ def test_hanging_objects_leave_threads_for_the_others(folder: Folder) -> None:
 
     try:
         with pytest.raises(framedb.JobFailedError, match=r"(?s)2 of 2 objects failed.*longer than the timeout"):
-            folder.job.run(function, workers=5, timeout=0.3, max_outage=60)
+            folder.job.run(function, workers=5, timeout=0.3, max_outage=60, prepare=prepare)
         assert len(calls) < 5
     finally:
         released.set()

@@ -171,6 +171,17 @@ def test_prepared_item_stays_valid_until_the_function_returns(folder: Folder, wo
     eventually(lambda: not any(path.exists() for path in paths), "temporary files are left")
 
 
+def test_prepared_items_get_their_descriptors(folder: Folder) -> None:
+    folder.put({f"{n:03}": bytes([n]) * 140_000 for n in range(36)})
+    worker = folder.start("""
+        import resource
+        resource.setrlimit(resource.RLIMIT_NOFILE, (32, 1024))
+        model = lambda paths: print(len(paths)) or list(map(os.path.getsize, paths))
+        job.run(model, batch=36, prepare=lambda item: item.path, prepare_workers=2)
+    """)
+    assert worker.communicate(timeout=120)[0] == "36\n"
+
+
 def test_prepared_values_may_be_equal_but_not_reordered(folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
     folder.fill(4)
     for function, is_warned in (list, False), (lambda values: values.sort() or values, True):

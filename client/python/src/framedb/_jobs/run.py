@@ -85,7 +85,7 @@ class Run:
         # The agent times whole files, so that they also leave a frozen process. It cannot tell `prepare` from a call.
         self.timeout: float = self._hello.get("timeout_ms", math.inf) / 1000 if kind or preparer else math.inf
 
-        # For rows and frames: how many objects a connection may need at once, if each has a single part.
+        # How many objects a connection may need at once, if each has a single part.
         self.max_open = self.workers // self.connections * (batch if self.batches_span_objects else 1)
         if preparer:
             self.max_open += 1 if self.is_ordered else self.depth

@@ -44,6 +44,7 @@ class FileLoop(Loop):
             self._executor.add(part)
 
     def _wait(self) -> None:
+        self._turns.note_call(self._connection, [self._executor.queue[0].owner.lease])  # the last one does not hang
         if not self._run.preparer:
             self._connection.blame_nothing()
         elif self._run.has_timeout:
@@ -62,17 +63,18 @@ class FileLoop(Loop):
             self._connection.start_more(_leases(parts))
 
     def admit(self, call: Call) -> bool:
+        self._turns.note_call(self._connection, _leases(call.parts))
         return True
 
     def pause(self) -> None:
         self._connection.blame_nothing()
 
     def begin(self, call: Call) -> bool:
-        run, connection, leases = self._run, self._connection, _leases(call.parts)
-        self._turns.note_call(connection, leases)
-        if run.preparer:
-            return connection.start(leases + _leases(list(self._executor.queue)))
-        return connection.start(leases) and (not run.has_timeout or self._outwait_earlier_call(call))
+        return self._start(call) and (not self._run.has_timeout or self._outwait_earlier_call(call))
+
+    def _start(self, call: Call) -> bool:
+        prepared = self._executor.queue if self._run.preparer else ()
+        return self._connection.start(_leases([*call.parts, *prepared]))
 
     def _outwait_earlier_call(self, call: Call) -> bool:
         """Let an attempt time out without a call, rather than lose a scarce thread to an object that hangs already."""
@@ -81,7 +83,7 @@ class FileLoop(Loop):
 
         while not call.is_unwanted():
             if not self._turns.must_spare(self._connection, self._run.workers):
-                return self._connection.start(_leases(call.parts))
+                return self._start(call)
             time.sleep(TICK)
         return False
 

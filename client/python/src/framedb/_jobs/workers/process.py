@@ -11,13 +11,17 @@ from ..._errors import ConflictError, invalid
 
 _PER_CONNECTION = 3  # descriptors: its socket, and the two ends of its bell
 _PER_CALL = 4  # an input, a request to the agent, and some for the function
+_PER_PREPARED = 3  # the path of an object keeps its file and its temporary folder open
 _SPARE = 16
 _RUNNING = "FRAMEDB_JOB_RUNNING"  # names the job that a parent runs
 
 
-def reserve_descriptors(workers: int, connections: int) -> None:
-    """Raise the soft limit of open files for these workers. Raises InvalidArgumentError if the hard one is too low."""
-    if sys.platform == "win32" or workers == 1:
+def reserve_descriptors(workers: int, connections: int, prepared: int) -> None:
+    """Raise the soft limit of open files for these workers, and for so many objects that are prepared at once.
+
+    Raises InvalidArgumentError if the hard one is too low for the workers.
+    """
+    if sys.platform == "win32" or (workers == 1 and not prepared):
         return
 
     import resource
@@ -32,7 +36,7 @@ def reserve_descriptors(workers: int, connections: int) -> None:
         remedy = "give fewer, or raise `ulimit -Hn`"
         raise invalid("workers", f"{workers} need at least {needed} open files, and the hard limit is {hard}: {remedy}")
 
-    if (wanted := min(needed + _PER_CALL * workers, hard)) > soft:
+    if (wanted := min(needed + _PER_CALL * workers + _PER_PREPARED * prepared, hard)) > soft:
         resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, limits[1]))
 
 

@@ -41,7 +41,7 @@ def work(run: Run) -> Message:
     A run that has reached its limit, or whose threads all hang, ends by itself.
     """
     workers, turns, broken = run.workers, Turns(), {}
-    reserve_descriptors(workers, run.connections)
+    reserve_descriptors(workers, run.connections, run.connections * run.max_open if run.preparer else 0)
 
     with (
         refusing_children(run.target),
