@@ -9,13 +9,14 @@ import re
 import subprocess
 import sys
 import threading
+import weakref
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import pytest
-from agents import ROOT
+from agents import ROOT, eventually
 from jobs import Folder
 from numbered import PARTS, Numbered, RefusedError, answer, number
 
@@ -57,6 +58,43 @@ def test_failed_batch_is_halved_down_to_its_bad_input(inputs: Numbered) -> None:
     with pytest.raises(framedb.JobFailedError, match=re.escape(inputs.name(5) + ": ZeroDivisionError")):
         inputs.run(function, batch=16, limit=16)
     assert (sizes, inputs.answers()) == ([16, 8, 4, 4, 2, 1, 1, 2, 8], [n for n in range(16) if n != 5])
+
+
+@only("files", "rows")
+@pytest.mark.parametrize("batch", [1, 4])
+def test_failed_call_frees_its_memory_before_the_next(inputs: Numbered, batch: int) -> None:
+    """Otherwise the halves of a batch that was too large for a GPU find no room either."""
+    inputs.fill(4)
+    tensors, held = weakref.WeakSet(), []
+
+    class Tensor:
+        pass
+
+    def function(given: list[Any]) -> list[Any]:
+        held.append(len(tensors))
+        tensor = Tensor()
+        tensors.add(tensor)
+        if len(held) == 1:
+            raise MemoryError
+        return list(map(answer, given))
+
+    inputs.run(function, batch=batch)
+    assert set(held) == {0}
+
+
+@only("frames")
+@pytest.mark.parametrize("resume", [True, False])
+def test_failed_prepare_frees_its_memory(db: framedb.FrameDB, inputs: Numbered, resume: bool) -> None:
+    inputs.fill(1)
+    frames = weakref.WeakSet()
+
+    def prepare(frame: framedb.JobFrame) -> None:
+        frames.add(frame)
+        raise MemoryError
+
+    with pytest.raises(framedb.JobFailedError):
+        db.job(inputs.folder.path, inputs.folder.name, fps=0, resume=resume).run(dict, prepare=prepare)
+    eventually(lambda: not frames, "only the garbage collector would free the frames")
 
 
 def test_file_that_the_decoder_names_leaves_its_batch(folder: Folder) -> None:
@@ -178,7 +216,7 @@ def test_hanging_threads_stop_the_worker_at_their_limit(inputs: Numbered, monkey
     ("inputs", "call"),
     [
         ("files", "run(dict, prepare=function)"),
-        ("rows", "run(function)"),
+        ("rows", "from framedb._jobs.workers import part_crashes as c; c._PERIOD = 0; run(function)"),  # slow calls
         ("rows", "run(function, workers=4)"),
         ("rows", "run(list, batch=8, prepare=function)"),
         ("frames", "run(lambda frames: list(map(function, frames)), batch=8)"),
@@ -198,6 +236,17 @@ def test_input_that_kills_the_process_is_named(inputs: Numbered, call: str) -> N
     inputs.job.retry()
     inputs.run(lambda given: calls.append(number(given)) or answer(given))
     assert (calls, inputs.answers()) == ([30], list(range(60)))
+
+
+@pytest.mark.slow
+@only("rows")
+def test_file_whose_every_part_kills_the_process_is_given_up(inputs: Numbered) -> None:
+    inputs.fill(40, objects=2)
+    code = "run(lambda rows: os.kill(os.getpid(), 9) if rows[0]['n'] < 20 else list(map(dict, rows)), batch=4)"
+
+    said = inputs.restart_until_it_survives(code, 9)
+    assert re.search(r"000\.jsonl: .*died", said), said
+    assert inputs.answers() == list(range(20, 40))
 
 
 @only("rows")

@@ -260,6 +260,7 @@ class Executor:
             self._take_answers(call, call.answers)
         else:
             self._take_error(call.parts, CallTimeoutError() if call.is_abandoned else call.error)
+            call.error = None  # its traceback has the call, and that cycle would keep the function's tensors
         self._release(call)
 
     def _take_answers(self, call: Call, answers: list[object]) -> None:

@@ -51,6 +51,7 @@ class Preparation(Task):
         """Give up the value. `release` is called as soon as `prepare` does not use its argument."""
         with self._lock:
             self._is_cancelled, self._release, is_running = True, release, self._is_running
+            self.error = None  # its traceback has this task, and the variables of `prepare`
         if release and not is_running:
             release()
 

@@ -19,7 +19,7 @@ from ..run import Run
 from ..wire import MAX_DATA, Message
 from .connection import Connection, Lease
 from .loop import answer_unread
-from .part_crashes import KILLER, MAX_MARKS, CrashMarks
+from .part_crashes import CrashMarks
 from .part_failures import Failures
 
 # Answers that have taken this many seconds are saved before their result. That is dropped if its file has changed.
@@ -107,8 +107,8 @@ class PartWorker:
             self.item._rows_know_source |= self.answers.has_read_source
             return False
 
-        if self.marks and part.crashes >= MAX_MARKS:
-            part.fault = KILLER
+        if self.marks:
+            self.marks.fault_if_killer(part)
         if part.fault:
             self.fail_part(part, {"message": part.fault}, 0)
         return not part.fault
@@ -139,6 +139,7 @@ class PartWorker:
             self._parts.close()
         self.answers.close()
         self.item._release()
+        self.error = None  # its traceback has this worker, and the variables of the user's code
 
     def _identify_source(self) -> str:
         """Return a checksum of the chain's first input. A linked file's stamp would also fit other bytes."""
