@@ -14,6 +14,7 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 from agents import ROOT, eventually
@@ -24,12 +25,18 @@ import framedb
 from framedb._jobs.executor import executor
 from framedb._jobs.executor.pool import Task
 from framedb._jobs.executor.slots import Slots
+from framedb._jobs.workers import part_health
+from framedb._jobs.workers.turns import Turns
 
 OUTAGES = json.loads((ROOT / "client" / "testdata" / "outages.json").read_text())
 
 
 def only(*kinds: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("inputs", kinds, indirect=True)
+
+
+def spy(owner: type, name: str) -> Any:
+    return mock.patch.object(owner, name, autospec=True, side_effect=getattr(owner, name))
 
 
 @pytest.mark.parametrize("workers", [1, 3])
@@ -154,6 +161,52 @@ def test_outage_fails_no_part_of_several_open_objects(inputs: Numbered) -> None:
     calls = itertools.count()
     inputs.run(lambda n: 1 / 0 if 10 <= next(calls) < 19 else n, prepare=answer, prepare_workers=16)
     assert (inputs.answers(), next(calls)) == (list(range(90)), 99)
+
+
+@only("rows")
+def test_outage_is_awaited_without_spinning(inputs: Numbered, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(part_health, "FIRST_PROBE_PAUSE", 0.1)
+    inputs.fill(60)
+
+    with spy(part_health.Health, "begin_probe") as looks, pytest.raises(framedb.WorkerBroken):
+        inputs.run(lambda _: 1 / 0, workers=2, max_outage=0.1)
+    assert looks.call_count < 50
+
+
+@only("rows")
+def test_revoked_object_is_no_hanging_call(inputs: Numbered) -> None:
+    """A stop would not wait for the calls of the other open objects."""
+    inputs.fill(1)
+    hanging = []
+
+    def function(row: framedb.JobRow) -> None:
+        turns, _, (lease,) = take.call_args.args
+        with mock.patch.object(lease, "is_revoked", True):
+            hanging.append(turns.hanging())
+
+    with spy(Turns, "take") as take:
+        inputs.run(function)
+    assert hanging == [{}]
+
+
+def test_spared_attempt_begins_when_the_earlier_call_returns(folder: Folder) -> None:
+    texts = folder.fill(1)
+    with mock.patch.object(Turns, "must_spare", side_effect=[True, True, False]):
+        folder.job.run(lambda item: item.text(), timeout=600)
+    assert folder.results() == texts
+
+
+def test_ctrl_c_removes_the_temporary_files(folder: Folder) -> None:
+    folder.fill(1)
+    paths = {}  # the items stay, so that nothing is left to their finalizers
+
+    def function(item: framedb.JobItem) -> None:
+        paths[item] = Path(item.path)
+        raise KeyboardInterrupt
+
+    with pytest.raises(KeyboardInterrupt):
+        folder.job.run(function)
+    assert [path.exists() for path in paths.values()] == [False]
 
 
 @only(*PARTS)

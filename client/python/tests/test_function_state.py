@@ -70,6 +70,16 @@ def test_video_without_resume_ignores_saved_frames_and_fails_whole(db: framedb.F
 
 
 @only("frames")
+def test_limit_counts_the_failure_of_a_video_without_resume(db: framedb.FrameDB, inputs: Numbered) -> None:
+    inputs.fill(2)
+    job, calls = db.job(inputs.folder.path, inputs.folder.name, fps=0, resume=False), []
+
+    with pytest.raises(framedb.JobFailedError, match="ZeroDivisionError"):
+        job.run(lambda frame: calls.append(frame.number) or 1 / 0, limit=1)
+    assert calls == [0]
+
+
+@only("frames")
 def test_refusal_is_no_restart_and_the_pixels_are_fresh(inputs: Numbered) -> None:
     inputs.fill(2)
     seen = []

@@ -16,12 +16,13 @@ import pytest
 from agents import eventually
 from jobs import Folder
 from numbered import PARTS, Numbered, RefusedError, answer, number
-from test_executor import only
+from test_executor import only, spy
 from test_job_processes import failures
 
 import framedb
 from framedb._jobs.executor.preparation import usable_cores
 from framedb._jobs.inputs.video import FrameParts
+from framedb._jobs.workers.connection import Connection
 
 
 class Model:
@@ -169,6 +170,12 @@ def test_prepared_item_stays_valid_until_the_function_returns(folder: Folder, wo
 
     assert folder.results() == texts
     eventually(lambda: not any(path.exists() for path in paths), "temporary files are left")
+
+
+def test_prepare_holds_back_no_result(folder: Folder) -> None:
+    folder.fill(1)
+    with spy(Connection, "flush") as flush:
+        folder.job.run(bool, prepare=lambda _: eventually(lambda: flush.called, "the worker waits with its results"))
 
 
 def test_prepared_items_get_their_descriptors(folder: Folder) -> None:

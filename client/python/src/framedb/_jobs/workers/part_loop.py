@@ -60,6 +60,8 @@ class PartLoop(Loop):
         super()._on_tick()
 
     def _process(self, leases: list[Lease]) -> None:
+        self._turns.note_call(self._connection, [])  # the agent times no part, so a revoked object does not hang
+
         objects = self._objects
         with contextlib.closing(objects):
             try:
@@ -98,7 +100,6 @@ class PartLoop(Loop):
             if part is None:
                 if not self._may_open() or not (leases := self._take_more(1)):
                     return bool(objects.unread) or (self._may_open() and self._expects_more())
-                self._turns.note_call(self._connection, leases)
                 objects.open(leases[0])
                 continue
 

@@ -83,4 +83,4 @@ class Turns:
 
 
 def _are_revoked(leases: list[Lease]) -> bool:
-    return all(lease.is_revoked for lease in leases)
+    return bool(leases) and all(lease.is_revoked for lease in leases)
