@@ -268,8 +268,8 @@ class PartLoop(Loop):
             yield part
             stride = min(_STRIDE_FACTOR * stride, _MAX_STRIDE)
 
-        if not self._has_other_work() and self._health.tolerate(count):
-            return
+        if not self._has_other_work():
+            self._health.tolerate(count)  # if that ends the doubt, no further probe is made
 
         for part in itertools.cycle([part for part in failed if part.owner.answers.is_open(part)]):
             if part.owner.is_lost() or (count and self._has_other_work()):
