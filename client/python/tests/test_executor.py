@@ -25,7 +25,7 @@ import framedb
 from framedb._jobs.executor import executor
 from framedb._jobs.executor.pool import Task
 from framedb._jobs.executor.slots import Slots
-from framedb._jobs.workers import part_health
+from framedb._jobs.workers import connection, part_health
 from framedb._jobs.workers.turns import Turns
 
 OUTAGES = json.loads((ROOT / "client" / "testdata" / "outages.json").read_text())
@@ -340,6 +340,15 @@ def test_batches_stay_full_while_videos_decode_at_once(inputs: Numbered) -> None
     sizes = set()
     inputs.run(lambda frames: sizes.add(len(frames)) or list(map(answer, frames)), batch=8, workers=4)
     assert (sizes, inputs.answers()) == ({8}, list(range(192)))
+
+
+def test_many_workers_seldom_look_up_and_miss_nothing(folder: Folder, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connection, "_MAX_TICKS", 1 / 1024)
+    texts = folder.fill(9)
+
+    with spy(threading.Condition, "wait") as wait:
+        folder.job.run(lambda item: item.text(), workers=3)
+    assert (folder.results(), mock.call(mock.ANY, 3 * 1024) in wait.call_args_list) == (texts, True)
 
 
 @pytest.mark.parametrize(("hard", "out"), [(1024, "40\n"), (64, "")])

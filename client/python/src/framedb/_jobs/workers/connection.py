@@ -29,6 +29,7 @@ MAX_BACKLOG = 64 << 20  # bytes of answers that wait to be sent. The agent bound
 
 _PIECE = 256 << 10  # bytes in one system call
 _TICK = 0.2  # seconds between two looks at signals and at the bar
+_MAX_TICKS = 250  # a second, of all connections; thousands would fight for the interpreter's lock
 _BYE_TIMEOUT = 40.0  # seconds without a sign of life; the agent may take 30 to store the last results
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _NOTHING_RUNS = encode({"op": "start"})
@@ -109,7 +110,9 @@ class Connection:
         signals: Signals,
         bar: Bar | None,
         warn_kept: Callable[[Message], None] | None = None,
+        connections: int = 1,
     ) -> None:
+        self._tick = max(_TICK, connections / _MAX_TICKS)
         self._socket, self._bell, self._signals, self._bar = s, bell, signals, bar
         self._warn_kept = warn_kept
         self._thread = threading.Thread(target=self._serve, name="framedb-job", daemon=True)
@@ -319,7 +322,7 @@ class Connection:
             self._bell.ring()
         while not self.has_ended and not is_ready():
             self._signals.check()
-            self._changed.wait(_TICK)
+            self._changed.wait(self._tick)
 
     # The rest runs in the connection's thread.
 
@@ -346,7 +349,7 @@ class Connection:
             unsent = self._send(unsent)
 
             selector.modify(self._socket, selectors.EVENT_READ | (selectors.EVENT_WRITE if unsent else 0))
-            for key, events in selector.select(0 if had_work and not unsent else _TICK):
+            for key, events in selector.select(0 if had_work and not unsent else self._tick):
                 if key.fileobj is self._bell.reader:
                     self._hear_bell()
                 elif events & selectors.EVENT_READ:
@@ -416,6 +419,8 @@ class Connection:
         with self._changed:
             for message, data in messages:
                 self._handle(message, data)
+            if all(message["op"] == "progress" for message, _ in messages):
+                return  # each connection gets it often, and nobody waits for it
             self._changed.notify_all()
         if on_items := self.on_items:
             on_items()
