@@ -2289,6 +2289,8 @@ paths:
       tags: [jobs]
       summary: Delete a job with its results and failures
       description: It is refused while the job has workers. The inputs stay.
+      parameters:
+      - &hasCheckpoints {name: checkpoint_dir, in: query, description: the caller also changes the job's checkpoint directory; required if the job has one, schema: {type: boolean}}
       responses:
         '200': &changedJob {description: what was changed, content: {application/json: {schema: {$ref: '#/components/schemas/ChangedJob'}}}}
         default: *failure
@@ -2307,6 +2309,8 @@ paths:
       - {name: missing_inputs, in: query, description: also the results whose inputs are gone, schema: {type: boolean}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one, unless `after` is given', schema: {type: boolean, default: true}}
       - {name: escape_formulas, in: query, description: 'in CSV, put an apostrophe before a text that a spreadsheet would compute', schema: {type: boolean, default: true}}
+      - {name: checkpoint_dir, in: query, description: 'give the inputs, each with its true checksum and its `result`; only `folder` and `key` apply then', schema: {type: boolean}}
+      - {name: key, in: query, description: 'with `checkpoint_dir`, only this input, also without a result', schema: {type: string}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
@@ -2437,6 +2441,7 @@ paths:
       tags: [jobs]
       summary: Delete the results of some inputs, so that they are computed again
       description: If a key is not one of the job's inputs, nothing is changed.
+      parameters: [*hasCheckpoints]
       requestBody:
         required: true
         content:

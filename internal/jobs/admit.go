@@ -138,13 +138,18 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 	return s.startCoordinator(key, scope, members, conn, join)
 }
 
-// claimParts prepares the stored definition for a worker that may save parts, if its coordinator has begun without.
+// claimParts prepares the stored definition for a worker that may save parts or checkpoints, if its coordinator has
+// begun without.
 func (s *Service) claimParts(id ID, running definition, join *joinRequest, members []*wire.PersistentInstance) error {
-	if running.Parts || !join.Definition.Parts {
+	wanted := &join.Definition
+	bringsParts := wanted.Parts && !running.Parts
+	bringsCheckpoints := wanted.hasCheckpoints(wanted.Version) && !running.hasCheckpoints(wanted.Version)
+	if !bringsParts && !bringsCheckpoints {
 		return nil
 	}
 
-	running.Parts = true
+	running.Parts = running.Parts || wanted.Parts
+	running.addCheckpoints(wanted)
 	return s.claimInAny(id, running, members)
 }
 

@@ -42,6 +42,8 @@ type definition struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Functions has what a warning needs to name the difference between two functions. An older agent drops it.
 	Functions functions.History `json:"functions,omitempty"`
+	// Checkpointed has the versions whose workers have had a checkpoint directory.
+	Checkpointed []string `json:"checkpointed,omitempty"`
 	// Stopped says why the last run has stopped a worker as broken. The next run clears it.
 	Stopped string `json:"stopped,omitempty"`
 	// Former has the superseded versions, the oldest first.
@@ -192,6 +194,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		next := stored.withVersion(wanted.Version)
 		next.JobSelection, next.Frames, next.RowOptions = wanted.JobSelection, wanted.Frames, wanted.RowOptions
 		next.Parts = next.Parts || wanted.Parts
+		next.addCheckpoints(&wanted)
 		next.Format = next.format()
 		next.Stopped = ""
 
@@ -204,7 +207,9 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		if err == nil {
 			next.Fingerprint, err = b.fingerprintAfter(ctx, &next, wanted.Fingerprint)
 		}
-		if err != nil || (stored.isSameWork(&next) && stored.Parts == next.Parts && stored.Fingerprint == next.Fingerprint && stored.Stopped == "") {
+
+		hasMarks := stored.Parts == next.Parts && slices.Equal(stored.Checkpointed, next.Checkpointed)
+		if err != nil || (stored.isSameWork(&next) && hasMarks && stored.Fingerprint == next.Fingerprint && stored.Stopped == "") {
 			return next, err
 		}
 

@@ -46,7 +46,7 @@ func (d *definition) setFrames(hello *jobwire.Hello) error {
 
 func (d *definition) format() string {
 	switch {
-	case d.Kind == wire.KindTable, d.RowOptions != "":
+	case d.Kind == wire.KindTable, d.RowOptions != "", len(d.Checkpointed) > 0:
 		return format10
 	case d.Kind != "", d.Parts, d.ReadsSource:
 		return format8

@@ -59,7 +59,7 @@ func (s selection) selects(input *bodies.Entry) bool {
 func (s selection) matches(input *bodies.Entry, match func(wire.JobSelection, string) bool) bool {
 	name, isInFolder := strings.CutPrefix(string(input.Key), s.definition.Folder)
 	return isInFolder && !objectdir.IsFolder(input.Info) && match(s.definition.JobSelection, name) && s.scope.Allows(input.Key) &&
-		s.definition.selectsSegment(input)
+		s.definition.selectsSegment(input) && !strings.HasSuffix(name, segmentSuffix)
 }
 
 // inputs yields the job's inputs.

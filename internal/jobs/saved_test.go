@@ -28,6 +28,7 @@ func TestSavedAnswersBesideAnOlderAgent(t *testing.T) {
 		}
 		fx.answerRows("2", "two")
 		fx.wantParts()
+		fx.connect("corpus/whole", jobwire.Hello{Folder: "docs/", CheckpointDir: true}).refused("checkpoint_dir", "older")
 	}}, func(cfg *httpapi.Config) {
 		cfg.Features = func(level feature.Level) []wire.NodeName {
 			if level < feature.Checkpoints {

@@ -86,6 +86,9 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	}
 
 	s.adoptFolder(w.Job, &d)
+	if err := s.allowCheckpoints(&d, hello); err != nil {
+		return session.Job{}, err
+	}
 
 	// A job on frames also works without saved parts, as it must until all agents know them.
 	d.Parts = hello.Rows || (hello.Parts && s.cfg.Features.Allows(feature.SQLite))

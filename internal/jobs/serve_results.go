@@ -126,6 +126,9 @@ func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies
 		sourceBasis().write(opts.User, t.Source)
 	}
 
+	if t.Answer != "" {
+		opts.User[metaAnswer] = t.Answer
+	}
 	if len(t.Authors) > 0 {
 		opts.User[metaFunction] = functions.Authors{}.With(t.Authors...).String()
 	} else if w.function.Fingerprint != "" {

@@ -27,6 +27,9 @@ func (s *Service) returnToVersion(id ID, join *joinRequest, members []*wire.Pers
 	}
 
 	later := append(slices.Clone(stored.Former[i+1:]), stored.Version)
+	if wanted.hasCheckpoints(wanted.Version) && stored.hasCheckpoints(wanted.Version) {
+		later = slices.DeleteFunc(later, stored.hasCheckpoints) // the directory keeps their answers
+	}
 	if hasAnswers, err := b.mayHaveAnswers(s.ctx, id.Name, later, math.MaxInt); hasAnswers || err != nil {
 		return err
 	}

@@ -151,6 +151,33 @@ def test_directory_has_a_chain_that_also_runs_by_its_bucket(home: Path) -> None:
         assert run_chain("./docs") == [(0, 3)] * 3
 
 
+@pytest.mark.slow
+def test_directory_with_checkpoints_repeats_no_call_in_another_home(
+    home: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def run(folder: str, version: int = 1, **options: str) -> tuple[int, int]:
+        with framedb.connect("personal") as db:
+            job = db.job(folder, "sizes", version=version, **options)
+            counts = job.run(lambda item: [item.name, item.size])
+            assert [value for _, value in job.results()] == [["a.txt", 3], ["large.txt", 8 << 20]]
+        return counts.stored, counts.restored
+
+    (home / "docs/d/large.txt").write_bytes(bytes(8 << 20))
+    assert run("./docs") == (2, 0)
+    assert [run("./docs", version, checkpoint_dir="docs/saved") for version in (1, 2, 1)] == [(0, 0), (2, 0), (2, 2)]
+
+    stop()
+    shutil.copytree("docs", "copy", copy_function=shutil.copyfile)
+    monkeypatch.setenv("XDG_DATA_HOME", str(home / "other"))
+    assert run("./copy", checkpoint_dir="copy/saved") == (2, 2)
+
+    with framedb.connect("personal") as db:
+        db.create_bucket("server")
+        for key in "a.txt", "d/large.txt":
+            db.objects("server").put(f"in/{key}", (home / "docs" / key).read_bytes())
+    assert run("server/in", 2, checkpoint_dir="copy/saved") == (2, 2)
+
+
 def test_bucket_that_is_a_directory_gets_a_hint(home: Path, agent: Agent) -> None:
     with framedb.connect(agent.addr) as db, pytest.raises(framedb.NotFoundError, match=r"give '\./docs'"):
         db.job("docs", "words").run(len)

@@ -235,7 +235,12 @@ func (s *Service) PruneJob(c *gin.Context) (web.Reply, error) {
 // RemoveJob deletes a job with its results.
 func (s *Service) RemoveJob(c *gin.Context) (web.Reply, error) {
 	c.Set(web.Changed, true)
-	return scanJob(s, c, s.jobs.Remove)
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
+		if err := s.checkCheckpoints(ctx, c, id); err != nil {
+			return wire.ChangedJob{}, err
+		}
+		return s.jobs.Remove(ctx, id, scope)
+	})
 }
 
 // RetryJob lets the failed objects be tried again.
@@ -250,6 +255,9 @@ func (s *Service) RetryJob(c *gin.Context, in *wire.RetryJob) (web.Reply, error)
 func (s *Service) RedoJob(c *gin.Context, in *wire.RedoJob) (web.Reply, error) {
 	c.Set(web.Changed, true)
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (wire.ChangedJob, error) {
+		if err := s.checkCheckpoints(ctx, c, id); err != nil {
+			return wire.ChangedJob{}, err
+		}
 		return s.jobs.Redo(ctx, id, scope, *in)
 	})
 }
@@ -265,6 +273,12 @@ func selectionOf(query url.Values) (wire.JobSelection, error) {
 
 // Results streams a job's results as items. The last message is an end or an error.
 func (s *Service) Results(c *gin.Context) (web.Reply, error) {
+	if hasDir, err := hasCheckpointDir(c); err != nil {
+		return web.Reply{}, err
+	} else if hasDir {
+		return s.answers(c)
+	}
+
 	query, err := web.QueryOf(c)
 	chosen, badSelection := selectionOf(query)
 	withPartial, badPartial := web.ParseFlag(query, "partial")

@@ -40,9 +40,12 @@ const FeatureMissingInputs = "missing_inputs"
 // FeatureRowOptions means that the agent knows row_options.
 const FeatureRowOptions = "row_options"
 
+// FeatureCheckpointDir means that the agent knows checkpoint_dir, for whole files.
+const FeatureCheckpointDir = "checkpoint_dir"
+
 // Features is the value of HeaderFeatures. Commas separate the features.
 const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
-	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions
+	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions + "," + FeatureCheckpointDir
 
 // HasFeature reports whether a response confirms a feature.
 func HasFeature(header http.Header, feature string) bool {

@@ -43,6 +43,7 @@ const (
 	OpRevoke   Op = "revoke"   // ID; the worker has lost this item, and its answer will be ignored
 	OpProgress Op = "progress" // Progress
 	OpChanged  Op = "changed"  // Kept, Mixture; the function has changed under the same version
+	OpStored   Op = "stored"   // ID, Item, Answer; a result with that label is stored, and its input was unchanged
 	OpEnd      Op = "end"      // Progress, Stored, Failures; Message if the worker is stopped as broken
 	OpError    Op = "error"    // Error
 )
@@ -74,6 +75,8 @@ type Message struct {
 	Kept int64 `json:"kept,omitempty"`
 	// Mixture is also in the end of a reader's results, if those come from functions that differ.
 	Mixture *Mixture `json:"mixture,omitempty"`
+	// Answer, in any message of a result, is a label that the result records.
+	Answer string `json:"answer,omitempty"`
 	// Functions, in the first message of a result, has the fingerprints of its answers. The default is the worker's.
 	Functions []string `json:"functions,omitempty"`
 
@@ -121,6 +124,8 @@ type Hello struct {
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Function, if not nil, also covers what the function reads.
 	Function *Function `json:"function,omitempty"`
+	// CheckpointDir says that the worker keeps its answers in a directory, and needs the Content of each linked item.
+	CheckpointDir bool `json:"checkpoint_dir,omitempty"`
 	// Process is the same random text for the workers that share a function, such as the threads of one
 	// program. They pause and stop together.
 	Process string `json:"process,omitempty"`
@@ -175,6 +180,8 @@ type Item struct {
 	Parts *Parts `json:"parts,omitempty"`
 	// Source is the object with which the chain has begun, if the item is another job's result. It is never inline.
 	Source *Item `json:"source,omitempty"`
+	// Result is that of an input, for a reader with a checkpoint directory.
+	Result *Item `json:"result,omitempty"`
 	// NoSource says why the worker cannot have the Source.
 	NoSource string `json:"no_source,omitempty"`
 }

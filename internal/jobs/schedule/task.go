@@ -59,6 +59,8 @@ type Task struct {
 	HasReadSource bool `json:"-"`
 	// Authors has the fingerprints of the answers in the result, if the worker names them. A session sets it too.
 	Authors []string `json:"-"`
+	// Answer is the label that the worker has given the result. A session sets it too.
+	Answer string `json:"-"`
 	// OldResult names the version of the outdated result, if there is one.
 	OldResult string `json:"old_result,omitempty"`
 

@@ -42,6 +42,10 @@ type basis struct {
 	batch   int
 	took    time.Duration
 
+	// announced is the checksum that a worker with checkpoints has got in place of the bytes, and answer is its label.
+	announced objects.Sum
+	answer    string
+
 	// task is what taskOfResult has returned.
 	task *schedule.Task
 }
@@ -112,7 +116,7 @@ func (se *session) addSource(item *jobwire.Item, l *lease) {
 		return
 	}
 
-	item.Source = itemOf(l.task.Source)
+	item.Source = ItemOf(l.task.Source)
 
 	se.mu.Lock()
 	defer se.mu.Unlock()
@@ -156,7 +160,7 @@ func (se *session) taskOfResult(l *lease) (*schedule.Task, error) {
 		l.basis.hasReadSource = l.basis.hasSource
 	}
 	b, task := l.basis, l.task
-	task.Authors = l.authors
+	task.Authors, task.Answer = l.authors, b.answer
 	se.mu.Unlock()
 
 	if b.task != nil {
@@ -186,6 +190,9 @@ func (se *session) taskOfResult(l *lease) (*schedule.Task, error) {
 func (se *session) contentOfInput(t *schedule.Task, b basis) (objects.Sum, error) {
 	if b.content != (objects.Sum{}) {
 		return b.content, nil
+	}
+	if b.announced != (objects.Sum{}) {
+		return se.confirmAnnounced(t, b)
 	}
 
 	// The ctime alone also changes with the mode, and some file systems give a file another inode now and then.

@@ -30,6 +30,10 @@ type resultStream struct {
 
 // takeResult handles a whole result, or a part of one.
 func (se *session) takeResult(m *jobwire.Message) error {
+	if err := se.noteAnswer(m); err != nil {
+		return err
+	}
+
 	switch {
 	case se.stream != nil && se.stream.id != m.ID:
 		return wire.InField("id", wire.Errorf(wire.CodeInvalidArgument, "the result of item %d is not complete: send one result after the other", se.stream.id))
@@ -222,6 +226,7 @@ func (se *session) noteStored(l *lease) {
 	se.mu.Lock()
 	defer se.mu.Unlock()
 	se.stored++
+	se.confirmAnswerLocked(l)
 	se.settleLocked(l, notes.Note{Kind: notes.Stored})
 	if se.waiting == 0 {
 		se.setPausedLocked("")

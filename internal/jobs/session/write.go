@@ -77,6 +77,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 	items, parts := se.findParts(se.dropFinished(items))
 	data := se.readInline(items)
 	se.noteStates(items)
+	items = se.readContents(items)
 
 	for i, l := range items {
 		t := &l.task
@@ -88,15 +89,17 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 			se.noteContent(l, objects.SumOf(bytes))
 		}
 
-		item := itemOf(t)
+		item := ItemOf(t)
 		item.Inline, item.Parts = isInline, parts[l]
 		item.Path = se.guardedPath(l)
 		se.addSource(item, l)
+		se.announceContent(item, l, bytes)
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}
 }
 
-func itemOf(t *schedule.Task) *jobwire.Item {
+// ItemOf describes an object as a worker gets it.
+func ItemOf(t *schedule.Task) *jobwire.Item {
 	item := &jobwire.Item{
 		Bucket: t.Bucket, Key: string(t.Key), Size: t.Size, Checksum: t.Sum.String(), ContentType: t.ContentType, User: t.User,
 		Linked: t.IsLinked, Alone: t.Alone,

@@ -255,6 +255,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         exclude: str | Sequence[str] = ...,
         fps: None = None,
         rows: Literal[False] = False,
+        checkpoint_dir: str | os.PathLike[str] | None = ...,
     ) -> Job: ...
 
     @overload
@@ -295,6 +296,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = None,
         include: str | Sequence[str] = (),
         exclude: str | Sequence[str] = (),
+        checkpoint_dir: str | os.PathLike[str] | None = None,
         fps: float | None = None,
         size: str | None = None,
         resume: bool = True,
@@ -316,6 +318,9 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
         `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
 
+        `checkpoint_dir` also keeps the answers for whole files in that directory. Wherever it is copied or mounted,
+        `run` repeats no call. A later step inherits it.
+
         A job in place of `folder` makes this one its next step: the objects are that job's results, and `item.source`
         is the input with which the chain has begun.
 
@@ -333,6 +338,8 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         has_rows = bool(rows) or isinstance(rows, dict)
         if fields is not None and not has_rows:
             raise invalid("fields", "it selects the columns of a job on rows: give rows=True too")
+        if checkpoint_dir is not None and (has_rows or fps is not None):
+            raise invalid("checkpoint_dir", "it serves only jobs on whole files: leave it out for rows and frames")
         if has_rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
@@ -341,7 +348,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
             return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size, resume=resume)
         if has_rows:
             return RowJob(client, folder, name, version, include, exclude, kind, fields=fields, rows=rows)
-        return Job(client, folder, name, version, include, exclude, kind)
+        return Job(client, folder, name, version, include, exclude, kind, checkpoint_dir)
 
     def _client_for_directories(self) -> Client:
         if not self._client.settings.defaults:
@@ -633,6 +640,7 @@ def job(
     exclude: str | Sequence[str] = ...,
     fps: None = None,
     rows: Literal[False] = False,
+    checkpoint_dir: str | os.PathLike[str] | None = ...,
 ) -> Job: ...
 
 
@@ -673,6 +681,7 @@ def job(
     kind: Kind | None = None,
     include: str | Sequence[str] = (),
     exclude: str | Sequence[str] = (),
+    checkpoint_dir: str | os.PathLike[str] | None = None,
     fps: float | None = None,
     size: str | None = None,
     resume: bool = True,
@@ -681,6 +690,6 @@ def job(
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
-    options |= {"rows": rows, "fields": fields}
+    options |= {"rows": rows, "fields": fields, "checkpoint_dir": checkpoint_dir}
     found: Job = connect().job(folder, name, kind=kind, resume=resume, **options)
     return found

@@ -51,6 +51,14 @@ class Directory:
         return cls(found["path"], found["bucket"], found["folder"])
 
 
+def checkpoint_root(given: Any) -> str:
+    """Return the absolute path for the option `checkpoint_dir`."""
+    text = os.fsdecode(given) if isinstance(given, (str, os.PathLike)) else ""
+    if not text or "\0" in text or "://" in text:
+        raise invalid("checkpoint_dir", f'{given!r:.200} is not a path: give a directory, such as "./checkpoints"')
+    return os.path.realpath(os.path.expanduser(text))
+
+
 def existing_bucket(client: Client, directory: str) -> str:
     """Return the bucket of a directory. Raises NotFoundError, as for an unknown job, if it has none."""
     if bucket := Directory.find(client, directory).bucket:

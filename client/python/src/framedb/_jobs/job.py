@@ -18,9 +18,9 @@ from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
 from .caveats import forget_caveats
-from .chain import warn_of_earlier_steps
+from .chain import first_key, warn_of_earlier_steps
 from .checkpoints.fingerprint import fingerprint
-from .directory import Directory, check_exists, existing_bucket, names_directory, suggesting_directory
+from .directory import Directory, check_exists, checkpoint_root, existing_bucket, names_directory, suggesting_directory
 from .item import JobItem
 from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
@@ -28,6 +28,7 @@ from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
 if TYPE_CHECKING:
+    from .checkpoints.checkpoint_dir import CheckpointDir
     from .inputs.parts import PartKind
 
 T = TypeVar("T")
@@ -58,6 +59,7 @@ class JobCounts:
     `stored` counts the results of this call of `run`, without those of a connection that was lost. `reused`
     counts the linked files that it has found to have other times and the same bytes. `earlier_left` and
     `earlier_failed` count the objects that have not reached this job, because an earlier step has no result for them.
+    `restored` counts those of the stored results that have come from checkpoints. Equality ignores it.
     """
 
     done: int = 0
@@ -67,6 +69,7 @@ class JobCounts:
     reused: int = 0
     earlier_left: int = 0
     earlier_failed: int = 0
+    restored: int = dataclasses.field(default=0, compare=False)
 
     def __repr__(self) -> str:
         usual = ("done", "left", "failed", "stored")
@@ -165,6 +168,7 @@ class Job:
     directory = ""
     """The real path, for a job on a directory."""
     kind: Kind | None = None
+    _checkpoint_root = ""
     _selected_fields: tuple[str, ...] | None = None
     _has_version = _has_parts = False
     _first_step: Job | None = None  # of a later step
@@ -179,6 +183,7 @@ class Job:
         include: str | Sequence[str],
         exclude: str | Sequence[str] = (),
         kind: Kind | None = None,
+        checkpoint_dir: str | os.PathLike[str] | None = None,
     ) -> None:
         if not isinstance(folder, Job) and not names_directory(folder):
             _check_folder(folder)
@@ -193,7 +198,27 @@ class Job:
         self._has_version = not isinstance(version, _DefaultVersion)
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
 
+        self._checkpoint_root = self._choose_checkpoints(checkpoint_dir, folder)
         self._locate(client, folder)
+
+    def _choose_checkpoints(self, given: str | os.PathLike[str] | None, folder: object) -> str:
+        if given is not None:
+            return checkpoint_root(given)
+
+        inherited = folder._checkpoint_root if isinstance(folder, Job) else ""
+        if inherited and self._has_parts:
+            _log.warning("job %s keeps its answers only in the agent: checkpoint_dir serves whole files", self.name)
+            return ""
+        return inherited
+
+    def _checkpoints(self) -> CheckpointDir | None:
+        if not self._checkpoint_root:
+            return None
+
+        from .checkpoints.checkpoint_dir import CheckpointDir
+
+        first_folder = first_key((self._first_step or self).folder.rstrip("/") + "/")
+        return CheckpointDir(self._checkpoint_root, self._client, self._path, self.name, self.folder, first_folder)
 
     def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
         self._client = client
@@ -336,6 +361,8 @@ class Job:
             limit = whole_number("limit", limit, 1, _MAX_LIMIT)
         hello["fingerprint"] = fingerprint(function)
         hello["function"] = describe_function(function, prepare, self._selected_fields)
+        if self._checkpoint_root:
+            hello["checkpoint_dir"] = True
         if not prefetch:
             hello["no_prefetch"] = True
 
@@ -345,11 +372,14 @@ class Job:
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
         forget_caveats()
         with self._explaining(reads_inputs=True):
-            end = work(run)
+            checkpoints = self._checkpoints()
+            end = checkpoints.serve(run, hello["function"], work) if checkpoints else work(run)
         if run.trial and run.trial.left <= 0:
             end = self._end_of_trial(end, list(run.trial.failures.values()))
 
-        counts = _from_json(JobCounts, end.get("progress") or {}, stored=end.get("stored", 0))
+        counts = _from_json(
+            JobCounts, end.get("progress") or {}, stored=end.get("stored", 0), restored=end.get("restored", 0)
+        )
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
@@ -554,6 +584,9 @@ class Job:
             raise invalid("keys", "give either the keys of the inputs, or all=True")
 
         body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
+        if checkpoints := self._checkpoints():
+            return int(checkpoints.redo(body)["results"])
+
         try:
             return int(self._request("POST", "/redo", body)["results"])
         except NotFoundError as e:
@@ -573,12 +606,16 @@ class Job:
         return int(changed["results"])
 
     def remove(self) -> int:
-        """Delete the job with all its results, and return their number. The inputs stay."""
+        """Delete the job with all its results and checkpoints, and return the number of results. The inputs stay."""
+        if checkpoints := self._checkpoints():
+            return int(checkpoints.remove()["results"])
         return int(self._request("DELETE", "")["results"])
 
     def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
         query = {"folder": self.folder, **self._selection(), **reading.query(self._last_run)}
         with self._explaining():
+            if checkpoints := self._checkpoints():
+                checkpoints.before_reading()
             self._check_version()
             target = f"{self._path}/results"
             counts = yield from read_results(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import tempfile
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from types import GeneratorType
 from typing import IO, Any
 
@@ -40,6 +40,16 @@ class Rows:
         if len(self._rest) > self._move_above:
             self._move_to_disk()
         return offset
+
+    def size(self) -> int:
+        return self._moved + len(self._rest)
+
+    def pieces(self, size: int) -> Iterator[bytes]:
+        """Yield all bytes from the start, up to this many at a time."""
+        offset = 0
+        while piece := self._bytes_at(offset, size):
+            offset += len(piece)
+            yield piece
 
     def line_at(self, offset: int) -> bytes:
         """Return a line that has been added."""

@@ -8,7 +8,7 @@ import os
 import threading
 import traceback
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from .._errors import Error
 from .._transport.client import Client
@@ -21,6 +21,9 @@ from .executor.slots import Slots
 from .executor.trial import Trial
 from .inputs.parts import PartKind
 from .wire import MAX_BATCH, Message
+
+if TYPE_CHECKING:
+    from .checkpoints.file_checkpoints import FileCheckpoints
 
 _log = logging.getLogger("framedb")
 
@@ -65,6 +68,7 @@ class Run:
         self._first_failure = threading.Lock()  # is taken once
         self._agent_warning = threading.Lock()  # is taken once
 
+        self.checkpoints: FileCheckpoints | None = None
         self.kind, self.preparer = kind, preparer
         if kind and hello.get("function"):
             kind.calls.function = hello["function"]["fingerprint"].encode()

@@ -30,6 +30,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("exclude")
     if hello.get("kind") and not has_feature(response, "kind"):
         raise older_agent("kind")
+    if hello.get("checkpoint_dir") and not has_feature(response, "checkpoint_dir"):
+        raise older_agent("checkpoint_dir")
     if hello.get("rows") and not has_feature(response, "parts"):
         raise older_agent("rows")
     if hello.get("row_options") and not has_feature(response, "row_options"):

@@ -70,6 +70,14 @@ def read_results(
             raise final_error(error, uncertain=False)
 
 
+def read_items(client: Client, target: str, fields: Message) -> Iterator[tuple[Message, bytes]]:
+    """Yield the items of one request, which does not resume."""
+    try:
+        yield from _items(client, f"{target}?{urlencode(fields)}", lambda: None, {})
+    except _InterruptedError as e:
+        raise final_error(e.error, uncertain=False) from None
+
+
 def warn_of_mixture(job: str, mixture: Message) -> None:
     names = printable(", ".join(mixture.get("differences", ()))) or "their code or constants"
     note = "job %s: its results come from several functions, which differ in %.300s: %s"
@@ -141,7 +149,7 @@ def _items(
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
-        for option in ("kind", "missing_inputs"):
+        for option in ("kind", "missing_inputs", "checkpoint_dir"):
             if option in parse_qs(target.partition("?")[2]) and not has_feature(response, option):
                 raise older_agent(option)
         if not has_feature(response, "selection"):

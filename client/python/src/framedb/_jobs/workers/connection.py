@@ -119,6 +119,7 @@ class Connection:
         self._active_at = time.monotonic()
         self.on_tick: Callable[[], None] | None = None  # is called in the connection's thread, and must not wait
         self.on_items: Callable[[], None] | None = None  # likewise
+        self.on_stored: Callable[[Message], None] | None = None  # the same
         self.has_heard_stop = False
         self._left = 0  # objects of the job
 
@@ -415,6 +416,8 @@ class Connection:
                 self._bar.update(message["progress"])
             if message["op"] == "changed" and self._warn_kept:
                 self._warn_kept(message)
+            if message["op"] == "stored" and self.on_stored:
+                self.on_stored(message)
 
         with self._changed:
             for message, data in messages:

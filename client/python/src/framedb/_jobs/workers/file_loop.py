@@ -7,6 +7,7 @@ from typing import Any
 
 from ..bad_input import is_bad_input
 from ..causes import TIMED_OUT
+from ..checkpoints.watched_item import WatchedItem
 from ..executor.calls import Call
 from ..executor.executor import TICK
 from ..inputs.parts import Part
@@ -38,10 +39,19 @@ class FileLoop(Loop):
             executor.clear()
 
     def _add(self, leases: list[Lease]) -> None:
+        self._await_checkpoints()
         for lease in leases:
             part = Part(None, 0)
             part.owner = FileWorker(self._run, self._connection, self._signals, lease)
-            self._executor.add(part)
+            if not part.owner.restore():
+                self._executor.add(part)
+
+    def _await_checkpoints(self) -> None:
+        """Take no further files while answers cannot be written to the checkpoint directory."""
+        checkpoints = self._run.checkpoints
+        while checkpoints and not checkpoints.writer.has_room() and not self._must_end():
+            self._connection.blame_nothing()
+            checkpoints.writer.await_room(TICK)
 
     def _wait(self) -> None:
         self._turns.note_call(self._connection, [self._executor.queue[0].owner.lease])  # the last one does not hang
@@ -58,6 +68,8 @@ class FileLoop(Loop):
             file: FileWorker = part.owner
             part.given = file.item = JobItem(self._run.client, file.lease.fields, file.lease.data, self._run.prefix)
             part.release, file.has_started = file.item._release, True
+            if self._run.checkpoints:
+                part.given = WatchedItem(file.item, self._run.checkpoints.usage)
 
         if self._run.preparer:
             self._connection.start_more(_leases(parts))

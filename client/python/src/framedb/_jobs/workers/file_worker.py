@@ -25,6 +25,7 @@ class FileWorker:
     item: JobItem
     """That of the latest attempt."""
     has_started = False
+    _answer: Rows | None = None  # a copy of what has been sent, for its checkpoint
 
     def __init__(self, run: Run, connection: Connection, signals: Signals, lease: Lease) -> None:
         self._run, self._connection, self._signals = run, connection, signals
@@ -38,6 +39,26 @@ class FileWorker:
 
     def answer_unread(self) -> bool:
         return answer_unread(self._connection, self.lease, self.item)
+
+    def restore(self) -> bool:
+        """Answer from a checkpoint, and report whether there is one."""
+        found = self._run.checkpoints.restore(self.lease.fields) if self._run.checkpoints else None
+        if not found:
+            return False
+
+        checkpoint, data = found
+        message = {"op": "result", "id": self.lease.id, "content_type": checkpoint.content_type}
+        message |= {
+            "answer": checkpoint.label(),
+            "functions": [checkpoint.function],
+            "read_source": "s" in checkpoint.used,
+        }
+
+        left = data.size()
+        for piece in data.pieces(MAX_DATA) if left else [b""]:
+            left -= len(piece)
+            self._connection.answer({**message, "more": left > 0}, piece)
+        return True
 
     def send_result(self, value: Any) -> None:
         if self.answer_unread():
@@ -112,4 +133,10 @@ class FileWorker:
         message: Message = {"op": "result", "id": self.lease.id, "content_type": content_type, "more": more}
         if self.item._has_read_source:
             message["read_source"] = True
+
+        if checkpoints := self._run.checkpoints:
+            self._answer = self._answer or Rows(content_type)
+            self._answer.add(bytes(data))
+            if not more:
+                message["answer"] = checkpoints.add(self.lease.fields, self._answer)
         self._connection.answer(message, data)

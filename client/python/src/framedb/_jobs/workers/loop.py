@@ -34,6 +34,7 @@ class Loop(Feed):
         """Return when the connection has ended. Any exception, such as Ctrl-C, makes the worker leave first."""
         connection = self._connection
         connection.on_tick, connection.on_items = self._on_tick, self._executor.wake
+        connection.on_stored = self._run.checkpoints.confirm if self._run.checkpoints else None
         self._next_home_check = math.inf if is_at_home else time.monotonic() + _HOME_INTERVAL
 
         with contextlib.closing(self._executor):

@@ -47,6 +47,7 @@ def work(run: Run) -> Message:
         refusing_children(run.target),
         contextlib.closing(Bell()) as bell,
         Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
+        run.checkpoints.writer if run.checkpoints else contextlib.nullcontext(),  # it syncs before SIGTERM takes effect
         contextlib.closing(Bar(run.name)) as bar,
         contextlib.closing(run.preparer.pool) if run.preparer else contextlib.nullcontext(),
     ):

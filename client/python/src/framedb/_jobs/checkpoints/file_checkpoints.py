@@ -1,0 +1,87 @@
+"""The checkpoints of one call of `run` on whole files."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+
+from ..rows import Rows
+from ..wire import Message
+from .calls import Usage
+from .checkpoint import Checkpoint, FileCalls
+from .version_folder import Index, VersionFolder, explaining
+from .writer import Writer
+
+
+class FileCheckpoints:
+    """An answer becomes a checkpoint once the agent has confirmed that its file is unchanged. Any thread may use it."""
+
+    def __init__(self, folder: VersionFolder, calls: FileCalls, function: Message | None) -> None:
+        self.folder, self.calls = folder, calls
+        self._function = function or {"fingerprint": "unknown", "parts": {}}
+        self.index, self.writer, self.usage = Index(folder), Writer(folder.path, function), Usage()
+
+        self._lock = threading.Lock()  # guards all below
+        self._unconfirmed: dict[tuple[str, str], tuple[Checkpoint, Rows | None]] = {}  # by the bucket and the key
+        self._has_skipped = False
+        self.restored = 0
+
+    def change(self) -> Message | None:
+        """Return what the agent's message `changed` would say of the directory's answers."""
+        kept, differences = 0, set[str]()
+        method = self._function["fingerprint"].partition(":")[0]
+
+        for fingerprint, count in self.index.functions.items():
+            if fingerprint == self._function["fingerprint"] or fingerprint.partition(":")[0] != method:
+                continue
+
+            parts = self.index.parts.get(fingerprint, {})
+            names = {name for name, own in self._function["parts"].items() if parts.get(name, own) != own}
+            if names or not parts:
+                kept, differences = kept + count, differences | names
+        return {"kept": kept, "mixture": {"differences": sorted(differences)}} if kept else None
+
+    def restore(self, item: Message) -> tuple[Checkpoint, Rows] | None:
+        """Return the answer for an item, if it has one. Raises Error if the directory cannot be read."""
+        calls = {self.calls.call(item, used) for used in self.index.uses} - {""}
+        if not calls:
+            return None
+
+        with explaining():
+            found = self.index.find(calls, self.calls.relative(item["key"]))
+        if found:
+            self._expect(item, found[0], None)
+        return found
+
+    def add(self, item: Message, data: Rows) -> str:
+        """Take the answer of a call, and return the label for its result."""
+        used = self.usage.letters().decode()
+        if not (call := self.calls.call(item, used)):
+            self._has_skipped = True
+            return ""
+
+        key, function, now = self.calls.relative(item["key"]), self._function["fingerprint"], time.time_ns() // 10**6
+        checkpoint = Checkpoint(os.urandom(16).hex(), call, used, now, key, function, data.content_type)
+        self._expect(item, checkpoint, data)
+        return checkpoint.label()
+
+    def _expect(self, item: Message, checkpoint: Checkpoint, data: Rows | None) -> None:
+        with self._lock:
+            self._unconfirmed[item["bucket"], item["key"]] = checkpoint, data
+
+    def confirm(self, stored: Message) -> None:
+        """Follow the agent's message `stored`. It does not wait."""
+        name = stored["item"]["bucket"], stored["item"]["key"]
+        with self._lock:
+            if name not in self._unconfirmed or self._unconfirmed[name][0].label() != stored["answer"]:
+                return
+            checkpoint, data = self._unconfirmed.pop(name)
+            self.restored += data is None
+
+        if data is not None:
+            self.writer.add(checkpoint, data)
+
+    def may_lack_results(self) -> bool:
+        """Report whether the agent may have stored a result that was not confirmed, as after a lost connection."""
+        return self._has_skipped or bool(self._unconfirmed)

@@ -1,0 +1,179 @@
+"""The files of a checkpoint directory. docs/jobs/checkpoints.md has their format.
+
+A segment is written once under a random name, and never changed. Each record begins with the first bytes of that
+name. So a reader finds the next record after damage, and never takes a part of an answer for a record.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+import struct
+import zlib
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import IO, NamedTuple
+
+from ..._errors import ConflictError
+from ..wire import Message
+
+ANSWERS, CANCELLED = ".answers.framedb-checkpoints", ".cancelled.framedb-checkpoints"
+PIECE = 1 << 20
+
+_FORMAT = 1
+_FIRST_LINE = b"framedb-checkpoints %d\n" % _FORMAT
+_ANY_FIRST_LINE = re.compile(rb"framedb-checkpoints (\d{1,6})\n")
+_NAME = re.compile(r"[0-9a-f]{32}")
+_START = struct.Struct(">8sIQ")  # the marker, and the sizes of the head and the data
+_CRC = struct.Struct(">I")
+_MAX_HEAD = 64 << 10
+_SEARCH = 4096  # bytes that are searched for a marker at once
+
+_to_json = json.JSONEncoder(separators=(",", ":")).encode
+
+
+class DamageError(Exception):
+    """A record is torn or damaged."""
+
+
+class NewRecord(NamedTuple):
+    """The pieces have `size` bytes together."""
+
+    head: Message
+    size: int = 0
+    pieces: Iterable[bytes] = ()
+
+
+class Record(NamedTuple):
+    """It begins at `offset`, and its `size` bytes of data at `start`."""
+
+    head: Message
+    offset: int
+    start: int
+    size: int
+
+
+def list_segments(folder: Path, ending: str) -> list[Path]:
+    """Return none if the folder is missing."""
+    try:
+        return sorted(path for path in folder.iterdir() if _NAME.match(path.name) and path.name.endswith(ending))
+    except FileNotFoundError:
+        return []
+
+
+def write_segment(folder: Path, ending: str, records: Iterable[NewRecord]) -> Path:
+    """Write and sync a new segment. It is not renamed, which some FUSE drives cannot do. Raises OSError."""
+    path = folder / (os.urandom(16).hex() + ending)
+    marker = _marker_of(path)
+    try:
+        with path.open("xb") as file:
+            file.write(_FIRST_LINE)
+            for record in records:
+                file.writelines(_encode(marker, record))
+            file.flush()
+            os.fsync(file.fileno())
+    except OSError:
+        with contextlib.suppress(OSError):
+            path.unlink()
+        raise
+
+    sync_folder(folder)
+    return path
+
+
+def sync_folder(folder: Path) -> None:
+    with contextlib.suppress(OSError):  # not each file system can
+        descriptor = os.open(folder, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+
+
+def _marker_of(path: Path) -> bytes:
+    return bytes.fromhex(path.name[:16])
+
+
+def _encode(marker: bytes, record: NewRecord) -> Iterator[bytes]:
+    head = _to_json(record.head).encode()
+    front = _START.pack(marker, len(head), record.size) + head
+    yield front + _CRC.pack(zlib.crc32(front))
+
+    crc = 0
+    for piece in record.pieces:
+        crc = zlib.crc32(piece, crc)
+        yield piece
+    yield _CRC.pack(crc)
+
+
+class Segment:
+    """Reads an open segment. Only one thread may use it."""
+
+    def __init__(self, path: Path, file: IO[bytes]) -> None:
+        self._path, self._file, self._marker = path, file, _marker_of(path)
+        self._size = file.seek(0, os.SEEK_END)
+
+    def records(self, on_damage: Callable[[Path], None]) -> Iterator[Record]:
+        """Yield the records whose heads are whole, and skip their data. Raises ConflictError for a newer format."""
+        self._file.seek(0)
+        first = _ANY_FIRST_LINE.match(self._file.read(64))
+        if first and int(first[1]) > _FORMAT:
+            message = f"{str(self._path)!r} has checkpoints of a newer format"
+            raise ConflictError(message, field="checkpoint_dir", remedy="upgrade the package framedb")
+
+        offset = first.end() if first else 0
+        while offset < self._size:
+            try:
+                record = self.record_at(offset)
+            except DamageError:
+                on_damage(self._path)
+                offset = self._find_marker(offset + 1)
+            else:
+                yield record
+                offset = record.start + record.size + _CRC.size
+
+    def record_at(self, offset: int) -> Record:
+        """Read a head. Raises DamageError."""
+        self._file.seek(offset)
+        front = self._read(_START.size)
+        marker, head_size, size = _START.unpack(front)
+
+        start = offset + _START.size + head_size + _CRC.size
+        if marker != self._marker or head_size > _MAX_HEAD or start + size + _CRC.size > self._size:
+            raise DamageError
+
+        text = self._read(head_size)
+        self._check(zlib.crc32(front + text))
+        with contextlib.suppress(ValueError, RecursionError):
+            if isinstance(head := json.loads(text), dict):
+                return Record(head, offset, start, size)
+        raise DamageError
+
+    def data_of(self, record: Record) -> Iterator[bytes]:
+        """Yield the data in pieces. Raises DamageError, perhaps after the last one."""
+        self._file.seek(record.start)
+        crc = 0
+        for done in range(0, record.size, PIECE):
+            piece = self._read(min(PIECE, record.size - done))
+            crc = zlib.crc32(piece, crc)
+            yield piece
+        self._check(crc)
+
+    def _read(self, size: int) -> bytes:
+        data = self._file.read(size)
+        if len(data) < size:
+            raise DamageError
+        return data
+
+    def _check(self, crc: int) -> None:
+        if self._read(_CRC.size) != _CRC.pack(crc):
+            raise DamageError
+
+    def _find_marker(self, offset: int) -> int:
+        for start in range(offset, self._size, _SEARCH):
+            self._file.seek(start)
+            if (found := self._file.read(_SEARCH + len(self._marker)).find(self._marker)) >= 0:
+                return start + found
+        return self._size

@@ -1,0 +1,95 @@
+"""Writes answers to a checkpoint directory in a thread, so that no call waits for a sync."""
+
+from __future__ import annotations
+
+import logging
+import threading
+from pathlib import Path
+
+from ..rows import Rows
+from ..wire import Message
+from .checkpoint import Checkpoint
+from .segments import ANSWERS, PIECE, NewRecord, write_segment
+from .version_folder import unusable
+
+_log = logging.getLogger("framedb")
+
+INTERVAL = 5.0  # seconds between two segments
+
+_MAX_WAITING = 32 << 20  # bytes
+_OVERHEAD = 1024  # bytes of memory for an answer, beside its data
+
+
+class Writer:
+    """Each segment begins with the description of `function`. Any thread may use it."""
+
+    def __init__(self, folder: Path, function: Message | None) -> None:
+        self._folder, self._function = folder, function
+        self._thread = threading.Thread(target=self._serve, name="framedb-checkpoints", daemon=True)
+
+        self._changed = threading.Condition()  # guards all below
+        self._waiting: list[tuple[Checkpoint, Rows]] = []  # they stay until they are synced
+        self._size = 0
+        self._is_closing = False
+        self.error: OSError | None = None
+        """Why the latest segment was not written."""
+
+    def __enter__(self) -> Writer:
+        self._thread.start()
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        """Return when all answers are synced. The agent has those that cannot be, so the next run saves them."""
+        with self._changed:
+            self._is_closing = True
+            self._changed.notify_all()
+        self._thread.join()
+
+        self._write()
+        if self.error and kind is None:
+            raise unusable(self.error)
+
+    def add(self, checkpoint: Checkpoint, data: Rows) -> None:
+        """Queue an answer. It does not wait; `await_room` does."""
+        with self._changed:
+            self._waiting.append((checkpoint, data))
+            self._size += data.size() + _OVERHEAD
+            if self._size >= _MAX_WAITING:
+                self._changed.notify_all()
+
+    def has_room(self) -> bool:
+        return self.error is None and self._size < 2 * _MAX_WAITING
+
+    def await_room(self, seconds: float) -> None:
+        with self._changed:
+            self._changed.wait_for(self.has_room, seconds)
+
+    def _is_due(self) -> bool:
+        return self._is_closing or (self._size >= _MAX_WAITING and not self.error)
+
+    def _serve(self) -> None:
+        while not self._is_closing:
+            with self._changed:
+                self._changed.wait_for(self._is_due, INTERVAL)
+            self._write()
+
+    def _write(self) -> None:
+        with self._changed:
+            answers, size = self._waiting.copy(), self._size
+        if not answers:
+            return
+
+        records = [NewRecord(self._function)] if self._function else []
+        records += (NewRecord(found._asdict(), data.size(), data.pieces(PIECE)) for found, data in answers)
+        try:
+            write_segment(self._folder, ANSWERS, records)
+        except OSError as e:
+            is_news, self.error = self.error is None, e
+            if is_news:
+                _log.warning("the job pauses until checkpoint_dir can be written: check its mount and its room (%s)", e)
+            return
+
+        with self._changed:
+            del self._waiting[: len(answers)]
+            self._size, self.error = self._size - size, None
+            self._changed.notify_all()

@@ -1,0 +1,32 @@
+package jobapi
+
+import (
+	"context"
+
+	"github.com/gin-gonic/gin"
+
+	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/jobs"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+)
+
+func hasCheckpointDir(c *gin.Context) (bool, error) {
+	return web.ParseFlag(c.Request.URL.Query(), "checkpoint_dir")
+}
+
+// checkCheckpoints lets only a caller with the job's checkpoint directory delete results that are kept there.
+func (s *Service) checkCheckpoints(ctx context.Context, c *gin.Context, id jobs.ID) error {
+	if hasDir, err := hasCheckpointDir(c); hasDir || err != nil {
+		return err
+	}
+	return s.jobs.CheckNoCheckpoints(ctx, id)
+}
+
+// answers streams a job's inputs with their results, as Results does.
+func (s *Service) answers(c *gin.Context) (web.Reply, error) {
+	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
+		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
+			return s.jobs.Answers(ctx, id, scope, c.Query("key"), send)
+		})
+	})
+}
