@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -108,6 +109,21 @@ func (s *site) fullCopies() (counts []string) {
 	return counts
 }
 
+// resyncReasons returns what the members have logged of their full copies.
+func (s *site) resyncReasons() string {
+	reason := regexp.MustCompile(`.*(Full resync|not accepted|not possible|Unable to partial|PSYNC).*`)
+
+	var lines []string
+	for _, server := range s.servers[1:] {
+		paths, _ := filepath.Glob(filepath.Join(server.ClusterDir("wide"), "*", "redis.log"))
+		for _, path := range paths {
+			log, _ := os.ReadFile(path)
+			lines = append(lines, reason.FindAllString(string(log), -1)...)
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
 func TestAcknowledgedWritesSurviveRestartsFailoversAndSplits(t *testing.T) {
 	t.Parallel()
 	b := newBooks(t, "")
@@ -188,7 +204,7 @@ func TestPlannedFailoverFigure(t *testing.T) {
 		f.add("planned failover", b.moveMaster(master), 0)
 	}
 	if got := b.fullCopies(); !slices.Equal(got, before) {
-		t.Errorf("got the full copies %v, want %v as before", got, before)
+		t.Errorf("got the full copies %v, want %v as before; Redis says:\n%s", got, before, b.resyncReasons())
 	}
 	b.audit()
 }
