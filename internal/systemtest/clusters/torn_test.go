@@ -126,7 +126,12 @@ func TestTornBackupIsCutAndYieldsToAnIntactOne(t *testing.T) {
 func TestTornMiddleOfABackupWaitsForAnOperator(t *testing.T) {
 	t.Parallel()
 	b := newBackedUp(t, 1, 1, "")
-	want := b.damageMaster(func(log []byte) { clear(log[len(log)/4 : len(log)/2]) })
+
+	// The zeros replace the start of a command, because Redis does not notice them inside a value.
+	want := b.damageMaster(func(log []byte) {
+		key := bytes.Index(log, []byte(firstOrder))
+		clear(log[bytes.LastIndexByte(log[:key], '*'):key])
+	})
 
 	b.Agents[0].AwaitStatus(6, "redis-check-aof")
 	if got, _ := os.ReadFile(b.logs[0]); !bytes.Equal(got, want) {
