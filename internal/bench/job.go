@@ -63,6 +63,9 @@ func measureJob(b *bench) {
 		{"job: small pictures, calls repeated after a kill half way", measureKilledPictures},
 		{"job: a video", measureVideoJob},
 		{"job: the rows of one file", measureRowJob},
+		{"job: prepare, photos of 2 to 12 MP", measurePreparedPhotos},
+		{"job: prepare, a video of 1080p", measurePreparedVideo},
+		{"job: prepare, eight simulated cores", measureSimulatedCores},
 	} {
 		if !b.skips(part.name) {
 			check(b.try(func(b *bench) { part.measure(b, part.name) }))

@@ -161,3 +161,28 @@ def test_objects_read_a_batch_in_one_request(labeled: Any, monkeypatch: pytest.M
 
     assert epoch(DataLoader(Subset(labeled, range(10, 20)), 8)) == list(range(10, 20))
     assert sizes == [8, 2]
+
+
+def test_resnet_gives_the_same_labels_with_prepare(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> None:
+    import torch
+    from transformers import AutoImageProcessor, AutoModelForImageClassification
+
+    processor = AutoImageProcessor.from_pretrained("microsoft/resnet-50")
+    resnet = AutoModelForImageClassification.from_pretrained("microsoft/resnet-50").eval()
+    make_messy_folder(tmp_path / "photos")
+    folder.put({key: (tmp_path / "photos" / key).read_bytes() for key in PHOTOS})
+
+    def prepare(photo: JobItem) -> Any:
+        return processor(photo.image(), return_tensors="pt").pixel_values[0]
+
+    @torch.inference_mode()
+    def classify(batch: list[Any]) -> list[str]:
+        return [resnet.config.id2label[int(n)] for n in resnet(torch.stack(batch)).logits.argmax(1)]
+
+    prepared = db.job(folder.path, f"{folder.name}-prepared")
+    prepared.run(classify, batch=4, prepare=prepare)
+    folder.job.run(lambda photos: classify(list(map(prepare, photos))), batch=4)
+
+    labels = dict(prepared.results())
+    assert (labels, len(labels)) == (dict(folder.job.results()), len(PHOTOS))
+    assert any("cat" in label for label in labels.values())
