@@ -50,3 +50,12 @@ def test_batch_of_a_job_may_return_a_data_frame(rows: bool, db: framedb.FrameDB,
     job = db.job(folder.path, folder.name, rows=rows)
     job.run(lambda batch: pd.DataFrame({"label": [one.key[-5] for one in batch]}), batch=2)
     assert job.table()["label"].to_pylist() == ["a", "b"]
+
+
+def test_batch_refuses_a_data_frame_that_was_sorted() -> None:
+    table = pd.DataFrame({"n": [3, 1, 2]})
+    with pytest.raises(framedb.InvalidArgumentError, match="sort_index"):
+        check_batch(table.sort_values("n"), 3)
+
+    for index in [0, 0, 0], [9, 5, 7], ["b", "a", "c"]:
+        assert check_batch(table.set_axis(index), 3) == [{"n": 3}, {"n": 1}, {"n": 2}]

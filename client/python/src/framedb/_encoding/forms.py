@@ -172,6 +172,9 @@ def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
 def _batch_values(returned: Any, remedy: str) -> Iterable[Any]:
     """Return the elements of a list, or the rows of a table. Iterating over a table would give its columns."""
     if library := table_library(returned):
+        if library == "pandas" and _is_shuffled(returned.index):
+            remedy = "restore it with sort_index(), or call reset_index(drop=True) if the rows are in the inputs' order"
+            raise InvalidArgumentError("the function has returned a DataFrame in another order", remedy=remedy)
         return rows_of_table(returned, library)
 
     is_other_table = hasattr(type(returned), "columns") or hasattr(type(returned), "__dataframe__")
@@ -182,6 +185,11 @@ def _batch_values(returned: Any, remedy: str) -> Iterable[Any]:
 
     values: Iterable[Any] = returned
     return values
+
+
+def _is_shuffled(index: Any) -> bool:
+    """Report whether an index of pandas has its default numbers in another order, as after `sort_values`."""
+    return not index.is_monotonic_increasing and set(index) == set(range(len(index)))
 
 
 def rows_of_table(table: Any, library: str) -> list[dict[str, Any]]:
