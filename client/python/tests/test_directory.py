@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from agents import Agent, eventually, program
+from numbered import RefusedError
 
 import framedb
 from framedb._transport import personal, settings
@@ -296,3 +297,25 @@ def test_directory_names_the_files_that_its_function_changes(caplog: pytest.LogC
     assert Path("pets/halved").read_text() == "1234"
     assert 'vanished during the run: "moved".' in caplog.text
     assert 'count as inputs: "mask".' in caplog.text
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("home")
+@pytest.mark.parametrize("error", [ValueError, RefusedError])
+def test_directory_repeats_no_failed_batch_for_a_file_that_it_has_changed(error: type[Exception]) -> None:
+    for name in "abcd":
+        write(f"pets/{name}", "12345678")
+    errors = [error]
+
+    def halve(items: list[framedb.JobItem]) -> list[str]:
+        for path in [Path(item.path) for item in items if item.key == "a"]:
+            path.write_text(path.read_text()[: path.stat().st_size // 2])
+            if errors:
+                raise errors.pop()
+        return [item.key for item in items]
+
+    with framedb.connect() as db:
+        job = db.job("./pets", "kinds")
+        with pytest.raises(framedb.JobFailedError, match="a: its file has changed during its call"):
+            job.run(halve, batch=4)
+        assert (Path("pets/a").read_text(), list(dict(job.results()))) == ("1234", list("bcd"))

@@ -300,10 +300,6 @@ class Answers:
         """Return the fingerprints of the functions that have computed the answers."""
         return sorted({function for named in self._functions for function in named.decode().split(",")})
 
-    def seen(self) -> int:
-        """Return how many parts `is_open` has had."""
-        return len(self._states)
-
     def failed(self) -> int:
         return self._states.count(_FAILED_FOR_GOOD)
 

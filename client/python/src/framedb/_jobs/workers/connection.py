@@ -46,11 +46,19 @@ class Lease:
     is_alone: bool
     is_revoked: bool = False
     is_recalled: bool = False  # after it was taken
+    seen: list[Message] | None = None  # its file at its first start, in a job on a directory
 
     @property
     def name(self) -> tuple[str, str]:
         """The same for all leases of an object."""
         return self.fields["bucket"], self.fields["key"]
+
+    def describe_file(self) -> list[Message]:
+        return seen_files([(self.id, self.fields["path"])])
+
+    def has_changed(self) -> bool:
+        """Report whether its file has got another size or time since its first start."""
+        return self.seen is not None and self.seen != self.describe_file()
 
 
 class Bell:
@@ -456,4 +464,9 @@ class Connection:
 
 def _seen(leases: list[Lease]) -> list[Message]:
     """Describe the file of each lease, but only for its first start."""
-    return seen_files([(lease.id, path) for lease in leases if (path := lease.fields.pop("path", ""))])
+    seen = []
+    for lease in leases:
+        if lease.seen is None and "path" in lease.fields:
+            lease.seen = lease.describe_file()
+            seen += lease.seen
+    return seen

@@ -121,6 +121,9 @@ class FileLoop(Loop):
         if file.answer_unread():
             return False
 
+        if file.lease.has_changed():  # the function may have written to it, and would do so again
+            self._connection.answer({"op": "return", "id": file.lease.id, "changed": True})
+            return False
         if error is None or file.is_lost():
             file.give_back()
             return False
