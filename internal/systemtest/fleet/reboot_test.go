@@ -3,6 +3,7 @@ package fleet
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -18,6 +19,11 @@ func TestSecondPlannedRebootRaisesNoAlarm(t *testing.T) {
 
 	var former any
 	for reboot := range 2 {
+		// Only its time tells a loss from the one before, and that has whole seconds.
+		polltest.Until(t, "the second of the former loss is over", polltest.Holds(func() bool {
+			return time.Now().UTC().Format(time.RFC3339) != former
+		}))
+
 		p.PowerOff()
 		p.StartReady()
 
