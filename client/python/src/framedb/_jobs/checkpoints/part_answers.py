@@ -33,6 +33,7 @@ from .saved_lines import (
     hash_of,
     parse,
     with_call,
+    without_call,
 )
 from .selected_rows import SelectedRows
 
@@ -315,9 +316,8 @@ class Answers:
     def result(self) -> Iterator[bytes]:
         """Yield the lines of the result, in the order of the parts."""
         for place, offset in zip(self._places, self._states, strict=True):
-            if found := self._earlier.at(offset):
-                line = with_call(found.head, b"") if found.head["call"] else found.head.string
-                yield self._kind.result_line(place, line)
+            if offset >= 0:
+                yield self._kind.result_line(place, without_call(self._lines.line_at(offset)))
 
     def close(self) -> None:
         self._lines.close()

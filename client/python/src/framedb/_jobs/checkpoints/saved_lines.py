@@ -61,6 +61,12 @@ def with_call(head: re.Match[bytes], call: bytes) -> bytes:
     return b"{%s%s%s" % (line[head.start("start") : head.start("call")], call, line[head.end() :])
 
 
+def without_call(line: bytes) -> bytes:
+    """Return a line as a result has it. Those of the present worker describe no call, and need no parsing."""
+    head = _HEAD.match(line) if line.find(b'"function":') > 0 else None
+    return with_call(head, b"") if head else line
+
+
 def by_fingerprint(lines: Iterable[bytes]) -> Iterator[bytes]:
     """Yield the lines that have a fingerprint, with that as their hash."""
     for line in lines:

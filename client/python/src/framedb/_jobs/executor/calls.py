@@ -59,12 +59,12 @@ class Feed(Protocol):
 class Call(Task):
     """It ends with answers or an error. It has neither if it was refused, or if the run has stopped before it."""
 
-    answers: list[Any] | None = None
-    began = 0.0  # when the function got its inputs
-    began_at = 0  # by `Health.clock`
-
     def __init__(self, run: Run, feed: Feed, signals: Signals, parts: list[Part]) -> None:
+        super().__init__()
         self._run, self._feed, self._signals, self.parts = run, feed, signals, parts
+        self.answers: list[Any] | None = None
+        self.began = 0.0  # when the function got its inputs
+        self.began_at = 0  # by `Health.clock`
 
     def is_revoked(self) -> bool:
         """Report whether nobody waits for the answers any more."""

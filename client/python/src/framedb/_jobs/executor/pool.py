@@ -19,11 +19,12 @@ class CallTimeoutError(Exception):
 class Task:
     """One call of the user's code."""
 
-    deadline = math.inf
-    error: BaseException | None = None
-    has_returned = False
-    is_abandoned = False
-    """It has timed out in a pool. Its thread may still write to the other fields, so ignore them."""
+    def __init__(self) -> None:
+        self.deadline = math.inf
+        self.error: BaseException | None = None
+        self.has_returned = False
+        self.is_abandoned = False
+        """It has timed out in a pool. Its thread may still write to the other fields, so ignore them."""
 
     def run(self) -> None:
         raise NotImplementedError

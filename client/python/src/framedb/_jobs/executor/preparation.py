@@ -26,6 +26,7 @@ class Preparation(Task):
     on_end: Callable[[], None] | None = None
 
     def __init__(self, prepare: Callable[[Any], Any], argument: Any, timeout: float) -> None:
+        super().__init__()
         self._prepare, self._argument, self._timeout = prepare, argument, timeout
 
         self._lock = threading.Lock()  # guards all below

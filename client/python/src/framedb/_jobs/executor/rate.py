@@ -69,6 +69,8 @@ class Rate:
     def delay(self, now: float) -> float:
         """Return how long the next call must wait, or infinity if another one must end first."""
         is_limited = self.calls < self._workers
+        if not is_limited and not self._pause and now >= self._held_until:
+            return 0
         if is_limited and self._running >= max(int(self.calls + 0.5), _PACED_PLACES if self._paced_for else 1):
             return math.inf
 
@@ -139,8 +141,10 @@ class Rate:
     def _remember(self, is_refused: bool) -> None:
         self._recent.append(is_refused)
         self._in_round += 1
-        self._tolerant_for = max(self._tolerant_for - 1, 0)
-        self._paced_for = max(self._paced_for - 1, 0)
+        if self._tolerant_for:
+            self._tolerant_for -= 1
+        if self._paced_for:
+            self._paced_for -= 1
 
     def _halve(self, now: float) -> None:
         each = (now - self._halved) / self._in_round

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Mapping
-from types import MappingProxyType
+from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from ..checkpoints.calls import Calls
@@ -13,45 +13,45 @@ from ..item import JobItem
 from ..wire import Message
 
 
+@dataclass(slots=True, eq=False)
 class Part:
-    """Most parts keep most defaults, so those are the class's."""
+    """Python reads slots faster than the defaults of a class, and a job may have millions of parts."""
 
-    def __init__(self, argument: Any, place: int, fault: str = "", fingerprint: bytes = b"") -> None:
-        self.argument = argument
-        """The row or the frame. The user's code gets only copies."""
-        self.place = place
-        """A row's number, or a frame's position in milliseconds."""
-        self.fault = fault
-        """Why the function cannot get it."""
-        self.fingerprint = fingerprint
-        """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
+    argument: Any
+    """The row or the frame. The user's code gets only copies."""
+    place: int
+    """A row's number, or a frame's position in milliseconds."""
+    fault: str = ""
+    """Why the function cannot get it."""
+    fingerprint: bytes = b""
+    """Identifies it in any file, if its content does not. A saved answer with the same one holds for it."""
 
-    row: Mapping[str, Any] = MappingProxyType({})
+    row: Mapping[str, Any] = field(default_factory=dict)
     """All fields of a row, also those that the function does not get."""
     owner: Any = None
     """The worker of its object, which has a `name` and `is_lost()`."""
-    index = 0
+    index: int = 0
     """Counts the parts of its object."""
-    order = 0
+    order: int = 0
     """Counts the parts that one connection has read for a call."""
-    follows = False
+    follows: bool = False
     """The function gets it right after the part before it."""
-    digest = b""
+    digest: bytes = b""
     """Of its content."""
 
     # The present attempt.
     given: Any = None
     release: Callable[[], None] | None = None
     preparation: Preparation | None = None
-    is_alone = False
+    is_alone: bool = False
     half: Half | None = None
 
     # The attempts that have failed.
-    attempts = 0
-    crashes = 0
+    attempts: int = 0
+    crashes: int = 0
     failure: Message | None = None
-    failed_at = 0  # by `Health.clock`
-    failed_time = 0.0
+    failed_at: int = 0  # by `Health.clock`
+    failed_time: float = 0.0
     error: type | None = None
 
     def failure_of_prepare(self) -> BaseException | None:
