@@ -55,7 +55,10 @@ func (n *node) Receive(c actor.Context) {
 		}
 		n.reconcile(c)
 	case reconcile:
-		n.reconcile(c)
+		// A stop overtakes queued messages. Nobody would stop a child that starts after it.
+		if n.ctx.Err() == nil {
+			n.reconcile(c)
+		}
 		if msg.done != nil {
 			close(msg.done)
 		}

@@ -48,7 +48,10 @@ func (p *parentActor) Receive(c actor.Context) {
 			}
 		})
 	case changed:
-		p.reconcile(c)
+		// A stop overtakes queued messages. Nobody would stop a child that starts after it.
+		if p.jobs.Context().Err() == nil {
+			p.reconcile(c)
+		}
 	}
 }
 
