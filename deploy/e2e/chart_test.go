@@ -183,9 +183,17 @@ func installChart(t *testing.T) {
 	useBuckets(t)
 	removeBuckets(t)
 
-	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait", "--cascade", "foreground")
+	uninstall(t)
 	installWithTokensAndAFile(t)
 	must(t, "delete", "namespace", namespace, "framedb-storage", "--timeout=120s") // fails unless both were kept
+}
+
+// uninstall returns when the agents are gone. Helm may return earlier in spite of --wait. The next install would then
+// adopt the DaemonSet that is being deleted, and lose it.
+func uninstall(t *testing.T) {
+	t.Helper()
+	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait", "--cascade", "foreground")
+	must(t, "-n", namespace, "wait", "--for=delete", "daemonset/framedb-agent", "--timeout=120s")
 }
 
 const agentImage = "image=localhost/framedb:e2e"

@@ -256,11 +256,6 @@ func nodeFiles(t *testing.T, number, name string) []string {
 	return strings.Fields(string(output(t, "find", os.Getenv("KUBELAB_RUN")+"/nodes/"+number+"/fs/var/lib", "-path", "*/framedb/*", "-name", name)))
 }
 
-func uninstall(t *testing.T) {
-	t.Helper()
-	output(t, "helm", "uninstall", "framedb", "--namespace", namespace, "--wait", "--cascade", "foreground")
-}
-
 func (d *deployment) installAgain(t *testing.T) {
 	uninstall(t)
 	rollOut(t, "install", chart, "--set", agentImage, "--values", d.values)
