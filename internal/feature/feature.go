@@ -24,6 +24,7 @@ const (
 	SQLite                        // data format 8: buckets in SQLite
 	Cloud                         // data format 9: ephemeral, cordoned and deleted nodes
 	Checkpoints                   // data format 10: the checkpoints of jobs
+	Tables                        // data format 11: further options and sources of jobs
 
 	end
 )
