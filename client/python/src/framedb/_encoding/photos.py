@@ -141,10 +141,16 @@ def jpeg_image(data: bytes, at_least: int | None, warn: Warn) -> Any:
             return None
 
         turn = _TURNS.get(header.orientation)
-        image = file.transpose(pillow.Transpose[turn]) if turn else file.copy()
+        image = file.transpose(pillow.Transpose[turn]) if turn else _without_file(file)
     except (OSError, ValueError, SyntaxError):
         return None
 
     _warn_of_hdr(data, header, warn)
     image.info = {}  # with its EXIF data, a library would turn it again
     return image if image.mode == "RGB" else image.convert("RGB")
+
+
+def _without_file(file: Any) -> Any:
+    """Return a plain image with a file's pixels. `copy()` does the same, but adds a quarter to the decoder's time."""
+    file.load()
+    return file._new(file.im) if hasattr(file, "_new") else file.copy()
