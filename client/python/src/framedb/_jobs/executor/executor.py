@@ -48,12 +48,15 @@ class Executor:
     def room(self) -> int:
         """Return how many further parts it can use now."""
         run = self._run
+        wanted = run.batch.size + run.depth
+        if len(self.queue) >= wanted:
+            return 0
+
         if not run.preparer:
             has_batch = self.queue and (self.queue[0].is_alone or self.queue[0].half)
             if has_batch or (run.slots and not run.slots.has_free()):
                 return 0
 
-        wanted = run.batch.size + run.depth
         return max((min(wanted, run.trial.left) if run.trial else wanted) - len(self.queue), 0)
 
     def add(self, part: Part) -> None:

@@ -28,6 +28,10 @@ from .turns import Turns
 _MAX_PARKED = 64  # failed parts that wait while others are called; each may hold a frame
 _STRIDE_FACTOR, _MAX_STRIDE = 4, 4096  # of the parts between two probes
 
+# Rows that are read together cost a fifth less CPU time than if reads and calls alternate. A large row takes long to
+# read, so the time also bounds the memory.
+_ROWS_AHEAD, _READING_TIME = 32, 0.001
+
 
 class PartWork:
     """What the connections of one run share."""
@@ -50,6 +54,7 @@ class PartLoop(Loop):
         self._unprepared = range(0)  # the orders of the latest adjacent parts whose `prepare` has failed
         self._has_marked_part = False  # the executor has got one last; see part_crashes
         self._is_probing = False
+        self._reads_ahead = not (work.kind.is_decoded or run.has_batches or run.slots or run.preparer or run.trial)
 
     def _objects_per_call(self) -> int:
         return 1
@@ -108,7 +113,19 @@ class PartLoop(Loop):
             self._has_marked_part = part.crashes > 0
             executor.add(objects.take())
             room -= 1
+            if self._reads_ahead and not part.crashes:
+                self._read_ahead()
         return False
+
+    def _read_ahead(self) -> None:
+        """Queue some further rows of the open object."""
+        executor, objects = self._executor, self._objects
+        deadline = time.monotonic() + _READING_TIME
+
+        for _ in range(_ROWS_AHEAD):
+            if time.monotonic() > deadline or not (part := objects.peek()) or part.crashes:
+                return
+            executor.add(objects.take())
 
     def _may_open(self) -> bool:
         """Report whether the executor needs another object. Until then, the agent can give that to another process."""
