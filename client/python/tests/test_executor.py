@@ -25,7 +25,7 @@ import framedb
 from framedb._jobs.executor import executor
 from framedb._jobs.executor.pool import Task
 from framedb._jobs.executor.slots import Slots
-from framedb._jobs.workers import connection, part_health
+from framedb._jobs.workers import connection, part_health, part_loop
 from framedb._jobs.workers.turns import Turns
 
 OUTAGES = json.loads((ROOT / "client" / "testdata" / "outages.json").read_text())
@@ -52,6 +52,17 @@ def test_error_and_refusal_repeat_only_their_own_call(inputs: Numbered, workers:
 
     inputs.run(function, workers=workers)
     assert (inputs.answers(), Counter(calls)) == (list(range(12)), Counter([*range(12), 2, 7]))
+
+
+@only("rows")
+@pytest.mark.parametrize(("reading_time", "read"), [(3600, 33), (-1, 1)])
+def test_rows_are_read_ahead_only_while_reading_is_quick(inputs: Numbered, reading_time: float, read: int) -> None:
+    inputs.fill(40)
+    counts = []
+
+    with mock.patch.object(part_loop, "_READING_TIME", reading_time), spy(executor.Executor, "add") as add:
+        inputs.run(lambda row: counts.append(add.call_count) or answer(row))
+    assert (counts[0], inputs.answers()) == (read, list(range(40)))
 
 
 def test_failed_batch_is_halved_down_to_its_bad_input(inputs: Numbered) -> None:
