@@ -20,6 +20,7 @@ from typing import Any
 import pytest
 from agents import Agent, program
 from jobs import BUCKET, Folder
+from numbered import Numbered, answer, number
 from test_local import flip_bit
 
 import framedb
@@ -430,3 +431,26 @@ def test_results_list_again_if_a_large_one_is_replaced(folder: Folder) -> None:
     folder.put({"001": b"new"})
     folder.job.run(lambda item: LARGE + b"new")
     assert [len(value) for _, value in results] == [len(LARGE) + 3]
+
+
+def test_errors_warn_logs_the_failures_and_returns_the_counts(
+    inputs: Numbered, caplog: pytest.LogCaptureFixture
+) -> None:
+    inputs.fill(4)
+    with pytest.raises(framedb.InvalidArgumentError, match="""'ignore' is not known: give "raise", or "warn\""""):
+        inputs.run(answer, errors="ignore")
+
+    counts = inputs.run(lambda given: 1 / 0 if number(given) == 2 else answer(given), errors="warn")
+    assert f"{inputs.name(2)}: ZeroDivisionError" in caplog.messages[-1].partition("objects failed:")[2]
+    assert (counts.failed, inputs.answers()) == (1, [0, 1, 3])
+
+    caplog.clear()
+    assert inputs.run(answer, errors="warn").failed == 0
+    assert "failed" not in caplog.text
+
+
+@pytest.mark.parametrize("inputs", ["rows"], indirect=True)
+def test_errors_warn_still_raises_for_a_broken_worker(inputs: Numbered) -> None:
+    inputs.fill(200)
+    with pytest.raises(framedb.WorkerBroken):
+        inputs.run(lambda _: 1 / 0, errors="warn")

@@ -261,6 +261,7 @@ class Job:
         prefetch: bool = ...,
         limit: int | None = ...,
         max_outage: float | None = ...,
+        errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -275,6 +276,7 @@ class Job:
         prefetch: bool = ...,
         limit: int | None = ...,
         max_outage: float | None = ...,
+        errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
 
     @overload
@@ -291,6 +293,7 @@ class Job:
         prefetch: bool = ...,
         limit: int | None = ...,
         max_outage: float | None = ...,
+        errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
 
     def run(
@@ -306,6 +309,7 @@ class Job:
         prefetch: bool = True,
         limit: int | None = None,
         max_outage: float | None = None,
+        errors: Literal["raise", "warn"] = "raise",
     ) -> JobCounts:
         """Call a function for each object that has no result, and store what it returns.
 
@@ -333,7 +337,7 @@ class Job:
 
         Raises JobFailedError at the end if objects have failed, WorkerBroken if the function does not work any more,
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
-        superseded) and UnavailableError.
+        superseded) and UnavailableError. With `errors="warn"`, it logs failed objects instead, and returns the counts.
         """
         from .checkpoints.function import describe_function
         from .executor.preparation import Preparer
@@ -344,6 +348,8 @@ class Job:
             raise invalid("function", f"{function!r:.100} cannot be called: give a function that takes an item")
         if prepare is not None and not callable(prepare):
             raise invalid("prepare", f"{prepare!r:.100} cannot be called: give a function that takes one input")
+        if errors not in ("raise", "warn"):
+            raise invalid("errors", f'{errors!r:.100} is not known: give "raise", or "warn" to log the failures')
         if prepare_workers is not None:
             if prepare is None:
                 raise invalid("prepare_workers", "it counts the threads of prepare=: give that too, or use workers=")
@@ -384,8 +390,10 @@ class Job:
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
         self._note_last_scan(end.get("progress") or {})
-        if counts.failed or end.get("message"):
+        if end.get("message") or (counts.failed and errors == "raise"):
             raise self._failed(counts, end)
+        if counts.failed:
+            _log.warning("%s", self._failed(counts, end))
         return counts
 
     def _note_last_scan(self, progress: Message) -> None:
