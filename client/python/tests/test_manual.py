@@ -20,17 +20,26 @@ LATER_PAGES = [
     "docs/cameras/runs.md",
     "docs/cameras/stages.md",
     "docs/cameras/tutorial.md",
-    "docs/jobs/personal-agent.md",
-    "docs/jobs/quickstart.md",
-    "docs/jobs/rows.md",
-    "docs/jobs/steps.md",
-    "docs/jobs/videos.md",
+    "docs/jobs/scaling.md",
     "docs/store/buckets.md",
     "docs/store/instances.md",
     "docs/store/links.md",
     "docs/store/mappings.md",
     "docs/store/quickstart.md",
     "docs/store/s3.md",
+]
+
+# The reader of these pages has started no agent.
+PERSONAL_PAGES = [
+    "docs/jobs/apis.md",
+    "docs/jobs/commands.md",
+    "docs/jobs/gpus.md",
+    "docs/jobs/inputs.md",
+    "docs/jobs/personal-agent.md",
+    "docs/jobs/quickstart.md",
+    "docs/jobs/rows.md",
+    "docs/jobs/steps.md",
+    "docs/jobs/videos.md",
 ]
 
 
@@ -40,9 +49,11 @@ def test_readme_prints_what_it_shows() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("page", LATER_PAGES)
+@pytest.mark.parametrize("page", LATER_PAGES + PERSONAL_PAGES)
 def test_page_prints_what_it_shows(page: str) -> None:
     with shell_with_agent() as shell:
+        if page in PERSONAL_PAGES:
+            shell.run("unset FRAMEDB_ADDR")
         check(shell, (ROOT / page).read_text())
 
 

@@ -11,7 +11,7 @@ import (
 // Extension returns the extension of a path in lower case, with its dot, or "".
 func Extension(name string) string { return strings.ToLower(path.Ext(name)) }
 
-// KindOf returns the kind that a name's extension stands for, or "". docs/jobs/details.md lists the extensions.
+// KindOf returns the kind that a name's extension stands for, or "". docs/jobs/inputs.md lists the extensions.
 func KindOf(name string) wire.FileKind {
 	switch strings.TrimPrefix(Extension(name), ".") {
 	case "avif", "bmp", "gif", "heic", "heif", "hif", "jfif", "jp2", "jpe", "jpeg", "jpg", "jxl",
