@@ -37,7 +37,7 @@ type splitter struct {
 
 func (s *splitter) split(contentType string, body io.Reader, f func(row) error) error {
 	form, parameters, _ := mime.ParseMediaType(contentType) // without a form, the result is bytes
-	if form == forms.Rows || form == forms.Frames || form == forms.Answers {
+	if form == forms.Rows || form == forms.Frames || form == forms.Answers || form == forms.Parts {
 		return s.splitLines(form, body, f)
 	}
 
@@ -76,7 +76,7 @@ func (s *splitter) splitLines(form string, body io.Reader, f func(row) error) er
 			return unfitError{err}
 		}
 
-		if form == forms.Answers {
+		if form == forms.Answers || form == forms.Parts {
 			if err := s.splitAnswer(value, f); err != nil {
 				return err
 			}
@@ -98,17 +98,27 @@ func (s *splitter) splitLines(form string, body io.Reader, f func(row) error) er
 	return lines.Err()
 }
 
-// splitAnswer gives the answer for a row its number. A null gives no row.
+// splitAnswer gives each answer for a row its number and any part. A null gives no row.
 func (s *splitter) splitAnswer(line json.RawMessage, f func(row) error) error {
-	number, value, err := forms.FromAnswer(line)
+	answers, err := forms.FromAnswers(line)
 	if err != nil {
 		return unfitError{err}
 	}
 
-	if value[0] == 'n' {
-		return nil
+	for _, answer := range answers {
+		if answer.Value[0] == 'n' {
+			continue
+		}
+
+		place := row{{Name: "row", Value: answer.Row}}
+		if answer.Part != nil {
+			place = append(place, forms.Field{Name: "part", Value: answer.Part})
+		}
+		if err := f(joined(place, s.rowOf(answer.Value))); err != nil {
+			return err
+		}
 	}
-	return f(joined(row{{Name: "row", Value: number}}, s.rowOf(value)))
+	return nil
 }
 
 // valueOf returns a result as valid JSON without spaces.

@@ -20,7 +20,7 @@ from typing import Any, TypeAlias
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .._values import parse_time
-from .answers import decode_answer
+from .answers import decode_answers
 from .names import are_fields, is_series, names_of, to_parameter, warn_of_lost_names
 from .npz import INDEX, Bytes, early_array, from_npy, from_zip, plain_index, to_npy, to_zip
 
@@ -35,6 +35,8 @@ PARQUET = "application/vnd.apache.parquet"  # its parameter `library` names the 
 ROWS = "application/vnd.framedb.rows+jsonl"  # a line of JSON for each dict
 FRAMES = "application/vnd.framedb.frames+jsonl"  # a line for each frame, with its place and its `meta`
 ANSWERS = "application/vnd.framedb.answers+jsonl"  # a line for each row; see answers.py
+PARTS = "application/vnd.framedb.parts+jsonl"  # the same, after a generator has split rows
+OF_ROWS = (ANSWERS, PARTS)
 SKIPPED = "application/vnd.framedb.skipped"  # empty: the live stage has the results of this segment
 BASE64 = "base64:"  # begins the text for bytes in the `meta` of a frame, whose `bytes` has their places
 _PILLOW = "; library=pillow"  # after the type of a picture
@@ -433,8 +435,8 @@ def decode(content_type: str, data: bytes, for_table: bool = False, fields: froz
         return [json.loads(line) for line in io.BytesIO(data)]
     if form == FRAMES:
         return [_from_frame_line(line) for line in io.BytesIO(data)]
-    if form == ANSWERS:
-        return [decode_answer(line) for line in io.BytesIO(data)]
+    if form in OF_ROWS:
+        return [answer for line in io.BytesIO(data) for answer in decode_answers(line)]
     if form == PARQUET:
         return _from_parquet(data, content_type.partition("library=")[2])
     if content_type.endswith(_PILLOW) and not for_table:

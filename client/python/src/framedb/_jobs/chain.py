@@ -20,6 +20,11 @@ def first_key(key: str) -> str:
     return _EARLIER_STEPS.sub("", key, count=1)
 
 
+def earlier_steps(key: str) -> tuple[str, ...]:
+    """Return the names of the jobs that have led to a result, from the last to the first."""
+    return tuple(key.removesuffix(first_key(key)).split("/")[1::2])
+
+
 def warn_of_earlier_steps(name: str, progress: Mapping[str, Any], status_command: str) -> None:
     """Log what has not reached a job. `status_command` lacks only the name of a job."""
     left, failed = progress.get("earlier_left", 0), progress.get("earlier_failed", 0)

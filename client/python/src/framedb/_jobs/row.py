@@ -8,6 +8,7 @@ from typing import Any
 
 from .checkpoints.calls import KEY, NUMBER, SOURCE, Usage
 from .item import JobItem
+from .places import split_place
 
 _IMMUTABLE = frozenset((str, int, float, bool, bytes, type(None)))
 
@@ -15,13 +16,15 @@ _IMMUTABLE = frozenset((str, int, float, bool, bytes, type(None)))
 class JobRow(Mapping[str, Any]):
     """A read-only mapping with the fields of one row. Those of CSV and TSV are texts.
 
-    When its object changes, a row keeps its answer if its fields are equal. If the function has used `number` or
-    `source`, those must be equal too. Pickling counts as using both, so give `dict(row)` to another process.
+    When its object changes, a row keeps its answer if its fields are equal. If the function has used `number`, `input`
+    or `source`, those must be equal too. Pickling counts as using them. Give `dict(row)` to another process, and to
+    `json.dumps`.
     """
 
     __slots__ = (
         "_copies",
         "_fields",
+        "_has_read_input",
         "_has_read_number",
         "_has_read_source",
         "_item",
@@ -35,7 +38,7 @@ class JobRow(Mapping[str, Any]):
         self, item: JobItem, number: int, fields: dict[str, Any], line: int = 0, usage: Usage | None = None
     ) -> None:
         self._item, self._number, self._fields, self._line = item, number, fields, line
-        self._has_read_number = self._has_read_source = False
+        self._has_read_number = self._has_read_source = self._has_read_input = False
         self._copies: dict[str, Any] = {}  # which the function may change, while `_fields` serves all attempts
         self._read_names: set[str] = set()
         self._usage = usage
@@ -56,7 +59,24 @@ class JobRow(Mapping[str, Any]):
         """Counts the rows of the object from 0. The answer for an earlier job's row has that row's number."""
         self._has_read_number = True
         self._note(NUMBER)
-        return self._number
+        return split_place(self._number)[0]
+
+    @property
+    def part(self) -> int | None:
+        """Counts from 0 what an earlier step has yielded for a row, and is None otherwise. It counts as `number`."""
+        self._has_read_number = True
+        self._note(NUMBER)
+        return split_place(self._number)[1]
+
+    @property
+    def input(self) -> dict[str, Any]:
+        """A copy of the row of the chain's first table. In the first step on rows, it has this row's own fields."""
+        if not (table := self._item._first_table):
+            return dict(self)
+
+        self._has_read_input = True
+        fields: dict[str, Any] = table.fields(self._item, self._number)
+        return fields
 
     @property
     def source(self) -> JobItem:

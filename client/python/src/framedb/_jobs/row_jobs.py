@@ -5,24 +5,27 @@ from __future__ import annotations
 import contextlib
 import itertools
 import math
+import os
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, invalid
+from .._transport.client import Client
 from .inputs.row_options import NO_OPTIONS, RowOptions
 from .job import Job, JobCounts
 from .row import JobRow
 from .wire import Message
 
 if TYPE_CHECKING:
-    from .inputs.parts import PartKind
+    from .inputs.row_parts import RowParts
 
 
 class RowJob(Job):
     """A job whose function gets rows, returned by `framedb.job` with `rows=True`.
 
     An object's result is a list with a dict for each row. That has its number as `row`, and what the function has
-    returned as `value`. `table` has a row for each value that is not None.
+    returned as `value`. Each value of a generator has a dict of its own, with its `part`.
+    `table` has a row for each value that is not None.
     """
 
     _has_parts = True
@@ -35,10 +38,16 @@ class RowJob(Job):
         self._selected_fields = None if fields is None else _names(fields)
         super().__init__(*arguments, **named)
 
+    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
+        super()._locate(client, folder)
+        if isinstance(folder, RowJob) and not self._row_options.text():  # `row.input` reads with them
+            self._row_options = folder._row_options
+
     def run(self, function: Callable[[Any], Any], **options: Any) -> JobCounts:
         """Call a function for each row that has no answer, in each object that has no result.
 
         It gets a `JobRow`, and returns a dict, or anything else that JSON can hold. Arrays keep their type and shape.
+        A generator yields several rows, which are saved together, and which a next step takes one by one.
         The options and the errors are those of `Job.run`, but `batch`, `workers`, `timeout` and `limit` count rows.
 
         A row that fails, or is malformed, fails alone. Its object counts as failed, and `partial=True` reads its
@@ -51,6 +60,7 @@ class RowJob(Job):
         """Return up to `n` rows as a sample: the first ones of as many objects as there are. It stores nothing."""
         rows: list[JobRow] = []
         items, kind = self._sample(n, {}), self._part_kind()
+        kind.chain.job = ""
 
         for left, item in zip(range(len(items), 0, -1), items, strict=True):
             with contextlib.closing(kind.read(item)) as parts:
@@ -62,7 +72,7 @@ class RowJob(Job):
                     raise
         return rows
 
-    def _part_kind(self) -> PartKind:
+    def _part_kind(self) -> RowParts:
         from .inputs.row_parts import RowParts
 
         return RowParts(self.name, self._selected_fields, self._row_options)

@@ -12,10 +12,13 @@ import time
 from array import array
 from collections.abc import Callable, Iterator
 
+from ..._encoding.answers import YIELDED, renumber
+from ..._encoding.forms import PARTS
 from ..._errors import Error, InvalidArgumentError
 from ..._storage.objects import Objects
 from ..inputs.parts import Part, PartKind
 from ..item import JobItem
+from ..places import MAX_NUMBER
 from ..rows import Rows
 from ..wire import Message
 from .column_sets import ColumnSets
@@ -110,12 +113,14 @@ class Answers:
         self._size = 0  # of the result
         self._failed = 0
         self.count = 0
-        self.has_read_source = False
+        self.has_read_source = self.has_read_input = False
+        self._has_split_rows = False
 
     def load(self, item: JobItem, where: Message, version: str) -> None:
         """Read the earlier answers that the agent has named. Those that are gone or damaged only cost their calls."""
         objects = Objects(item._client, item.bucket)
         self._key, self._saver.is_kept = item.key, where.get("kept", False)
+        self._earlier.identify_input = lambda place: item._first_table.identify(item, place)
 
         for load in self._load_saved, self._load_previous:
             try:
@@ -238,7 +243,11 @@ class Answers:
         self._size = size
         self._functions.add(function)
         self.count += 1
-        self.has_read_source |= "s" in reads
+        if reads:
+            self.has_read_source |= "s" in reads
+            self.has_read_input |= "i" in reads
+        if part.place > MAX_NUMBER or line.endswith(YIELDED):
+            self._has_split_rows = True
         return True
 
     def is_suspect(self, part: Part) -> bool:
@@ -313,8 +322,14 @@ class Answers:
             elif following is None and not is_read:
                 yield self._places[index] + 1, None
 
+    def content_type(self) -> str:
+        return PARTS if self._has_split_rows else self._kind.content_type
+
     def result(self) -> Iterator[bytes]:
         """Yield the lines of the result, in the order of the parts."""
+        return renumber(self._result_lines()) if self._has_split_rows else self._result_lines()
+
+    def _result_lines(self) -> Iterator[bytes]:
         for place, offset in zip(self._places, self._states, strict=True):
             if offset >= 0:
                 yield self._kind.result_line(place, without_call(self._lines.line_at(offset)))

@@ -29,7 +29,7 @@ FAILED = b'"failed":true'
 UNKNOWN = b"unknown"  # the function of an answer that names none
 
 _HEAD = re.compile(
-    rb'\{(?:"row":\d+,)?(?P<start>)"hash":"(?P<hash>[0-9a-f]{32})",(?:"reads":"(?P<reads>n|s|ns)",)?'
+    rb'\{(?:"row":\d+,(?:"part":\d+,)?)?(?P<start>)"hash":"(?P<hash>[0-9a-f]{32})",(?:"reads":"(?P<reads>n?s?i?)",)?'
     rb'(?:"fingerprint":"[0-9a-f]{32}",)?'
     rb'(?P<call>(?:"function":"(?P<function>[-\w:,]+)",)?(?:"used":"[a-z]*",)?'
     rb'(?:"fields":"(?P<fields>[0-9a-f]{32})",)?(?:"whole":"(?P<whole>[0-9a-f]{32})",)?)'
@@ -95,6 +95,9 @@ class Earlier:
     `source` returns a checksum of the chain's first input.
     """
 
+    identify_input: Callable[[int], bytes]
+    """Names a place by its row of the chain's first table. The owner sets it before the first lookup."""
+
     def __init__(self, lines: Rows, source: Callable[[], str]) -> None:
         self._lines, self._source = lines, source
         self._offsets = HashTable("Q")  # each plus 1
@@ -131,6 +134,9 @@ class Earlier:
         """Equal parts each have an answer of their own. Their number tells them apart, or else their order."""
         if not reads and not occurrence:
             return content
+
+        if "i" in reads:  # which tells equal parts apart, too
+            content, occurrence = content + self.identify_input(place), 0
 
         where = b"n%d" % place if "n" in reads else b"o%d" % occurrence
         return hash_of(b"%s %s %s" % (content, where, self._source().encode() if "s" in reads else b""))

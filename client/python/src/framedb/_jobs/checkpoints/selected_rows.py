@@ -181,8 +181,8 @@ class SelectedRows:
             occurrence = self._occurrences.increment(part.digest)
             found = self._earlier.find(part.digest, occurrence, part.place)
 
-            # No other row can have an answer that depends on this one's number.
-            if not found or not found.is_answer or self._take_first([found]) or "n" in found.reads:
+            # No other row can have an answer that depends on this one's number or input.
+            if not found or not found.is_answer or self._take_first([found]) or found.reads not in ("", "s"):
                 return found, occurrence
 
     def _bind(self, part: Part, found: Found) -> None:

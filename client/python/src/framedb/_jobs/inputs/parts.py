@@ -20,7 +20,7 @@ class Part:
     argument: Any
     """The row or the frame. The user's code gets only copies."""
     place: int
-    """A row's number, or a frame's position in milliseconds."""
+    """A row's number with any part (see `split_place`), or a frame's position in milliseconds."""
     fault: str = ""
     """Why the function cannot get it."""
     fingerprint: bytes = b""
@@ -96,13 +96,17 @@ class PartKind(Protocol):
     def copy(self, part: Part) -> Any:
         """Return what one attempt gets."""
 
+    def collect(self, generator: Generator[Any, None, None]) -> Any:
+        """Return what `encode` gets for a generator. It runs as the user's code."""
+
     def share_reads(self, batch: list[Part]) -> None:
         """Let each answer of a call depend on what the call has read of any part."""
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
         """Return what the call has read beside the content, and the JSON fields of its answer.
 
-        The first has "n" for the part's number, and "s" for its source. Raises InvalidArgumentError.
+        The first has "n" for the part's number, "s" for its source, and "i" for its row of the first table.
+        Raises InvalidArgumentError.
         """
 
     def result_line(self, place: int, saved: bytes) -> bytes:

@@ -6,12 +6,12 @@ import contextlib
 import gzip
 import re
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from pathlib import PurePosixPath
 from typing import IO, Any, cast
 
 from ..._encoding import forms
-from ..._encoding.answers import decode_answer
+from ..._encoding.answers import decode_answers
 from ..._encoding.arrow_rows import ARROW_FILE, ARROW_STREAM, read_arrow
 from ..._encoding.compressed import unpacked
 from ..._encoding.delimited import DelimitedReader
@@ -23,6 +23,7 @@ from ..._encoding.sheet import read_sheet
 from ..._errors import InvalidArgumentError
 from ..._optional import required
 from ..item import JobItem
+from ..places import place_of
 from .row_options import NO_OPTIONS, RowOptions
 
 _GZIP, _PARQUET = b"\x1f\x8b", b"PAR1"
@@ -36,15 +37,14 @@ _MAX_UNPACKED = 4 * MAX_ROW  # bytes that the dictionaries of Parquet may add to
 
 def read_records(
     item: JobItem, warn: Callable[[str], None], options: RowOptions = NO_OPTIONS
-) -> Iterator[tuple[int, Record]]:
-    """Yield the number and the record of each row. Raises Error where the rest of the object cannot be read."""
+) -> Generator[tuple[int, Record], None, None]:
+    """Yield the place and the record of each row. Raises Error where the rest of the object cannot be read."""
     form = forms.form_of(item.content_type)
 
     with item._open_file() as file:
         try:
-            if form == forms.ANSWERS:  # they keep their numbers, so that the tables of all steps can be joined
-                answers = (answer for answer in map(decode_answer, file) if answer["value"] is not None)
-                yield from ((answer["row"], _of_value(answer["value"])) for answer in answers)
+            if form in forms.OF_ROWS:  # they keep their numbers, so that the tables of all steps can be joined
+                yield from _of_answers(file)
             elif form in (forms.ROWS, forms.FRAMES):
                 yield from enumerate(_of_line(form, line) for line in file)
             elif form in _VALUES and "job-input" in item.meta:
@@ -56,6 +56,13 @@ def read_records(
             raise
         except ValueError as e:
             raise InvalidArgumentError(f"it is not what its content type {item.content_type!r} says: {e}") from e
+
+
+def _of_answers(lines: Iterable[bytes]) -> Iterator[tuple[int, Record]]:
+    for line in lines:
+        for answer in decode_answers(line):
+            if answer["value"] is not None:
+                yield place_of(answer["row"], answer.get("part")), _of_value(answer["value"])
 
 
 def _of_value(value: Any) -> Record:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 from collections.abc import Generator
 from typing import Any
 
-from ..._encoding.answers import encode_answer
-from ..._encoding.forms import ANSWERS, split_result
+from ..._encoding.answers import Yielded, encode_answer
+from ..._encoding.forms import ANSWERS, OF_ROWS, form_of, split_result
 from ..bar import printable
+from ..chain import earlier_steps
 from ..checkpoints.calls import Calls
 from ..checkpoints.row_content import row_content, select
 from ..item import JobItem
+from ..places import MAX_NUMBER, split_place
 from ..row import JobRow
+from .first_table import Chain, FirstTable
 from .parts import Part
 from .records import read_records
 from .row_options import NO_OPTIONS, RowOptions
@@ -28,6 +32,7 @@ class RowParts:
 
     def __init__(self, name: str, fields: tuple[str, ...] | None = None, options: RowOptions = NO_OPTIONS) -> None:
         self._name, self._options, self.calls = name, options, Calls(name, fields)
+        self.chain = Chain(name, options)
         self._guesses: set[str] = set()  # each is logged for the first file only
 
     def is_skipped(self, item: JobItem) -> bool:
@@ -38,6 +43,9 @@ class RowParts:
             if guess not in self._guesses:
                 self._guesses.add(guess)
                 _log.warning("job %s: %s: %s", self._name, printable(item.key), guess)
+
+        if form_of(item.content_type) in OF_ROWS and earlier_steps(item._prefix + item.key):
+            item._first_table = item._first_table or FirstTable(self.chain)
 
         for number, (fields, line, fault) in read_records(item, warn, self._options):
             part = Part(JobRow(item, number, fields or {}, line), number, fault)
@@ -71,25 +79,50 @@ class RowParts:
         row = part.argument
         return JobRow(row._item, row._number, row._fields, row._line, self.calls.usage)
 
+    def collect(self, generator: Generator[Any, None, None]) -> Yielded:
+        yielded = Yielded()
+        with contextlib.closing(generator):
+            for value in generator:
+                try:  # at once, because the generator may fill the same dict or array again
+                    yielded.add(encode_answer(*split_result(_with_names(value))))
+                except Exception as e:
+                    yielded.error = e
+                    break
+        return yielded
+
     def share_reads(self, batch: list[Part]) -> None:
         rows = [part.given for part in batch]
         has_read_number = any(row._has_read_number for row in rows)
         has_read_source = any(row._has_read_source for row in rows)
+        has_read_input = any(row._has_read_input for row in rows)
 
         for row in rows:
             row._has_read_number, row._has_read_source = has_read_number, has_read_source
+            row._has_read_input = has_read_input
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
-        if isinstance(value, tuple) and hasattr(value, "_asdict"):  # a NamedTuple keeps its names
-            value = value._asdict()
+        if isinstance(value, tuple):
+            value = _with_names(value)
 
-        fields, row = encode_answer(*split_result(value)), part.given
+        fields = value.fields() if type(value) is Yielded else encode_answer(*split_result(value))
+        row = part.given
         has_read_source = row._has_read_source or row._item._rows_know_source
-        return "n" * row._has_read_number + "s" * has_read_source, fields
+        reads = "n" * row._has_read_number + "s" * has_read_source
+        return reads + "i" if row._has_read_input else reads, fields
 
     def result_line(self, place: int, saved: bytes) -> bytes:
-        return b'{"row":%d,%s' % (place, saved[1:])
+        if place <= MAX_NUMBER:
+            return b'{"row":%d,%s' % (place, saved[1:])
+        return b'{"row":%d,"part":%a,%s' % (*split_place(place), saved[1:])
 
     def describe(self, part: Part) -> str:
+        if part.place > MAX_NUMBER:
+            return "row {} (part {})".format(*split_place(part.place))
+
         line = part.argument._line
         return f"row {part.place} (line {line})" if line else f"row {part.place}"
+
+
+def _with_names(value: Any) -> Any:
+    """Return a dict for a NamedTuple."""
+    return value._asdict() if isinstance(value, tuple) and hasattr(value, "_asdict") else value

@@ -68,6 +68,9 @@ class FrameParts:
     def copy(self, part: Part) -> Any:
         return part.argument._copy(part.follows, self.calls.usage)
 
+    def collect(self, generator: Generator[Any, None, None]) -> Any:
+        return generator
+
     def share_reads(self, batch: list[Part]) -> None:
         pass
 

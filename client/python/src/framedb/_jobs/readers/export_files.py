@@ -24,6 +24,7 @@ _OF_FORMS = {
     forms.ROWS: ".jsonl",
     forms.FRAMES: ".jsonl",
     forms.ANSWERS: ".jsonl",
+    forms.PARTS: ".jsonl",
 }
 # How the bytes of other files begin. The first match counts.
 _STARTS = {

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
-from ..._encoding.forms import ANSWERS, FRAMES, JSON, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
+from ..._encoding.forms import FRAMES, JSON, OF_ROWS, PARQUET, ROWS, SKIPPED, arrow_table, decode_result, form_of
 from ..._encoding.names import with_names
 from ..._errors import invalid
 
@@ -70,12 +70,13 @@ class ResultRows:
             elif form in (ROWS, FRAMES):
                 for line in io.BytesIO(data):
                     yield origin, _joined(origin, self._row_of_line(key, form, line, text_times)), len(line)
-            elif form == ANSWERS:
+            elif form in OF_ROWS:
                 for line in io.BytesIO(data):
-                    (answer,) = decode_result(key, form, line)
-                    if answer["value"] is not None:
-                        row = _joined({"row": answer["row"]}, self._row_of(answer["value"]))
-                        yield origin, _joined(origin, row), len(line)
+                    answers = decode_result(key, form, line)
+                    for answer in answers:
+                        if (value := answer.pop("value")) is not None:
+                            row = _joined(answer, self._row_of(value))
+                            yield origin, _joined(origin, row), len(line) // len(answers)
             elif form != SKIPPED:
                 value = decode_result(key, content_type, data, True, fields)
                 if type(value) is dict:

@@ -21,7 +21,7 @@ from ..wire import Message, Parser, has_feature, older_agent
 
 SCAN_WAIT = 600.0  # seconds that an agent may take to go through the objects of a job
 _PIECE = 256 << 10
-_LINES = re.compile(r"application/vnd\.framedb\.(rows|frames|answers)\+jsonl")
+_LINES = re.compile(r"application/vnd\.framedb\.(rows|frames|answers|parts)\+jsonl")
 
 
 def read_results(

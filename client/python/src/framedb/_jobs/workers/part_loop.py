@@ -7,6 +7,7 @@ import itertools
 import time
 from collections import deque
 from collections.abc import Iterator
+from types import GeneratorType
 from typing import Any
 
 from ..._errors import InvalidArgumentError
@@ -169,7 +170,7 @@ class PartLoop(Loop):
         return True
 
     def collect(self, value: Any) -> Any:
-        return value
+        return self._kind.collect(value) if type(value) is GeneratorType else value
 
     def encode(self, call: Call, values: list[Any]) -> list[Any]:
         if len(values) > 1:

@@ -116,7 +116,7 @@ class PartWorker:
     def add_answer(self, part: Part, reads: str, fields: bytes, began: float) -> bool:
         """Report whether the answer is kept. The function may have swallowed the error of reading its source."""
         try:
-            if "s" in reads and (error := self.item._read_error()):
+            if reads not in ("", "n") and (error := self.item._read_error()):
                 raise error
             self.answers.add(part, reads, fields, began)
         except Exception as e:
@@ -170,7 +170,7 @@ class PartWorker:
         is_finished = self.is_read and not self.pending and not self.is_lost()
         if is_finished and not failure and not self.item._read_error():
             self.saver.end(WORTH_SAVING)
-            self._send({"content_type": self._kind.content_type}, self.answers.result())
+            self._send({"content_type": self.answers.content_type()}, self.answers.result())
             return
 
         self.saver.save()
@@ -221,7 +221,7 @@ class PartWorker:
             self._run.log_failure(self.item.key, failure)
 
     def _send_partial(self, failure: Message | None) -> None:
-        fields = {"content_type": self._kind.content_type, "partial": {"gaps": self._gaps()}, **(failure or {})}
+        fields = {"content_type": self.answers.content_type(), "partial": {"gaps": self._gaps()}, **(failure or {})}
         self._send(fields, self.answers.result())
         if failure:
             self._run.log_failure(self.item.key, failure)
@@ -248,7 +248,7 @@ class PartWorker:
         return gaps
 
     def _about_item(self) -> Message:
-        return {"id": self._lease.id, "read_source": self.answers.has_read_source}
+        return {"id": self._lease.id, "read_source": self.answers.has_read_source or self.answers.has_read_input}
 
     def _send(self, fields: Message, lines: Iterable[bytes]) -> None:
         """Send a result in pieces, of which the first has the fields."""
