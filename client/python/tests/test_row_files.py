@@ -28,18 +28,18 @@ JSONL = "".join(json.dumps(row, ensure_ascii=False) + "\n" for row in ROWS)
 
 
 def numbered(
-    name: str, data: bytes | str, warnings: list[str] | None = None, **options: str
+    name: str, data: bytes | str, warnings: list[str] | None = None, **options: Any
 ) -> list[tuple[int, lines.Record]]:
     data = data.encode() if isinstance(data, str) else data
     fields = {"key": name, "size": len(data), "bucket": "b", "checksum": "", "inline": True}
     item = framedb.JobItem(None, fields, data)  # type: ignore[arg-type]
     try:
-        return list(read_records(item, ([] if warnings is None else warnings).append, RowOptions(**options)))
+        return list(read_records(item, ([] if warnings is None else warnings).append, RowOptions.of(options)))
     finally:
         item._release()
 
 
-def read(name: str, data: bytes | str, warnings: list[str] | None = None, **options: str) -> list[Any]:
+def read(name: str, data: bytes | str, warnings: list[str] | None = None, **options: Any) -> list[Any]:
     """Return the fields of each row, or its line and its fault."""
     records = numbered(name, data, warnings, **options)
     assert all(first < second for (first, _), (second, _) in itertools.pairwise(records))
@@ -214,8 +214,10 @@ def test_readers_survive_any_bytes() -> None:
             at = rng.randrange(len(data) + 1)
             data[at : at + rng.randint(0, 3)] = rng.choice([b'"', b"\n", b",", b"\0", b"", rng.randbytes(2)])
 
+        options = {"delimiter": rng.choice(["", " ", ","]), "header": rng.choice([False, 1, ["a"]])}
+        options |= {"quoting": rng.random() < 0.5, "encoding": rng.choice(["cp932", "utf-32"])}
         try:
-            rows = read(name, bytes(data))
+            rows = read(name, bytes(data), **{option: value for option, value in options.items() if rng.random() < 0.2})
         except framedb.InvalidArgumentError:
             continue
         assert all(isinstance(row, dict) or row[0] > 0 for row in rows), data

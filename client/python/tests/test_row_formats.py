@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import gzip
 import io
 import json
 import lzma
@@ -19,7 +20,7 @@ from jobs import Folder
 from test_row_files import CSV, JSONL, ROWS, numbered, read
 
 import framedb
-from framedb._encoding import arrow_rows, json_array, lines, workbook, xml_elements
+from framedb._encoding import arrow_rows, delimited, json_array, lines, workbook, xml_elements
 
 
 def zstd(data: bytes) -> bytes:
@@ -80,6 +81,9 @@ WRITERS: dict[str, Callable[[list[str]], bytes]] = {
     "a.jsonl.xz": lambda values: lzma.compress(as_jsonl(values)),
     "a.jsonl.zst": lambda values: zstd(as_jsonl(values)),
     "a.json": lambda values: json.dumps([{"a": value} for value in values]).encode(),
+    "a.json.gz": lambda values: gzip.compress(WRITERS["a.json"](values)),
+    "a.json.zst": lambda values: zstd(WRITERS["a.json"](values)),
+    "a.csv.xz": lambda values: lzma.compress("\n".join(["a", *values]).encode()),
     "a.arrow": lambda values: arrow_stream(pa.table({"a": values})),
     "dictionary.arrow": lambda values: arrow_stream(pa.table({"a": pa.array(values).dictionary_encode()})),
     "a.xlsx": lambda values: xlsx(one=texts("a", *values)),
@@ -96,6 +100,7 @@ def test_format_fails_a_long_row_alone_and_gives_up_on_an_endless_one(
 ) -> None:
     for module in (lines, json_array, arrow_rows, workbook):
         monkeypatch.setattr(module, "MAX_ROW", 1000)
+    monkeypatch.setattr(delimited, "_SAMPLE_SIZE", 100)
     for module, limit in ((lines, "_MAX_SKIPPED"), (workbook, "_MAX_SHARED"), (xml_elements, "_MAX_GAP")):
         monkeypatch.setattr(module, limit, 8000)
 

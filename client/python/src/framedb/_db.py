@@ -268,7 +268,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
-        rows: Literal[True] | dict[str, str],
+        rows: Literal[True] | dict[str, Any],
         fields: str | Sequence[str] | None = ...,
     ) -> RowJob: ...
 
@@ -300,7 +300,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         fps: float | None = None,
         size: str | None = None,
         resume: bool = True,
-        rows: bool | dict[str, str] = False,
+        rows: bool | dict[str, Any] = False,
         fields: str | Sequence[str] | None = None,
     ) -> Job:
         """Return a job, whose work is the objects of a folder that have no result for their content and its version.
@@ -329,6 +329,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         starts again after an error or an interruption, so that a tracker or a counter sees all its frames in a row.
         With `rows`, they are tables, such as JSONL, CSV or Parquet, or an earlier job's results, and it gets the rows.
         `rows={"sheet": NAME}` chooses a workbook's sheet, and `rows={"format": "lines"}` takes each line of a text.
+        The options "delimiter", "header", "quoting" and "encoding" replace what is otherwise guessed of a table.
         `fields` gives it only those columns, so that a change of any other costs no call.
         """
         if fps is None and size is not None:
@@ -653,7 +654,7 @@ def job(
     kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
-    rows: Literal[True] | dict[str, str],
+    rows: Literal[True] | dict[str, Any],
     fields: str | Sequence[str] | None = ...,
 ) -> RowJob: ...
 
@@ -685,7 +686,7 @@ def job(
     fps: float | None = None,
     size: str | None = None,
     resume: bool = True,
-    rows: bool | dict[str, str] = False,
+    rows: bool | dict[str, Any] = False,
     fields: str | Sequence[str] | None = None,
 ) -> Job:
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""

@@ -7,23 +7,39 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from .._errors import InvalidArgumentError
-from .lines import FENCE, MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, MalformedError, Record, has_undecoded_bytes
+from .dialect import Dialect, doubt, doubt_of_header, doubt_of_titles, is_headless, lines_above, looks_like_data
+from .lines import (
+    FENCE,
+    MAX_ROW,
+    SKIPPED_RECORD,
+    TOO_LARGE,
+    UNDECODED,
+    Lines,
+    MalformedError,
+    Record,
+    has_undecoded_bytes,
+)
 
 _DELIMITERS = ",;\t|"
 _NO_DELIMITER = "\n"  # of a single column, whose cells a spreadsheet may leave without quotes
 _SAMPLE_LINES, _SAMPLE_SIZE = 100, 1 << 20
 _MAX_TITLES = 10  # rows above the header
+_GOOD_AGREEMENT = 0.8
 _BLANK = " \t\n\xa0\ufeff\x1a"
+_READ_AS_WINDOWS = doubt("it is not UTF-8, so it is read as Windows-1252", '"encoding": "cp1252" confirms it')
 
 _DECLARATION = re.compile(r'"?sep=(.)"?\n', re.IGNORECASE)  # Excel reads such a first line
 _OPENING = re.compile(r' *"')
 _QUOTED = re.compile(r'[^"]*(?:""[^"]*)*')
 _SPACES = re.compile(" *")
-_UNDECODED_WORD = re.compile("[\udc80-\udcff]{4}")  # Western languages have few letters beyond ASCII in a row
+_ANY_SPACES = re.compile("[ \xa0\udca0]*")  # with the no-break space of Windows-1252
+
+# Western languages have few letters beyond ASCII in a row. No-break spaces and a line of dashes or dots are no word.
+_UNDECODED_WORD = re.compile("(?!(.)\\1{3})[\udc80-\udc9f\udca1-\udcff]{4}")
 
 
 def split_cells(line: str, delimiter: str, read_line: Callable[[], str]) -> list[str]:
@@ -32,9 +48,12 @@ def split_cells(line: str, delimiter: str, read_line: Callable[[], str]) -> list
         return line.removesuffix("\n").split(delimiter)
 
     cells, start = [], 0
+    spaces = _SPACES if delimiter == "\t" else _ANY_SPACES  # a row of TSV keeps such quotes instead
     while True:
-        if opening := _OPENING.match(line, start):
+        if (opening := _OPENING.match(line, start)) and line[start] != delimiter:
             cell, line, end = _quoted_cell(line, opening.end(), read_line)
+            if not line.startswith(delimiter, end):
+                end = _end_of(spaces, line, end)
         else:
             end = line.find(delimiter, start)
             end = len(line.removesuffix("\n")) if end < 0 else end
@@ -48,6 +67,10 @@ def split_cells(line: str, delimiter: str, read_line: Callable[[], str]) -> list
         start = end + 1
 
 
+def _split_plainly(line: str, delimiter: str) -> list[str]:
+    return line.removesuffix("\n").split(delimiter)
+
+
 def _quoted_cell(line: str, start: int, read_line: Callable[[], str]) -> tuple[str, str, int]:
     """Return a cell's text, the line in which it ends, and the position after it."""
     pieces = []
@@ -55,7 +78,7 @@ def _quoted_cell(line: str, start: int, read_line: Callable[[], str]) -> tuple[s
         end = _end_of(_QUOTED, line, start)
         pieces.append(line[start:end])
         if end < len(line):
-            return "".join(pieces).replace('""', '"'), line, _end_of(_SPACES, line, end + 1)
+            return "".join(pieces).replace('""', '"'), line, end + 1
 
         line, start = read_line(), 0
         if not line:
@@ -79,13 +102,18 @@ class _Layout:
     agreement: float = 0
     """The share of the rows that have as many cells as the header."""
     width: int = 1
+    rows: Sequence[list[str]] = ()
+    """Those of the sample, from the header on."""
 
 
-def _layout_with(delimiter: str, sample: list[str]) -> _Layout:
+def _layout_with(delimiter: str, sample: list[str], dialect: Dialect) -> _Layout:
     rows, lines = [], iter(sample)
     for line in lines:
         try:
-            cells = split_cells(line, delimiter, lambda: next(lines, ""))
+            if dialect.quoting is False:
+                cells = _split_plainly(line, delimiter)
+            else:
+                cells = split_cells(line, delimiter, lambda: next(lines, ""))
         except MalformedError:
             cells = [line]
         if _filled(cells) and not FENCE.fullmatch(line):
@@ -94,35 +122,47 @@ def _layout_with(delimiter: str, sample: list[str]) -> _Layout:
     def below(titles: int) -> _Layout:
         header, *body = rows[titles:]
         agreement = sum(len(row) == len(header) for row in body) / len(body) if body else 1
-        return _Layout(delimiter, titles, agreement, len(header))
+        return _Layout(delimiter, titles, agreement, len(header), rows[titles:])
 
     # A title has far fewer cells than the header. Rows of one column that happen to have commas do not all agree.
-    for titles in range(1, min(len(rows) - 1, _MAX_TITLES + 1)):
+    most_titles = _MAX_TITLES if dialect.header is None else 0
+    for titles in range(1, min(len(rows) - 1, most_titles + 1)):
         most = _filled(rows[titles]) // 2
         if all(row[0].strip(_BLANK) and _filled(row) <= most for row in rows[:titles]):
             is_padded = len(rows[0]) == len(rows[titles])
-            if below(titles).agreement > 0.8 and (is_padded or len(rows) > titles + 2):
+            if below(titles).agreement > _GOOD_AGREEMENT and (is_padded or len(rows) > titles + 2):
                 return below(titles)
     return below(0) if rows else _Layout(delimiter)
 
 
-def _find_layout(sample: list[str], delimiters: str) -> _Layout:
-    layouts = [layout for delimiter in delimiters if (layout := _layout_with(delimiter, sample)).width > 1]
-    return max(layouts, key=lambda one: (one.agreement, -one.titles, one.width), default=_Layout(_NO_DELIMITER))
+def _find_layout(sample: list[str], delimiters: str, dialect: Dialect) -> _Layout:
+    if dialect.delimiter is not None:
+        return _layout_with(dialect.delimiter or _NO_DELIMITER, sample, dialect)
+
+    layouts = [_layout_with(delimiter, sample, dialect) for delimiter in delimiters]
+    has_one_name = isinstance(dialect.header, tuple) and len(dialect.header) == 1
+    if (wide := [layout for layout in layouts if layout.width > 1]) and not has_one_name:
+        return max(wide, key=lambda one: (one.agreement, -one.titles, one.width))
+    return _layout_with(_NO_DELIMITER, sample, dialect)
 
 
 class DelimitedReader:
     """Yields the records of one file. `warn` gets what it has had to guess."""
 
-    def __init__(self, lines: Lines, is_tsv: bool, warn: Callable[[str], None]) -> None:
-        self._lines, self._is_tsv, self._warn = lines, is_tsv, warn
-        self._delimiter = _NO_DELIMITER
+    def __init__(self, lines: Lines, is_tsv: bool, dialect: Dialect, warn: Callable[[str], None]) -> None:
+        self._lines, self._is_tsv, self._dialect, self._warn = lines, is_tsv, dialect, warn
+        self._delimiter, self._width = _NO_DELIMITER, 1
+        self._may_be_unquoted = False  # many programs write TSV without quoting
         self._line = 0  # in which the latest row begins
-        self._may_be_windows = True  # no row has shown another encoding
+        self._may_be_windows = not dialect.encoding  # no row has shown another encoding
 
     def __iter__(self) -> Iterator[Record]:
-        header = self._read_header()
-        names = self._names_of(header)
+        layout = self._read_layout()
+        if is_headless(self._dialect.header):
+            header, names = [], self._names_without_header()
+        else:
+            header = self._read_header(layout)
+            names = self._names_of(header)
         is_spaced = len(header) > 1 and all(cell.startswith(" ") for cell in header[1:])  # as in "a, b, c"
 
         while names:
@@ -140,22 +180,43 @@ class DelimitedReader:
                 record = Record(None, self._line, str(e))
             yield record
 
-    def _read_header(self) -> list[str]:
+    def _read_layout(self) -> _Layout:
+        dialect = self._dialect
+        for _ in range(lines_above(dialect.header)):
+            with contextlib.suppress(MalformedError):
+                if not self._lines.read():
+                    break
+
         sample = self._lines.peek(_SAMPLE_LINES, _SAMPLE_SIZE)
         delimiters = "\t" if self._is_tsv else _DELIMITERS
         if sample and (declared := _DECLARATION.fullmatch(sample[0])):
             self._lines.read()
             sample, delimiters = sample[1:], declared[1]
 
-        layout = _find_layout(sample, delimiters)
-        self._delimiter = layout.delimiter
+        layout = _find_layout(sample, delimiters, dialect)
+        self._delimiter, self._width = layout.delimiter, layout.width
+        self._may_be_unquoted = dialect.quoting is None and (self._is_tsv or layout.delimiter == "\t")
+
+        is_guess = dialect.delimiter is None and len(delimiters) > 1 and layout.width > 1
+        if is_guess and (layout.delimiter == "|" or layout.agreement <= _GOOD_AGREEMENT):
+            advice = '"delimiter": "" reads one column, and a character splits at that'
+            self._warn(doubt(f"its rows are split at {layout.delimiter!r}, which may be a part of their text", advice))
+        return layout
+
+    def _names_without_header(self) -> list[str]:
+        given = self._dialect.header
+        return list(given) if isinstance(given, tuple) else [f"column_{place + 1}" for place in range(self._width)]
+
+    def _read_header(self, layout: _Layout) -> list[str]:
         try:
             *titles, header = (self._read_row() for _ in range(layout.titles + 1))
         except MalformedError as e:
             raise InvalidArgumentError(f"the header in line {self._line} cannot be read: {e}") from None
 
         if titles:
-            self._warn(f"line {self._line} is taken for the header, and what is above it for a title")
+            self._warn(doubt_of_titles(self._line, '; "delimiter": "" reads one column'))
+        elif self._dialect.header is None and layout.rows and looks_like_data(layout.rows[0], layout.rows[1:]):
+            self._warn(doubt_of_header(self._line))
         return header
 
     def _names_of(self, header: list[str]) -> list[str]:
@@ -163,7 +224,8 @@ class DelimitedReader:
         for name in filter(None, names):
             if name in seen:
                 message = f"the header in line {self._line} has the column {name!r:.100} twice"
-                raise InvalidArgumentError(message, remedy="begin the file with a line that names each column once")
+                remedy = 'name each column once, or give rows={"header": False} if the file has no header'
+                raise InvalidArgumentError(message, remedy=remedy)
             seen.add(name)
         return names
 
@@ -187,6 +249,9 @@ class DelimitedReader:
                 return [""]
 
     def _split(self, line: str) -> list[str]:
+        if '"' not in line or self._dialect.quoting is False:
+            return _split_plainly(line, self._delimiter)
+
         further: list[str] = []
         size = len(line)
 
@@ -199,12 +264,29 @@ class DelimitedReader:
             return further[-1]
 
         try:
-            return split_cells(line, self._delimiter, read_line)
-        except MalformedError:
+            cells = split_cells(line, self._delimiter, read_line)
+        except MalformedError as e:
             self._lines.put_back(further)  # they are probably rows of their own
-            if not self._is_tsv and self._delimiter != "\t":
-                raise
-            return line.removesuffix("\n").split(self._delimiter)  # many programs write TSV without quoting
+            if not self._may_be_unquoted:
+                raise MalformedError(
+                    f'{e}; if quotes are ordinary characters, give rows={{"quoting": False}}'
+                ) from None
+
+            self._doubt_quotes(f"line {self._line} keeps its stray quotes, but other cells lose the quotes around them")
+            return _split_plainly(line, self._delimiter)
+
+        if self._dialect.quoting is None and (further or len(cells) < self._width):
+            self._check_merge([line, *further])
+        return cells
+
+    def _check_merge(self, lines: list[str]) -> None:
+        """Warn if each line would be a whole row without its quotes. In CSV, a text with one comma often looks so."""
+        is_telling = self._may_be_unquoted or (self._width > 1 and self._width * len(lines) > 4)
+        if is_telling and all(len(_split_plainly(line, self._delimiter)) == self._width for line in lines):
+            self._doubt_quotes(f"a quote in line {self._line} joins what looks like several rows or cells")
+
+    def _doubt_quotes(self, guess: str) -> None:
+        self._warn(doubt(guess, '"quoting": False makes quotes ordinary characters, and True encloses cells in them'))
 
     def _decoded(self, cells: list[str], text: str) -> list[str]:
         """Read a row that is not UTF-8 as Excel writes it in Western Europe and the Americas."""
@@ -216,15 +298,15 @@ class DelimitedReader:
         if self._may_be_windows:
             with contextlib.suppress(UnicodeError):
                 cells = [cell.encode(errors="surrogateescape").decode("cp1252") for cell in cells]
-                self._warn("it is not UTF-8, so it is read as Windows-1252")
+                self._warn(_READ_AS_WINDOWS)
                 return cells
-        raise MalformedError('it is not UTF-8: save the file as "CSV UTF-8"')
+        raise MalformedError(UNDECODED)
 
 
 def _fields(names: list[str], cells: list[str]) -> dict[str, str]:
     """Missing cells at the end are empty. A column without a name counts only where it has a text."""
     if len(cells) > len(names) and _filled(cells[len(names) :]):
-        remedy = "put quotes around a cell that has the delimiter"
+        remedy = 'put quotes around a cell that has the delimiter, or give rows={"delimiter": …}'
         raise MalformedError(f"it has {len(cells)} cells, but the header has {len(names)}: {remedy}")
 
     cells += [""] * (len(names) - len(cells))

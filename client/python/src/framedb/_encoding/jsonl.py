@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._errors import InvalidArgumentError
-from .lines import FENCE, Lines, MalformedError, Record, has_undecoded_bytes
+from .dialect import looks_like_table
+from .lines import FENCE, UNDECODED, Lines, MalformedError, Record, has_undecoded_bytes
 
 _BLANK = " \t\n\ufeff\x1a"  # files that were joined have marks in the middle, and DOS ends a file with Ctrl-Z
-_AS_LINES = "write one object on each line, as `jq -c '.[]'` does with a list"
+_AS_LINES = (
+    "write one object on each line, as `jq -c '.[]'` does with a list, "
+    'and pandas with to_json(orient="records", lines=True)'
+)
 
 _decode = json.JSONDecoder().raw_decode
 
 
-def read_jsonl(lines: Lines) -> Iterator[Record]:
+def read_jsonl(lines: Lines, warn: Callable[[str], None]) -> Iterator[Record]:
     """Yield a record for each line that is not blank. Raises InvalidArgumentError for any other kind of JSON."""
     is_first = True
     while True:
@@ -32,8 +36,14 @@ def read_jsonl(lines: Lines) -> Iterator[Record]:
         except MalformedError as e:
             record = Record(None, lines.number, str(e))
 
-        is_first = False
         yield record
+        if is_first and record.fields and looks_like_table(record.fields) and _is_at_end(lines):
+            warn(f"it is read as one row, but looks like a whole table: {_AS_LINES}")
+        is_first = False
+
+
+def _is_at_end(lines: Lines) -> bool:
+    return not "".join(lines.peek(10, 100)).strip(_BLANK)
 
 
 def _record(text: str, line: int) -> Record:
@@ -46,7 +56,7 @@ def _record(text: str, line: int) -> Record:
 def parse_row(text: str) -> Any:
     """Return the one value of a text without white space around it. Raises MalformedError."""
     if not text.isascii() and has_undecoded_bytes(text):
-        raise MalformedError("it is not UTF-8: save the file in that encoding")
+        raise MalformedError(UNDECODED)
 
     try:
         fields, end = _decode(text)

@@ -14,6 +14,7 @@ from .._errors import InvalidArgumentError
 
 MAX_ROW = 16 << 20  # characters, or bytes in Parquet
 TOO_LARGE = f"it is larger than the {MAX_ROW >> 20} MiB that a row may have"
+UNDECODED = 'it is not UTF-8, or not in the given encoding: name its own, as in rows={"encoding": "cp1251"}'
 
 FENCE = re.compile(r"```\w*\n?")  # the first and the last line of a table that was copied from a chat
 
@@ -44,10 +45,13 @@ class MalformedError(Exception):
     """A row cannot be read, but those after it can."""
 
 
-def _encoding_of(head: bytes) -> str:
+def _encoding_of(head: bytes, given: str | None) -> str:
+    """Prefer a mark to the given encoding, which applies to all files of a job."""
     for mark, name in _MARKS:
         if head.startswith(mark):
             return name
+    if given and given not in ("utf-8", "utf-16") and not head.startswith(codecs.BOM_UTF8):
+        return given
 
     if len(head) >= 4 and head[1] == head[3] == 0 and head[0] and head[2]:
         return "utf-16-le"
@@ -66,10 +70,10 @@ def has_undecoded_bytes(text: str) -> bool:
 
 
 class Lines:
-    """Each line ends with a line feed, except perhaps the last. Bytes that are not UTF-8 become surrogates."""
+    """Each line ends with a line feed, except perhaps the last. Undecodable bytes become surrogates."""
 
-    def __init__(self, file: IO[bytes], head: bytes) -> None:
-        self._text = io.TextIOWrapper(file, _encoding_of(head), "surrogateescape")
+    def __init__(self, file: IO[bytes], head: bytes, encoding: str | None = None) -> None:
+        self._text = io.TextIOWrapper(file, _encoding_of(head, encoding), "surrogateescape")
         self._returned: deque[str] = deque()
         self._skipped = 0
         self.number = 0
@@ -132,7 +136,7 @@ def read_plain_lines(lines: Lines) -> Iterator[Record]:
             if not line:
                 return
             if has_undecoded_bytes(line):
-                raise MalformedError("it is not UTF-8: save the file in that encoding")
+                raise MalformedError(UNDECODED)
             record = Record({"text": line.removesuffix("\n")}, lines.number) if line.strip() else SKIPPED_RECORD
         except MalformedError as e:
             record = Record(None, lines.number, str(e))

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import IO
 
 from .._errors import InvalidArgumentError
+from .dialect import Header, doubt_of_header, doubt_of_titles, is_headless, lines_above, looks_like_data
 from .lines import SKIPPED_RECORD, Record
 from .workbook import MAIN_PART, SheetRow, Workbook
 
@@ -16,7 +17,7 @@ _MAX_TITLES = 10  # rows above the header
 _DAMAGE = (ValueError, LookupError, OverflowError, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error)
 
 
-def read_sheet(file: IO[bytes], sheet: str, warn: Callable[[str], None]) -> Iterator[Record]:
+def read_sheet(file: IO[bytes], sheet: str, header: Header, warn: Callable[[str], None]) -> Iterator[Record]:
     """Yield the records of a sheet, or of the only visible one. Raises InvalidArgumentError."""
     try:
         with zipfile.ZipFile(file) as archive:
@@ -25,7 +26,7 @@ def read_sheet(file: IO[bytes], sheet: str, warn: Callable[[str], None]) -> Iter
                 raise InvalidArgumentError("it is an archive, or a workbook other than .xlsx", remedy=remedy)
 
             workbook = Workbook(archive)
-            yield from _records(workbook.rows(_chosen(workbook, sheet)), warn)
+            yield from _records(workbook.rows(_chosen(workbook, sheet)), header, warn)
     except InvalidArgumentError:
         raise
     except _DAMAGE as e:
@@ -42,17 +43,21 @@ def _chosen(workbook: Workbook, sheet: str) -> str:
     raise InvalidArgumentError(message, remedy=f'give rows={{"sheet": NAME}} one of {list(workbook.sheets)!r:.400}')
 
 
-def _records(rows: Iterator[SheetRow], warn: Callable[[str], None]) -> Iterator[Record]:
+def _records(rows: Iterator[SheetRow], header: Header, warn: Callable[[str], None]) -> Iterator[Record]:
+    rows = itertools.dropwhile(lambda row: row.line <= lines_above(header), rows)
     first = list(itertools.islice(rows, _MAX_TITLES + 2))
     if not first:
         return
 
-    titles = _count_titles(first)
-    names, line = _names_of(first[titles]), first[titles].line
-    if titles:
-        warn(f"line {line} is taken for the header, and what is above it for a title")
+    if is_headless(header):
+        width = max(first[0].cells, default=0)
+        given = header if isinstance(header, tuple) else [f"column_{column + 1}" for column in range(width)]
+        names, line = dict(enumerate(given, 1)), 0
+    else:
+        titles = _guess_titles(first, warn) if header is None else 0
+        names, line, first = _names_of(first[titles]), first[titles].line, first[titles + 1 :]
 
-    for row in itertools.chain(first[titles + 1 :], rows):
+    for row in itertools.chain(first, rows):
         yield from itertools.repeat(SKIPPED_RECORD, row.line - line - 1)
         line = row.line
 
@@ -60,6 +65,15 @@ def _records(rows: Iterator[SheetRow], warn: Callable[[str], None]) -> Iterator[
         for column, value in row.cells.items():
             fields.setdefault(f"column_{column}", value)
         yield Record(None, line, row.fault) if row.fault else Record(fields, line)
+
+
+def _guess_titles(rows: list[SheetRow], warn: Callable[[str], None]) -> int:
+    header, *body = ([str(row.cells.get(column, "")) for column in rows[0].cells] for row in rows)
+    if titles := _count_titles(rows):
+        warn(doubt_of_titles(rows[titles].line))
+    elif looks_like_data(header, body):
+        warn(doubt_of_header(rows[0].line))
+    return titles
 
 
 def _count_titles(rows: list[SheetRow]) -> int:

@@ -15,6 +15,7 @@ from ..._encoding.answers import decode_answers
 from ..._encoding.arrow_rows import ARROW_FILE, ARROW_STREAM, read_arrow
 from ..._encoding.compressed import unpacked
 from ..._encoding.delimited import DelimitedReader
+from ..._encoding.dialect import Dialect
 from ..._encoding.json_array import read_json_array
 from ..._encoding.jsonl import read_jsonl
 from ..._encoding.lines import MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, Record, read_plain_lines
@@ -90,11 +91,13 @@ def _of_file(item: JobItem, file: IO[bytes], warn: Callable[[str], None], option
     elif head.startswith((ARROW_FILE, ARROW_STREAM)):
         yield from read_arrow(item.unguarded_path, head)
     elif head.startswith(_ZIP):
-        yield from read_sheet(file, options.sheet, warn)
+        yield from read_sheet(file, options.sheet, options.header, warn)
     else:
         file, head = _as_text(file, head)
-        with contextlib.closing(Lines(file, head)) as lines:
-            yield from read_plain_lines(lines) if options.format else _of_text(item, lines, head, warn)
+        with contextlib.closing(Lines(file, head, options.encoding)) as lines:
+            yield from (
+                read_plain_lines(lines) if options.format else _of_text(item, lines, head, options.dialect(), warn)
+            )
 
 
 def _as_text(file: IO[bytes], head: bytes) -> tuple[IO[bytes], bytes]:
@@ -111,20 +114,23 @@ def _as_text(file: IO[bytes], head: bytes) -> tuple[IO[bytes], bytes]:
     return file, head
 
 
-def _of_text(item: JobItem, lines: Lines, head: bytes, warn: Callable[[str], None]) -> Iterable[Record]:
+def _of_text(
+    item: JobItem, lines: Lines, head: bytes, dialect: Dialect, warn: Callable[[str], None]
+) -> Iterable[Record]:
     ending, form = PurePosixPath(_COMPRESSION.sub("", item.name.lower())).suffix, forms.form_of(item.content_type)
     first = head.lstrip(b"\0\xef\xbb\xbf\xfe\xff \t\r\n")[:1]
 
-    if ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
-        return DelimitedReader(lines, ending in _TSV, warn)
+    has_delimiter = dialect.delimiter is not None and ending not in (*_JSONL, ".json")
+    if has_delimiter or ending in _CSV + _TSV or form in ("text/csv", "text/tab-separated-values"):
+        return DelimitedReader(lines, ending in _TSV, dialect, warn)
     if ending in _JSONL or not head or first == b"{":
-        return read_jsonl(lines)
+        return read_jsonl(lines, warn)
     if first == b"[" and (ending in (".json", "") or form == forms.JSON):  # logs and Markdown may begin so too
         return read_json_array(lines)
 
     remedy = (
         'give the job kind="table" to leave it out, or rows={"format": "lines"} to read each line of a text. '
-        "A table needs an ending such as .csv or .json"
+        'A table needs an ending such as .csv or .json, or rows={"delimiter": …}'
     )
     raise InvalidArgumentError("it is not JSONL, CSV, TSV, a JSON array, Parquet, Arrow or .xlsx", remedy=remedy)
 

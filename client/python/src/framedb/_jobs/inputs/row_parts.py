@@ -8,6 +8,7 @@ from collections.abc import Generator
 from typing import Any
 
 from ..._encoding.answers import Yielded, encode_answer
+from ..._encoding.dialect import without_digits
 from ..._encoding.forms import ANSWERS, OF_ROWS, form_of, split_result
 from ..bar import printable
 from ..chain import earlier_steps
@@ -33,15 +34,15 @@ class RowParts:
     def __init__(self, name: str, fields: tuple[str, ...] | None = None, options: RowOptions = NO_OPTIONS) -> None:
         self._name, self._options, self.calls = name, options, Calls(name, fields)
         self.chain = Chain(name, options)
-        self._guesses: set[str] = set()  # each is logged for the first file only
+        self._guesses: set[str] = set()  # each is logged for the first file and line only
 
     def is_skipped(self, item: JobItem) -> bool:
         return False
 
     def read(self, item: JobItem) -> Generator[Part, None, None]:
         def warn(guess: str) -> None:
-            if guess not in self._guesses:
-                self._guesses.add(guess)
+            if guess not in self._guesses and (kind := without_digits(guess)) not in self._guesses:
+                self._guesses |= {guess, kind}
                 _log.warning("job %s: %s: %s", self._name, printable(item.key), guess)
 
         if form_of(item.content_type) in OF_ROWS and earlier_steps(item._prefix + item.key):
