@@ -74,7 +74,7 @@ def test_heic_without_its_decoder_names_the_package(monkeypatch: pytest.MonkeyPa
         monkeypatch.setitem(sys.modules, module, None)
 
     with pytest.raises(
-        framedb.InvalidArgumentError, match=r"the object \(\d+ bytes\): it is HEIC.*pip install pi-heif"
+        framedb.InvalidArgumentError, match=r"the object \(\d+ bytes\): it is HEIC.*pip install pi(llow)?-heif"
     ):
         item_of(HEIC).image()
 

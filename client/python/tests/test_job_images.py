@@ -107,8 +107,8 @@ def test_tiff_with_deep_planes_has_its_colors(options: dict[str, Any]) -> None:
 def test_tiff_of_floats_needs_native() -> None:
     item = item_of(saved(Image.new("F", (2, 2), 0.5), "TIFF"))
     assert item.numpy(native=True).tolist() == [[0.5, 0.5]] * 2
-    with pytest.raises(framedb.InvalidArgumentError, match="needs native=True"):
-        item.numpy()
+    with pytest.raises(framedb.InvalidArgumentError, match=r"float32.*item\.numpy\(native=True\)"):
+        item.image()
 
 
 def test_tiff_parser_gets_no_other_format(monkeypatch: pytest.MonkeyPatch) -> None:

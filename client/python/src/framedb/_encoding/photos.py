@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+from .._errors import InvalidArgumentError
 from .._optional import installed, required
 from .decode import decode
 from .headers import Header, is_whole, probe
@@ -19,6 +20,7 @@ _DIM = "uses only a small part of its 16 bits, so it is dark in 8 bits: scale it
 _PAGES = "has several pages, and only the first is read: PIL.ImageSequence or tifffile reads all from item.open()"
 _ANIMATED = "is animated, and only its first frame is read: PIL.ImageSequence reads all from item.open()"
 _HDR = "is HDR, and is read with wrong colors: convert item.path to SDR, as with ffmpeg's filters zscale and tonemap"
+_SCALE = "read them with item.numpy(native=True) in a job without fps, and scale them yourself"
 
 _DIM_BELOW = 1 << 14  # sensors have up to 14 bits
 _HEAD = 64 << 10  # bytes in which a file describes its colors
@@ -55,7 +57,9 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
         return picture
 
     if picture.dtype.kind != "u":
-        return picture if native else decode(data, format, width, height, True, False)  # which refuses it
+        if native:
+            return picture
+        raise InvalidArgumentError(f"its samples are {picture.dtype}, which have no fixed range", remedy=_SCALE)
     if picture.shape[2:] != (4,) and _may_hide_alpha(data, header):
         picture = _with_hidden_alpha(picture, data, header)
 

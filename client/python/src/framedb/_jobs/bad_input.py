@@ -10,14 +10,21 @@ from types import TracebackType
 from typing import Protocol
 
 from .._errors import Error
+from .._video.packets import LEAVE_OUT
 
 _MARK = "_framedb_bad_input"
+
+# What each `kind` selects, as in the agent. That kind would not leave out a broken file with such an extension.
+EXTENSIONS = {
+    "image": "avif bmp gif heic heif hif jfif jp2 jpe jpeg jpg jxl pbm pgm png pnm ppm tif tiff webp",
+    "video": "264 265 3g2 3gp asf avi dav dv flv h264 h265 hevc ivf m2ts m2v m4v mjpeg mjpg mkv mov mp4 mpeg mpg mts "
+    "mxf ogv ts vob webm wmv y4m",
+}
 
 
 class _Item(Protocol):
     bucket: str
     key: str
-    content_type: str
 
 
 class Decoding:
@@ -34,9 +41,15 @@ class Decoding:
         if is_ours or isinstance(error, UnicodeDecodeError):
             setattr(error, _MARK, (self._item.bucket, self._item.key))
 
-        may_be_other_kind = is_ours and self._is_image and not self._item.content_type.startswith("image/")
-        if isinstance(error, Error) and may_be_other_kind and not error.remedy:
+        if isinstance(error, Error) and is_ours:
+            self._advise(error)
+
+    def _advise(self, error: Error) -> None:
+        extension = self._item.key.rpartition(".")[2].lower()
+        if self._is_image and not error.remedy and extension not in EXTENSIONS["image"].split():
             error.remedy = 'to leave out such files, give the job kind="image"'
+        elif error.remedy == LEAVE_OUT and extension in EXTENSIONS["video"].split():
+            error.remedy = "copy it again, or leave it out with exclude"
 
 
 def is_bad_input(item: _Item, error: BaseException) -> bool:

@@ -10,6 +10,7 @@ from .wire import Message
 
 TIMED_OUT = {"message": "it took longer than the timeout"}
 
+_AS_DICT = "convert the row first, as in json.dumps(dict(row))"
 _MAX_TEXT = 16 << 10  # characters of a message or a traceback; the agent keeps no more
 
 
@@ -29,6 +30,9 @@ def cause_of(error: BaseException) -> Message:
     is_ours = isinstance(error, Error) and frames is None
     message = text if is_ours else f"{type(error).__name__}: {text}".removesuffix(": ")
     lines = traceback.format_exception(type(error), error, frames)
+    if isinstance(error, TypeError) and "JobRow" in text and "serializ" in text:  # the encoders of JSON have no hook
+        message += f": {_AS_DICT}"
+        lines.append(f"{_AS_DICT}\n")
     return {"message": clip(message), "traceback": clip("".join(lines))}
 
 

@@ -27,7 +27,7 @@ _LONGEST_SEGMENT = 600 * _TICKS
 _IDR = re.compile(b"\0\0\1[\x25\x45\x65]")  # the start of a picture of H.264 that refers to nothing
 
 # A pattern of what to include would silently leave out videos with other endings.
-_LEAVE_OUT = 'leave it out with kind="video", or by its name, as with exclude="*.txt"'
+LEAVE_OUT = 'leave it out with kind="video", or by its name, as with exclude="*.txt"'
 
 
 @dataclass(frozen=True)
@@ -51,7 +51,7 @@ def open_video(file: BinaryIO, format: str | None = None) -> Any:
         container = av.open(file, "r", format, container_options=options, buffer_size=1 << 18, **lenient)
     except av.FFmpegError as e:
         message = f"it is neither a video nor a picture, or it is cut off ({e.strerror})"
-        raise Error(message, code="invalid_argument", remedy=_LEAVE_OUT) from None
+        raise Error(message, code="invalid_argument", remedy=LEAVE_OUT) from None
 
     if container.format.name in _PLAYLISTS:
         container.close()
@@ -212,7 +212,7 @@ def _shown_track(container: Any) -> Any:
     flags = {stream: _disposition(stream) for stream in container.streams.video}
     tracks = [stream for stream, bits in flags.items() if not bits & attached_picture and stream.codec_context]
     if not tracks:
-        raise Error("it has no video track", code="invalid_argument", remedy=_LEAVE_OUT)
+        raise Error("it has no video track", code="invalid_argument", remedy=LEAVE_OUT)
     return max(tracks, key=lambda stream: flags[stream] & default)
 
 
