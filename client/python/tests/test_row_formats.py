@@ -20,7 +20,7 @@ from jobs import Folder
 from test_row_files import CSV, JSONL, ROWS, numbered, read
 
 import framedb
-from framedb._encoding import arrow_rows, delimited, json_array, lines, workbook, xml_elements
+from framedb._encoding import arrow_rows, arrow_sizes, delimited, json_array, lines, workbook, xml_elements
 
 
 def zstd(data: bytes) -> bytes:
@@ -110,6 +110,31 @@ def test_format_fails_a_long_row_alone_and_gives_up_on_an_endless_one(
     if not name.endswith(".arrow"):  # which is read batch by batch
         with pytest.raises(framedb.InvalidArgumentError, match="MiB"):
             read(name, WRITERS[name](["y" * 1_000_000]))
+
+
+@pytest.mark.parametrize("writer", ["file", "stream", "dictionary", "polars"])
+def test_compressed_arrow_is_measured_before_it_is_unpacked(writer: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    def packed(text: str) -> bytes:
+        table = pa.table({"a": pa.array(["x", text]).dictionary_encode() if writer == "dictionary" else ["x", text]})
+        if writer == "polars":
+            return pl.from_arrow(table).write_ipc(None, compression="lz4").getvalue()
+
+        new = pa.ipc.new_stream if writer == "stream" else pa.ipc.new_file
+        with new(out := io.BytesIO(), table.schema, options=pa.ipc.IpcWriteOptions(compression="zstd")) as file:
+            file.write_table(table, max_chunksize=1)
+        return out.getvalue()
+
+    rng = random.Random(4)
+    monkeypatch.setattr(arrow_rows, "_MAX_UNPACKED", 50_000)
+    for text in "y" * 49_000, rng.randbytes(50_000).hex():
+        assert read("a.arrow", packed(text)) == [{"a": "x"}, {"a": text}]
+    with pytest.raises(framedb.InvalidArgumentError, match="would take 2 MiB"):
+        read("a.arrow", packed("y" * (2 << 20)))
+
+    for _ in range(300):
+        data = bytearray(packed("y"))
+        data[rng.randrange(len(data))] = rng.randrange(256)
+        assert all(size >= 0 for _, size in arrow_sizes.unpacked_sizes(io.BytesIO(data), writer != "stream"))
 
 
 def damaged(rng: random.Random, text: str) -> str:

@@ -4,21 +4,26 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from .._errors import InvalidArgumentError
 from .._optional import required
+from .arrow_sizes import unpacked_sizes
 from .lines import MAX_ROW, TOO_LARGE, Record
 
 ARROW_FILE, ARROW_STREAM = b"ARROW1\0\0", b"\xff\xff\xff\xff"
 
 _MAX_BATCH = 1024  # rows that are Python's objects at the same time
+_MAX_UNPACKED, _MAX_RATIO = 16 * MAX_ROW, 20  # a compressed batch may exceed only one of them
 _SHARING = re.compile("dictionary<|_view|run_end_encoded<")  # types in which any number of rows may share one value
 
 
 def read_arrow(path: str, head: bytes) -> Iterator[Record]:
     """Yield the records. Raises InvalidArgumentError where the file is damaged."""
     pa = required("pyarrow")
+    _check_sizes(path, head)
+
     try:
         with pa.OSFile(path) as file:  # a mapped file would kill the process if somebody truncated it
             if head.startswith(ARROW_FILE):
@@ -32,6 +37,14 @@ def read_arrow(path: str, head: bytes) -> Iterator[Record]:
                 yield from _of_batch(batch)
     except (pa.ArrowException, OSError) as e:
         raise InvalidArgumentError(f"the Arrow file is damaged or cut off ({e})") from e
+
+
+def _check_sizes(path: str, head: bytes) -> None:
+    with Path(path).open("rb") as file:
+        for stored, unpacked in unpacked_sizes(file, head.startswith(ARROW_FILE)):
+            if unpacked > max(_MAX_UNPACKED, _MAX_RATIO * stored):
+                message = f"a record batch of {stored} bytes would take {unpacked >> 20} MiB of memory"
+                raise InvalidArgumentError(message, remedy="write the file with smaller batches, or as Parquet")
 
 
 def _of_batch(batch: Any) -> Iterator[Record]:
