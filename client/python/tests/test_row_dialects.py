@@ -82,6 +82,7 @@ def test_csv_goes_on_after_no_break_spaces(encoding: str) -> None:
     cells = ["\xa0" * 6 + "total", "«\xa0été\xa0»\xa0:", "……………", "café"]
     text = "a,b\n" + "".join(f'"x"\xa0,{cell}\n' for cell in cells)
     assert read("a.csv", text.encode(encoding)) == [{"a": "x", "b": cell} for cell in cells]
+    assert read("a.tsv", 'a\n"x"\xa0\n'.encode(encoding)) == [{"a": '"x"\xa0'}]
 
 
 def test_encoding_applies_to_each_text_without_a_mark() -> None:

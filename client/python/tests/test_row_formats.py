@@ -219,9 +219,10 @@ def test_workbook_survives_any_damage() -> None:
         ("a.xls", b"\xd0\xcf\x11\xe0", r"save it as \.xlsx"),
         ("a.json", "[]\n[]", "goes on after"),
         ("a.txt", "[12:00] started", '"format": "lines"'),
+        ("a.json", "// prompts\n[]", "remove any comment"),
         ("a.csv", "version https://git-lfs.github.com/spec/v1\noid sha256:1f0c\n", "git lfs pull"),
     ],
-    ids=range(9),
+    ids=range(10),
 )
 def test_format_names_what_it_cannot_read(name: str, data: bytes | str, words: str) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match=words):

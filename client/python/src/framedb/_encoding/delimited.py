@@ -42,13 +42,14 @@ _ANY_SPACES = re.compile("[ \xa0\udca0]*")  # with the no-break space of Windows
 _UNDECODED_WORD = re.compile("(?!(.)\\1{3})[\udc80-\udc9f\udca1-\udcff]{4}")
 
 
-def split_cells(line: str, delimiter: str, read_line: Callable[[], str]) -> list[str]:
-    """Return the cells of the row that begins with a line. Raises MalformedError."""
+def split_cells(
+    line: str, delimiter: str, read_line: Callable[[], str], spaces: re.Pattern[str] = _SPACES
+) -> list[str]:
+    """Return the cells of the row that begins with a line. `spaces` may follow a quote. Raises MalformedError."""
     if '"' not in line:
         return line.removesuffix("\n").split(delimiter)
 
     cells, start = [], 0
-    spaces = _SPACES if delimiter == "\t" else _ANY_SPACES  # a row of TSV keeps such quotes instead
     while True:
         if (opening := _OPENING.match(line, start)) and line[start] != delimiter:
             cell, line, end = _quoted_cell(line, opening.end(), read_line)
@@ -264,7 +265,7 @@ class DelimitedReader:
             return further[-1]
 
         try:
-            cells = split_cells(line, self._delimiter, read_line)
+            cells = split_cells(line, self._delimiter, read_line, _SPACES if self._may_be_unquoted else _ANY_SPACES)
         except MalformedError as e:
             self._lines.put_back(further)  # they are probably rows of their own
             if not self._may_be_unquoted:

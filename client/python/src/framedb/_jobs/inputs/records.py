@@ -127,6 +127,8 @@ def _of_text(
         return read_jsonl(lines, warn)
     if first == b"[" and (ending in (".json", "") or form == forms.JSON):  # logs and Markdown may begin so too
         return read_json_array(lines)
+    if ending == ".json":
+        raise InvalidArgumentError("it does not begin with [ or {", remedy="remove any comment or fence of Markdown")
 
     remedy = (
         'give the job kind="table" to leave it out, or rows={"format": "lines"} to read each line of a text. '
