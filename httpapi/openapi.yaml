@@ -2309,7 +2309,8 @@ paths:
       - {name: missing_inputs, in: query, description: also the results whose inputs are gone, schema: {type: boolean}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one, unless `after` is given', schema: {type: boolean, default: true}}
       - {name: escape_formulas, in: query, description: 'in CSV, put an apostrophe before a text that a spreadsheet would compute', schema: {type: boolean, default: true}}
-      - {name: checkpoint_dir, in: query, description: 'give the inputs, each with its true checksum and its `result`; only `folder` and `key` apply then', schema: {type: boolean}}
+      - {name: checkpoint_dir, in: query, description: 'give the inputs, each with its true checksum and its `result`; only `folder`, `key`, `of` and `scan` apply then, and `scan` defaults to false', schema: {type: boolean}}
+      - {name: of, in: query, description: 'with `checkpoint_dir`, all inputs, or only the keys in the folder of the first step', schema: {type: string, enum: [inputs, sources]}}
       - {name: key, in: query, description: 'with `checkpoint_dir`, only this input, also without a result', schema: {type: string}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}

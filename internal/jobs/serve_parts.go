@@ -77,6 +77,7 @@ func (w workerParts) prepare(
 	}
 
 	found.Kept = w.results.service.keepsAnswers()
+	found.WithResult = found.Kept && d.Rows
 	if !found.Kept {
 		return found, nil
 	}
@@ -120,6 +121,11 @@ func (w workerParts) isBoundToCtime(t *schedule.Task) bool {
 func ctimeInKey(changed int64) string { return fmt.Sprintf("%016x", uint64(changed)) }
 
 func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte, check func() error) error {
+	swap := w.swapOfSaved(ctx, t, answers)
+	return w.results.swap(ctx, t.Bucket, swap.Key, swap.SwapOptions, bytes.NewReader(answers), int64(len(answers)), check)
+}
+
+func (w workerParts) swapOfSaved(ctx context.Context, t *schedule.Task, answers []byte) bodies.SmallSwap {
 	opts := w.results.swapOptions(t, contentSaved)
 	opts.Old, opts.Expires = bodies.Name{}, t.Expires
 
@@ -135,7 +141,7 @@ func (w workerParts) Save(ctx context.Context, t *schedule.Task, answers []byte,
 	}
 
 	key := objects.Key(savedPrefix(w.name(), t.Key) + id)
-	return w.results.swap(ctx, t.Bucket, key, opts, bytes.NewReader(answers), int64(len(answers)), check)
+	return bodies.SmallSwap{Key: key, Data: answers, SwapOptions: opts}
 }
 
 func (w workerParts) StorePartial(
@@ -160,6 +166,18 @@ func (w workerParts) StorePartial(
 		recording.DescribeGaps(opts.User, p.Gaps)
 	}
 	return w.results.swap(ctx, t.Bucket, key, opts, result, size, check)
+}
+
+func (w workerParts) DiscardPrevious(ctx context.Context, t *schedule.Task) {
+	b, key := w.bucket(t.Bucket), w.results.keyOf(t)
+	found, err := b.findAll(ctx, []objects.Key{key})
+
+	if previous := found[key]; w.results.definition.mayReuse(&previous) && previous.Name.String() == t.OldResult {
+		_, err = b.deleteAll(ctx, func(yield func(*bodies.Entry, error) bool) { yield(&previous, nil) })
+	}
+	if err != nil && ctx.Err() == nil {
+		b.service.cfg.Logger.Warn("an outdated result stays beside a partial one", "job", w.results.Job, "error", err)
+	}
 }
 
 func (w workerParts) Discard(ctx context.Context, t *schedule.Task) {

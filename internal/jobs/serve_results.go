@@ -79,6 +79,9 @@ func (w *workerResults) StoreAll(ctx context.Context, bucket wire.FrameDBID, siz
 		if err := w.markSource(ctx, r.Task); err != nil {
 			return err
 		}
+		if len(r.Saved) > 0 {
+			swaps = append(swaps, workerParts{w}.swapOfSaved(ctx, r.Task, r.Saved))
+		}
 		swaps = append(swaps, bodies.SmallSwap{Key: w.keyOf(r.Task), Data: r.Data, SwapOptions: w.swapOptions(r.Task, r.ContentType)})
 	}
 	if swaps == nil {

@@ -138,6 +138,19 @@ def test_checkpoints_are_cancelled_and_removed_only_with_their_directory(
     assert [path.name for path in (root / job.name).iterdir()] == ["notes.txt"]
 
 
+def test_redo_of_all_files_spares_the_answers_that_none_can_take(folder: Folder, job: framedb.Job) -> None:
+    folder.put({"absent": b"1", "old name": b"2"})
+    calls_of(job)
+    for name in "absent", "old name":
+        folder.objects.delete(f"{folder.name}/{name}")
+    folder.put({"new name": b"2"})
+
+    job.redo(all=True)
+    assert calls_of(job) == 1
+    folder.put({"absent": b"1"})
+    assert calls_of(job) == 0
+
+
 def test_checkpoints_of_another_function_warn(
     folder: Folder, job: framedb.Job, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -227,9 +240,8 @@ def test_checkpoint_dir_that_vanishes_pauses_the_run(
 def test_checkpoint_dir_that_is_unusable_is_named(
     db: framedb.FrameDB, folder: Folder, job: framedb.Job, root: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    for options in {"checkpoint_dir": "s3://bucket"}, {"checkpoint_dir": root, "rows": True}:
-        with pytest.raises(framedb.InvalidArgumentError, match="checkpoint_dir"):
-            db.job(folder.path, folder.name, **options)
+    with pytest.raises(framedb.InvalidArgumentError, match="checkpoint_dir"):
+        db.job(folder.path, folder.name, checkpoint_dir="s3://bucket")
 
     folder.put({"a": b"first answer", "b": b"second answer"})
     root.touch()

@@ -17,6 +17,7 @@ from videos import make
 
 import framedb
 from framedb._jobs.checkpoints import part_answers, saved_lines
+from framedb._jobs.workers.connection import Connection
 
 
 class Table:
@@ -68,6 +69,35 @@ def test_table_that_is_cut_and_put_back_repeats_no_call(table: Table, is_pruned:
         table.put(texts)
         assert table.run() == [1, 2, 3, 4][: len(texts)]
     assert len(table.saved()) == 4
+
+
+@pruned
+def test_partial_result_is_no_third_copy(table: Table, is_pruned: bool) -> None:
+    table.put("abc")
+    table.run()
+    if is_pruned:
+        table.job().prune()
+
+    table.put("axy")
+    table.job().run(table.ask, limit=1)
+    stored = b"".join(data for _, data in table.folder.objects.items(f"results/{table.folder.name}"))
+    assert stored.count(b'"call":1}') == 2
+
+    table.put("abcx")
+    assert table.run() == [1, 2, 3, 4]
+
+
+def test_tiny_tables_save_their_answers_with_their_results(table: Table, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(Connection, "save")
+    monkeypatch.setattr(part_answers, "SAVE_INTERVAL", 3600)
+    table.folder.put({f"{n}.jsonl": b'{"text": %d}' % n for n in range(50)})
+
+    table.job().run(table.ask, workers=8)
+    assert sorted(line["value"]["text"] for line in table.saved()) == list(range(50))
+    assert sorted(table.job().table()["text"].to_pylist()) == list(range(50))
+
+    table.job(version=2).run(table.ask)
+    assert len(table.saved()) == 100
 
 
 @pruned
@@ -197,6 +227,10 @@ def test_fields_that_are_wrong_are_named(table: Table, caplog: pytest.LogCapture
         table.run(fields=["txet"])
     assert (table.run(fields=["text", "title"]), caplog.text.count("lacks the fields ['title']")) == ([1, 2], 1)
 
+    with pytest.raises(framedb.InvalidArgumentError, match=r"a.jsonl': it has none of the fields \['txet'\]"):
+        table.run(fields=["txet"])
+    assert (table.run(fields=["text", "title"]), caplog.text.count("lacks the fields ['title']")) == ([1, 2], 2)
+
 
 @pytest.mark.parametrize(("batch", "calls"), [(1, 4), (3, 4), (9, 9)])  # nothing tells the size of a first batch
 def test_result_that_would_be_too_large_stops_the_calls(
@@ -206,7 +240,7 @@ def test_result_that_would_be_too_large_stops_the_calls(
     table.put(letter * 1000 for letter in "abcdefghi")
 
     for _ in range(2):
-        with pytest.raises(framedb.JobFailedError, match=r"10 GiB: read them with partial=True, and split"):
+        with pytest.raises(framedb.JobFailedError, match=r"10 GiB: .*partial=True.*split.*checkpoint_dir"):
             table.job().run(lambda rows: list(map(table.ask, rows)), batch=batch)
         assert (len(table.calls), len(table.job().table(partial=True))) == (calls, 4)
 

@@ -24,9 +24,15 @@ func (s *Service) checkCheckpoints(ctx context.Context, c *gin.Context, id jobs.
 
 // answers streams a job's inputs with their results, as Results does.
 func (s *Service) answers(c *gin.Context) (web.Reply, error) {
+	scans, err := web.ParseFlag(c.Request.URL.Query(), "scan")
+	if err != nil {
+		return web.Reply{}, err
+	}
+	query := jobs.AnswersQuery{Key: c.Query("key"), Of: c.Query("of"), Scan: scans}
+
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
-			return s.jobs.Answers(ctx, id, scope, c.Query("key"), send)
+			return s.jobs.Answers(ctx, id, scope, query, send)
 		})
 	})
 }

@@ -40,11 +40,15 @@ const FeatureMissingInputs = "missing_inputs"
 // FeatureRowOptions means that the agent knows row_options.
 const FeatureRowOptions = "row_options"
 
+// FeatureCheckpointParts means that checkpoint_dir also serves rows and frames, and that its readers may give of.
+const FeatureCheckpointParts = "checkpoint_parts"
+
 // FeatureCheckpointDir means that the agent knows checkpoint_dir, for whole files.
 const FeatureCheckpointDir = "checkpoint_dir"
 
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
+const Features = FeatureCheckpointParts + "," +
+	FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
 	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions + "," + FeatureCheckpointDir
 
 // HasFeature reports whether a response confirms a feature.

@@ -75,13 +75,15 @@ type Message struct {
 	Kept int64 `json:"kept,omitempty"`
 	// Mixture is also in the end of a reader's results, if those come from functions that differ.
 	Mixture *Mixture `json:"mixture,omitempty"`
-	// Answer, in any message of a result, is a label that the result records.
+	// Answer, in any message of a result, is a label that the result records. In a save, it asks for an OpStored.
 	Answer string `json:"answer,omitempty"`
 	// Functions, in the first message of a result, has the fingerprints of its answers. The default is the worker's.
 	Functions []string `json:"functions,omitempty"`
 
 	// Partial, in the first message of a result, says that parts are missing. With Message, the object then fails.
 	Partial *Partial `json:"partial,omitempty"`
+	// SavedBytes, in a result of one message, says that its Data begins with so many bytes of saved answers.
+	SavedBytes int `json:"saved_bytes,omitempty"`
 	// Lasting says of a final failure that it lies in the object's bytes, so that no later run tries them again.
 	Lasting bool `json:"lasting,omitempty"`
 

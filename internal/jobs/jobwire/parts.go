@@ -34,12 +34,22 @@ type Parts struct {
 	PreviousFunctions string `json:"previous_functions,omitempty"`
 	// Kept is true if saved answers outlive the result. The worker then saves each answer, however quick its call was.
 	Kept bool `json:"kept,omitempty"`
+	// WithResult is true if the last saved answers may come with the result; see Message.SavedBytes.
+	WithResult bool `json:"with_result,omitempty"`
+
+	// A reader with a checkpoint directory also gets the job's Version and Frames. Done is true if the item's Result
+	// is whole, and is for the item's present bytes.
+	Version string  `json:"version,omitempty"`
+	Frames  *Frames `json:"frames,omitempty"`
+	Done    bool    `json:"done,omitempty"`
 }
 
 // Partial describes a result in which parts are missing.
 type Partial struct {
 	// Gaps has the start and the end of each period without answers, in seconds after the start of a segment.
 	Gaps [][2]float64 `json:"gaps,omitempty"`
+	// Replaces says that the worker has saved all answers of Parts.Previous, so that result can go.
+	Replaces bool `json:"replaces,omitempty"`
 }
 
 // SavedFolder returns the prefix of a job's saved answers.

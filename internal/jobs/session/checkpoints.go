@@ -109,13 +109,17 @@ func (se *session) confirmAnnounced(t *schedule.Task, b basis) (objects.Sum, err
 	return content, nil
 }
 
-// noteAnswer follows each message of a result.
-func (se *session) noteAnswer(m *jobwire.Message) error {
-	if m.Answer == "" {
-		return nil
-	}
+func checkAnswer(m *jobwire.Message) error {
 	if len(m.Answer) > maxAnswer {
 		return wire.InField("answer", wire.Errorf(wire.CodeInvalidArgument, "it is too long: give up to %d bytes", maxAnswer))
+	}
+	return nil
+}
+
+// noteAnswer follows each message of a result.
+func (se *session) noteAnswer(m *jobwire.Message) error {
+	if err := checkAnswer(m); err != nil || m.Answer == "" {
+		return err
 	}
 
 	se.mu.Lock()
@@ -130,7 +134,36 @@ func (se *session) noteAnswer(m *jobwire.Message) error {
 // confirmAnswerLocked follows a result that has been stored with its label.
 func (se *session) confirmAnswerLocked(l *lease) {
 	if t := l.basis.task; t != nil && t.Answer != "" {
-		item := &jobwire.Item{Bucket: t.Bucket, Key: string(t.Key)}
-		se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpStored, ID: l.id, Item: item, Answer: t.Answer}})
+		se.sendStored(l, t.Answer)
 	}
+}
+
+func (se *session) sendStored(l *lease, label string) {
+	item := &jobwire.Item{Bucket: l.task.Bucket, Key: string(l.task.Key)}
+	se.out.Push(outgoing{message: &jobwire.Message{Op: jobwire.OpStored, ID: l.id, Item: item, Answer: label}})
+}
+
+// confirmSave tells the worker if the file behind saved answers with a label is unchanged. It reports whether the
+// bucket may keep them. That is also so for the frames of a file with another stamp; see trySave.
+func (se *session) confirmSave(l *lease, label string) bool {
+	if label == "" {
+		return true
+	}
+
+	se.mu.Lock()
+	b := l.basis
+	se.mu.Unlock()
+
+	err := se.confirmInput(l)
+	if err != nil {
+		return !se.hello.Rows
+	}
+	if b.announced != (objects.Sum{}) {
+		_, err = se.confirmAnnounced(&l.task, b)
+	}
+
+	if err == nil {
+		se.sendStored(l, label)
+	}
+	return err == nil
 }

@@ -21,7 +21,10 @@ type wholeResult struct {
 	lease       *lease
 	contentType string
 	data        []byte
+	saved       []byte // see jobwire.Message.SavedBytes
 }
+
+func (r wholeResult) size() int { return len(r.data) + len(r.saved) }
 
 // group has the small results that wait for further ones.
 type group struct {
@@ -43,7 +46,7 @@ func (se *session) gather(r wholeResult) {
 
 	g := &se.group
 	g.results = append(g.results, r)
-	g.bytes += len(r.data)
+	g.bytes += r.size()
 
 	// The worker needs its other leases to go on while these are stored.
 	expectsMore := se.hasRunningLocked() || (se.isQuickLocked() && len(g.results) < len(se.leases)/3)
@@ -87,7 +90,7 @@ func (se *session) storeGroup(id wire.FrameDBID, results []wholeResult) {
 		for _, r := range results {
 			if isStored[r.lease] {
 				se.noteStored(r.lease)
-				se.resultBytes.Release(int64(len(r.data)))
+				se.resultBytes.Release(int64(r.size()))
 				se.stores.Done()
 			} else {
 				se.storeAlone(r)
@@ -110,7 +113,7 @@ func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*
 			return nil
 		}
 		tasks[r.lease] = task
-		size += int64(len(r.data))
+		size += int64(r.size())
 	}
 	defer se.watchSilence(results[0].lease)()
 
@@ -123,7 +126,7 @@ func (se *session) storeTogether(id wire.FrameDBID, results []wholeResult) map[*
 
 		for _, r := range confirmed {
 			if se.holds(r.lease) {
-				chosen = append(chosen, SmallResult{Task: tasks[r.lease], ContentType: r.contentType, Data: r.data})
+				chosen = append(chosen, SmallResult{Task: tasks[r.lease], ContentType: r.contentType, Data: r.data, Saved: r.saved})
 				isChosen[r.lease] = true
 			}
 		}

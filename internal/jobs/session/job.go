@@ -123,6 +123,8 @@ type SmallResult struct {
 	Task        *schedule.Task
 	ContentType string
 	Data        []byte
+	// Saved has answers for Parts.Save, or is empty.
+	Saved []byte
 }
 
 // Spool is a temporary file, which Close removes.

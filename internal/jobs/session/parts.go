@@ -28,6 +28,8 @@ type Parts interface {
 	StorePartial(ctx context.Context, t *schedule.Task, p *jobwire.Partial, contentType string, result io.Reader, size int64, check func() error) error
 	// Discard deletes what a task no longer needs beside its result. What it leaves only takes room.
 	Discard(ctx context.Context, t *schedule.Task)
+	// DiscardPrevious deletes a task's outdated result, which is a third copy beside its saved answers and a partial result.
+	DiscardPrevious(ctx context.Context, t *schedule.Task)
 }
 
 // FoundParts is what a task has from earlier workers.
@@ -93,6 +95,10 @@ func (se *session) takeSave(m *jobwire.Message) error {
 		return wire.InField("bytes", wire.Errorf(wire.CodeTooLarge, "a save has more than %d bytes: send several", jobwire.MaxSave))
 	}
 
+	if err := checkAnswer(m); err != nil {
+		return err
+	}
+
 	se.unsaved = append(se.unsaved, m.Data...)
 	if m.More {
 		return nil
@@ -102,7 +108,13 @@ func (se *session) takeSave(m *jobwire.Message) error {
 	se.unsaved = nil
 	if l := se.acceptSave(m.ID); l != nil {
 		defer se.stores.Done()
-		se.unwatched(func() { se.save(l, answers) })
+		se.unwatched(func() {
+			if se.confirmSave(l, m.Answer) {
+				se.save(l, answers)
+			} else {
+				l.unsaved.Add(1)
+			}
+		})
 	}
 	return nil
 }
@@ -141,6 +153,7 @@ func (se *session) save(l *lease, answers []byte) {
 	if !l.keepsSaved.Load() {
 		l.hasParts.Store(true)
 	}
+	l.unsaved.Add(1)
 	began := time.Now()
 
 	isOpen := se.saveWhile(l, answers, func() bool { return time.Since(began) < storePatience })
@@ -180,6 +193,7 @@ func (se *session) saveWhile(l *lease, answers []byte, mayRetry func() bool) (is
 	for {
 		err := se.trySave(l, answers)
 		if err == nil {
+			l.unsaved.Add(-1)
 			se.noteSaved(l)
 		}
 		if err == nil || !notes.IsPassing(err) || errors.Is(err, wire.ErrPrecondition) {
@@ -236,6 +250,10 @@ func (se *session) noteSaved(l *lease) {
 // notePartial follows a partial result that has been stored.
 func (se *session) notePartial(l *lease) {
 	l.lateSaves.Wait() // the next worker resumes from those, and they need the lease
+
+	if l.partial.Replaces && l.keepsSaved.Load() && l.unsaved.Load() == 0 {
+		se.job.Parts.DiscardPrevious(se.storing, &l.task)
+	}
 
 	if l.partial.outcome.Kind == notes.Fail {
 		se.job.Count(AttemptFailed)

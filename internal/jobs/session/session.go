@@ -106,6 +106,8 @@ type lease struct {
 	hasParts atomic.Bool
 	// keepsSaved is true if its saved answers stay beside its result.
 	keepsSaved atomic.Bool
+	// unsaved counts the saves that are not stored yet, or have been dropped.
+	unsaved atomic.Int64
 	// lateSaves counts the goroutines of saveLater.
 	lateSaves sync.WaitGroup
 	// partial is set before a result is stored, unless that is whole.

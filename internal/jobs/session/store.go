@@ -37,6 +37,8 @@ func (se *session) takeResult(m *jobwire.Message) error {
 	switch {
 	case se.stream != nil && se.stream.id != m.ID:
 		return wire.InField("id", wire.Errorf(wire.CodeInvalidArgument, "the result of item %d is not complete: send one result after the other", se.stream.id))
+	case m.SavedBytes != 0 && (m.SavedBytes < 0 || m.SavedBytes > len(m.Data) || m.More || se.stream != nil || !se.hello.Rows):
+		return wire.InField("saved_bytes", wire.Errorf(wire.CodeInvalidArgument, "give a part of the data, in a result for rows that has one message"))
 	case se.stream == nil && !m.More:
 		se.takeWhole(m)
 		return nil
@@ -106,7 +108,7 @@ func (se *session) takeWhole(m *jobwire.Message) {
 		se.unwatched(func() { isReserved = se.resultBytes.Acquire(se.storing, size) == nil })
 	}
 
-	result := wholeResult{lease: l, contentType: m.ContentType, data: m.Data}
+	result := wholeResult{lease: l, contentType: m.ContentType, data: m.Data[m.SavedBytes:], saved: m.Data[:m.SavedBytes]}
 	switch {
 	case !isReserved:
 		se.stores.Done()
@@ -121,13 +123,16 @@ func (se *session) takeWhole(m *jobwire.Message) {
 func (se *session) storeAlone(r wholeResult) {
 	size := int64(len(r.data))
 	result := &heldResult{contentType: r.contentType, size: size, bytes: bytes.NewReader(r.data), inMemory: true}
-	result.release = func() { se.resultBytes.Release(size) }
+	result.release = func() { se.resultBytes.Release(int64(r.size())) }
 
 	l := r.lease
 	se.spawn(func() {
 		defer se.stores.Done()
 		defer func() { result.release() }()
 
+		if len(r.saved) > 0 {
+			se.save(l, r.saved)
+		}
 		se.finishStore(l, se.storePatiently(l, result))
 	})
 }

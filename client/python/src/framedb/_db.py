@@ -270,6 +270,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         exclude: str | Sequence[str] = ...,
         rows: Literal[True] | dict[str, Any],
         fields: str | Sequence[str] | None = ...,
+        checkpoint_dir: str | os.PathLike[str] | None = ...,
     ) -> RowJob: ...
 
     @overload
@@ -285,6 +286,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         fps: float,
         size: str | None = ...,
         resume: bool = ...,
+        checkpoint_dir: str | os.PathLike[str] | None = ...,
     ) -> FrameJob: ...
 
     def job(
@@ -318,7 +320,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
         `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
 
-        `checkpoint_dir` also keeps the answers for whole files in that directory. Wherever it is copied or mounted,
+        `checkpoint_dir` also keeps the answers in that directory. Wherever it is copied or mounted,
         `run` repeats no call. A later step inherits it.
 
         A job in place of `folder` makes this one its next step: the objects are that job's results, and `item.source`
@@ -339,17 +341,16 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         has_rows = bool(rows) or isinstance(rows, dict)
         if fields is not None and not has_rows:
             raise invalid("fields", "it selects the columns of a job on rows: give rows=True too")
-        if checkpoint_dir is not None and (has_rows or fps is not None):
-            raise invalid("checkpoint_dir", "it serves only jobs on whole files: leave it out for rows and frames")
         if has_rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
         client = self._client_for_directories() if names_directory(folder) else self._client
+        common = client, folder, name, version, include, exclude, kind, checkpoint_dir
         if fps is not None:
-            return FrameJob(client, folder, name, version, include, exclude, kind, fps=fps, size=size, resume=resume)
+            return FrameJob(*common, fps=fps, size=size, resume=resume)
         if has_rows:
-            return RowJob(client, folder, name, version, include, exclude, kind, fields=fields, rows=rows)
-        return Job(client, folder, name, version, include, exclude, kind, checkpoint_dir)
+            return RowJob(*common, fields=fields, rows=rows)
+        return Job(*common)
 
     def _client_for_directories(self) -> Client:
         if not self._client.settings.defaults:
@@ -656,6 +657,7 @@ def job(
     exclude: str | Sequence[str] = ...,
     rows: Literal[True] | dict[str, Any],
     fields: str | Sequence[str] | None = ...,
+    checkpoint_dir: str | os.PathLike[str] | None = ...,
 ) -> RowJob: ...
 
 
@@ -671,6 +673,7 @@ def job(
     fps: float,
     size: str | None = ...,
     resume: bool = ...,
+    checkpoint_dir: str | os.PathLike[str] | None = ...,
 ) -> FrameJob: ...
 
 

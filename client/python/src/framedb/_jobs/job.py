@@ -59,7 +59,7 @@ class JobCounts:
     `stored` counts the results of this call of `run`, without those of a connection that was lost. `reused`
     counts the linked files that it has found to have other times and the same bytes. `earlier_left` and
     `earlier_failed` count the objects that have not reached this job, because an earlier step has no result for them.
-    `restored` counts those of the stored results that have come from checkpoints. Equality ignores it.
+    `restored` counts the answers for files, rows or frames that have come from checkpoints. Equality ignores it.
     """
 
     done: int = 0
@@ -204,21 +204,20 @@ class Job:
     def _choose_checkpoints(self, given: str | os.PathLike[str] | None, folder: object) -> str:
         if given is not None:
             return checkpoint_root(given)
-
-        inherited = folder._checkpoint_root if isinstance(folder, Job) else ""
-        if inherited and self._has_parts:
-            _log.warning("job %s keeps its answers only in the agent: checkpoint_dir serves whole files", self.name)
-            return ""
-        return inherited
+        return folder._checkpoint_root if isinstance(folder, Job) else ""
 
     def _checkpoints(self) -> CheckpointDir | None:
         if not self._checkpoint_root:
             return None
 
+        from .checkpoints.agent_job import AgentJob
         from .checkpoints.checkpoint_dir import CheckpointDir
 
         first_folder = first_key((self._first_step or self).folder.rstrip("/") + "/")
-        return CheckpointDir(self._checkpoint_root, self._client, self._path, self.name, self.folder, first_folder)
+        kind = self._part_kind()
+        noun = kind.noun if kind else "file"
+        agent = AgentJob(self._client, self._path, {"folder": self.folder}, first_folder, self.directory, noun)
+        return CheckpointDir(self._checkpoint_root, self.name, agent, kind, self._hello().get("frames"))
 
     def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
         self._client = client

@@ -19,6 +19,8 @@ from .wire import Message
 if TYPE_CHECKING:
     from .inputs.row_parts import RowParts
 
+_CHECKED_TABLES, _CHECKED_ROWS = 10, 100
+
 
 class RowJob(Job):
     """A job whose function gets rows, returned by `framedb.job` with `rows=True`.
@@ -54,7 +56,20 @@ class RowJob(Job):
         other answers. Those are saved every few seconds, so the next run calls the function only for what is missing.
         """
         counts: JobCounts = Job.run(self, function, **options)
+        if self._selected_fields and counts.done and not counts.stored:
+            self._check_fields()
         return counts
+
+    def _check_fields(self) -> None:
+        """Name misspelled fields although a run has read no row. The smallest table of a sample shows them."""
+        faults = []
+        with contextlib.suppress(Error):  # the results do not need their files
+            item = min(self._sample(_CHECKED_TABLES, {}), key=lambda item: item.size)
+            with contextlib.closing(self._part_kind().read(item)) as parts:
+                faults = [part.fault for part in itertools.islice(parts, _CHECKED_ROWS) if part.row]
+
+        if faults and all(faults):
+            raise invalid("fields", f"{item.key!r}: {faults[0]}")
 
     def sample(self, n: int = 10) -> list[JobRow]:  # type: ignore[override]
         """Return up to `n` rows as a sample: the first ones of as many objects as there are. It stores nothing."""

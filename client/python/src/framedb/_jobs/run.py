@@ -24,6 +24,7 @@ from .wire import MAX_BATCH, Message
 
 if TYPE_CHECKING:
     from .checkpoints.file_checkpoints import FileCheckpoints
+    from .checkpoints.part_checkpoints import PartCheckpoints
 
 _log = logging.getLogger("framedb")
 
@@ -68,7 +69,7 @@ class Run:
         self._first_failure = threading.Lock()  # is taken once
         self._agent_warning = threading.Lock()  # is taken once
 
-        self.checkpoints: FileCheckpoints | None = None
+        self.checkpoints: FileCheckpoints | PartCheckpoints | None = None
         self.kind, self.preparer = kind, preparer
         if kind and hello.get("function"):
             kind.calls.function = hello["function"]["fingerprint"].encode()

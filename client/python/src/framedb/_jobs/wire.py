@@ -32,6 +32,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("kind")
     if hello.get("checkpoint_dir") and not has_feature(response, "checkpoint_dir"):
         raise older_agent("checkpoint_dir")
+    if hello.get("checkpoint_dir") and hello.get("parts") and not has_feature(response, "checkpoint_parts"):
+        raise older_agent("checkpoint_dir")
     if hello.get("rows") and not has_feature(response, "parts"):
         raise older_agent("rows")
     if hello.get("row_options") and not has_feature(response, "row_options"):

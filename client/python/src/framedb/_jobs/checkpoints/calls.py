@@ -67,6 +67,10 @@ class Calls:
         self.usage = Usage()
         self._warned: dict[str, object] = {}
 
+    def describe(self) -> bytes:
+        """Return the fields of a saved line that say what has computed it."""
+        return b'"function":"%s","used":"%s",' % (self.function, self.usage.letters())
+
     def warn_once(self, subject: str, text: str) -> None:
         mine = object()
         if self._warned.setdefault(subject, mine) is mine:

@@ -54,13 +54,13 @@ class FileCalls(NamedTuple):
     def call(self, item: Message, used: str) -> str:
         """Return the hash of what a call has used of an item, or "" if the agent has not sent a true checksum."""
         source = item.get("source", item)
-        parts: Message = {"job": self.job, "version": self.version, "file": _content(item)}
+        parts: Message = {"job": self.job, "version": self.version, "file": content_of(item)}
         if "k" in used:
             parts["key"] = self.relative(item["key"])
         if "m" in used:
             parts["meta"] = [_meta(item), _meta(source) if "s" in used else None]
         if "s" in used:
-            parts["source"] = _content(source)
+            parts["source"] = content_of(source)
 
         return "" if None in parts.values() else hash_of(_to_json(parts).encode()).hex()
 
@@ -81,7 +81,8 @@ class FileCalls(NamedTuple):
         return Checkpoint(hash_of(f"{call} {result['checksum']}".encode()).hex(), call, used, 0, *rest)
 
 
-def _content(item: Message) -> str | None:
+def content_of(item: Message) -> str | None:
+    """Return the true checksum, if the agent has sent it."""
     return item.get("content" if item.get("linked") else "checksum")
 
 

@@ -10,17 +10,18 @@ from ..rows import Rows
 from ..wire import Message
 from .calls import Usage
 from .checkpoint import Checkpoint, FileCalls
-from .version_folder import Index, VersionFolder, explaining
+from .function_change import describe_change, other_functions
+from .version_folder import Index, explaining
 from .writer import Writer
 
 
 class FileCheckpoints:
     """An answer becomes a checkpoint once the agent has confirmed that its file is unchanged. Any thread may use it."""
 
-    def __init__(self, folder: VersionFolder, calls: FileCalls, function: Message | None) -> None:
-        self.folder, self.calls = folder, calls
+    def __init__(self, index: Index, calls: FileCalls, function: Message | None) -> None:
+        self.index, self.calls = index, calls
         self._function = function or {"fingerprint": "unknown", "parts": {}}
-        self.index, self.writer, self.usage = Index(folder), Writer(folder.path, function), Usage()
+        self.writer, self.usage = Writer(index.folder.path, function), Usage()
 
         self._lock = threading.Lock()  # guards all below
         self._unconfirmed: dict[tuple[str, str], tuple[Checkpoint, Rows | None]] = {}  # by the bucket and the key
@@ -29,18 +30,8 @@ class FileCheckpoints:
 
     def change(self) -> Message | None:
         """Return what the agent's message `changed` would say of the directory's answers."""
-        kept, differences = 0, set[str]()
-        method = self._function["fingerprint"].partition(":")[0]
-
-        for fingerprint, count in self.index.functions.items():
-            if fingerprint == self._function["fingerprint"] or fingerprint.partition(":")[0] != method:
-                continue
-
-            parts = self.index.parts.get(fingerprint, {})
-            names = {name for name, own in self._function["parts"].items() if parts.get(name, own) != own}
-            if names or not parts:
-                kept, differences = kept + count, differences | names
-        return {"kept": kept, "mixture": {"differences": sorted(differences)}} if kept else None
+        others = other_functions(self._function, self.index.functions, self.index.parts)
+        return describe_change(others, self.index.functions)
 
     def restore(self, item: Message) -> tuple[Checkpoint, Rows] | None:
         """Return the answer for an item, if it has one. Raises Error if the directory cannot be read."""
@@ -80,7 +71,7 @@ class FileCheckpoints:
             self.restored += data is None
 
         if data is not None:
-            self.writer.add(checkpoint, data)
+            self.writer.add((checkpoint._asdict(), data))
 
     def may_lack_results(self) -> bool:
         """Report whether the agent may have stored a result that was not confirmed, as after a lost connection."""

@@ -19,9 +19,12 @@ class HashTable:
         """Return 0 for an unknown hash."""
         return self._values[self._slot_of(int.from_bytes(digest[:8], "little"))]
 
-    def set(self, digest: bytes, value: int) -> None:
-        """Replace the value of a hash."""
-        self._change(digest, 0, value)
+    def __len__(self) -> int:
+        return self._count
+
+    def set(self, digest: bytes, value: int) -> int:
+        """Replace the value of a hash, and return the value before."""
+        return self._change(digest, 0, value)
 
     def increment(self, digest: bytes) -> int:
         """Add 1 to the value of a hash, and return the value before."""

@@ -21,9 +21,11 @@ from ..item import JobItem
 from ..places import MAX_NUMBER
 from ..rows import Rows
 from ..wire import Message
+from .blocks import Line
 from .column_sets import ColumnSets
 from .hashtable import HashTable
-from .row_content import hash_of_selection
+from .part_checkpoints import ObjectCheckpoints
+from .row_content import hash_of_selection, row_content
 from .saved_lines import (
     FAILED,
     HASH_SIZE,
@@ -31,6 +33,7 @@ from .saved_lines import (
     Earlier,
     Found,
     by_fingerprint,
+    call_of,
     digest_in,
     hash_field,
     hash_of,
@@ -39,12 +42,19 @@ from .saved_lines import (
     without_call,
 )
 from .selected_rows import SelectedRows
+from .spare_answers import SpareAnswers
+from .version_folder import explaining
+from .whole_videos import WHOLE_VIDEO, split_video
 
 SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
 MAX_RESULT = 10 << 30  # bytes, as for any object
-TOO_LARGE = "the answers for one file may have 10 GiB: read them with partial=True, and split the rest of the file"
+TOO_LARGE = (
+    "the answers for one file may have 10 GiB: read them with partial=True, and split the file; "
+    "after a run with checkpoint_dir, the rows of its pieces keep their answers"
+)
 
 _MAX_UNSAVED = 4 << 20  # bytes
+_PIECE = 256 << 10  # bytes
 _CRASHES = re.compile(FAILED + rb',"crashes":(\d{1,3})')
 
 # The states of a part without an answer. Any other has the offset of its line.
@@ -54,7 +64,7 @@ _OPEN, _SUSPECT, _FAILED_FOR_GOOD = -1, -2, -3
 class Saver:
     """Collects lines, and passes them to `send` when they are due. Any thread may use it."""
 
-    def __init__(self, send: Callable[[bytes], None]) -> None:
+    def __init__(self, send: Callable[[list[bytes]], None]) -> None:
         self._send = send
         self.is_kept = False
         """The lines outlive the object's result."""
@@ -79,15 +89,14 @@ class Saver:
         """Send the lines, if the oldest has waited for so many seconds."""
         with self._lock:
             if self._lines and time.monotonic() - self._since >= older_than:
-                self._send(b"".join(self._lines))
+                self._send(self._lines)
                 self._lines, self._size, self._since, self._began = [], 0, math.inf, math.inf
 
-    def end(self, worth_saving: float) -> None:
-        """Prepare for the object's result. Lines that it would discard are sent if they have taken so many seconds."""
-        if self.is_kept or time.monotonic() - self._began >= worth_saving:
-            self.save()
+    def end(self, worth_saving: float) -> list[bytes]:
+        """Return the lines to save before the object's result. If that discards them, they must have taken so long."""
         with self._lock:
-            self._lines = []
+            lines, self._lines = self._lines, []
+        return lines if self.is_kept or time.monotonic() - self._began >= worth_saving else []
 
 
 class Answers:
@@ -112,9 +121,35 @@ class Answers:
         self._functions: set[bytes] = set()
         self._size = 0  # of the result
         self._failed = 0
+        self.has_saved_previous = False
         self.count = 0
         self.has_read_source = self.has_read_input = False
         self._has_split_rows = False
+
+        self._directory: ObjectCheckpoints | None = None
+        self._restored_below = 0  # the offset after its lines
+        self._may_have_spares = False
+        self.restored = 0
+        self.whole_video: list[bytes] | None = None
+        """The result, if the directory has it in one piece."""
+
+    def restore(self, directory: ObjectCheckpoints, other_source: Callable[[], str] | None) -> None:
+        """Read the checkpoints, before `load`. `other_source` is as `source`, for answers from before the option."""
+        for line in directory.lines():
+            if not line.head or not self._earlier.get(digest_in(line.head, "hash")):
+                self._keep_line(line.text, line.head, b"")
+
+        self._directory, self._restored_below = directory, self._lines.size()
+        self._may_have_spares = not directory.has_frames
+        if other_source:
+            self._earlier.alias = Earlier(self._lines, functools.cache(other_source))
+
+        if whole := self._earlier.get(WHOLE_VIDEO):
+            self.whole_video = split_video(whole.head)
+            self.restored = len(self.whole_video)
+            self._functions.add(whole.head["function"] or UNKNOWN)
+        elif not self._kind.resumes:
+            self._earlier.reads = []
 
     def load(self, item: JobItem, where: Message, version: str) -> None:
         """Read the earlier answers that the agent has named. Those that are gone or damaged only cost their calls."""
@@ -144,12 +179,25 @@ class Answers:
                 continue
 
             is_same_file = info.key.startswith(prefix) and info.meta.get("job-input") == item.checksum
-            lines, call = io.BytesIO(data), _call_of(info.meta.get("job-function"))
+            lines, call = io.BytesIO(data), call_of(info.meta.get("job-function"))
             for line in lines if is_same_file or self._kind.survives_changes else by_fingerprint(lines):
                 self._load_line(line, call)
 
     def _load_line(self, line: bytes, default_call: bytes) -> None:
-        if head := parse(line):
+        head = parse(line)
+        if not head or self._is_wanted(head):
+            self._keep_line(line, head, default_call)
+
+    def _is_wanted(self, head: re.Match[bytes]) -> bool:
+        """Report whether a line of the agent's counts. A checkpoint goes first, and so does its cancellation."""
+        if not self._directory or not Found(0, head).is_answer:
+            return True
+
+        known = self._earlier.get(digest_in(head, "hash"))
+        return not (known and known.is_answer) and self._directory.admits(with_call(head, b""))
+
+    def _keep_line(self, line: bytes, head: re.Match[bytes] | None, default_call: bytes) -> None:
+        if head:
             self._earlier.add(head, head["call"] or default_call)
             if mark := _CRASHES.match(line, head.end()):
                 digest = digest_in(head, "hash")
@@ -165,7 +213,7 @@ class Answers:
         if not (key := where.get("previous")):
             return
 
-        call = _call_of(where.get("previous_functions"))
+        call = call_of(where.get("previous_functions"))
         with objects.open(key) as file:
             for head in filter(None, map(parse, file)):
                 digest = digest_in(head, "hash")
@@ -173,10 +221,11 @@ class Answers:
                     self._selected.bindings.rank(digest)
 
                 saved = self._earlier.get(digest)
-                if not saved or not saved.is_answer:
+                if (not saved or not saved.is_answer) and self._is_wanted(head):
                     self._earlier.add(head, call)
                     if self._saver.is_kept:
                         self._save(with_call(head, call))
+        self.has_saved_previous = self._saver.is_kept
 
     def is_open(self, part: Part) -> bool:
         """Report whether a part needs a call. An object's parts must come in their order, perhaps several times.
@@ -211,12 +260,46 @@ class Answers:
             found = self._find(part, occurrence) if self._earlier.reads and not part.fault else None
         self._occurrences.append(occurrence)
 
+        if self._may_have_spares and not part.fault and not (found and found.is_answer):
+            found = self._take_spare(part) or found
         if not found:
             return
         if not found.is_answer:
             self._states[part.index] = _SUSPECT
         elif self._admit(part, with_call(found.head, b""), found.reads, found.head["function"] or UNKNOWN):
             self._states[part.index] = found.offset
+            self.restored += found.offset < self._restored_below
+
+    def _take_spare(self, part: Part) -> Found | None:
+        """Give a row the answer of an absent table, under the hash that its own answer would have."""
+        assert self._directory
+        spares = self._directory.spares()
+        self._may_have_spares = bool(spares.reads)
+        with explaining():
+            spare = next(self.spares_for(part, spares), None)
+        if not spare or not (head := spare.head):
+            return None
+
+        reads, call = (head["reads"] or b"").decode(), head["call"]
+        if self._selected:
+            call = call.partition(b'"fields":')[0] + self._selected.describe(part, reads)
+
+        line = self._head(part, reads) + call + spare.text[head.end() :]
+        self._directory.copy(spare, line)
+        self._columns.note(part.argument._fields)
+        self.restored += 1
+        return self._earlier.at(self._lines.add(line))
+
+    def spares_for(self, part: Part, spares: SpareAnswers) -> Iterator[Line]:
+        """Yield the answers that a row may take, those of wholly equal rows first. It must follow `is_open`."""
+        for reads in spares.reads:
+            identity = functools.partial(self._earlier.identity, place=part.place, reads=reads)
+            if self._selected:
+                fields, whole = self._selected.hashes(part, reads)
+                yield from spares.take(whole)
+                yield from spares.take_equal(functools.partial(identity, hash_of(row_content(part.row))), 0)
+                yield from spares.take(fields)
+            yield from spares.take_equal(functools.partial(identity, part.digest), self._occurrences[part.index])
 
     def _find(self, part: Part, occurrence: int) -> Found | None:
         found = self._earlier.find(part.digest, occurrence, part.place)
@@ -256,6 +339,9 @@ class Answers:
 
     def add(self, part: Part, reads: str, fields: bytes, began: float) -> None:
         """Keep the answer of a call that has begun at this time. If it does not fit, its part gets a fault."""
+        if self._directory and (used := self._calls.usage.letters()):
+            reads = _with_used(reads, used)
+
         head = self._head(part, reads)
         if part.fingerprint:
             head += hash_field(b"fingerprint", part.fingerprint[:HASH_SIZE])
@@ -269,7 +355,7 @@ class Answers:
         self._saver.add(b"%s%s%s}\n" % (head, self._describe_call(part, reads), fields), began)
 
     def _describe_call(self, part: Part, reads: str) -> bytes:
-        call = b'"function":"%s","used":"%s",' % (self._calls.function, self._calls.usage.letters())
+        call = self._calls.describe()
         if self._selected:
             return call + self._selected.describe(part, reads)
 
@@ -306,6 +392,10 @@ class Answers:
         head = b"{" + hash_field(b"hash", self._identity(part, reads))
         return b'%s"reads":"%s",' % (head, reads.encode()) if reads else head
 
+    def size(self) -> int:
+        """Return the bytes of the result."""
+        return self._size
+
     def functions(self) -> list[str]:
         """Return the fingerprints of the functions that have computed the answers."""
         return sorted({function for named in self._functions for function in named.decode().split(",")})
@@ -326,10 +416,17 @@ class Answers:
         return PARTS if self._has_split_rows else self._kind.content_type
 
     def result(self) -> Iterator[bytes]:
-        """Yield the lines of the result, in the order of the parts."""
-        return renumber(self._result_lines()) if self._has_split_rows else self._result_lines()
+        """Yield the result in pieces of whole lines, in the order of the parts."""
+        piece = bytearray()
+        for line in renumber(self._result_lines()) if self._has_split_rows else self._result_lines():
+            piece += line
+            if len(piece) >= _PIECE:
+                yield bytes(piece)
+                piece.clear()
+        yield bytes(piece)
 
     def _result_lines(self) -> Iterator[bytes]:
+        yield from self.whole_video or ()
         for place, offset in zip(self._places, self._states, strict=True):
             if offset >= 0:
                 yield self._kind.result_line(place, without_call(self._lines.line_at(offset)))
@@ -338,7 +435,8 @@ class Answers:
         self._lines.close()
 
 
-def _call_of(functions: str | None) -> bytes:
-    """Describe the call of a line that does not, by the metadata of its object."""
-    is_usable = functions and re.fullmatch(r"[-\w:,]+", functions, re.ASCII)
-    return b'"function":"%s",' % (str(functions).encode() if is_usable else UNKNOWN)
+@functools.cache
+def _with_used(reads: str, used: bytes) -> str:
+    """Let a checkpoint depend on the number and the source if any call of its run has used them."""
+    shared = "".join(letter for letter in "ns" if letter in reads or letter.encode() in used)
+    return shared + reads.lstrip("ns")

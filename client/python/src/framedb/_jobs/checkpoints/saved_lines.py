@@ -31,7 +31,7 @@ UNKNOWN = b"unknown"  # the function of an answer that names none
 _HEAD = re.compile(
     rb'\{(?:"row":\d+,(?:"part":\d+,)?)?(?P<start>)"hash":"(?P<hash>[0-9a-f]{32})",(?:"reads":"(?P<reads>n?s?i?)",)?'
     rb'(?:"fingerprint":"[0-9a-f]{32}",)?'
-    rb'(?P<call>(?:"function":"(?P<function>[-\w:,]+)",)?(?:"used":"[a-z]*",)?'
+    rb'(?P<call>(?:"function":"(?P<function>[-\w:,]+)",)?(?:"used":"(?P<used>[a-z]*)",)?'
     rb'(?:"fields":"(?P<fields>[0-9a-f]{32})",)?(?:"whole":"(?P<whole>[0-9a-f]{32})",)?)'
 )
 _FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{32}",.*\n)')
@@ -39,6 +39,11 @@ _FINGERPRINTED = re.compile(rb'\{"hash":"[0-9a-f]{32}","fingerprint":("[0-9a-f]{
 
 def hash_of(data: bytes) -> bytes:
     return blake2b(data, digest_size=HASH_SIZE).digest()
+
+
+def new_hash() -> blake2b:
+    """Return what computes `hash_of` piece by piece."""
+    return blake2b(digest_size=HASH_SIZE)
 
 
 def hash_field(name: bytes, digest: bytes) -> bytes:
@@ -53,6 +58,12 @@ def digest_in(line: re.Match[bytes], name: str) -> bytes:
 def parse(line: bytes) -> re.Match[bytes] | None:
     """Return the fields before an answer's value, or None for any other line."""
     return _HEAD.match(line) if line.endswith(b"}\n") else None
+
+
+def call_of(functions: str | None) -> bytes:
+    """Describe the call of a line that does not, by the metadata of its object."""
+    is_usable = functions and re.fullmatch(r"[-\w:,]+", functions, re.ASCII)
+    return b'"function":"%s",' % (str(functions).encode() if is_usable else UNKNOWN)
 
 
 def with_call(head: re.Match[bytes], call: bytes) -> bytes:
@@ -103,6 +114,8 @@ class Earlier:
         self._offsets = HashTable("Q")  # each plus 1
         self.reads: list[str] = []
         """What the calls have read. It is empty if there are no lines."""
+        self.alias: Earlier | None = None
+        """Gives the hashes of lines that know the same source by another checksum."""
 
     def add(self, head: re.Match[bytes], call: bytes) -> None:
         """Keep a line in place of any other with its hash. A failure replaces nothing."""
@@ -125,6 +138,8 @@ class Earlier:
         failure = None
         for reads in self.reads:
             found = self.get(self.identity(content, occurrence, place, reads))
+            if not found and self.alias and "s" in reads:
+                found = self.get(self.alias.identity(content, occurrence, place, reads))
             if found and found.is_answer:
                 return found
             failure = failure or found

@@ -54,6 +54,10 @@ class Record(NamedTuple):
     start: int
     size: int
 
+    def start_of_previous(self, size: int) -> int:
+        """Return where the data of the record before this one begins, if it has this size."""
+        return self.offset - _CRC.size - size
+
 
 def list_segments(folder: Path, ending: str) -> list[Path]:
     """Return none if the folder is missing."""
@@ -74,7 +78,7 @@ def write_segment(folder: Path, ending: str, records: Iterable[NewRecord]) -> Pa
                 file.writelines(_encode(marker, record))
             file.flush()
             os.fsync(file.fileno())
-    except OSError:
+    except (OSError, DamageError):
         with contextlib.suppress(OSError):
             path.unlink()
         raise
@@ -109,9 +113,10 @@ def _encode(marker: bytes, record: NewRecord) -> Iterator[bytes]:
 
 
 class Segment:
-    """Reads an open segment. Only one thread may use it."""
+    """Reads an open segment. Only one thread may use it. `with_torn` also gives a record whose data is cut."""
 
-    def __init__(self, path: Path, file: IO[bytes]) -> None:
+    def __init__(self, path: Path, file: IO[bytes], with_torn: bool = False) -> None:
+        self._with_torn = with_torn
         self._path, self._file, self._marker = path, file, _marker_of(path)
         self._size = file.seek(0, os.SEEK_END)
 
@@ -134,6 +139,9 @@ class Segment:
                 yield record
                 offset = record.start + record.size + _CRC.size
 
+        if offset > self._size:
+            on_damage(self._path)
+
     def record_at(self, offset: int) -> Record:
         """Read a head. Raises DamageError."""
         self._file.seek(offset)
@@ -141,14 +149,15 @@ class Segment:
         marker, head_size, size = _START.unpack(front)
 
         start = offset + _START.size + head_size + _CRC.size
-        if marker != self._marker or head_size > _MAX_HEAD or start + size + _CRC.size > self._size:
+        is_usable = start < self._size if self._with_torn else start + size + _CRC.size <= self._size
+        if marker != self._marker or head_size > _MAX_HEAD or not is_usable:
             raise DamageError
 
         text = self._read(head_size)
         self._check(zlib.crc32(front + text))
         with contextlib.suppress(ValueError, RecursionError):
             if isinstance(head := json.loads(text), dict):
-                return Record(head, offset, start, size)
+                return Record(head, offset, start, min(size, self._size - start))
         raise DamageError
 
     def data_of(self, record: Record) -> Iterator[bytes]:

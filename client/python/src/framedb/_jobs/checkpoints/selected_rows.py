@@ -172,7 +172,7 @@ class SelectedRows:
 
     def _remaining(self, part: Part) -> Iterator[Found | None]:
         for reads in self._earlier.reads:
-            fields, _ = self._hashes(part, reads)
+            fields, _ = self.hashes(part, reads)
             yield from map(self._earlier.get, self.bindings.take(fields))
 
     def _find_by_occurrence(self, part: Part) -> tuple[Found | None, int]:
@@ -187,7 +187,7 @@ class SelectedRows:
 
     def _bind(self, part: Part, found: Found) -> None:
         """Save that a row has an answer, unless the next worker would find that out anyway."""
-        answer, (fields, whole) = digest_in(found.head, "hash"), self._hashes(part, found.reads)
+        answer, (fields, whole) = digest_in(found.head, "hash"), self.hashes(part, found.reads)
         if self.bindings.of_whole(whole) == answer:
             return
 
@@ -195,11 +195,11 @@ class SelectedRows:
         if not is_alone or digest_in(found.head, "fields") != fields:
             self._save(b"{%s%s}\n" % (hash_field(b"same", answer), self.describe(part, found.reads)[:-1]))
 
-    def _hashes(self, part: Part, reads: str) -> tuple[bytes, bytes]:
+    def hashes(self, part: Part, reads: str) -> tuple[bytes, bytes]:
         fields, whole = hash_of_selection(part.row, self._names), self._wholes[part.index]
         return self._earlier.identity(fields, 0, part.place, reads), self._earlier.identity(whole, 0, part.place, reads)
 
     def describe(self, part: Part, reads: str) -> bytes:
         """Return the `fields` and the `whole` of a row's answer."""
-        fields, whole = self._hashes(part, reads)
+        fields, whole = self.hashes(part, reads)
         return hash_field(b"fields", fields) + hash_field(b"whole", whole)

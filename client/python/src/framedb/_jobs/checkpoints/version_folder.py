@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import threading
 from array import array
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -14,7 +15,7 @@ from ..._errors import Error
 from ..rows import Rows
 from ..wire import Message
 from .checkpoint import Checkpoint
-from .hashtable import HashTable
+from .hash_list import HashList
 from .saved_lines import hash_of
 from .segments import (
     ANSWERS,
@@ -29,6 +30,8 @@ from .segments import (
 )
 
 _log = logging.getLogger("framedb")
+
+_GONE = -1  # in place of a segment's size
 
 
 def unusable(error: OSError) -> Error:
@@ -53,7 +56,7 @@ class VersionFolder:
     def __init__(self, root: str, job: str, version: str) -> None:
         self.path = Path(root, job, "version-" + quote(version, safe=""))
         self._damaged: set[Path] = set()
-        self.cancelled = {str(record.head.get("cancel")) for _, record in self.records(CANCELLED)}
+        self.cancelled = {str(one.head["cancel"]) for _, one in self.records(CANCELLED) if "cancel" in one.head}
 
     def prepare(self) -> None:
         """Create the folder, and make sure that it can be written."""
@@ -65,19 +68,35 @@ class VersionFolder:
         with contextlib.suppress(OSError):  # some drives allow no deletion
             empty.unlink()
 
-    def records(self, ending: str) -> Iterator[tuple[Path, Record]]:
-        """Yield the records of all segments. If one has gone meanwhile, it may have been merged into a new one."""
-        seen: set[Path] = set()
-        must_list = True
-        while must_list:
-            must_list = False
-            for path in sorted(set(list_segments(self.path, ending)) - seen):
-                seen.add(path)
+    def check_exists(self) -> None:
+        """Tell a directory that has vanished from a segment that has been merged."""
+        self.path.stat()
+
+    def records(
+        self, ending: str, seen: dict[Path, int] | None = None, with_torn: bool = False
+    ) -> Iterator[tuple[Path, Record]]:
+        """Yield the records of the segments whose sizes `seen` lacks, and add those sizes.
+
+        A merge may hide a segment from one listing, so there are two. If a segment has gone, another follows.
+        """
+        seen = {} if seen is None else seen
+        listings = 2
+        while listings:
+            listings -= 1
+            for path in list_segments(self.path, ending):
                 try:
-                    with path.open("rb") as file:
-                        yield from ((path, record) for record in Segment(path, file).records(self.warn_of_damage))
+                    yield from self._records_of(path, seen, with_torn)
                 except FileNotFoundError:
-                    must_list = True
+                    if seen.get(path) != _GONE:
+                        seen[path], listings = _GONE, 1
+
+    def _records_of(self, path: Path, seen: dict[Path, int], with_torn: bool) -> Iterator[tuple[Path, Record]]:
+        size = path.stat().st_size
+        if seen.get(path) != size:
+            with path.open("rb") as file:
+                seen[path] = size
+                for record in Segment(path, file, with_torn).records(self.warn_of_damage):
+                    yield path, record
 
     def cancel(self, ids: Iterable[str]) -> None:
         """Write each cancellation twice, because a lost one would bring its answer back."""
@@ -97,23 +116,39 @@ class Index:
     """Finds the answers that a folder had when it was read. Any thread may use it."""
 
     def __init__(self, folder: VersionFolder) -> None:
-        self._folder = folder
+        self.folder = folder
+        self.uses: frozenset[str] = frozenset()
+        self._lock = threading.Lock()  # guards what `_reload` sets, once a run has begun
+        self._reload()
+
+    def _reload(self) -> None:
+        self._seen: dict[Path, int] = {}
         self._paths: list[Path] = []
-        self._ids = HashTable("B")
 
-        # Records are numbered from 1. A call has its oldest, and a call with a key has a list through `_same_key`.
-        self._by_call, self._by_key = HashTable("I"), HashTable("I")
-        self._same_key = array("I", [0])
-        self._segments, self._offsets = array("I", [0]), array("Q", [0])
+        # Each has an entry for each record. In `_by_call`, only a call's oldest answer so far can be found.
+        self._ids, self._by_call, self._by_key = HashList(), HashList(), HashList()
+        self._segments, self._offsets = array("I"), array("Q")
 
-        self.uses: set[str] = set()
         self.functions: Counter[str] = Counter()
         """How many answers each fingerprint has."""
         self.parts: dict[str, Message] = {}
         """Those of each fingerprint."""
+        self.refresh()
 
-        for path, record in folder.records(ANSWERS):
-            if (found := Checkpoint.of(record.head)) and found.id not in folder.cancelled:
+    def refresh(self) -> None:
+        """Add the segments that have been written meanwhile."""
+        try:
+            self._add_segments()
+        except FileNotFoundError:
+            self._follow_merge()
+
+    def _follow_merge(self) -> None:
+        self.folder.check_exists()
+        self._reload()
+
+    def _add_segments(self) -> None:
+        for path, record in self.folder.records(ANSWERS, self._seen):
+            if (found := Checkpoint.of(record.head)) and found.id not in self.folder.cancelled:
                 self._add(path, record.offset, found)
             elif isinstance(record.head.get("parts"), dict):
                 self.parts[str(record.head.get("fingerprint"))] = record.head["parts"]
@@ -122,25 +157,33 @@ class Index:
         if not self._paths or self._paths[-1] is not path:
             self._paths.append(path)
 
-        number, call, own = len(self._offsets), bytes.fromhex(checkpoint.call), _own(checkpoint.call, checkpoint.key)
+        call = bytes.fromhex(checkpoint.call)
+        rival = self._read(self._by_call.last(call))
+        is_oldest = not rival or (checkpoint.time, checkpoint.id) < (rival.time, rival.id)
+
+        if checkpoint.used not in self.uses:
+            self.uses |= {checkpoint.used}
+        self.functions[checkpoint.function] += not (rival and self.has(checkpoint.id))
+
         self._segments.append(len(self._paths) - 1)
         self._offsets.append(offset)
-        self._same_key.append(self._by_key.get(own))
-        self._by_key.set(own, number)
-
-        rival = self._read(self._by_call.get(call))
-        if not rival or (checkpoint.time, checkpoint.id) < (rival.time, rival.id):
-            self._by_call.set(call, number)
-
-        self.uses.add(checkpoint.used)
-        self.functions[checkpoint.function] += not self.has(checkpoint.id)
-        self._ids.set(bytes.fromhex(checkpoint.id), 1)
+        self._ids.append(bytes.fromhex(checkpoint.id))
+        self._by_call.append(call if is_oldest else b"")
+        self._by_key.append(_own(checkpoint.call, checkpoint.key))
 
     def has(self, answer_id: str) -> bool:
-        return bool(self._ids.get(bytes.fromhex(answer_id)))
+        return self._ids.last(bytes.fromhex(answer_id)) >= 0
 
     def find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         """Return a verified answer for one of the calls. The key's own wins, then the oldest, then the lowest ID."""
+        with self._lock:
+            while True:
+                try:
+                    return self._find(calls, key)
+                except FileNotFoundError:
+                    self._follow_merge()
+
+    def _find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         candidates = []
         for number in {number for call in calls for number in self._numbers(call, key)}:
             if (found := self._read(number)) and found.call in calls:
@@ -154,16 +197,12 @@ class Index:
         return None
 
     def _numbers(self, call: str, key: str) -> Iterator[int]:
-        yield self._by_call.get(bytes.fromhex(call))
-
-        number = self._by_key.get(_own(call, key))
-        while number:
-            yield number
-            number = self._same_key[number]
+        yield self._by_call.last(bytes.fromhex(call))
+        yield from self._by_key.find(_own(call, key))
 
     def _read(self, number: int, data: Rows | None = None) -> Checkpoint | None:
-        """Return None for the number 0, and for a damaged record. Raises OSError."""
-        if not number:
+        """Return None for a negative number, and for a damaged record. Raises OSError."""
+        if number < 0:
             return None
 
         path = self._paths[self._segments[number]]
@@ -175,7 +214,7 @@ class Index:
                     for piece in segment.data_of(record):
                         data.add(piece)
         except DamageError:
-            self._folder.warn_of_damage(path)
+            self.folder.warn_of_damage(path)
             return None
         return Checkpoint.of(record.head)
 

@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import itertools
 import logging
 import threading
 from pathlib import Path
+from typing import TypeAlias
 
 from ..rows import Rows
 from ..wire import Message
-from .checkpoint import Checkpoint
+from .merger import Merger
 from .segments import ANSWERS, PIECE, NewRecord, write_segment
 from .version_folder import unusable
 
 _log = logging.getLogger("framedb")
 
-INTERVAL = 5.0  # seconds between two segments
+Entry: TypeAlias = tuple[Message, Rows | bytes]  # the head and the data of a record
+
+INTERVAL = 4.0  # seconds between two segments; the answer for a row has waited for up to 5 before
 
 _MAX_WAITING = 32 << 20  # bytes
 _OVERHEAD = 1024  # bytes of memory for an answer, beside its data
@@ -26,9 +30,12 @@ class Writer:
     def __init__(self, folder: Path, function: Message | None) -> None:
         self._folder, self._function = folder, function
         self._thread = threading.Thread(target=self._serve, name="framedb-checkpoints", daemon=True)
+        self.is_optional = False
+        """If true, it drops in silence what it cannot write."""
+        self._merger, self._writing = Merger(), threading.Lock()
 
         self._changed = threading.Condition()  # guards all below
-        self._waiting: list[tuple[Checkpoint, Rows]] = []  # they stay until they are synced
+        self._waiting: list[Entry] = []  # they stay until they are synced
         self._size = 0
         self._is_closing = False
         self.error: OSError | None = None
@@ -45,17 +52,31 @@ class Writer:
             self._changed.notify_all()
         self._thread.join()
 
-        self._write()
+        self.flush()
+        self._merger.finish()
         if self.error and kind is None:
             raise unusable(self.error)
 
-    def add(self, checkpoint: Checkpoint, data: Rows) -> None:
-        """Queue an answer. It does not wait; `await_room` does."""
+    def add(self, *records: Entry) -> None:
+        """Queue records, which stay together. It does not wait; `await_room` does."""
         with self._changed:
-            self._waiting.append((checkpoint, data))
-            self._size += data.size() + _OVERHEAD
+            self._waiting += records
+            for _, data in records:
+                self._size += _OVERHEAD + (len(data) if isinstance(data, bytes) else data.size())
             if self._size >= _MAX_WAITING:
                 self._changed.notify_all()
+
+    def add_or_fail(self, *records: Entry) -> None:
+        """Queue records, and wait for room. Raises Error if the directory cannot be written."""
+        self.add(*records)
+        self.catch_up()
+        if error := self.error:
+            raise unusable(error)
+
+    def catch_up(self) -> None:
+        """Wait while a directory that works is behind."""
+        if not self.has_room() and not self.error:
+            self.flush()
 
     def has_room(self) -> bool:
         return self.error is None and self._size < 2 * _MAX_WAITING
@@ -71,6 +92,11 @@ class Writer:
         while not self._is_closing:
             with self._changed:
                 self._changed.wait_for(self._is_due, INTERVAL)
+            self.flush()
+
+    def flush(self) -> None:
+        """Try to write all that waits."""
+        with self._writing:
             self._write()
 
     def _write(self) -> None:
@@ -80,16 +106,26 @@ class Writer:
             return
 
         records = [NewRecord(self._function)] if self._function else []
-        records += (NewRecord(found._asdict(), data.size(), data.pieces(PIECE)) for found, data in answers)
         try:
-            write_segment(self._folder, ANSWERS, records)
+            self._merger.add(write_segment(self._folder, ANSWERS, itertools.chain(records, map(_record, answers))))
         except OSError as e:
-            is_news, self.error = self.error is None, e
-            if is_news:
-                _log.warning("the job pauses until checkpoint_dir can be written: check its mount and its room (%s)", e)
-            return
+            if not self.is_optional:
+                self._pause(e)
+                return
 
         with self._changed:
             del self._waiting[: len(answers)]
             self._size, self.error = self._size - size, None
             self._changed.notify_all()
+
+    def _pause(self, error: OSError) -> None:
+        is_news, self.error = self.error is None, error
+        if is_news:
+            _log.warning("the job pauses until checkpoint_dir can be written: check its mount and its room (%s)", error)
+
+
+def _record(entry: Entry) -> NewRecord:
+    head, data = entry
+    if isinstance(data, bytes):
+        return NewRecord(head, len(data), [data])
+    return NewRecord(head, data.size(), data.pieces(PIECE))

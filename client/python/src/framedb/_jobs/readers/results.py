@@ -152,6 +152,8 @@ def _items(
         for option in ("kind", "missing_inputs", "checkpoint_dir"):
             if option in parse_qs(target.partition("?")[2]) and not has_feature(response, option):
                 raise older_agent(option)
+        if "of" in parse_qs(target.partition("?")[2]) and not has_feature(response, "checkpoint_parts"):
+            raise older_agent("checkpoint_dir")
         if not has_feature(response, "selection"):
             if_older()
 

@@ -212,12 +212,12 @@ class Connection:
         if self._answers:
             self._bell.ring()
 
-    def save(self, lease_id: int, answers: bytes) -> None:
+    def save(self, lease_id: int, answers: bytes, fields: Message) -> None:
         """Send answers for an item's parts. Any thread may call this. It does not wait; `await_room` does."""
         tell_starter(PROGRESS)
         with self._changed:
             for start in range(0, len(answers), MAX_DATA):
-                message = {"op": "save", "id": lease_id, "more": start + MAX_DATA < len(answers)}
+                message = {"op": "save", "id": lease_id, "more": start + MAX_DATA < len(answers), **fields}
                 self._queue(encode(message, answers[start : start + MAX_DATA]))
             self._bell.ring()
 

@@ -68,8 +68,8 @@ class FileLoop(Loop):
             file: FileWorker = part.owner
             part.given = file.item = JobItem(self._run.client, file.lease.fields, file.lease.data, self._run.prefix)
             part.release, file.has_started = file.item._release, True
-            if self._run.checkpoints:
-                part.given = WatchedItem(file.item, self._run.checkpoints.usage)
+            if file.checkpoints:
+                part.given = WatchedItem(file.item, file.checkpoints.usage)
 
         if self._run.preparer:
             self._connection.start_more(_leases(parts))

@@ -10,6 +10,7 @@ from ..._encoding.forms import BYTES, encode, is_file
 from ..._errors import InvalidArgumentError
 from ..bad_input import is_bad_input
 from ..causes import cause_of
+from ..checkpoints.file_checkpoints import FileCheckpoints
 from ..executor.signals import Signals, TimedOut
 from ..item import JobItem
 from ..rows import Rows
@@ -30,6 +31,7 @@ class FileWorker:
     def __init__(self, run: Run, connection: Connection, signals: Signals, lease: Lease) -> None:
         self._run, self._connection, self._signals = run, connection, signals
         self.lease, self.name = lease, lease.name
+        self.checkpoints = run.checkpoints if isinstance(run.checkpoints, FileCheckpoints) else None
 
     def is_lost(self) -> bool:
         return self.lease.is_revoked or self._connection.has_ended or (self.lease.is_recalled and not self.has_started)
@@ -42,7 +44,7 @@ class FileWorker:
 
     def restore(self) -> bool:
         """Answer from a checkpoint, and report whether there is one."""
-        found = self._run.checkpoints.restore(self.lease.fields) if self._run.checkpoints else None
+        found = self.checkpoints.restore(self.lease.fields) if self.checkpoints else None
         if not found:
             return False
 
@@ -134,7 +136,7 @@ class FileWorker:
         if self.item._has_read_source:
             message["read_source"] = True
 
-        if checkpoints := self._run.checkpoints:
+        if checkpoints := self.checkpoints:
             self._answer = self._answer or Rows(content_type)
             self._answer.add(bytes(data))
             if not more:

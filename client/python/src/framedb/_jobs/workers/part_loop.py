@@ -159,6 +159,9 @@ class PartLoop(Loop):
             marks.begin(parts)
 
     def admit(self, call: Call) -> bool:
+        if self._run.checkpoints and not self._run.checkpoints.writer.has_room():
+            return False
+
         self._connection.await_room()
         call.began_at = self._health.clock
         return self._health.admit(len(call.parts), self._is_probing)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Callable, Generator, Iterable
 from hashlib import blake2b
@@ -11,6 +12,7 @@ from ..._errors import Error
 from ..._video.losses import DamagedVideoError
 from ..causes import cause_of
 from ..checkpoints.part_answers import Answers, Saver
+from ..checkpoints.part_checkpoints import ObjectCheckpoints, PartCheckpoints
 from ..executor.signals import Signals
 from ..inputs.parts import Part, PartKind
 from ..inputs.read_ahead import ReadAhead
@@ -26,6 +28,7 @@ from .part_failures import Failures
 WORTH_SAVING = 0.25
 
 _LONGEST_SEGMENT = 600.0  # seconds
+_MAX_JOINED = 64 << 10  # bytes; the agent commits a larger result alone
 _MAX_GAPS = 200  # the agent keeps no more
 
 
@@ -38,6 +41,7 @@ class PartWorker:
         self.item = JobItem(run.client, lease.fields, lease.data, run.prefix)
         self._may_save = "parts" in lease.fields  # not before all agents know saved parts
 
+        self._directory: ObjectCheckpoints | None = None
         self.saver = Saver(self._send_saved)
         self.answers = Answers(kind, self._identify_source, self.saver)
         self.failures = Failures(kind.noun)
@@ -56,12 +60,23 @@ class PartWorker:
             if signals.call(self._kind.is_skipped, self.item):
                 self._send({"content_type": SKIPPED}, ())
                 return False
+            if isinstance(self._run.checkpoints, PartCheckpoints):
+                signals.call(self._restore, self._run.checkpoints)
+            if self.answers.whole_video is not None:
+                self._send_whole()
+                return False
             if self._kind.resumes:
                 with self.item._reading():
                     signals.call(self.answers.load, self.item, self._lease.fields.get("parts", {}), self._run.version)
         except Exception as e:
             self.error = e
         return True
+
+    def _restore(self, checkpoints: PartCheckpoints) -> None:
+        fields = self._lease.fields
+        self._directory = checkpoints.open(fields, self._kind.calls)
+        if self._directory:
+            self.answers.restore(self._directory, None if "source" in fields else self._hash_file)
 
     def rewind(self) -> None:
         """Begin a pass. The parts of the previous one must have left the executor."""
@@ -137,6 +152,8 @@ class PartWorker:
         self.saver.save()
         if self._parts:
             self._parts.close()
+        if self._directory:
+            self._directory.close(self.answers.restored)
         self.answers.close()
         self.item._release()
         self.error = None  # its traceback has this worker, and the variables of the user's code
@@ -149,7 +166,11 @@ class PartWorker:
         if not fields.get("linked"):
             return self.item.checksum
 
-        digest = blake2b()  # the agent knows the `content` of a large file in some runs only
+        # Without checkpoints, the agent knows the `content` of a large file in some runs only.
+        return str(fields["content"]) if self._directory and "content" in fields else self._hash_file()
+
+    def _hash_file(self) -> str:
+        digest = blake2b()
         with self.item._open_file() as file:
             while piece := file.read(1 << 20):
                 digest.update(piece)
@@ -160,17 +181,43 @@ class PartWorker:
             self._connection.has_ended or self._connection.has_left or self._lease.is_revoked or self.error is not None
         )
 
-    def _send_saved(self, lines: bytes) -> None:
-        if self._may_save and self._kind.resumes:
-            self._connection.save(self._lease.id, lines)
+    def _saves(self, lines: list[bytes]) -> list[tuple[bytes, Message]]:
+        """Pass new lines to the checkpoint directory, and return the data and the fields of the agent's saves."""
+        if not lines or not self._may_save or not self._kind.resumes:
+            return []
+        return list(self._directory.save(lines)) if self._directory else [(b"".join(lines), {})]
+
+    def _send_saved(self, lines: list[bytes]) -> None:
+        for data, fields in self._saves(lines):
+            self._connection.save(self._lease.id, data, fields)
+
+    def _save_last(self) -> bytes:
+        """Save the last answers, or return them if they go with a small result, whose commit they then share."""
+        last, may_join = b"", self._lease.fields.get("parts", {}).get("with_result")
+        for data, fields in self._saves(self.saver.end(WORTH_SAVING)):
+            if may_join and not fields and len(data) + self.answers.size() <= _MAX_JOINED:
+                last += data
+            else:
+                self._connection.save(self._lease.id, data, fields)
+        return last
+
+    def _send_whole(self) -> None:
+        saved = self._save_last()
+        answers, content_type = self.answers, self.answers.content_type()
+        result = answers.result()
+
+        if directory := self._directory:
+            is_saved = self._kind.resumes or answers.whole_video is not None
+            records = () if is_saved else directory.join(answers.result())
+            result = directory.finish(content_type, answers.count, result, records)
+        self._send({"content_type": content_type, "saved_bytes": len(saved)}, itertools.chain([saved], result))
 
     def conclude(self) -> None:
         """Answer the agent with a result, a partial one, a failure, or by returning the object."""
         trial, failure = self._run.trial, self._failure()
         is_finished = self.is_read and not self.pending and not self.is_lost()
         if is_finished and not failure and not self.item._read_error():
-            self.saver.end(WORTH_SAVING)
-            self._send({"content_type": self.answers.content_type()}, self.answers.result())
+            self._send_whole()
             return
 
         self.saver.save()
@@ -221,7 +268,8 @@ class PartWorker:
             self._run.log_failure(self.item.key, failure)
 
     def _send_partial(self, failure: Message | None) -> None:
-        fields = {"content_type": self.answers.content_type(), "partial": {"gaps": self._gaps()}, **(failure or {})}
+        partial = {"gaps": self._gaps(), "replaces": self.answers.has_saved_previous}
+        fields = {"content_type": self.answers.content_type(), "partial": partial, **(failure or {})}
         self._send(fields, self.answers.result())
         if failure:
             self._run.log_failure(self.item.key, failure)
@@ -254,6 +302,8 @@ class PartWorker:
         """Send a result in pieces, of which the first has the fields."""
         head, data = {"op": "result", **self._about_item()}, bytearray()
         fields = {**fields, "functions": self.answers.functions()}
+        if self._directory:
+            fields["answer"] = self._directory.label(self.answers.count)
 
         for line in lines:
             data += line

@@ -1,0 +1,114 @@
+"""The requests by which a checkpoint directory is compared with its job's agent."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from ..._errors import ConflictError, Error, NotFoundError
+from ..._transport.client import Client
+from ..item import JobItem
+from ..readers.results import SCAN_WAIT, read_items
+from ..rows import Rows
+from ..wire import Message
+from .blocks import name_of
+from .hashtable import HashTable
+from .segments import PIECE
+
+_KEYS_AT_ONCE = 500  # of one request
+
+
+@contextlib.contextmanager
+def skipping_lost() -> Iterator[None]:
+    """Ignore that an object was replaced meanwhile, or is damaged."""
+    try:
+        yield
+    except Error as e:
+        if e.code not in ("not_found", "conflict", "precondition_failed", "corrupt"):
+            raise
+
+
+@dataclass(frozen=True)
+class AgentJob:
+    """`route` and `scope` address the job. `first_folder` is that of its chain's first step, and shows `directory`."""
+
+    client: Client
+    route: str
+    scope: Message
+    first_folder: str
+    directory: str
+    noun: str
+    """What the handle's function gets: "file", "row" or "frame"."""
+
+    def inputs(self, **query: str) -> Iterator[tuple[Message, bytes]]:
+        """Yield the inputs that have answers, or those that the query's `key` or `of` chooses."""
+        with contextlib.suppress(NotFoundError):  # the job has not run on this agent
+            for item, inline in read_items(self.client, f"{self.route}/results", {**self._query(), **query}):
+                self._check_noun(item.get("parts"))
+                yield item, inline
+
+    def _check_noun(self, parts: Message | None) -> None:
+        """Refuse a handle that would look for another kind of checkpoints, and so cancel none."""
+        noun = "file" if parts is None else "frame" if "frames" in parts else "row"
+        if noun != self.noun:
+            message = f"the job has answers for {noun}s, and this handle is for {self.noun}s"
+            raise ConflictError(message, field="name", remedy="give the same rows= and fps=, or another name")
+
+    def chosen_inputs(self, keys: list[str] | None) -> Iterator[tuple[Message, bytes]]:
+        """Yield these inputs, also without answers, after a scan. None stands for all."""
+        queries = [{"of": "inputs"}] if keys is None else ({"key": key} for key in keys)
+        for number, query in enumerate(queries):
+            yield from self.inputs(**query, scan="false" if number else "true")
+
+    def presence(self) -> Callable[[str], bool]:
+        """Return a function that reports whether the unfiltered first folder has a relative key."""
+
+        @functools.cache
+        def listing() -> HashTable:
+            keys, query = HashTable("B"), {**self._query(), "of": "sources", "scan": "true"}
+            for item, _ in read_items(self.client, f"{self.route}/results", query):
+                keys.set(bytes.fromhex(name_of(item["key"].removeprefix(self.first_folder))), 1)
+            return keys
+
+        if self.directory:
+            return lambda key: os.path.lexists(f"{self.directory}/{key}")
+        return lambda key: bool(listing().get(bytes.fromhex(name_of(key))))
+
+    def awaits_earlier_steps(self) -> bool:
+        """Report whether some files have not reached the job, so that nobody knows which answers they could take."""
+        if not self.scope["folder"].startswith("results/"):
+            return False
+
+        status = self.request("GET", "")
+        return bool(status.get("earlier_left") or status.get("earlier_failed"))
+
+    def read(self, result: Message, inline: bytes) -> Rows | None:
+        """Return None for a result that was replaced meanwhile, or is damaged."""
+        item, data = JobItem(self.client, result, inline), Rows()
+        with skipping_lost(), contextlib.ExitStack() as stack:
+            stack.callback(item._release)
+            file = item.open()
+            while piece := file.read(PIECE):
+                data.add(piece)
+            return data
+        return None
+
+    def drop(self, keys: list[str]) -> None:
+        """Delete the agent's answers for these inputs."""
+        for start in range(0, len(keys), _KEYS_AT_ONCE):
+            self.request("POST", "/redo", {"keys": keys[start : start + _KEYS_AT_ONCE]})
+
+    def version(self) -> str:
+        query = {**self.scope, "counts": "false"}
+        return str(self.client.request("GET", self.route, query=query, wait=SCAN_WAIT).json()["version"])
+
+    def request(self, method: str, route: str, body: Any = None) -> Any:
+        target = self.route + route
+        return self.client.request(method, target, query=self._query(), json_body=body, wait=SCAN_WAIT).json()
+
+    def _query(self) -> Message:
+        return {**self.scope, "checkpoint_dir": "true"}

@@ -1,0 +1,202 @@
+"""The checkpoints of one call of `run` on rows or frames."""
+
+from __future__ import annotations
+
+import functools
+import re
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from ..wire import Message
+from .block_index import BlockIndex
+from .blocks import MAX_BLOCK, Line, name_of
+from .calls import Calls
+from .checkpoint import FileCalls, content_of
+from .function_change import describe_change, other_functions
+from .groups import Group, group_of
+from .hashtable import HashTable
+from .layouts import Layout
+from .saved_lines import FAILED, parse
+from .spare_answers import SpareAnswers
+from .version_folder import explaining
+from .whole_videos import join_video
+from .writer import Entry, Writer
+
+_MAYBE_SPECIAL = re.compile(rb'",(?:"reads":"[a-z]*s|' + FAILED + b")")
+
+
+class PartCheckpoints:
+    """`frames` is the field of the hello, or None for rows. Any thread may use it."""
+
+    def __init__(
+        self,
+        index: BlockIndex,
+        calls: FileCalls,
+        frames: Message | None,
+        function: Message | None,
+        find_spares: Callable[[], SpareAnswers],
+    ) -> None:
+        self.index, self.calls, self.frames, self._function = index, calls, frames, function
+        self.writer, self.spares = Writer(index.folder.path, function), functools.cache(find_spares)
+        self.has_skipped = False
+        """The agent has got or had an answer that the directory lacks."""
+
+        self._lock = threading.Lock()  # guards all below
+        self._unconfirmed: dict[tuple[str, str, str], Sequence[Entry]] = {}  # by the bucket, the key and the label
+        self._opened = HashTable("B")
+        self.restored = 0
+
+    def change(self) -> Message | None:
+        """Return what the agent's message `changed` would say of the directory's answers."""
+        others = other_functions(self._function, self.index.fingerprints, self.index.parts)
+        return describe_change(others, self.index.count_answers(set(others)))
+
+    def open(self, item: Message, calls: Calls) -> ObjectCheckpoints | None:
+        """Return None for a video without a true checksum. Raises Error if the directory cannot be read."""
+        key = self.calls.relative(item["key"])
+        if not (group := group_of(item, key, self.frames)):
+            self.has_skipped = True
+            return None
+
+        with self._lock:
+            is_first = not self._opened.set(bytes.fromhex(name_of(item["bucket"], key)), 1)
+
+        with explaining():
+            if not is_first:  # as after a lost connection, when the agent may lack what this run has written
+                self.writer.flush()
+                self.index.refresh()
+            return ObjectCheckpoints(self, Group(self.index, group, key), item, calls, is_first)
+
+    def expect(self, item: Message, label: str, records: Sequence[Entry]) -> None:
+        """Write these records once the agent has confirmed the label."""
+        with self._lock:
+            self._unconfirmed[item["bucket"], item["key"], label] = records
+
+    def confirm(self, stored: Message) -> None:
+        """Follow the agent's message `stored`. It does not wait."""
+        with self._lock:
+            records = self._unconfirmed.pop((stored["item"]["bucket"], stored["item"]["key"], stored["answer"]), ())
+        self.writer.add(*records)
+
+    def count_restored(self, answers: int) -> None:
+        with self._lock:
+            self.restored += answers
+
+    def may_lack_results(self) -> bool:
+        return self.has_skipped or bool(self._unconfirmed)
+
+
+class ObjectCheckpoints:
+    """For one lease. Only its worker's thread may use it, except for `save`."""
+
+    def __init__(self, run: PartCheckpoints, group: Group, item: Message, calls: Calls, is_first: bool) -> None:
+        self._run, self._group, self._item, self._calls, self._is_first = run, group, item, calls, is_first
+        self.has_frames = run.frames is not None
+        self._has_all = True
+        self._copies: list[bytes] = []
+        self._size = 0  # of those
+        self._lock = threading.Lock()  # guards the group's new blocks
+
+    def lines(self) -> Iterator[Line]:
+        with explaining():
+            yield from self._group.lines()
+
+    def admits(self, text: bytes) -> bool:
+        """Report whether an answer counts that only the agent has. It must follow `lines`."""
+        # A frame that is found by its fingerprint has another hash than its cancelled line.
+        if self._group.is_cancelled(text) or (self.has_frames and self._group.cancellations()):
+            return False
+
+        self._has_all, self._run.has_skipped = False, True
+        return True
+
+    def spares(self) -> SpareAnswers:
+        with explaining():
+            return self._run.spares()
+
+    def copy(self, spare: Line, text: bytes) -> None:
+        """Save that a row has taken the answer of an absent table."""
+        self._copies.append(spare.origin().before(text))
+        self._size += len(text)
+        if self._size >= MAX_BLOCK:
+            self._save_copies()
+        self._run.writer.catch_up()
+
+    def _save_copies(self) -> None:
+        if self._copies:
+            self._run.writer.add(*self._new_block(self._copies, copies=True))
+            self._copies, self._size = [], 0
+
+    def _new_block(self, lines: list[bytes], copies: bool = False) -> Sequence[Entry]:
+        with self._lock:
+            return self._group.new_block(lines, "" if copies else self._calls.function.decode(), copies=copies)
+
+    def save(self, lines: list[bytes]) -> Iterator[tuple[bytes, Message]]:
+        """Take new lines, and yield the data and the fields of each `save` that the agent gets for them.
+
+        A row names all that its answer depends on, unless its call has read the source. That answer and the answer
+        for a frame wait until the agent has confirmed that the file is unchanged.
+        """
+        data = b"".join(lines)
+        if not self.has_frames and not _MAYBE_SPECIAL.search(data):
+            self._run.writer.add(*self._new_block(lines))
+            yield data, {}
+            return
+
+        marks, bound, free = self._sort(lines)
+        if free:
+            self._run.writer.add(*self._new_block(free))
+        if free or marks:
+            yield b"".join(free + marks), {}
+        if bound:
+            yield b"".join(bound), self._await_confirmation(bound)
+
+    def _sort(self, lines: list[bytes]) -> tuple[list[bytes], list[bytes], list[bytes]]:
+        """Return the marks of failures, the answers that depend on a file's bytes, and the other lines."""
+        marks, bound, free = [], [], []
+        for line in lines:
+            head = parse(line)
+            if head and line.startswith(FAILED, head.end()):
+                marks.append(line)
+            elif head and (self.has_frames or b"s" in (head["reads"] or b"")):
+                bound.append(line)
+            else:
+                free.append(line)
+        return marks, bound, free
+
+    def _await_confirmation(self, lines: list[bytes]) -> Message:
+        if not self.has_frames and not content_of(self._item.get("source", self._item)):
+            return {}  # they name a stamp, which other bytes may have on another machine
+
+        records = self._new_block(lines)
+        label = records[0][0]["block"]
+        self._run.expect(self._item, label, records)
+        return {"answer": label, "read_source": not self.has_frames}
+
+    def join(self, result: Iterable[bytes]) -> Sequence[Entry]:
+        """Return the records for a video whose frames are not saved one by one."""
+        return self._new_block([join_video(self._calls.describe(), result)])
+
+    def label(self, answers: int) -> str:
+        """Return what a result with so many answers records. All of them must have been saved."""
+        self._save_copies()
+        with self._lock:
+            label = self._group.label(answers)
+        return (label if self._has_all else label._replace(blocks="")).text()
+
+    def finish(
+        self, content_type: str, answers: int, result: Iterable[bytes], records: Sequence[Entry]
+    ) -> Iterator[bytes]:
+        """Pass on the pieces of a whole result. Its layout and the records are written once the agent has stored it."""
+        layout = Layout(self._group, content_type, 0 if records else answers)
+        for piece in result:
+            layout.add(piece)
+            yield piece
+
+        with explaining():
+            self._run.expect(self._item, self.label(answers), [*records, *layout.records(self._run.index)])
+
+    def close(self, restored: int) -> None:
+        self._save_copies()
+        if self._is_first:  # later ones also find the answers of this run
+            self._run.count_restored(restored)

@@ -1,0 +1,103 @@
+"""Compares the agent's answers for the rows or frames of one file with its checkpoints, and saves the missing ones."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Iterator
+
+from ..._storage.objects import Objects
+from ..rows import Rows
+from ..wire import Message
+from .agent_job import AgentJob, skipping_lost
+from .blocks import MAX_BLOCK
+from .checkpoint import content_of
+from .groups import Group, Label
+from .hashtable import HashTable
+from .saved_lines import FAILED, call_of, digest_in, parse, with_call
+from .whole_videos import WHOLE_VIDEO, join_video
+from .writer import Writer
+
+_MAX_FUNCTIONS = 100  # of a block, whose head names them
+
+
+class PartImport:
+    """The agent's lines have no IDs. One is known if the directory has an equal line for its file."""
+
+    def __init__(self, group: Group, item: Message, has_frames: bool, writer: Writer) -> None:
+        self._group, self._item, self._has_frames, self._writer = group, item, has_frames, writer
+        self.has_cancelled = False
+        """The agent has an answer that is cancelled."""
+        self._known, self._frames = HashTable("B"), HashTable("B")
+        self._missing: list[bytes] = []
+        self._size = 0  # of those
+        self._functions: set[bytes] = set()
+
+        for line in group.lines():
+            self._known.set(group.digest(line.text), 1)
+            if line.head and has_frames:
+                self._frames.set(digest_in(line.head, "hash"), 1)
+
+    def take_saved(self, agent: AgentJob, version: str) -> None:
+        """Only a result proves that the source of a row was unchanged during its call."""
+        if not (prefix := self._item.get("parts", {}).get("saved")):
+            return
+
+        with skipping_lost():
+            for info, data in Objects(agent.client, self._item["bucket"]).items(prefix):
+                is_for_file = not self._has_frames or info.meta.get("job-input") == self._item["checksum"]
+                if is_for_file and info.meta.get("job-version") == version:
+                    call = call_of(info.meta.get("job-function"))
+                    for text in io.BytesIO(data):
+                        self._take(text, call, trusts_source=False)
+
+    def take_rows(self, result: Message, data: Rows) -> None:
+        call, source = call_of(result["user"].get("job-function")), self._item.get("source")
+        for text in lines_of(data):
+            self._take(text, call, trusts_source=not source or bool(content_of(source)))
+
+    def take_video(self, result: Message, data: Rows) -> None:
+        has_all = self._frames.get(WHOLE_VIDEO) or 0 < Label.of(result).answers <= len(self._frames)
+        if not has_all:
+            self._take(join_video(call_of(result["user"].get("job-function")), lines_of(data)), b"", trusts_source=True)
+
+    def _take(self, text: bytes, default_call: bytes, trusts_source: bool) -> None:
+        head = parse(text)
+        if not text.endswith(b"}\n") or (head and text.startswith(FAILED, head.end())):
+            return
+        if head:
+            text = with_call(head, head["call"] or default_call)
+
+        digest = self._group.digest(text)
+        if self._known.get(digest):
+            return
+
+        if self._group.is_cancelled(text):
+            self.has_cancelled = True
+        elif trusts_source or not head or b"s" not in (head["reads"] or b""):
+            self._known.set(digest, 1)
+            self._add(text)
+
+    def _add(self, text: bytes) -> None:
+        if head := parse(text):
+            self._functions.update((head["function"] or b"").split(b","))
+            if self._has_frames:
+                self._frames.set(digest_in(head, "hash"), 1)
+
+        self._missing.append(text)
+        self._size += len(text)
+        if self._size >= MAX_BLOCK or len(self._functions) >= _MAX_FUNCTIONS:
+            self.flush()
+
+    def flush(self) -> None:
+        if self._missing:
+            functions = b",".join(sorted(self._functions)).decode()
+            self._writer.add_or_fail(*self._group.new_block(self._missing, functions, is_import=True))
+            self._missing, self._size, self._functions = [], 0, set()
+
+
+def lines_of(data: Rows) -> Iterator[bytes]:
+    """Yield the lines of a result, without an unfinished last one."""
+    rest = b""
+    for piece in data.pieces(MAX_BLOCK):
+        *lines, rest = (rest + piece).split(b"\n")
+        yield from (line + b"\n" for line in lines)
