@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -25,10 +24,13 @@ const (
 // Each real path has a bucket of its own. The agent must see the same directory, and be allowed to link it.
 // The personal agent always is: see [PersonalAddr]. A client with the default addresses is refused. [Client.JobOn] takes the result.
 //
+// The path may also be a file, or a pattern such as "photos/**/*.jpg". The result is then their directory, and its
+// Files limit all that a job does.
+//
 // Errors: ErrNotFound and ErrInvalidArgument with Field "path"; ErrConflict (the agent is too old);
 // ErrForbidden (a new bucket needs the role admin).
 func (c *Client) LinkDirectory(ctx context.Context, path string) (wire.Directory, error) {
-	in, err := existingDirectory(path)
+	in, err := mustExist(c.describeSource(ctx, path))
 	if err != nil {
 		return wire.Directory{}, err
 	}
@@ -42,7 +44,7 @@ func (c *Client) LinkDirectory(ctx context.Context, path string) (wire.Directory
 
 // FindDirectory is like [Client.LinkDirectory], but creates nothing. The directory may be gone.
 func (c *Client) FindDirectory(ctx context.Context, path string) (wire.Directory, error) {
-	in, err := describeDirectory(path)
+	in, err := c.describeSource(ctx, path)
 	if err != nil {
 		return wire.Directory{}, err
 	}
@@ -55,7 +57,7 @@ func (c *Client) FindDirectory(ctx context.Context, path string) (wire.Directory
 //
 // Errors: those of LinkDirectory; ErrNotFound (from has no bucket); ErrConflict (to has results of its own).
 func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Directory, error) {
-	in, err := existingDirectory(to)
+	in, err := mustExist(describeDirectory(to))
 	if err != nil {
 		return wire.Directory{}, err
 	}
@@ -82,12 +84,15 @@ func (c *Client) findDirectory(ctx context.Context, in wire.LinkDirectory) (wire
 			"another user's agent may answer at a default address: for a directory, set Config.Addrs or %s, such as to %q", EnvAddr, PersonalAddr))
 	}
 
-	r := newRequest(http.MethodGet, directoriesPath).with("path", in.Path).with("file_id", in.FileID)
+	r := newRequest(http.MethodGet, directoriesPath).with("path", in.Path).with("file_id", in.FileID).with("files", in.Files)
 	found, err := doJSON[wire.Directory](ctx, c, r)
 
 	if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field == "" { // it lacks the route
 		return found, wire.Errorf(wire.CodeConflict,
 			"the agent is too old for a job on a directory: upgrade it, or link the directory with framedb bucket link")
+	}
+	if err == nil && found.Files != in.Files { // it would apply each request to all files
+		return wire.Directory{}, jobwire.ErrOlderAgent("files")
 	}
 	return found, err
 }
@@ -96,10 +101,9 @@ func (c *Client) linkDirectory(ctx context.Context, in wire.LinkDirectory) (wire
 	return doJSON[wire.Directory](ctx, c, newRequest(http.MethodPost, directoriesPath).json(in).waiting(newBucketWait))
 }
 
-func existingDirectory(path string) (wire.LinkDirectory, error) {
-	in, err := describeDirectory(path)
+func mustExist(in wire.LinkDirectory, err error) (wire.LinkDirectory, error) {
 	if err == nil && in.FileID == "" {
-		err = wire.InField("path", wire.Errorf(wire.CodeNotFound, "the directory %q does not exist: check its path and its mount", in.Path))
+		err = wire.InField("path", wire.Errorf(wire.CodeNotFound, "%q does not exist: check its path and its mount", in.Path))
 	}
 	return in, err
 }
@@ -128,7 +132,7 @@ func describeDirectory(path string) (wire.LinkDirectory, error) {
 	case err != nil:
 		return invalid("%v: give a directory that you may read", err)
 	case !info.IsDir():
-		return invalid("%q is not a directory: give its directory, and select the file with the option include", in.Path)
+		return invalid("%q is not a directory: give a directory or, for a job, a regular file", in.Path)
 	}
 
 	in.FileID = fileID(info)
@@ -151,7 +155,7 @@ func realPath(path string) string {
 // JobOn returns the job of this name on a directory. The keys of its items, results and failures are
 // relative to the directory. JobOptions.Folder must stay empty.
 func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
-	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder, lastRun: new(atomic.Pointer[time.Time])}
+	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder, files: dir.Files}
 }
 
 // SelectsFile reports whether a file with this path below the job's directory would be an input, by the last run of

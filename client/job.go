@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -31,8 +30,8 @@ type Job struct {
 	directory string
 	// earlier precedes the folder for a later step: it is "results/NAME/" for each step before it, the nearest first.
 	earlier string
-	// lastRun is when a run of this handle has ended. It is nil unless the job is on a directory.
-	lastRun *atomic.Pointer[time.Time]
+	// files is wire.Directory.Files.
+	files string
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.
@@ -45,9 +44,6 @@ func (c *Client) Job(bucket wire.FrameDBID, name wire.JobName) *Job {
 func (j *Job) Then(name wire.JobName) *Job {
 	next := *j
 	next.name, next.earlier = name, jobwire.ResultsFolder(j.name)+j.earlier
-	if j.lastRun != nil {
-		next.lastRun = new(atomic.Pointer[time.Time])
-	}
 	return &next
 }
 
@@ -60,7 +56,7 @@ func (c *Client) Jobs(ctx context.Context, bucket wire.FrameDBID) (wire.Jobs, er
 }
 
 func (j *Job) request(method string) request {
-	r := newRequest(method, jobsPath).at(j.bucket).at(j.name)
+	r := newRequest(method, jobsPath).at(j.bucket).at(j.name).with("files", j.files)
 	r.wait = longestScan
 
 	if bucket, _, hasFolder := strings.Cut(string(j.bucket), "/"); hasFolder {
@@ -102,7 +98,8 @@ func (j *Job) ForcePrune(ctx context.Context) (wire.ChangedJob, error) {
 	return doJSON[wire.ChangedJob](ctx, j.client, j.request(http.MethodPost).sub("prune").with("force", "true"))
 }
 
-// Remove deletes the job with its results and failures. The inputs stay.
+// Remove deletes the job with its results and failures. The inputs stay. A job on a file or a pattern
+// deletes only what belongs to its files.
 //
 // Errors: ErrConflict (the job has workers).
 func (j *Job) Remove(ctx context.Context) (wire.ChangedJob, error) {

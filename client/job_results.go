@@ -9,23 +9,19 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
-// recentRun is how long the last scan of a run stands for a reader that has the same Job.
-const recentRun = time.Minute
-
 // JobResultsOptions says which results [Job.ReadResults] yields.
 type JobResultsOptions struct {
 	Selection wire.JobSelection
 	// MissingInputs includes the results whose inputs are gone.
 	MissingInputs bool
-	// OnEnd, if not nil, gets Left and MissingInputs after the last result. If the connection broke, they count from
-	// there. Without it, results that are left out because their files are gone cause a warning in the client's
+	// OnEnd, if not nil, gets Left, MissingInputs and ScanError after the last result. If the connection broke, they count from
+	// there. Without it, a failed scan and results whose files are gone cause a warning in the client's
 	// Logger, or else in slog's default logger.
 	OnEnd func(wire.JobProgress)
 }
@@ -34,7 +30,7 @@ type JobResultsOptions struct {
 // keys. An item has the key of its input, and the size, content type and bytes of the result. Its readers
 // and files are closed when the loop goes on. An error is the last thing that is yielded.
 //
-// A directory is scanned first, unless a run of j has ended within the last minute.
+// A directory is scanned first.
 func (j *Job) Results(ctx context.Context) iter.Seq2[*JobItem, error] {
 	return j.SelectedResults(ctx, wire.JobSelection{})
 }
@@ -127,8 +123,8 @@ func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after str
 	if opts.MissingInputs {
 		query.Set("missing_inputs", "true")
 	}
-	if j.hasJustRun() {
-		query.Set("scan", "false")
+	if selection.Files != "" {
+		query.Set("files", selection.Files)
 	}
 	req.URL.RawQuery = query.Encode()
 
@@ -157,28 +153,31 @@ func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after str
 		res.Body.Close()
 		return nil, jobwire.ErrOlderAgent("kind")
 	}
+	if query.Has("files") && !jobwire.HasFeature(res.Header, jobwire.FeatureFiles) {
+		res.Body.Close()
+		return nil, jobwire.ErrOlderAgent("files")
+	}
 	return res.Body, nil
 }
 
-func (j *Job) hasJustRun() bool {
-	if j.lastRun == nil {
-		return false
+func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
+	if progress == nil { // an older agent
+		return
+	}
+	if opts.OnEnd != nil {
+		opts.OnEnd(*progress)
+		return
 	}
 
-	ended := j.lastRun.Load()
-	return ended != nil && time.Since(*ended) < recentRun
-}
+	log := j.client.log
+	if log.Handler() == slog.DiscardHandler {
+		log = slog.Default()
+	}
 
-func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
-	switch {
-	case progress == nil: // an older agent
-	case opts.OnEnd != nil:
-		opts.OnEnd(*progress)
-	case progress.MissingInputs > 0 && !opts.MissingInputs:
-		log := j.client.log
-		if log.Handler() == slog.DiscardHandler {
-			log = slog.Default()
-		}
+	if progress.ScanError != "" {
+		log.Warn("the scan has failed, so the results are for the files as last seen", "job", j.name, "reason", progress.ScanError)
+	}
+	if progress.MissingInputs > 0 && !opts.MissingInputs {
 		log.Warn("results whose files are gone are left out: JobResultsOptions.MissingInputs includes them",
 			"job", j.name, "results", progress.MissingInputs)
 	}

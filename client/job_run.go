@@ -163,9 +163,6 @@ func (j *Job) run(
 	}
 	workers.Wait()
 
-	if run.hasEnded && j.lastRun != nil {
-		j.lastRun.Store(new(time.Now()))
-	}
 	for line := range strings.Lines(run.summary.Drift) {
 		run.warnOfAgent(strings.TrimSpace(line))
 	}
@@ -237,7 +234,7 @@ func (r *jobRun) check() error {
 func (r *jobRun) hello() *jobwire.Message {
 	o := &r.opts
 	hello := &jobwire.Hello{Folder: r.job.folder(o.Folder), Version: o.Version, Batch: r.batch, Follow: o.Follow}
-	hello.JobSelection = wire.JobSelection{Kind: o.Kind, Include: o.Include, Exclude: o.Exclude}
+	hello.JobSelection = wire.JobSelection{Files: r.job.files, Kind: o.Kind, Include: o.Include, Exclude: o.Exclude}
 	hello.Process, hello.Proven = r.process, r.isProven.Load()
 	if o.Timeout > 0 {
 		hello.TimeoutMS = max(o.Timeout.Milliseconds(), 1)

@@ -1154,6 +1154,7 @@ paths:
       parameters:
       - {name: path, in: query, required: true, description: absolute and without symbolic links, schema: {type: string}}
       - {name: file_id, in: query, description: 'DEVICE:INODE of the directory; fail unless the agent sees the same', schema: {type: string}}
+      - {name: files, in: query, description: a pattern for the requests about a job; fail unless all agents know that parameter, schema: {type: string}}
       responses:
         '200': &oneDirectory
           description: the directory's bucket
@@ -1166,6 +1167,7 @@ paths:
                   path: {type: string}
                   bucket: {$ref: '#/components/schemas/FrameDBID'}
                   folder: {type: string, description: "the link that shows the directory's files", examples: [d/]}
+                  files: {type: string, description: that of the request}
         default: *failure
     post:
       operationId: linkDirectory
@@ -1186,6 +1188,7 @@ paths:
               properties:
                 path: {type: string, description: absolute and without symbolic links}
                 file_id: {type: string, description: 'DEVICE:INODE of the directory, in decimal; fail unless the agent sees the same'}
+                files: {type: string, description: 'the pattern of the only files that are needed; a new link then waits for a job to scan it'}
                 moved_from: {type: string, description: 'the former path, whose bucket the directory keeps, as do the directories below it'}
       responses: {'200': *oneDirectory, default: *failure}
   /v1/ingestions:
@@ -2272,6 +2275,7 @@ paths:
     - &jobBucket {name: bucket, in: path, required: true, description: a bucket or a set of buckets, schema: {$ref: '#/components/schemas/FrameDBID'}}
     - &jobName {name: name, in: path, required: true, description: the job, schema: {type: string, maxLength: 63}}
     - {name: folder, in: query, description: refuse the request unless the job processes this folder, schema: {type: string}}
+    - &jobFiles {name: files, in: query, description: 'for a job on a directory, touch only the paths that match this pattern, such as `**/*.jpg`', schema: {type: string}}
     get:
       operationId: getJob
       tags: [jobs]
@@ -2349,7 +2353,7 @@ paths:
                   unreachable: {type: array, items: {$ref: '#/components/schemas/FrameDBID'}, description: the members of a set that were not counted}
         default: *failure
   /v1/jobs/{bucket}/{name}/sample:
-    parameters: [*jobBucket, *jobName]
+    parameters: [*jobBucket, *jobName, *jobFiles]
     get:
       operationId: getJobSample
       tags: [jobs]
@@ -3913,6 +3917,8 @@ components:
         left_out: {type: string, description: "what the folder has beside the job's objects", examples: ['200 .xml, 10 symbolic links']}
         drift: {type: string, description: 'a line for the linked files that have vanished during the run, and one for those that have appeared'}
         missing_inputs: {type: integer, description: 'the results whose files are gone; only at the end of a stream of results'}
+        scan_error: {type: string, description: 'why the directory could not be scanned; only at the end of a stream of results'}
+        files: {type: string, description: 'the file or pattern that the counts cover: that of the request, or else of the last run'}
         selects_file: {type: boolean, description: whether the last run of the chain's first step would select `file`}
         unmatched: {type: string, description: a line for each pattern that matches no object}
         stopped: {type: string, description: 'why the last run has stopped a worker as broken, while objects are left and no worker runs'}

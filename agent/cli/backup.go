@@ -46,7 +46,7 @@ func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session,
 		if mayBeNew {
 			find = s.linkedTarget
 		}
-		found, err := find(ctx, args[0])
+		found, err := wholeTarget(find(ctx, args[0]))
 		if err != nil {
 			return err
 		}

@@ -80,7 +80,7 @@ has restored all others.`,
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
 		in.Target = target
 		if namesDirectory(string(in.To)) {
-			directory, err := s.linkedTarget(ctx, string(in.To))
+			directory, err := wholeTarget(s.linkedTarget(ctx, string(in.To)))
 			if err != nil {
 				return wire.InField("to", err)
 			}

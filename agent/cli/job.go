@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 )
 
 func (a *app) jobCommand() *cobra.Command {
@@ -26,7 +27,7 @@ func (a *app) completeJob(_ *cobra.Command, args []string, prefix string) ([]cob
 	}
 
 	if len(args) == 0 && namesDirectory(prefix) {
-		return nil, cobra.ShellCompDirectiveFilterDirs
+		return nil, cobra.ShellCompDirectiveDefault
 	}
 
 	lists := []nameLister{bucketNames, jobNames}
@@ -58,7 +59,7 @@ func (s *session) jobTable(all ...wire.Job) {
 	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
-		folder := joinSet(" ", cmp.Or(j.Directory, j.Folder), string(j.Kind), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude)))
+		folder := joinSet(" ", glob.Pattern(j.Files).In(cmp.Or(j.Directory, j.Folder)), string(j.Kind), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude)))
 		t.row(j.Bucket, j.Name, folder, j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
 	}
 	t.flush()
@@ -212,10 +213,10 @@ func (a *app) jobRemove() *cobra.Command {
 		Use:               "remove BUCKET|DIRECTORY NAME",
 		Aliases:           []string{"rm", "delete"},
 		Short:             "Remove a job with its results and failures",
-		Long:              "Remove a job with its results and failures.\n\nThe inputs stay. Stop its workers first." + confirmHelp,
+		Long:              "Remove a job with its results and failures.\n\nThe inputs stay. Stop its workers first. For a file or a pattern, the results of other files stay." + confirmHelp,
 		ValidArgsFunction: a.completeJob,
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
-			job, _, err := s.job(ctx, args)
+			job, target, err := s.job(ctx, args)
 			if err != nil {
 				return err
 			}
@@ -227,7 +228,10 @@ func (a *app) jobRemove() *cobra.Command {
 			}
 
 			changed, err := job.Remove(ctx)
-			return s.result(changed, err, func() { fmt.Fprintf(s.out, "job %s is removed, with %s\n", args[1], resultsAndFailures(changed)) })
+			return s.result(changed, err, func() {
+				from := ifSet(len(target.Files), " from "+printable(args[0]))
+				fmt.Fprintf(s.out, "job %s is removed%s, with %s\n", args[1], from, resultsAndFailures(changed))
+			})
 		}),
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")

@@ -115,6 +115,9 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 	}
 
 	s.noteOutputAmongInputs(ctx, job, target)
+	if end.ScanError != "" {
+		s.note("warning: the scan has failed, so the results are for the files as last seen: %s", printable(end.ScanError))
+	}
 	if end.MissingInputs > 0 && !flags.MissingInputs {
 		s.note("warning: results whose files are gone are left out (%d): --missing-inputs includes them", end.MissingInputs)
 	}

@@ -24,6 +24,7 @@ const jobRunHelp = `Run a command for each object of a folder that has no result
 
 A DIRECTORY begins with /, ./, ../ or ~, or is . or ..; its keys are relative to it. Your
 personal agent keeps its results, unless --addr, FRAMEDB_ADDR or FRAMEDB_SOCKET names another.
+It may also be one file, or a pattern in quotes, such as './photos/**/*.jpg'.
 
 The command's stdout is stored as results/NAME/KEY if it exits with 0. Otherwise the
 object is tried three times, and the end of stderr is kept as the cause. No shell is
@@ -203,7 +204,7 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 	if sum.Reused > 0 {
 		s.note("kept the results of %s with other times and the same bytes", plural(int(sum.Reused), "file"))
 	}
-	if lack := s.earlierLack(cmp.Or(target.Path, string(target.Bucket)), sum.JobProgress); lack != "" {
+	if lack := s.earlierLack(target.String(), sum.JobProgress); lack != "" {
 		s.note("%s", lack)
 	}
 	if sum.LeftOut != "" {
@@ -219,7 +220,7 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 		s.note("nothing was left to do; if you have changed the command, give a new --version")
 	}
 	if hasFailed {
-		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), printable(shell.Quote(cmp.Or(target.Path, string(target.Bucket)))), name)
+		return fmt.Errorf("%w\nSee %s job status %s %s", failed, s.commandLine(), printable(shell.Quote(target.String())), name)
 	}
 	return cmp.Or(err, printed)
 }

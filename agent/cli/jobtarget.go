@@ -1,21 +1,24 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/shell"
 )
 
-// namesDirectory reports whether the argument of a job's command is a directory. No bucket has such a name.
+// namesDirectory reports whether the argument of a job's command is a path. No bucket has such a name.
 func namesDirectory(arg string) bool {
 	first, _, _ := strings.Cut(arg, "/")
 	return first == "." || first == ".." || strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, "~")
@@ -70,16 +73,45 @@ func isAboutBucketName(err error, target string) bool {
 	return isUnknown || bucket.Validate() != nil
 }
 
-// withDirectoryHint tells how to name a directory, if there is one that the target may mean.
+// withDirectoryHint tells how to name a path, if there is one that the target may mean.
 func withDirectoryHint(err error, target string) error {
-	if !isLocalDirectory(target) {
+	existing := target
+	if wildcard := strings.IndexAny(target, glob.Wildcards); wildcard >= 0 {
+		existing = filepath.Dir(target[:wildcard])
+	}
+	if _, missing := os.Stat(existing); missing != nil {
 		return err
 	}
-	return fmt.Errorf("%w\nFor the directory of that name, give %s", err, printable(shell.Quote("./"+target)))
+
+	meant := "local files"
+	if isLocalDirectory(target) {
+		meant = "directory"
+	}
+	return fmt.Errorf("%w\nFor the %s of that name, give %s", err, meant, printable(shell.Quote("./"+target)))
+}
+
+// refuseExpandedPattern explains a second path in the place of a job's name.
+func refuseExpandedPattern(cmd *cobra.Command, args []string) error {
+	takesJob := strings.Contains(cmd.Use, "DIRECTORY") && cmd.Parent().Name() == "job" && cmd.ArgsLenAtDash() != 1
+	if takesJob && len(args) > 1 && namesDirectory(args[0]) && namesDirectory(args[1]) {
+		return usagef(cmd, "a job takes one path: put a pattern in quotes, such as './photos/*.jpg', so that the shell does not expand it")
+	}
+	return nil
 }
 
 // jobTarget is where a command's job is. Path and Folder are empty for a bucket.
 type jobTarget wire.Directory
+
+// String returns the target as the commands take it.
+func (t jobTarget) String() string { return cmp.Or(glob.Pattern(t.Files).In(t.Path), string(t.Bucket)) }
+
+// wholeTarget refuses a file or a pattern, for a command that would apply to their whole directory.
+func wholeTarget(t jobTarget, err error) (jobTarget, error) {
+	if err == nil && t.Files != "" {
+		err = wire.Errorf(wire.CodeInvalidArgument, "%q is not a directory: its results are among those of %q, so give that", t, t.Path)
+	}
+	return t, err
+}
 
 // target finds the bucket of the argument BUCKET|DIRECTORY. It creates nothing.
 func (s *session) target(ctx context.Context, arg string) (jobTarget, error) {

@@ -35,6 +35,9 @@ func deriveArgs(parent *cobra.Command) {
 func checkArgs(cmd *cobra.Command) {
 	if check := cmd.Args; check != nil {
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			if err := refuseExpandedPattern(cmd, args); err != nil {
+				return err
+			}
 			if check(cmd, args) != nil {
 				return wrongArgs(cmd, args)
 			}

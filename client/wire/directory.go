@@ -7,6 +7,8 @@ type Directory struct {
 	Bucket FrameDBID `json:"bucket"`
 	// Folder is the link that shows the directory's files. Their keys begin with it.
 	Folder string `json:"folder"`
+	// Files is that of the request. It limits a job to a file or a pattern; see [JobSelection].
+	Files string `json:"files,omitempty"`
 }
 
 // LinkDirectory is the body of POST /v1/directories.
@@ -18,4 +20,6 @@ type LinkDirectory struct {
 	FileID string `json:"file_id"`
 	// MovedFrom, if not empty, is the directory's former path. It keeps the bucket of that path.
 	MovedFrom string `json:"moved_from,omitempty"`
+	// Files, if not empty, says that the caller needs only these files. A new link then waits for a job to scan it.
+	Files string `json:"files,omitempty"`
 }

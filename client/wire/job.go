@@ -30,7 +30,9 @@ type Job struct {
 	// Directory is the path that Folder shows, for a job on a [Directory].
 	Directory string `json:"directory,omitempty"`
 	Version   string `json:"version"`
-	// Kind, Include and Exclude are those of the last run. The counts cover the objects that they select.
+	// Files, Kind, Include and Exclude are those of the last run, unless the request names other files. The counts
+	// cover the objects that they select.
+	Files   string   `json:"files,omitempty"`
 	Kind    FileKind `json:"kind,omitempty"`
 	Include []string `json:"include,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`
@@ -55,6 +57,9 @@ type Job struct {
 
 // JobSelection chooses among the objects of a job's folder. The zero value chooses all.
 type JobSelection struct {
+	// Files, if not empty, limits a job on a [Directory] to the paths that match this pattern of a shell, such as
+	// "**/*.jpg". No other file is scanned, or counted as left out. A backslash quotes a character.
+	Files string `json:"files,omitempty"`
 	// Kind, if not empty, selects the objects that have one of its extensions.
 	Kind FileKind `json:"kind,omitempty"`
 	// Include, if not empty, selects the objects whose names match one of these patterns, such as "*.txt".
@@ -96,6 +101,8 @@ type JobProgress struct {
 	Drift string `json:"drift,omitempty"`
 	// MissingInputs counts the results whose files are gone from their directory. Only a reader of results gets it.
 	MissingInputs int64 `json:"missing_inputs,omitempty"`
+	// ScanError says why a reader's scan of a directory has failed. Its results are those of the files as last seen.
+	ScanError string `json:"scan_error,omitempty"`
 	// Reused counts the linked files whose times have changed, and whose bytes this run has found to be the same.
 	// Their results stay, without a call.
 	Reused int64 `json:"reused,omitempty"`

@@ -288,6 +288,7 @@ type ScanLinks struct {
 	Force bool `json:"force,omitempty"`
 	// IfNew answers with the last scan if the link has had one since it was made or changed.
 	IfNew bool `json:"if_new,omitempty"`
-	// Selection, if not nil, is that of a job on Folder. It changes only the answer; see LeftOut.Unselected.
+	// Selection, if not nil, is that of a job on Folder. Its Files limit the scan. The rest changes only the
+	// answer; see LeftOut.Unselected.
 	Selection *JobSelection `json:"selection,omitempty"`
 }

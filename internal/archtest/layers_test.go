@@ -18,7 +18,7 @@ var (
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/serverid",
-		"internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
+		"internal/glob", "internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
 		"internal/appendonly", "internal/replicawait", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
@@ -27,11 +27,12 @@ var (
 const agentParts = "internal/agentparts"
 
 // anywhere lists what every package may import, because it imports none of ours.
-var anywhere = []string{"internal/retry", "internal/shell", "internal/units"}
+var anywhere = []string{"internal/glob", "internal/retry", "internal/shell", "internal/units"}
 
 // carried lists the internal packages that are compiled into users' programs, where their older
 // versions stay in use.
 var carried = []string{
+	"internal/glob",
 	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
 	"internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",

@@ -53,7 +53,7 @@ func (s *Service) Backlog(ctx context.Context, id ID, scope Scope) (Backlog, err
 
 func (s *Service) countBacklog(ctx context.Context, id ID, scope Scope) (Backlog, error) {
 	backlog := Backlog{Counted: time.Now().UTC().Truncate(time.Millisecond)}
-	stored, err := s.load(ctx, id)
+	stored, err := s.loadFor(ctx, id, scope)
 	if err != nil {
 		return Backlog{}, err
 	}
@@ -88,7 +88,7 @@ func (s *Service) countMember(ctx context.Context, sel selection) (n counts, err
 		return n, err
 	}
 
-	statuses, err := s.cfg.Links.Scan(ctx, sel.bucket.id, wire.ScanLinks{Folder: folder}, nil)
+	statuses, err := s.cfg.Links.Scan(ctx, sel.bucket.id, scanOfFiles(folder, sel.files()), nil)
 	if err != nil {
 		return n, err
 	}

@@ -99,7 +99,7 @@ func (s *Service) Answers(ctx context.Context, id ID, scope Scope, query Answers
 
 		folder, err := sel.bucket.sourceFolder(ctx, sel.definition)
 		if err == nil && query.Scan {
-			s.cfg.Links.Scan(ctx, member.ID, wire.ScanLinks{Folder: folder}, nil) // a link that is unavailable keeps its listing
+			s.cfg.Links.Scan(ctx, member.ID, scanOfFiles(folder, scope.Files), nil) // a link that is unavailable keeps its listing
 		}
 
 		if err == nil && query.Of == ofSources {

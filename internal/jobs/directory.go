@@ -3,6 +3,7 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
@@ -36,14 +37,29 @@ func (s *Service) pathsFor(w Worker, d *definition) func(objects.Key) string {
 	}
 }
 
-// scanDirectory brings the listing of a job's directory up to date, if it can. A directory that is unavailable
-// keeps its listing, so its results stay readable.
-func (s *Service) scanDirectory(ctx context.Context, job *storedJob) error {
-	limited, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.SampleScanTimeout, sampleScanTimeout))
+// scanDirectory brings the listing of a job's files up to date, or returns the reason why it cannot. A directory that
+// is unavailable keeps its listing, so its results stay readable.
+func (s *Service) scanDirectory(ctx context.Context, job *storedJob) (problem string, err error) {
+	timeout := cmp.Or(s.cfg.SampleScanTimeout, sampleScanTimeout)
+	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 
-	s.cfg.Links.Scan(limited, job.Bucket, wire.ScanLinks{Folder: dirbucket.Folder}, nil) // it fails only with its context
-	return ctx.Err()
+	statuses, err := s.cfg.Links.Scan(limited, job.Bucket, job.definition.scanRequest(dirbucket.Folder), nil)
+	if err != nil {
+		return fmt.Sprintf("it has not ended within %v", timeout), ctx.Err()
+	}
+
+	for _, link := range statuses {
+		if link.State == wire.LinkUnavailable {
+			return link.Reason, nil
+		}
+		for _, left := range link.Scan.LeftOut {
+			if left.Reason == wire.LeftOutUnreadable && left.Count > left.Unselected {
+				return "the agent cannot read " + strings.Join(left.Examples, ", "), nil
+			}
+		}
+	}
+	return "", nil
 }
 
 // Rescan scans a job's directory, and compares the files that may have changed. Status and Search, which read no
@@ -51,11 +67,11 @@ func (s *Service) scanDirectory(ctx context.Context, job *storedJob) error {
 //
 // Errors: those of Status.
 func (s *Service) Rescan(ctx context.Context, id ID, scope Scope) error {
-	job, err := s.load(ctx, id)
+	job, err := s.loadFor(ctx, id, scope)
 	if err != nil || !s.isOnDirectory(job) {
 		return err
 	}
-	if err := s.scanDirectory(ctx, job); err != nil {
+	if _, err := s.scanDirectory(ctx, job); err != nil {
 		return err
 	}
 
@@ -68,7 +84,7 @@ func (s *Service) Rescan(ctx context.Context, id ID, scope Scope) error {
 // the chain's first step decides, with these further patterns to exclude.
 //
 // Errors: those of Status.
-func (s *Service) SelectsFile(ctx context.Context, id ID, name string, exclude []string) (bool, error) {
+func (s *Service) SelectsFile(ctx context.Context, id ID, scope Scope, name string, exclude []string) (bool, error) {
 	further := wire.JobSelection{Exclude: exclude}
 	if err := checkSelection(further); err != nil {
 		return false, err
@@ -85,5 +101,6 @@ func (s *Service) SelectsFile(ctx context.Context, id ID, name string, exclude [
 	}
 
 	isShown := s.cfg.Links.WouldShow(id.Bucket, objects.Key(dirbucket.Folder+name))
-	return isShown && isSelected(first.JobSelection, name) && isSelected(further, name), err
+	first = first.selecting(selectionFor(scope.Files, first.JobSelection))
+	return isShown && first.files().Match(name) && isSelected(first.JobSelection, name) && isSelected(further, name), err
 }

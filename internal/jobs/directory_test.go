@@ -91,8 +91,7 @@ func directoryIsScannedForReader(fx *fixture) {
 	job := d.finish(d.job(), client.JobOptions{})
 
 	d.WriteAll(map[string]string{"a": "z", "b": "b", "c": "c"})
-	d.wantRead(job, client.JobResultsOptions{}, "a b (0 left, 0 gone)")
-	d.wantRead(d.job(), client.JobResultsOptions{}, "b (2 left, 0 gone)")
+	d.wantRead(job, client.JobResultsOptions{}, "b (2 left, 0 gone)")
 
 	d.Unmount()
 	defer d.Mount()

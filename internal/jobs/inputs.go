@@ -59,7 +59,7 @@ func (s selection) selects(input *bodies.Entry) bool {
 func (s selection) matches(input *bodies.Entry, match func(wire.JobSelection, string) bool) bool {
 	name, isInFolder := strings.CutPrefix(string(input.Key), s.definition.Folder)
 	return isInFolder && !objectdir.IsFolder(input.Info) && match(s.definition.JobSelection, name) && s.scope.Allows(input.Key) &&
-		s.definition.selectsSegment(input) && !strings.HasSuffix(name, segmentSuffix)
+		s.definition.selectsSegment(input) && !strings.HasSuffix(name, segmentSuffix) && s.definition.files().Match(name)
 }
 
 // inputs yields the job's inputs.
@@ -91,7 +91,7 @@ func (s selection) inputs(ctx context.Context) entries {
 
 // folder yields the objects of the job's folder. Of another job's results it yields only the present ones.
 func (s selection) folder(ctx context.Context) entries {
-	prefix := s.definition.Folder
+	prefix := s.inputPrefix()
 	if strings.HasPrefix(s.within, prefix) {
 		prefix = s.within
 	} else if !strings.HasPrefix(prefix, s.within) {
@@ -130,7 +130,7 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 		}
 
 		folder := jobwire.ResultsFolder(name)
-		all := parent.selecting(wire.JobSelection{})
+		all := parent.selecting(wire.JobSelection{Files: string(s.files())})
 		inner := selection{bucket: s.bucket, definition: all, scope: s.scope, within: strings.TrimPrefix(prefix, folder), depth: s.depth + 1}
 		if from, isInFolder := strings.CutPrefix(s.from, folder); isInFolder {
 			inner.from = from
@@ -139,7 +139,7 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 		inner.earlier, inner.comparison = s.earlier, s.comparison
 		inner.withPartial = s.definition.Rows
 		if s.earlier != nil {
-			inner.resultsAndLack(ctx, parent.JobSelection)(yield)
+			inner.resultsAndLack(ctx, selectionFor(s.files(), parent.JobSelection))(yield)
 		} else {
 			inner.results(ctx)(yield)
 		}
@@ -164,7 +164,7 @@ func (s selection) pairs(ctx context.Context, f func(pair) error) error {
 
 func (s selection) listPairs(ctx context.Context, f func(pair) error) error {
 	folder := jobwire.ResultsFolder(s.definition.Name)
-	results := cursor{bucket: s.bucket, prefix: folder}
+	results := cursor{bucket: s.bucket, prefix: folder + s.inputPrefix()}
 
 	for input, err := range s.inputs(ctx) {
 		if err != nil {

@@ -147,9 +147,9 @@ func (p *pass) startScanLocked() *linkScan {
 // scanRequest has no selection if that takes all, so that the job can share a scan with others. The
 // selection of a later step is about results, not about the files of the folder.
 func (d *definition) scanRequest(folder string) wire.ScanLinks {
-	request := wire.ScanLinks{Folder: folder}
+	request := scanOfFiles(folder, d.files())
 	if folder == d.Folder && describeSelection(d.JobSelection) != "" {
-		request.Selection = &wire.JobSelection{Kind: d.Kind, Include: d.Include, Exclude: d.Exclude}
+		request.Selection = &wire.JobSelection{Files: d.Files, Kind: d.Kind, Include: d.Include, Exclude: d.Exclude}
 	}
 	return request
 }

@@ -189,7 +189,7 @@ func (b bucket) deleteAll(ctx context.Context, doomed entries) (int64, error) {
 }
 
 // Remove deletes a job with its results and failures. The definition goes last, so that a removal
-// that was interrupted can be repeated.
+// that was interrupted can be repeated. With Scope.Files, all that belongs to other files stays.
 //
 // Errors: those of Status; ErrConflict while the job has workers; ErrForbidden if the scope does not
 // allow all its objects.
@@ -208,6 +208,12 @@ func (s *Service) Remove(ctx context.Context, id ID, scope Scope) (changed wire.
 			continue // whatever lies in its folders is not the job's
 		} else if err != nil {
 			return changed, err
+		}
+
+		if scope.Files != "" {
+			if hasOthers, err := s.selectionOf(job, member, scope).removeFiles(ctx, &changed); err != nil || hasOthers {
+				return changed, err
+			}
 		}
 
 		for folder, count := range map[string]*int64{jobwire.ResultsFolder(id.Name): &changed.Results, jobwire.FailuresFolder(id.Name): &changed.Failures} {

@@ -32,7 +32,12 @@ func (s *Service) errNoInputs(id ID, d *definition, scope Scope, members []*wire
 
 	var text string
 	parent, _, isChained := jobwire.SplitResult(d.Folder)
-	switch words := describeSelection(d.JobSelection); {
+	chosen := d.JobSelection
+	if isChained {
+		chosen.Files = "" // they are the first step's choice
+	}
+
+	switch words := describeSelection(chosen); {
 	case words != "" && otherCase > 0:
 		text = fmt.Sprintf("no %s in %q %s, but %d would in another letter case%s", noun, folder, words, otherCase, advice)
 	case words != "":
@@ -60,7 +65,7 @@ func (s *Service) describeOthers(id ID, d *definition, scope Scope, members []*w
 			return "" // an error, or an input that has just arrived
 		}
 
-		sel.survey.ofLinks, _ = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder) // the error is right without them
+		sel.survey.ofLinks, _ = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder+d.Files) // the error is right without them
 		all = append(all, sel.survey)
 	}
 

@@ -123,7 +123,7 @@ func (d *definition) isPartialOfRecording(entry *bodies.Entry) bool {
 
 // pruneParts deletes the parts that the present work does not need: those of inputs that are gone or done, and those of other
 // versions. Without force, it keeps those of linked files.
-func (s selection) pruneParts(ctx context.Context, force bool) error {
+func (s selection) pruneParts(ctx context.Context, force bool, isOwn func(*bodies.Entry) bool) error {
 	d := s.definition
 	if !d.Parts {
 		return nil
@@ -138,7 +138,7 @@ func (s selection) pruneParts(ctx context.Context, force bool) error {
 		owner, isKnown := owners[ownerOfParts(d.Name, entry.Key)]
 
 		switch {
-		case !isKnown || !s.scope.Allows(entry.Key):
+		case !isKnown || !isOwn(entry):
 			return false
 		case owner.input != nil:
 			return d.isCurrent(owner.result, owner.input) || entry.User[metaVersion] != d.Version

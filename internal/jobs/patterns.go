@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
@@ -19,6 +20,9 @@ const maxPatterns = 100
 func checkSelection(s wire.JobSelection) error {
 	if err := s.Kind.Validate(); err != nil {
 		return wire.InField("kind", err)
+	}
+	if err := glob.Pattern(s.Files).Check(); err != nil {
+		return wire.InField("files", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
 	}
 	if err := checkPatterns(s.Include); err != nil {
 		return wire.InField("include", err)
@@ -70,6 +74,9 @@ func isOtherCase(s wire.JobSelection, name string) bool {
 // describeSelection returns the words that follow "no object", or "" if all objects are selected.
 func describeSelection(s wire.JobSelection) string {
 	var parts []string
+	if s.Files != "" {
+		parts = append(parts, fmt.Sprintf("matches %q", glob.Pattern(s.Files).In("")))
+	}
 	if s.Kind != "" {
 		parts = append(parts, "is of the kind "+string(s.Kind))
 	}

@@ -16,6 +16,11 @@ func (s selection) prune(ctx context.Context, force bool, changed *wire.ChangedJ
 		return err
 	}
 
+	isOwnPart, err := s.partsFilter(ctx)
+	if err != nil {
+		return err
+	}
+
 	kept := &changed.Kept
 	if force {
 		kept = nil
@@ -34,7 +39,7 @@ func (s selection) prune(ctx context.Context, force bool, changed *wire.ChangedJ
 	if err != nil {
 		return err
 	}
-	return s.pruneParts(ctx, force)
+	return s.pruneParts(ctx, force, isOwnPart)
 }
 
 // orphans yields the results whose inputs are gone, in this step or an earlier one. It never yields what another
@@ -48,7 +53,7 @@ func (s selection) orphans(ctx context.Context, earlier []*definition, kept *int
 			}
 		}
 
-		for result, err := range s.bucket.objects(ctx, jobwire.ResultsFolder(s.definition.Name)+s.definition.Folder, "", nil) {
+		for result, err := range s.bucket.objects(ctx, jobwire.ResultsFolder(s.definition.Name)+s.inputPrefix(), "", nil) {
 			if err == nil && (result.User[metaInput] == "" || s.definition.outlives(result) || !s.scope.Allows(result.Key)) {
 				continue
 			}

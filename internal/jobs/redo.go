@@ -101,8 +101,13 @@ func (d *definition) isRedonePart(entry *bodies.Entry) bool {
 
 // redoPartsOfLaterStep is redoParts for all inputs, also those that an earlier step has yet to store again.
 func (s selection) redoPartsOfLaterStep(ctx context.Context) error {
-	err := s.bucket.discardParts(ctx, s.definition.Name, func(entry *bodies.Entry) bool {
-		return s.definition.isRedonePart(entry) && s.scope.Allows(entry.Key)
+	isOwn, err := s.partsFilter(ctx)
+	if err != nil {
+		return err
+	}
+
+	err = s.bucket.discardParts(ctx, s.definition.Name, func(entry *bodies.Entry) bool {
+		return s.definition.isRedonePart(entry) && isOwn(entry)
 	})
 	if err != nil {
 		return err

@@ -56,10 +56,14 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, query Results
 		return wire.InField("after", wire.Errorf(wire.CodeInvalidArgument, "%.400q is not a result of this job: give BUCKET/KEY of the last item", position))
 	}
 
+	var scanError string
 	isOnDirectory := s.isOnDirectory(job)
 	if isOnDirectory && position == "" && !query.NoScan {
-		if err := s.scanDirectory(ctx, job); err != nil {
+		if scanError, err = s.scanDirectory(ctx, job); err != nil {
 			return err
+		}
+		if scanError != "" && scope.Narrow { // it sees no origins
+			scanError = "a token for all sources shows why"
 		}
 	}
 
@@ -96,7 +100,7 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, query Results
 		return job.incomplete("the results are incomplete (to read one bucket of the set, give its name)")
 	}
 
-	progress := &wire.JobProgress{Left: missing, MissingInputs: gone}
+	progress := &wire.JobProgress{Left: missing, MissingInputs: gone, ScanError: scanError}
 	earlier.addTo(progress)
 	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress, Mixture: mixed.summary()})
 }

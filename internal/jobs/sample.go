@@ -46,6 +46,10 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 		return err
 	}
 
+	if err := s.allowFiles(id, &d); err != nil {
+		return err
+	}
+
 	scanning, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.SampleScanTimeout, sampleScanTimeout))
 	defer cancel()
 
@@ -59,7 +63,7 @@ func (s *Service) Sample(ctx context.Context, id ID, scope Scope, hello *jobwire
 
 		// A link that is unavailable keeps its listing, and a read of its files says why. A scan that takes too
 		// long ends, and the listing has what it has found.
-		if _, err := s.cfg.Links.Scan(scanning, member.ID, wire.ScanLinks{Folder: folder}, nil); err != nil && ctx.Err() != nil {
+		if _, err := s.cfg.Links.Scan(scanning, member.ID, scanOfFiles(folder, d.files()), nil); err != nil && ctx.Err() != nil {
 			return err
 		}
 

@@ -55,7 +55,7 @@ type Step struct {
 //
 // Errors: those of Status; ErrUnavailable if the step has come to a bucket that does not answer.
 func (s *Service) Search(ctx context.Context, id ID, scope Scope, search Search) (Step, error) {
-	job, err := s.load(ctx, id)
+	job, err := s.loadFor(ctx, id, scope)
 	if err != nil {
 		return Step{}, err
 	}

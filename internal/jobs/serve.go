@@ -86,6 +86,9 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	}
 
 	s.adoptFolder(w.Job, &d)
+	if err := s.allowFiles(w.Job, &d); err != nil {
+		return session.Job{}, err
+	}
 	if err := s.allowCheckpoints(&d, hello); err != nil {
 		return session.Job{}, err
 	}

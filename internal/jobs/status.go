@@ -118,7 +118,7 @@ func (s *Service) selectionOf(j *storedJob, member *wire.PersistentInstance, sco
 //
 // Errors: those of Members; ErrNotFound with Field "name"; those of the bucket.
 func (s *Service) Status(ctx context.Context, id ID, scope Scope) (wire.Job, error) {
-	stored, err := s.load(ctx, id)
+	stored, err := s.loadFor(ctx, id, scope)
 	if err != nil {
 		return wire.Job{}, err
 	}
@@ -151,7 +151,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	d, job := &stored.definition, active.Job
 	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
-	job.Kind, job.Exclude = d.Kind, d.Exclude
+	job.Files, job.Kind, job.Exclude = d.Files, d.Kind, d.Exclude
 	if isCounted {
 		return withStop(job, d), nil
 	}
@@ -170,7 +170,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 			return nil
 		})
 		if err == nil {
-			sel.survey.ofLinks, err = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder)
+			sel.survey.ofLinks, err = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder+d.Files)
 		}
 		if err != nil {
 			return job, err

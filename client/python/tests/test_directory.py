@@ -105,8 +105,9 @@ def test_directory_uses_the_named_agent(home: Path, agent: Agent, monkeypatch: p
 
         with pytest.raises(framedb.NotFoundError, match="does not exist"):
             db.job("./dosc", "sizes")
+        os.mkfifo("pipe")
         with pytest.raises(framedb.InvalidArgumentError, match="is not a directory"):
-            db.job("./docs/a.txt", "sizes")
+            db.job("./pipe", "sizes")
 
     assert not (home / "data").exists()
 
@@ -229,11 +230,11 @@ def test_directory_is_scanned_for_its_readers(caplog: pytest.LogCaptureFixture) 
     with framedb.connect() as db:
         job, reader = db.job("./pets", "kinds"), db.job("./pets", "kinds")
         job.run(framedb.JobItem.text)
+        assert job.export("all.csv") == 3
         write("pets/a", "dog")
         Path("pets/b").unlink()
 
-        assert job.export("all.csv") == 3
-        assert reader.table(missing_inputs=True)["key"].to_pylist() == ["b", "c"]
+        assert job.table(missing_inputs=True)["key"].to_pylist() == ["b", "c"]
         assert "missing_inputs" not in caplog.text
         assert dict(reader.results()) == {"c": "cat"}
         assert "(1): missing_inputs=True" in caplog.text

@@ -81,6 +81,7 @@ func (s *Service) ScanLink(c *gin.Context) (web.Reply, error) {
 	req := wire.ScanLinks{Folder: query.Get("folder"), Force: query.Get("force") == "true", IfNew: query.Get("if_new") == "true"}
 	if query.Has("kind") {
 		req.Selection = &wire.JobSelection{Kind: wire.FileKind(query.Get("kind")), Include: query["include"], Exclude: query["exclude"]}
+		req.Selection.Files = query.Get("files")
 	}
 
 	var files, bytes atomic.Int64

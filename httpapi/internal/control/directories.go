@@ -6,6 +6,8 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -55,8 +57,20 @@ func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Dir
 	}
 
 	bucket := dirbucket.Name(s.cfg.Node, in.Path, s.isTakenForDirectory)
+	s.cfg.Buckets.Links().ScanOnDemand(bucket, in.Files != "")
 	_, err := s.CreateLink(c, bucket, spec)
 	return wire.Directory{Path: in.Path, Bucket: bucket, Folder: spec.Folder}, err
+}
+
+// CheckFiles refuses a pattern that is invalid, or that any agent would ignore in a request about a job.
+func (s *Service) CheckFiles(files string) error {
+	if files == "" {
+		return nil
+	}
+	if err := glob.Pattern(files).Check(); err != nil {
+		return wire.InField("files", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
+	}
+	return s.cfg.Features.Require(feature.Tables, "files", "a job on a file or a pattern")
 }
 
 // directoryAt returns a nil link if the directory has no bucket.

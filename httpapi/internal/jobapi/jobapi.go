@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
@@ -85,6 +86,7 @@ func (s *Service) scan(c *gin.Context, f func(context.Context) (any, error)) (we
 }
 
 // scanJob is like scan, for the job of the path. With ?folder=, that must be the job's folder.
+// ?files= narrows the scope.
 func scanJob[T any](s *Service, c *gin.Context, f func(context.Context, jobs.ID, jobs.Scope) (T, error)) (web.Reply, error) {
 	id, err := jobOf(c)
 	if err != nil {
@@ -101,7 +103,13 @@ func scanJob[T any](s *Service, c *gin.Context, f func(context.Context, jobs.ID,
 				return nil, err
 			}
 		}
-		return f(ctx, id, scopeOf(c))
+
+		scope := scopeOf(c)
+		scope.Files = glob.Pattern(query.Get("files"))
+		if err := s.jobs.CheckFiles(ctx, id, scope.Files); err != nil {
+			return nil, err
+		}
+		return f(ctx, id, scope)
 	})
 }
 
@@ -202,7 +210,7 @@ func (s *Service) GetJob(c *gin.Context) (web.Reply, error) {
 
 		if file := c.Query("file"); file != "" && err == nil {
 			c.Header(jobwire.HeaderFeatures, jobwire.Features)
-			job.SelectsFile, err = s.jobs.SelectsFile(ctx, id, file, c.QueryArray("exclude"))
+			job.SelectsFile, err = s.jobs.SelectsFile(ctx, id, scope, file, c.QueryArray("exclude"))
 		}
 		return job, err
 	})
@@ -267,7 +275,7 @@ func selectionOf(query url.Values) (wire.JobSelection, error) {
 	period, err := recording.ParsePeriod(query.Get("from"), query.Get("to"), time.Now().UTC())
 	return wire.JobSelection{
 		Kind: wire.FileKind(query.Get("kind")), Include: query["include"], Exclude: query["exclude"],
-		Cameras: query.Get("cameras"), From: period.From, To: period.To,
+		Files: query.Get("files"), Cameras: query.Get("cameras"), From: period.From, To: period.To,
 	}, err
 }
 

@@ -25,6 +25,9 @@ const FeatureFrames = "frames"
 // FeatureKind means that the agent knows kind, in a hello and in a reader's selection.
 const FeatureKind = "kind"
 
+// FeatureFiles means that the agent knows files, in a hello and in each request about a job.
+const FeatureFiles = "files"
+
 // FeatureParts means that the agent knows rows and parts, and gives partial results to a reader that asks for them.
 const FeatureParts = "parts"
 
@@ -47,7 +50,7 @@ const FeatureCheckpointParts = "checkpoint_parts"
 const FeatureCheckpointDir = "checkpoint_dir"
 
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureCheckpointParts + "," +
+const Features = FeatureCheckpointParts + "," + FeatureFiles + "," +
 	FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
 	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions + "," + FeatureCheckpointDir
 
@@ -60,6 +63,9 @@ func HasFeature(header http.Header, feature string) bool {
 func (h *Hello) Confirm(header http.Header) error {
 	if len(h.Exclude) > 0 && !HasFeature(header, FeatureSelection) {
 		return ErrOlderAgent("exclude")
+	}
+	if h.Files != "" && !HasFeature(header, FeatureFiles) {
+		return ErrOlderAgent("files")
 	}
 	if h.Kind != "" && !HasFeature(header, FeatureKind) {
 		return ErrOlderAgent("kind")

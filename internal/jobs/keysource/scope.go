@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
 // Scope says which keys a caller may use. The zero value allows all.
@@ -13,10 +16,18 @@ type Scope struct {
 	Narrow bool `json:"narrow,omitempty"`
 	// Sources has the patterns of a narrow token.
 	Sources []string `json:"sources,omitempty"`
+	// Files is the caller's own limit, for a job on a directory. It applies to the keys of inputs and whole results.
+	Files glob.Pattern `json:"files,omitempty"`
 }
 
 // Allows reports whether the caller may use an object.
 func (s Scope) Allows(key objects.Key) bool {
+	if s.Files != "" {
+		name, isFile := strings.CutPrefix(jobwire.FirstKey(string(key)), dirbucket.Folder)
+		if isFile && !s.Files.Match(name) {
+			return false
+		}
+	}
 	if !s.Narrow {
 		return true
 	}
@@ -29,8 +40,12 @@ func (s Scope) Allows(key objects.Key) bool {
 }
 
 func (s Scope) String() string {
-	if !s.Narrow {
-		return ""
+	var limits []string
+	if s.Narrow {
+		limits = append(limits, "sources="+strings.Join(s.Sources, ","))
 	}
-	return "sources=" + strings.Join(s.Sources, ",")
+	if s.Files != "" {
+		limits = append(limits, "files="+string(s.Files))
+	}
+	return strings.Join(limits, " ")
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 )
 
 // namesTogether is how many names a walk reads between two signs of life.
@@ -55,7 +56,7 @@ func (d *directory) noteFailure(name string, err error, v visitor) error {
 // walkOpen holds the names of one directory for each level. It examines each name only when its turn
 // has come, so that the first files are visited early.
 func (d *directory) walkOpen(ctx context.Context, dir *os.Root, dirName string, v visitor) error {
-	names, err := d.readNames(ctx, dir)
+	names, err := d.namesFor(ctx, dir, dirName, v.files())
 	if ctx.Err() != nil {
 		return ctx.Err()
 	} else if err != nil {
@@ -85,11 +86,30 @@ func (d *directory) walkOpen(ctx context.Context, dir *os.Root, dirName string, 
 		if err != nil {
 			return err
 		}
-		if isDir {
+		if isDir && v.files().MayMatchBelow(dirName+base) {
 			waiting = append(waiting, base)
 		}
 	}
 	return descendBefore("", true)
+}
+
+// namesFor returns the sorted names that may lead to one of the files. A single file needs no listing.
+func (d *directory) namesFor(ctx context.Context, dir *os.Root, dirName string, files glob.Pattern) ([]string, error) {
+	if name, isWhole := files.Prefix(); isWhole && !strings.Contains(name, "/") {
+		if _, err := d.lookUp(name); isMissing(err) {
+			return nil, nil
+		}
+		return []string{name}, nil
+	}
+
+	names, err := d.readNames(ctx, dir)
+	if files == "" {
+		return names, err
+	}
+	return slices.DeleteFunc(names, func(base string) bool {
+		d.watch.progress()
+		return !files.Match(dirName+base) && !files.MayMatchBelow(dirName+base)
+	}), err
 }
 
 func (d *directory) readNames(ctx context.Context, dir *os.Root) (names []string, err error) {

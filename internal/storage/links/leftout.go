@@ -63,7 +63,7 @@ func withPart(parts map[string][]wire.LeftOut, dir string, report []wire.LeftOut
 }
 
 // LeftOut returns what the last scans of a folder have left out. A reason may occur once for each link, and
-// may lack its examples.
+// may lack its examples. The pattern of a scan may follow a link's own folder.
 //
 // Errors: those of bodies.Catalogs.
 func (s *Service) LeftOut(ctx context.Context, bucket wire.FrameDBID, folder string) (all []wire.LeftOut, err error) {

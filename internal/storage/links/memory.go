@@ -25,8 +25,10 @@ type memory struct {
 	// Scanned is the link's modify index at its last whole scan, and Last is that scan.
 	Scanned uint64         `json:"scanned,omitempty"`
 	Last    *wire.LinkScan `json:"last,omitempty"`
-	// Parts has the counts of what the last scans of some directories have left out, for the status of their jobs.
+	// Parts has the counts of what the last scans of some directories and patterns have left out, for the status of their jobs.
 	Parts map[string][]wire.LeftOut `json:"parts,omitempty"`
+	// IsOnDemand is true until the first whole scan, for a link that was made for some of its files. Last counts those.
+	IsOnDemand bool `json:"on_demand,omitempty"`
 	// IsScanning stays true if the agent dies, until the next scan ends.
 	IsScanning bool `json:"scanning,omitempty"`
 	// Problem says why the link is unavailable.
@@ -36,8 +38,11 @@ type memory struct {
 // memoryIn returns an empty memory for a link that is new, or whose state cannot be read. A scan replaces that.
 func (l *link) memoryIn(states map[bodies.LinkID][]byte) memory {
 	var m memory
-	if json.Unmarshal(states[l.id()], &m) != nil || m.Origin != l.Origin {
-		return memory{Origin: l.Origin}
+	if json.Unmarshal(states[l.id()], &m) != nil {
+		return memory{Origin: l.Origin, IsOnDemand: l.beginsOnDemand()}
+	}
+	if m.Origin != l.Origin {
+		return memory{Origin: l.Origin, IsOnDemand: m.IsOnDemand}
 	}
 	return m
 }
@@ -98,7 +103,7 @@ func (l *link) status(m memory) wire.LinkStatus {
 
 	if m.Problem != "" {
 		status.State, status.Reason = wire.LinkUnavailable, m.Problem
-	} else if m.IsScanning || !l.isScanned(m) {
+	} else if m.IsScanning || (!l.isScanned(m) && !m.IsOnDemand) {
 		status.State = wire.LinkScanning
 	}
 	return status

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/listing"
@@ -36,7 +37,7 @@ type merge struct {
 	tables bodies.LinkTables
 	ctx    context.Context // of the scan, because a visitor gets none
 	prefix string
-	// request only shapes leftOutAsAsked, which the caller gets in place of the report's list.
+	// request has the files, and shapes leftOutAsAsked, which the caller gets in place of the report's list.
 	request        wire.ScanLinks
 	leftOutAsAsked []wire.LeftOut
 	// progress gets the files and bytes so far, and the first witnesses.
@@ -84,7 +85,13 @@ func (m *merge) run(dir string) error {
 	return err
 }
 
+func (m *merge) files() glob.Pattern { return m.link.filesOf(m.request) }
+
 func (m *merge) visit(f file) error {
+	if !m.files().Match(f.name) {
+		return nil
+	}
+
 	row := m.link.rowOf(f)
 	former, err := m.passRows(row.Key)
 	if err != nil {
@@ -123,6 +130,10 @@ func (m *merge) passRows(key objects.Key) (*bodies.LinkedFile, error) {
 
 		row := &m.rows[0]
 		m.rows = m.rows[1:]
+		if !m.files().Match(m.link.nameOf(row.Key)) {
+			continue
+		}
+
 		m.formerFiles++
 		m.formerBytes += row.Size
 
@@ -216,6 +227,10 @@ func (m *merge) count(row bodies.LinkedFile) {
 }
 
 func (m *merge) leaveOut(name string, why wire.LeftOutReason) {
+	if !concerns(m.files(), name, why) {
+		return
+	}
+
 	m.report.LeftOut = withLeftOut(m.report.LeftOut, name, why, true)
 	m.leftOutAsAsked = withLeftOut(m.leftOutAsAsked, name, why, maySelect(m.request, m.link.Folder+name, why))
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 )
 
 // tree is an origin that has been opened for one guarded call. It has no method that changes anything.
@@ -27,6 +28,8 @@ type tree interface {
 
 // visitor gets the findings of a walk. An error ends it.
 type visitor interface {
+	// files says which names the visitor needs. A walk may skip the others.
+	files() glob.Pattern
 	visit(f file) error
 	leaveOut(name string, why wire.LeftOutReason)
 	// keep says that nothing is known of this name, and of what may lie below it.

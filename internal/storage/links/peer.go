@@ -96,6 +96,7 @@ func (l *link) scanThere(ctx context.Context, req wire.ScanLinks, progress Progr
 	query := url.Values{"folder": {req.Folder}, "force": {strconv.FormatBool(req.Force)}, "if_new": {strconv.FormatBool(req.IfNew)}}
 	if s := req.Selection; s != nil {
 		query["kind"], query["include"], query["exclude"] = []string{string(s.Kind)}, s.Include, s.Exclude
+		query.Set("files", s.Files)
 	}
 
 	return guarded(ctx, l.guardOfNode(), func(ctx context.Context, w *watch) (wire.LinkStatus, error) {

@@ -1,6 +1,7 @@
 package links
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -105,6 +106,10 @@ func (t *turns) take(ctx context.Context, key linkKey) (taken *turn, release fun
 
 // scanHere scans a link on its scanner.
 func (l *link) scanHere(ctx context.Context, req wire.ScanLinks, progress Progress) (wire.LinkStatus, error) {
+	if err := l.filesOf(req).Check(); err != nil {
+		return wire.LinkStatus{}, wire.InField("files", wire.Errorf(wire.CodeInvalidArgument, "%v", err))
+	}
+
 	asked := time.Now()
 	turn, release, err := l.service.turns.take(ctx, l.key())
 	if err != nil {
@@ -135,7 +140,7 @@ func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, p
 	if err != nil {
 		return wire.LinkStatus{}, err
 	}
-	if req.IfNew && l.status(before).State == wire.LinkReady {
+	if req.IfNew && l.isScanned(before) && l.status(before).State == wire.LinkReady {
 		return l.status(before), nil
 	}
 	if req.Force {
@@ -191,7 +196,8 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 				return err
 			}
 
-			scan := &merge{link: l, tree: t, watch: w, tables: tables, ctx: ctx, prefix: l.Folder + dir, request: req}
+			start, _ := l.filesOf(req).Prefix()
+			scan := &merge{link: l, tree: t, watch: w, tables: tables, ctx: ctx, prefix: l.Folder + dir + start, request: req}
 			scan.progress = func(files, bytes int64, witnesses []string) error {
 				progress(files, bytes)
 				return l.beforeWrite(ctx, &m, witnesses)
@@ -203,7 +209,7 @@ func (l *link) scanTree(ctx context.Context, t tree, w *watch, dir string, req w
 				err = l.checkRootAfter(ctx, w, scan.report, m)
 			}
 
-			result = scanResult{report: scan.report, memory: l.memoryAfter(m, scan, dir)}
+			result = scanResult{report: scan.report, memory: l.memoryAfter(m, scan, dir+string(scan.files()))}
 			result.report.LeftOut = scan.leftOutAsAsked
 			if err != nil {
 				return err
@@ -243,17 +249,22 @@ func (l *link) beforeWrite(ctx context.Context, m *memory, witnesses []string) e
 	return l.remember(ctx, *m)
 }
 
-func (l *link) memoryAfter(m memory, scan *merge, dir string) memory {
+// memoryAfter gets the directory or the pattern that was scanned, or "" for the whole link.
+func (l *link) memoryAfter(m memory, scan *merge, part string) memory {
 	m.IsScanning = false
-	if dir == "" {
+	if part == "" {
+		m.IsOnDemand = false
 		m.Scanned, m.Last, m.Witnesses = l.ModifyIndex, &scan.report, scan.witnesses
 		return m
 	}
 
-	last := *m.Last
+	last := *cmp.Or(m.Last, &wire.LinkScan{Files: scan.formerFiles, Bytes: scan.formerBytes})
+	if !l.isScanned(m) {
+		last.Ended, m.Witnesses = scan.report.Ended, joinWitnesses(scan.witnesses, m.Witnesses)
+	}
 	last.Files += scan.report.Files - scan.formerFiles
 	last.Bytes += scan.report.Bytes - scan.formerBytes
-	m.Last, m.Parts = &last, withPart(m.Parts, dir, scan.report.LeftOut)
+	m.Last, m.Parts = &last, withPart(m.Parts, part, scan.report.LeftOut)
 	return m
 }
 

@@ -60,6 +60,8 @@ type Service struct {
 	admissions admissions
 	listings   *listings
 	mounts     mounts
+	// onDemand has the argument of ScanOnDemand for each bucket. It counts until the link has a memory.
+	onDemand sync.Map
 
 	mu       sync.Mutex
 	problems map[linkKey]string // why the links that this node scans are unavailable; guarded by mu

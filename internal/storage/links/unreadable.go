@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/storage/unreadable"
 )
 
@@ -147,6 +148,8 @@ func (p *neighborProbe) visit(f file) error {
 func (p *neighborProbe) leaveOut(string, wire.LeftOutReason) {}
 
 // keep gets a name that cannot even be examined.
+func (p *neighborProbe) files() glob.Pattern { return "" }
+
 func (p *neighborProbe) keep(name string) { p.try(name) }
 
 func readFirstByte(ctx context.Context, t tree, name string) error {

@@ -146,6 +146,8 @@ func (l *link) lookAfter(ctx context.Context) {
 
 	switch {
 	case err != nil || !l.isCurrent():
+	case m.IsOnDemand:
+		l.checkOnDemand(ctx, m)
 	case l.status(m).State != wire.LinkReady:
 		if _, err := l.scanInTurn(ctx, "", wire.ScanLinks{}, func(int64, int64) {}); err == nil {
 			l.service.cfg.Logger.Info("scanned a link", "link", l.String(), "origin", l.Origin)

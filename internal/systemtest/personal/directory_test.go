@@ -152,7 +152,8 @@ func TestDirectoryErrorsNameTheRemedy(t *testing.T) {
 	u.env = append(u.env, "FRAMEDB_ADDR="+a.SocketAddr())
 	u.run("job run photos"+countWords, 3, "give ./photos")
 	u.run("job status photos words", 3, "give ./photos")
-	u.run("job run ./photos/a.txt"+countWords, 2, "is not a directory")
+	u.run("job run photos/a.txt"+countWords, 3, "give ./photos/a.txt")
+	u.run("job run ./photos/a.txt ./photos/b.txt"+countWords, 2, "put a pattern in quotes")
 	u.run("job run ./photos a.b -- cat", 2, "job name")
 
 	// A named agent keeps its rule for origins: one for development grants them only on its socket.

@@ -318,7 +318,8 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
         A `Path`, ".", "..", or a text that begins with "/", "./", "../" or "~" is a directory of this machine. It gets
         a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
-        `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another.
+        `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another. Such a path may also be a file, or a pattern such
+        as "./photos/**/*.jpg". The job then touches only those files, and shares its results with their directory's.
 
         `checkpoint_dir` also keeps the answers in that directory. Wherever it is copied or mounted,
         `run` repeats no call. A later step inherits it.

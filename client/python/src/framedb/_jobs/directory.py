@@ -11,12 +11,13 @@ from typing import Any
 
 from .._errors import ConflictError, Error, NotFoundError, invalid
 from .._transport.client import Client, path
+from .sources import is_local, split_source
 
 _NEW_BUCKET_WAIT = 120.0  # seconds, as long as the agent waits
 
 
 def names_directory(folder: Any) -> bool:
-    """Report whether the first argument of a job is a directory. No bucket has such a name."""
+    """Report whether the first argument of a job is a path of this machine. No bucket has such a name."""
     if isinstance(folder, str):
         return folder.partition("/")[0] in (".", "..") or folder.startswith(("/", "~"))
     return isinstance(folder, os.PathLike)
@@ -29,12 +30,25 @@ class Directory:
     path: str
     bucket: str = ""
     folder: str = "d/"
+    files: str = ""
+    """The pattern that limits a job to some of the files."""
 
     @classmethod
-    def find(cls, client: Client, given: str | os.PathLike[str], create: bool = False) -> Directory:
+    def of_source(cls, client: Client, given: str | os.PathLike[str]) -> Directory:
+        """Like `find`, for a directory, a file or a pattern."""
+        source = os.path.expanduser(os.fsdecode(given))
+        directory, files = split_source(source)
+        if files and not os.path.exists(source):
+            with contextlib.suppress(NotFoundError):  # a directory that is gone may have brackets in its name
+                return cls.find(client, source)
+
+        return cls.find(client, directory, files=files)
+
+    @classmethod
+    def find(cls, client: Client, given: str | os.PathLike[str], create: bool = False, files: str = "") -> Directory:
         """Return a directory. With `create`, it gets a bucket if it has none. One that is gone must have its bucket."""
-        real, file_id = _describe(given)
-        fields = {"path": real, "file_id": file_id}
+        real, file_id = _describe(given, files)
+        fields = {"path": real, "file_id": file_id} | ({"files": files} if files else {})
 
         try:
             found = client.request("GET", path("directories"), query=fields).json()
@@ -45,10 +59,12 @@ class Directory:
             if not file_id:
                 raise _missing(real) from None
             if not create:
-                return cls(real)
+                return cls(real, files=files)
             found = client.request("POST", path("directories"), json_body=fields, wait=_NEW_BUCKET_WAIT).json()
 
-        return cls(found["path"], found["bucket"], found["folder"])
+        if found.get("files", "") != files:  # it would apply each request to all files
+            raise ConflictError("the agent is too old for a job on a file or a pattern", remedy="upgrade all agents")
+        return cls(found["path"], found["bucket"], found["folder"], files)
 
 
 def checkpoint_root(given: Any) -> str:
@@ -59,9 +75,9 @@ def checkpoint_root(given: Any) -> str:
     return os.path.realpath(os.path.expanduser(text))
 
 
-def existing_bucket(client: Client, directory: str) -> str:
+def existing_bucket(client: Client, directory: str, files: str = "") -> str:
     """Return the bucket of a directory. Raises NotFoundError, as for an unknown job, if it has none."""
-    if bucket := Directory.find(client, directory).bucket:
+    if bucket := Directory.find(client, directory, files=files).bucket:
         return bucket
 
     remedy = "run the job first; if the directory has moved there, `framedb job move OLD NEW` keeps its results"
@@ -94,23 +110,26 @@ def name_below(directory: str, file: str | os.PathLike[str]) -> str:
 
 
 @contextlib.contextmanager
-def suggesting_directory(given: str) -> Iterator[None]:
-    """Add to an error about a bucket how to name the directory that the user may have meant."""
+def suggesting_directory(client: Client, given: str) -> Iterator[None]:
+    """Add to an error about a bucket how to name the path that the user may have meant."""
     try:
+        if is_local(given):
+            client.expect_default_agent()
         yield
     except Error as e:
         is_about_bucket = e.field == "bucket" or e.message.startswith("cannot reach FrameDB")
-        if is_about_bucket and os.path.isdir(given):
-            hint = f"for the directory of that name, give {'./' + given!r}"
+        if is_about_bucket and is_local(given):
+            meant = "directory" if os.path.isdir(given) else "local files"
+            hint = f"for the {meant} of that name, give {'./' + given!r}"
             e.remedy = f"{hint}; otherwise {e.remedy}" if e.remedy else hint
         raise
 
 
-def _describe(given: str | os.PathLike[str]) -> tuple[str, str]:
+def _describe(given: str | os.PathLike[str], files: str) -> tuple[str, str]:
     """Return the real path, and its device and inode. Those are empty if it does not exist."""
     try:
         real = os.path.realpath(os.path.expanduser(os.fsdecode(given)))
-        real.encode()
+        (real + files).encode()
     except (OSError, ValueError) as e:
         raise invalid("folder", f"{given!r:.200} is not a usable path ({e}): give an absolute one, in UTF-8") from e
 
@@ -122,10 +141,10 @@ def _describe(given: str | os.PathLike[str]) -> tuple[str, str]:
         raise invalid("folder", f"{e}: give a directory that you may read") from e
 
     if not stat.S_ISDIR(found.st_mode):
-        raise invalid("folder", f"{real!r} is not a directory: give its directory, and select the file with include")
+        raise invalid("folder", f"{real!r} is not a directory or a regular file: save its data in a file first")
     return real, f"{found.st_dev}:{found.st_ino}"
 
 
 def _missing(directory: str) -> NotFoundError:
     remedy = "check its path and its mount; if it has moved, `framedb job move OLD NEW` keeps its results"
-    return NotFoundError(f"the directory {directory!r} does not exist", field="folder", remedy=remedy)
+    return NotFoundError(f"{directory!r} does not exist", field="folder", remedy=remedy)

@@ -72,10 +72,7 @@ class FrameJob(Job):
 
         job = copy.copy(self)
         job._is_ordered = bool(ordered)
-        try:
-            counts: JobCounts = Job.run(job, function, **options)
-        finally:
-            self._last_run = job._last_run
+        counts: JobCounts = Job.run(job, function, **options)
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]

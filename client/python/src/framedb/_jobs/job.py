@@ -8,7 +8,6 @@ import functools
 import logging
 import os
 import shlex
-import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
@@ -24,6 +23,7 @@ from .directory import Directory, check_exists, checkpoint_root, existing_bucket
 from .item import JobItem
 from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
+from .sources import join_source
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
@@ -166,13 +166,13 @@ class Job:
     _client: Client
 
     directory = ""
-    """The real path, for a job on a directory."""
+    """The real path, for a job on a directory. For a file or a pattern, it is their directory."""
+    _files = ""  # the pattern of a job on a file or a pattern, and of its later steps
     kind: Kind | None = None
     _checkpoint_root = ""
     _selected_fields: tuple[str, ...] | None = None
     _has_version = _has_parts = False
     _first_step: Job | None = None  # of a later step
-    _last_run = 0.0  # when a run of this handle has ended
 
     def __init__(
         self,
@@ -223,10 +223,10 @@ class Job:
         self._client = client
         if isinstance(folder, Job):
             self.directory, self._client = folder.directory, folder._client
-            self._first_step = folder._first_step or folder
+            self._first_step, self._files = folder._first_step or folder, folder._files
             bucket, self.folder = vars(folder).get("bucket", ""), f"results/{folder.name}/{folder._prefix}"
         elif names_directory(folder):
-            self.directory, bucket, self.folder = dataclasses.astuple(Directory.find(client, folder))
+            self.directory, bucket, self.folder, self._files = dataclasses.astuple(Directory.of_source(client, folder))
         else:
             bucket, _, self.folder = str(folder).partition("/")
 
@@ -236,12 +236,12 @@ class Job:
     @functools.cached_property
     def bucket(self) -> str:
         """The bucket or the set. A directory gets its bucket from `run`, `sample` or this attribute."""
-        return Directory.find(self._client, self.directory, create=True).bucket
+        return Directory.find(self._client, self.directory, create=True, files=self._files).bucket
 
     def _existing_bucket(self) -> str:
         """Return `bucket` for a reader, which creates none."""
         if "bucket" not in vars(self):
-            self.bucket = existing_bucket(self._client, self.directory)
+            self.bucket = existing_bucket(self._client, self.directory, self._files)
         return self.bucket
 
     @functools.cached_property
@@ -396,8 +396,7 @@ class Job:
         return counts
 
     def _note_last_scan(self, progress: Message) -> None:
-        """Name the files that have come or gone. Only a run that has left nothing has surely scanned all."""
-        self._last_run = time.time() if progress.get("left") == 0 else 0.0
+        """Name the files that have come or gone."""
         for line in progress.get("drift", "").splitlines():
             _log.warning("job %s: %s", printable(self.name), printable(line))
 
@@ -434,16 +433,21 @@ class Job:
         """The beginning of the stored keys that programs do not see."""
         return self.folder if self.directory else ""
 
+    @property
+    def _source(self) -> str:
+        """The path of the directory, the file or the pattern. It is empty for a bucket."""
+        return join_source(self.directory, self._files)
+
     def _status_command(self) -> str:
         return f"{self._status_command_for_any()} {self.name}"
 
     def _status_command_for_any(self) -> str:
-        return f"framedb job status {printable(shlex.quote(self.directory or self.bucket))}"
+        return f"framedb job status {printable(shlex.quote(self._source or self.bucket))}"
 
     def _explaining(self, reads_inputs: bool = False) -> contextlib.AbstractContextManager[None]:
         """Return the context of a request, which explains a directory that is gone or was taken for a bucket."""
         if not self.directory:
-            return suggesting_directory(f"{self.bucket}/{self.folder}".removesuffix("/"))
+            return suggesting_directory(self._client, f"{self.bucket}/{self.folder}".removesuffix("/"))
 
         if reads_inputs:
             check_exists(self.directory)
@@ -499,8 +503,8 @@ class Job:
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         With rows or frames, `partial` also gives the good ones of the objects in which others have failed or are left.
 
-        A directory is scanned first, unless this handle has finished a run within the last minute. Results whose files
-        are gone are left out with a warning. `missing_inputs=True` includes them.
+        A directory is scanned first. Results whose files are gone are left out with a warning.
+        `missing_inputs=True` includes them.
         """
         from .._encoding.forms import decode_result
 
@@ -556,9 +560,8 @@ class Job:
         from .readers.export_job import JobExport
 
         bucket, first = self._existing_bucket(), self._first_step or self
-        export = JobExport(
-            self._client, self._path, bucket, self.directory, first.folder, first.exclude, self._read_results
-        )
+        chosen = {"exclude": first.exclude, "files": self._files}
+        export = JobExport(self._client, self._path, bucket, self.directory, first.folder, chosen, self._read_results)
         return export.write(path, columns, Reading(partial, missing_inputs), flatten, escape_formulas)
 
     def status(self) -> JobStatus:
@@ -589,6 +592,8 @@ class Job:
         """
         if (keys is None) != bool(all):
             raise invalid("keys", "give either the keys of the inputs, or all=True")
+        if all:
+            self._refuse_checkpoints_of_files()
 
         body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
         if checkpoints := self._checkpoints():
@@ -613,13 +618,17 @@ class Job:
         return int(changed["results"])
 
     def remove(self) -> int:
-        """Delete the job with all its results and checkpoints, and return the number of results. The inputs stay."""
+        """Delete the job with all its results and checkpoints, and return the number of results. The inputs stay.
+
+        A job on a file or a pattern deletes only what belongs to its files.
+        """
+        self._refuse_checkpoints_of_files()
         if checkpoints := self._checkpoints():
             return int(checkpoints.remove()["results"])
         return int(self._request("DELETE", "")["results"])
 
     def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
-        query = {"folder": self.folder, **self._selection(), **reading.query(self._last_run)}
+        query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
             if checkpoints := self._checkpoints():
                 checkpoints.before_reading()
@@ -629,6 +638,9 @@ class Job:
                 self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces
             )
 
+        if reason := counts.get("scan_error"):
+            note = "job %s: the scan has failed, so the results are for the files as last seen: %s"
+            _log.warning(note, self.name, printable(reason))
         if (gone := counts.get("missing_inputs")) and not reading.missing_inputs:
             reading.is_incomplete = True
             note = "job %s: results whose files are gone are left out (%d): missing_inputs=True includes them"
@@ -646,6 +658,10 @@ class Job:
             if self._has_parts:
                 note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
+
+    def _refuse_checkpoints_of_files(self) -> None:
+        if self._files and self._checkpoint_root:
+            raise invalid("checkpoint_dir", "it also has the answers for other files: call redo with the keys")
 
     def _check_version(self) -> None:
         if not self._has_version:
@@ -666,7 +682,12 @@ class Job:
 
     def _selection(self) -> Message:
         """Return the fields that choose this handle's objects, for a hello or a query."""
-        return {"include": self.include, "exclude": self.exclude} | ({"kind": self.kind} if self.kind else {})
+        selection = {**self._scope(), "include": self.include, "exclude": self.exclude}
+        return selection | ({"kind": self.kind} if self.kind else {})
+
+    def _scope(self) -> Message:
+        """Return the fields that each request about this job needs."""
+        return {"folder": self.folder} | ({"files": self._files} if self._files else {})
 
     def _check_older_agent(self) -> None:
         """Refuse an agent that ignores a reader's selection, unless the last run's is the same."""
@@ -676,15 +697,18 @@ class Job:
             raise older_agent("include")
 
     def _request(self, method: str, route: str, body: Any = None, force: bool = False) -> Any:
-        query = {"folder": self.folder, "force": "true"} if force else {"folder": self.folder}
+        query = self._scope() | ({"force": "true"} if force else {})
         with self._explaining():
             return self._client.request(method, self._path + route, query=query, json_body=body, wait=SCAN_WAIT).json()
 
     def __repr__(self) -> str:
-        return f"<Job {self.name} on {self.directory or self.bucket + '/' + self.folder!r}, version {self.version}>"
+        return f"<Job {self.name} on {self._source or self.bucket + '/' + self.folder!r}, version {self.version}>"
 
 
 def _check_folder(folder: Any) -> None:
+    if isinstance(folder, Iterable) and not isinstance(folder, (str, bytes)):
+        remedy = 'give a pattern, such as "./photos/**/*.jpg", or save the paths as a table and give it with rows=True'
+        raise invalid("folder", f"a job takes one path, not a {type(folder).__name__}: {remedy}")
     if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
         remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
         raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")

@@ -28,6 +28,8 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
     """Raise ConflictError if the agent that has answered an upgrade would ignore a field that the hello needs."""
     if hello.get("exclude") and not has_feature(response, "selection"):
         raise older_agent("exclude")
+    if hello.get("files") and not has_feature(response, "files"):
+        raise older_agent("files")
     if hello.get("kind") and not has_feature(response, "kind"):
         raise older_agent("kind")
     if hello.get("checkpoint_dir") and not has_feature(response, "checkpoint_dir"):

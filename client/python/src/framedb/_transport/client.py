@@ -150,6 +150,18 @@ class Client:
             if isinstance(error, NoResponseError) and not error.sent and time.monotonic() - started > _SILENCE:
                 self._say_that_no_agent_answers(error)
 
+    def expect_default_agent(self) -> None:
+        """Raise UnavailableError without a retry if the program has named no agent, and none has ever answered."""
+        settings = self.settings
+        if settings.defaults < len(settings.addresses) or not settings.has_default_retry_for():
+            return
+
+        try:
+            self.current()
+        except NoResponseError as e:
+            if not self._found:
+                raise final_error(e, uncertain=False) from None
+
     def _say_that_no_agent_answers(self, error: NoResponseError) -> None:
         """Explain the wait for a first agent, once."""
         if not self._found and not self._has_explained_wait:

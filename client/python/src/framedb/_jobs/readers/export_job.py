@@ -16,6 +16,7 @@ from ..._optional import required
 from ..._transport.client import Client
 from ..chain import first_key
 from ..directory import name_below
+from ..wire import Message
 from .export import export
 from .export_files import export_files, names_folder
 from .flatten import FlatRows
@@ -29,14 +30,14 @@ _START_OF_EXPORT = re.compile(rb'(\xef\xbb\xbf)?key[,\r]|\{"key":"|\Z')  # CSV, 
 
 @dataclass(frozen=True)
 class JobExport:
-    """What an export needs of its job. `folder` and `exclude` are those of the chain's first step."""
+    """What an export needs of its job. `folder` and `selection` are those of the chain's first step."""
 
     client: Client
     route: str
     bucket: str
     directory: str
     folder: str
-    exclude: Sequence[str]
+    selection: Message
     read: Callable[[Reading], Generator[Result, None, None]]
 
     def write(
@@ -88,7 +89,7 @@ class JobExport:
         if not name:
             return False
 
-        query = urlencode({"counts": "false", "file": os.fsencode(name), "exclude": self.exclude}, doseq=True)
+        query = urlencode({"counts": "false", "file": os.fsencode(name), **self.selection}, doseq=True)
         response = self.client.request("GET", f"{self.route}?{query}")
         return bool(response.json().get("selects_file")) or not response.headers.get("Framedb-Job-Features")
 

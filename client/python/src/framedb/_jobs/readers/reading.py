@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import dataclass
 
 from ..wire import Message
-
-_RECENT = 60.0  # seconds for which the last scan of a run stands
 
 
 @dataclass
@@ -23,9 +20,8 @@ class Reading:
     is_incomplete: bool = False
     """Is set after the last result, if objects are left or have failed, or if results have lost their files."""
 
-    def query(self, last_run: float) -> Message:
-        """Return the fields for a handle whose last run has ended at that time."""
-        query = {"scan": "false"} if 0 <= time.time() - last_run < _RECENT else {}
+    def query(self) -> Message:
+        query = {}
         if self.partial:
             query["partial"] = "true"
         if self.missing_inputs:

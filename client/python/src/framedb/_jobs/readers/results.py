@@ -149,7 +149,7 @@ def _items(
     agent, connection, response = client.run(lambda agent: (agent, *agent.open("GET", target, None, {}, timeout)))
 
     try:
-        for option in ("kind", "missing_inputs", "checkpoint_dir"):
+        for option in ("files", "kind", "missing_inputs", "checkpoint_dir"):
             if option in parse_qs(target.partition("?")[2]) and not has_feature(response, option):
                 raise older_agent(option)
         if "of" in parse_qs(target.partition("?")[2]) and not has_feature(response, "checkpoint_parts"):

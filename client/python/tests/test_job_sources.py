@@ -1,0 +1,172 @@
+"""A file or a pattern as the source of a job."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from agents import Agent
+
+import framedb
+from framedb._jobs.sources import join_source, split_source
+from framedb._transport import client, settings
+
+
+def write(*names: str, text: str = "") -> None:
+    for name in names:
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_text(text or f"name\n{name}\n")
+        os.utime(name, (1e9, 1e9))  # or a scan would wait for further writes
+
+
+def keys(job: framedb.Job, **options: Any) -> list[str]:
+    return [key for key, _ in job.results(**options)]
+
+
+@pytest.fixture
+def local(agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[framedb.FrameDB]:
+    """A client whose working directory has some tables."""
+    directory = tmp_path / "data [1]"
+    directory.mkdir()
+    monkeypatch.chdir(directory)
+    write("a.csv", "a.csv.tsv", "b.csv", "x/c.csv", ".hidden")
+
+    with framedb.connect(agent.addr, retry_for=120) as db:
+        yield db
+        db.remove_bucket(db.job(directory, "any").bucket)
+
+
+def test_source_is_split_at_its_first_wildcard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    write("d[1]/a*.csv")
+    Path("link.csv").symlink_to("d[1]/a*.csv")
+
+    for path, want in {
+        "./d[1]": ("./d[1]", ""),
+        "./d[1]/a*.csv": ("./d[1]", r"a\*.csv"),
+        "./d[1]/**/*.csv": ("./d[1]/", "**/*.csv"),
+        "./d[2]/a.csv": ("./", "d[2]/a.csv"),
+        "./link.csv": (".", "link.csv"),
+        "./missing.csv": ("./missing.csv", ""),
+    }.items():
+        assert (split_source(path), join_source(*want)) == (want, path)
+
+
+def test_file_is_scanned_alone_and_shares_its_result(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
+    def size(item: framedb.JobItem) -> int:
+        return item.size
+
+    def listed() -> list[str]:
+        return [found.key for found in local.objects(one.bucket).list("d/")]
+
+    one = local.job(Path("a.csv"), "size")
+    assert [item.key for item in one.sample()] == ["a.csv"]
+    assert one.run(size) == local.job(one, "next").run(size) == framedb.JobCounts(done=1, stored=1)
+    assert one.export("out.csv") == 1
+    assert listed() == ["d/a.csv"]
+    Path("out.csv").unlink()
+
+    assert local.job("./**/*.csv", "size").run(size) == framedb.JobCounts(done=3, stored=2)
+    assert not caplog.text
+    assert local.job(".", "size").run(size) == framedb.JobCounts(done=4, stored=1)
+
+    Path("a.csv.tsv").unlink()
+    assert (keys(one), one.status().done, len(listed())) == (["a.csv"], 1, 4)
+    assert keys(local.job("./*.csv", "size")) == ["a.csv", "b.csv"]
+
+    write("a.csv", text="other")
+    assert keys(one) == []
+    assert local.job(local.job("./b.csv", "size"), "next").run(size) == framedb.JobCounts(done=1, stored=1)
+
+
+@pytest.mark.parametrize("is_later_step", [False, True])
+def test_pattern_changes_only_its_own_files(local: framedb.FrameDB, is_later_step: bool) -> None:
+    def job(source: str) -> framedb.Job:
+        first = local.job(source, "first", rows=True)
+        return local.job(first, "next", rows=True) if is_later_step else first
+
+    def calls() -> list[str]:
+        names: list[str] = []
+        job(".").run(lambda row: names.append(row["name"]))
+        return sorted(names)
+
+    if is_later_step:
+        local.job(".", "first", rows=True).run(dict)
+    assert len(calls()) == 4
+
+    assert job("./*.csv").redo(all=True) == 2
+    assert calls() == ["a.csv", "b.csv"]
+    with pytest.raises(framedb.NotFoundError, match="not an input"):
+        job("./a.csv").redo(["b.csv"])
+
+    assert job("./a.csv").remove() == 1
+    assert calls() == ["a.csv"]
+
+    Path("b.csv").unlink()
+    Path("x/c.csv").unlink()
+    assert keys(job(".")) == ["a.csv", "a.csv.tsv"]
+    assert keys(job("./*.csv"), missing_inputs=True) == ["a.csv", "b.csv"]
+    assert job("./*.csv").prune(force=True) == 1
+    assert keys(job("."), missing_inputs=True) == ["a.csv", "a.csv.tsv", "x/c.csv"]
+
+    assert job("./**").remove() == 3
+    with pytest.raises(framedb.NotFoundError, match="has no job"):
+        job(".").status()
+
+
+@pytest.mark.slow
+def test_file_keeps_the_failures_and_saved_rows_of_others(local: framedb.FrameDB) -> None:
+    def answer(row: framedb.JobRow) -> None:
+        assert row["name"] != "bad"
+        names.append(row["name"])
+
+    names: list[str] = []
+    one, other = (local.job(f"./{name}.csv", "picky", rows=True) for name in "ab")
+    for job, name in (one, "a"), (other, "b"):
+        write(f"{name}.csv", text=f"name\n{name}\nbad\n")
+        with pytest.raises(framedb.JobFailedError, match=f"job status '.*/{name}.csv' picky"):
+            job.run(answer)
+
+    assert [failure.key for failure in one.status().failures] == ["a.csv"]
+    assert (one.retry(), one.prune(force=True), one.remove(), other.status().failed) == (1, 0, 0, 1)
+    with contextlib.suppress(framedb.JobFailedError):
+        local.job("./*.csv", "picky", rows=True).run(answer)
+    assert names == ["a", "b", "a"]
+
+
+def test_reader_warns_of_a_failed_scan(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
+    job = local.job(".", "size")
+    job.run(lambda item: item.size)
+    shutil.rmtree(job.directory)
+
+    assert len(keys(job)) == len(keys(local.job(job.directory, "size"))) == 4
+    assert caplog.text.count("the scan has failed") == 2
+
+
+def test_list_of_paths_names_the_two_ways(db: framedb.FrameDB, tmp_path: Path) -> None:
+    for paths in ["./a.jpg"], tmp_path.glob("*"):
+        with pytest.raises(framedb.InvalidArgumentError, match=r"give a pattern.*rows=True"):
+            db.job(paths, "size")  # type: ignore[call-overload]
+
+
+@pytest.mark.parametrize("name", ["photos", "photos/a.jpg", "photos/*.jpg", "a.csv"])
+def test_bare_name_waits_for_no_agent(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    write("photos/a.jpg", "a.csv")
+    monkeypatch.delenv("FRAMEDB_ADDR", raising=False)
+    monkeypatch.delattr(client.Backoff, "wait")
+
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        monkeypatch.setattr(settings, "_TCP", f"127.0.0.1:{closed.getsockname()[1]}")
+        monkeypatch.setattr(settings, "_SOCKETS", ())
+
+        with framedb.connect() as db, pytest.raises(framedb.UnavailableError) as failed:
+            db.job(name, "size").run(len)
+    assert f"give './{name}'" in str(failed.value)

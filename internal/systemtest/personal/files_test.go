@@ -1,0 +1,38 @@
+package personal
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/framedb/framedb/internal/testkit/agenttest"
+)
+
+func TestCommandsTakeAFileOrAPattern(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "data")
+	for _, name := range []string{"a[1].txt", "a1.txt", "b.md", "x/c.txt"} {
+		u.write("d[1]/"+name, "one")
+	}
+
+	u.run("job run ./d[1]/a[1].txt"+countWords, 0, "words 1 0 0 1")
+	u.run("agent stop", 0)
+	u.run("job run ./d[1]/**/*.txt"+countWords, 0, "words 3 0 0 2")
+	u.run("job run ./d[1]/a[1].txt next --after words -- cat", 0, "next 1 0 0 1")
+	u.run("job status ./d[1]/a[1].txt words", 0, u.path("d[1]/a[1].txt")+" 1 1 0 0")
+
+	bucket := strings.Fields(u.run("job list ./d[1]/b.md", 0))[9]
+	if got := u.run("--addr personal object list "+bucket+"/d/", 0, "a1.txt"); strings.Contains(got, "b.md") {
+		t.Errorf("got %s, want no file that no job has asked for", got)
+	}
+
+	u.run("job run ./d[1]/*.jpg"+countWords, 3, `matches "*.jpg"`)
+	u.run("job run ./d[1]/[a"+countWords, 2, "is not a pattern")
+	u.run("backup create ./d[1]/b.md --target ./backups", 2, "is not a directory")
+	u.run("job redo ./d[1]/*.txt words --all", 0, "2 results")
+	u.run("job run ./d[1]"+countWords, 0, "words 4 0 0 3")
+	u.run("job remove ./d[1]/b.md words --yes", 0, "removed from ./d[1]/b.md, with 1 result")
+
+	agenttest.Must(t, os.RemoveAll(u.path("d[1]")))
+	u.run("job results ./d[1] words", 0, `"x/c.txt"`, "the scan has failed")
+}
