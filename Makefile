@@ -258,8 +258,14 @@ soak: setup ## Let programs work for SOAK (1h) while agent, Redis and clients ar
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run TestSystemSurvivesRandomFaults ./internal/soak
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v -run 'TestGroupsDeliverOrCount|TestFleetDeliversOrCounts' ./internal/soak/groups
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/jobs
+	$(MAKE) soak-checkpoints
 	FRAMEDB_TEST_SOAK=$(SOAK) go test -race -count 1 -timeout 0 -v ./internal/soak/clusters
 	FRAMEDB_TEST_SOAK=$(SOAK_GROUPS) go test -race -count 1 -timeout 0 -v -parallel 3 -run TestSoak ./actors/groups ./internal/systemtest/consumers ./internal/systemtest/clusters
+
+.PHONY: soak-checkpoints
+soak-checkpoints: python-agent ## Run the model of checkpoint directories for SOAK (1h); FRAMEDB_TEST_SEED repeats a run
+	FRAMEDB_TEST_SOAK=$(SOAK) python3 client/python/check.py test newest tests/test_checkpoint_model.py -s --timeout 0 -o faulthandler_timeout=0
+	@grep FRAMEDB_TEST_SEED .cache/python/newest.log
 
 .PHONY: clean
 clean: ## Remove what was built

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
@@ -37,7 +38,7 @@ func (a *agent) hasInputs() bool {
 
 // exitWhenIdle ends a personal agent that nobody uses.
 func (a *agent) exitWhenIdle(context.Context) error {
-	if a.idleness == nil {
+	if a.idleness == nil || config.ExtraOf(&a.cfg).Attached {
 		return nil
 	}
 

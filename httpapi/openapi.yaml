@@ -2315,6 +2315,7 @@ paths:
       - {name: escape_formulas, in: query, description: 'in CSV, put an apostrophe before a text that a spreadsheet would compute', schema: {type: boolean, default: true}}
       - {name: checkpoint_dir, in: query, description: 'give the inputs, each with its true checksum and its `result`; only `folder`, `key`, `of` and `scan` apply then, and `scan` defaults to false', schema: {type: boolean}}
       - {name: of, in: query, description: 'with `checkpoint_dir`, all inputs, or only the keys in the folder of the first step', schema: {type: string, enum: [inputs, sources]}}
+      - {name: among, in: query, description: 'with `checkpoint_dir`, give those of these keys that the selection would take', schema: {type: array, items: {type: string}}}
       - {name: key, in: query, description: 'with `checkpoint_dir`, only this input, also without a result', schema: {type: string}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
@@ -2418,6 +2419,8 @@ paths:
       tags: [jobs]
       summary: Connect a worker, which creates the job if it is new
       description: 'It needs the header `Upgrade: framedb-job`. docs/job-protocol.md describes the messages.'
+      parameters:
+      - {name: checkpoints, in: query, description: 'the worker has checkpoints of the job, and needs no warning about its results', schema: {type: boolean}}
       responses:
         '101': {description: 'the connection is upgraded; the header `Framedb-Job-Warning` may have a sentence for the user'}
         default: *failure

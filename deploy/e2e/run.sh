@@ -49,6 +49,7 @@ if [ -n "${E2E_CHART:-}" ]; then
   exit
 fi
 
+../dev/require.sh bindfs bindfs >&2 || fail "the shards of a job need bindfs for their FUSE mount"
 (cd "$root" && go build -ldflags '-s -w' -o "$work/camera" ./internal/testkit/camera)
 KUBELAB_SCRATCH=1 lab/image.sh camera:e2e "$work/camera.tar" "$work/camera" >&2
 KUBELAB_IMAGES+=" $work/camera.tar"

@@ -42,7 +42,7 @@ func (c *coordinator) inspect(ask notes.Note, all *notes.JobActivity) {
 	}
 
 	isSameSelection := ask.Selection == nil || selectionKey(*ask.Selection) == c.key.selection
-	if isSameScope && isSameSelection && !summary.Counting {
+	if isSameScope && isSameSelection && c.key.shard.Count == 0 && !summary.Counting {
 		all.Job, all.HasCounts = summary, true
 	}
 	all.Job.Workers = before.Workers + len(c.workers)

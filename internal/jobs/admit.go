@@ -25,6 +25,7 @@ const memberTimeout = 5 * time.Second
 type activeKey struct {
 	ID
 	scope, selection, version, rowOptions string
+	shard                                 jobwire.Shard
 }
 
 // joinRequest is a notes.JoinRequest whose definition has been read.
@@ -101,7 +102,7 @@ func (s *Service) admit(conn *notes.Conn, first notes.Note, join *joinRequest, m
 	defer admission.Unlock()
 
 	scope := scopeOfFolder(first.Scope, join.Definition.Folder)
-	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version, join.Definition.RowOptions}
+	key := activeKey{id, scope.String(), selectionKey(join.Definition.JobSelection), join.Definition.Version, join.Definition.RowOptions, join.Definition.Shard}
 	live := s.withLiveOwners(members)
 
 	for _, c := range s.coordinatorsOf(id) {
@@ -213,8 +214,8 @@ func (s *Service) coordinators() []*coordinator {
 
 // checkNewRun refuses a worker before anything is stored for it.
 func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*wire.PersistentInstance) error {
-	wanted := &join.Definition
-	if join.Follow || join.Resumed {
+	wanted := join.Definition.withoutShard() // one shard may be empty
+	if join.Follow || join.Resumed || s.followsShard(id, &join.Definition, members) {
 		return nil
 	}
 

@@ -38,6 +38,8 @@ type definition struct {
 	// JobSelection is that of the last run. Of what is stored, only the status applies it.
 	wire.JobSelection
 	Version string `json:"version"`
+	// Shard is a worker's. It is never stored, so the status counts all shards.
+	Shard jobwire.Shard `json:"shard,omitzero"`
 	// Fingerprint is that of the function with which the version has begun, or empty.
 	Fingerprint string `json:"fingerprint,omitempty"`
 	// Functions has what a warning needs to name the difference between two functions. An older agent drops it.
@@ -176,7 +178,7 @@ func errSuperseded(id ID, version, current string) error {
 
 func (b bucket) swapDefinition(ctx context.Context, d definition, old bodies.Name) error {
 	d.Format = d.format() // it follows the last run's selection
-	text, err := json.MarshalIndent(d, "", "  ")
+	text, err := json.MarshalIndent(d.withoutShard(), "", "  ")
 	if err != nil {
 		return err
 	}
@@ -193,6 +195,7 @@ func (b bucket) claim(ctx context.Context, id ID, wanted definition) (definition
 		stored, err := b.definition(ctx, id.Name)
 		next := stored.withVersion(wanted.Version)
 		next.JobSelection, next.Frames, next.RowOptions = wanted.JobSelection, wanted.Frames, wanted.RowOptions
+		next.Shard = wanted.Shard
 		next.Parts = next.Parts || wanted.Parts
 		next.addCheckpoints(&wanted)
 		next.Format = next.format()

@@ -78,6 +78,9 @@ func (s selection) inputs(ctx context.Context) entries {
 				s.survey.note(strings.TrimPrefix(string(input.Key), s.definition.Folder), isInput)
 			}
 
+			if err == nil && !s.definition.isInShard(input.Key) {
+				continue
+			}
 			if err != nil || isInput {
 				if !yield(input, err) {
 					return
@@ -131,6 +134,7 @@ func (s selection) resultsOf(ctx context.Context, name wire.JobName, prefix stri
 
 		folder := jobwire.ResultsFolder(name)
 		all := parent.selecting(wire.JobSelection{Files: string(s.files())})
+		all.Shard = s.definition.Shard
 		inner := selection{bucket: s.bucket, definition: all, scope: s.scope, within: strings.TrimPrefix(prefix, folder), depth: s.depth + 1}
 		if from, isInFolder := strings.CutPrefix(s.from, folder); isInFolder {
 			inner.from = from

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
@@ -86,4 +88,29 @@ func (o *orphanFinder) isOrphan(ctx context.Context, result *bodies.Entry) (bool
 		result = input
 	}
 	return false, nil
+}
+
+// SelectAmong calls f with an item for each of the keys that would be an input if it existed, and then with an end.
+// A reader asks that for the missing inputs that only its checkpoints know.
+//
+// Errors: those of Status, and f's; ErrInvalidArgument.
+func (s *Service) SelectAmong(ctx context.Context, id ID, scope Scope, chosen wire.JobSelection, keys []string, f func(*jobwire.Message) error) error {
+	if err := checkSelection(chosen); err != nil {
+		return err
+	}
+	job, err := s.load(ctx, id)
+	if err != nil {
+		return err
+	}
+
+	var messages []*jobwire.Message
+	sel := selection{definition: job.definition.selecting(chosen), scope: scope}
+	for _, key := range keys {
+		var input bodies.Entry
+		input.Key = objects.Key(key)
+		if sel.selects(&input) {
+			messages = append(messages, &jobwire.Message{Op: jobwire.OpItem, Item: &jobwire.Item{Key: key}})
+		}
+	}
+	return sendAll(append(messages, &jobwire.Message{Op: jobwire.OpEnd}), f)
 }

@@ -89,6 +89,9 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 	if err := s.allowFiles(w.Job, &d); err != nil {
 		return session.Job{}, err
 	}
+	if err := s.allowShard(&d, hello.Shard); err != nil {
+		return session.Job{}, err
+	}
 	if err := s.allowCheckpoints(&d, hello); err != nil {
 		return session.Job{}, err
 	}
@@ -99,7 +102,7 @@ func (s *Service) open(w Worker, hello *jobwire.Hello) (session.Job, error) {
 
 	results := &workerResults{Worker: w, service: s, definition: &d, function: function, keepMS: hello.KeepMS}
 	job := session.Job{
-		Control: &workerControl{Worker: w, service: s, definition: &d, function: function},
+		Control: &workerControl{Worker: w, service: s, definition: &d, function: function, onlyRestores: hello.Restore},
 		Inputs:  workerInputs{service: s},
 		Results: results,
 
@@ -118,6 +121,8 @@ type workerControl struct {
 	service    *Service
 	definition *definition
 	function   functions.Function
+	// onlyRestores gives the worker a restorer in place of the coordinator.
+	onlyRestores bool
 }
 
 var _ session.Control = (*workerControl)(nil)
@@ -126,6 +131,11 @@ func (w *workerControl) Dial(ctx context.Context) (*notes.Conn, func() bool, err
 	home, err := w.home()
 	if err != nil {
 		return nil, nil, err
+	}
+
+	if w.onlyRestores {
+		conn, err := w.dialRestorer()
+		return conn, func() bool { return false }, err
 	}
 
 	hasMoved := func() bool {

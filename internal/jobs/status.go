@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
@@ -200,7 +201,7 @@ func (s *Service) firstFailures(ctx context.Context, members []*wire.PersistentI
 		sel := selection{bucket: s.bucket(members[i].ID), definition: d, scope: scope}
 
 		sel.failures(ctx, func(failure *storedFailure) error {
-			if failure.isFinal() {
+			if failure.isFinal() && d.isInShard(objects.Key(failure.Key)) {
 				found[i] = append(found[i], failure.JobFailure)
 			}
 			if len(found[i]) == max(limit, maxListed) {

@@ -24,7 +24,11 @@ func AddrFlag(isPersonal bool) string {
 }
 
 // RemedyForHome ends each error about a place that cannot hold the agent's data.
-const RemedyForHome = "set XDG_DATA_HOME to a directory of your own on a local disk"
+const RemedyForHome = "set XDG_DATA_HOME to a directory of your own on a local disk. " + OfferOfTemporary
+
+// OfferOfTemporary ends each error that a temporary agent avoids. Python's client knows such an error by the words
+// after the comma, so those never change.
+const OfferOfTemporary = "Or give a Python job the option checkpoint_dir, which then starts a temporary agent"
 
 // RemedyForProgram ends each error about a damaged [Home.Program].
 const RemedyForProgram = "run framedb agent start, which copies it again"

@@ -48,7 +48,7 @@ which overrides the file. SIGHUP is ignored: restart the agent to apply changes.
 			return run(cmd.Context(), cfg, config.NewLogger(cfg, os.Stderr), nil)
 		},
 	}
-	cmd.AddCommand(startPersonal(version), stopPersonal(), servePersonal(run))
+	cmd.AddCommand(startPersonal(version), stopPersonal(), servePersonal(run), serveTemporary(run))
 	config.Flags(cmd.Flags())
 	cmd.Flags().BoolVar(&checkOnly, "check", false, "validate and print the effective configuration, then exit")
 	return cmd

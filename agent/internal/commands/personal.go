@@ -81,15 +81,8 @@ func servePersonal(run RunAgent) *cobra.Command {
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: withHome(func(cmd *cobra.Command, home personal.Home) error {
-			if err := launcher.Claim(home); err != nil {
-				return err
-			}
-
-			cfg, err := config.LoadPersonal(home)
+			cfg, err := claimHome(cmd, home)
 			if err != nil {
-				return err
-			}
-			if config.ExtraOf(&cfg).Forwarder, err = forwarderProgram(cmd.Root()); err != nil {
 				return err
 			}
 
@@ -97,4 +90,17 @@ func servePersonal(run RunAgent) *cobra.Command {
 			return run(cmd.Context(), cfg, config.NewLogger(cfg, os.Stderr), nil)
 		}),
 	}
+}
+
+// claimHome makes this process the agent of a home, and returns its configuration.
+func claimHome(cmd *cobra.Command, home personal.Home) (config.Config, error) {
+	if err := launcher.Claim(home); err != nil {
+		return config.Config{}, err
+	}
+
+	cfg, err := config.LoadPersonal(home)
+	if err == nil {
+		config.ExtraOf(&cfg).Forwarder, err = forwarderProgram(cmd.Root())
+	}
+	return cfg, err
 }

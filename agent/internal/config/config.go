@@ -246,6 +246,8 @@ type Config struct {
 type Extra struct {
 	// Temporary is true if this process creates DataDir and removes it on exit.
 	Temporary bool
+	// Attached is true for a personal agent that ends with the program that has started it, and not when it is idle.
+	Attached bool
 	// LocalOnly is true if Listen is on loopback and Advertise was not given, so nobody has asked for other machines.
 	LocalOnly bool
 	// Forwarder is the program for process.Config.Forwarder.

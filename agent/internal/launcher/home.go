@@ -13,6 +13,9 @@ import (
 
 // prepare makes the agent's directories, which only their user may enter.
 func prepare(home personal.Home) error {
+	if netfs.IsRemote(nearestExisting(string(home))) {
+		return fmt.Errorf("%s is on a network or FUSE file system, where a database is not safe: %s", home, personal.RemedyForHome)
+	}
 	if err := os.MkdirAll(string(home), 0o700); err != nil {
 		return explainWrite(err)
 	}
@@ -22,9 +25,6 @@ func prepare(home personal.Home) error {
 	if err != nil {
 		return err
 	}
-	if netfs.IsRemote(data) {
-		return fmt.Errorf("%s is on a network or FUSE file system, where a database is not safe: %s", home, personal.RemedyForHome)
-	}
 	if err := makePrivate(data); err != nil {
 		return err
 	}
@@ -33,6 +33,14 @@ func prepare(home personal.Home) error {
 		return explainWrite(err)
 	}
 	return makePrivate(home.SocketDir())
+}
+
+// nearestExisting returns an absolute path, or else its nearest parent that exists.
+func nearestExisting(path string) string {
+	if _, err := os.Stat(path); err == nil || path == "/" {
+		return path
+	}
+	return nearestExisting(filepath.Dir(path))
 }
 
 func makePrivate(dir string) error {

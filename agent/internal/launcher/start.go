@@ -33,6 +33,8 @@ const (
 	pollInterval = 5 * time.Millisecond
 	// startTimeout ends the wait for an agent that hangs. One that fails is noticed at once.
 	startTimeout = time.Minute
+	// socketTimeout is how long an agent in another container may be without a socket, as it starts or stops.
+	socketTimeout = 5 * time.Second
 	// maxLog is the size from which a start sets the log aside.
 	maxLog = 8 << 20
 )
@@ -88,12 +90,15 @@ func start(ctx context.Context, home personal.Home, version string) error {
 // awaitReady starts an agent if none holds the lock. One that holds it is starting, ready or stopping.
 func awaitReady(ctx context.Context, home personal.Home) error {
 	var child *process
+	began := time.Now()
 
 	for !isReady(ctx, home) {
-		_, isRunning, err := findAgent(home)
+		pid, isRunning, err := findAgent(home)
 		switch {
 		case err != nil:
 			return err
+		case isRunning && pid <= 0 && time.Since(began) > socketTimeout && nearestExisting(home.Socket()) != home.Socket():
+			return fmt.Errorf("it runs in another container, which does not share %s: %s", home.SocketDir(), personal.RemedyForHome)
 		case isRunning:
 		case child == nil:
 			if child, err = spawn(home); err != nil {

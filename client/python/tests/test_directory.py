@@ -211,7 +211,7 @@ def test_program_of_the_package_comes_before_path(home: Path, monkeypatch: pytes
 
     monkeypatch.setattr(personal, "__file__", str(packages / "framedb/_transport/personal.py"))
     monkeypatch.setattr(sys, "executable", str(home / "bin" / "python3"))
-    assert Path(personal._find_program()).resolve() == script
+    assert Path(personal.find_program()).resolve() == script
 
 
 def write(name: str, text: str) -> None:

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -21,6 +22,13 @@ func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Direct
 	}
 
 	found, link := s.directoryAt(dir)
+	if link == nil && fileID != "" && s.cfg.IsPersonal { // so that a program can still choose a temporary agent
+		spec := wire.LinkSpec{Folder: dirbucket.Folder, Origin: dir, Node: s.cfg.Node}
+		if err := s.checkSameDirectory(c, spec, fileID, s.isGranted(c)); err != nil {
+			return found, err
+		}
+	}
+
 	switch {
 	case link == nil:
 		return found, errNoJobs("path", dir)
@@ -112,10 +120,13 @@ func (s *Service) checkSameDirectory(c *gin.Context, spec wire.LinkSpec, fileID 
 			"Run the program on that node, outside a container. %s", s.cfg.Node, spec.Origin, remedy)
 	}
 
-	if wire.CodeOf(err) == wire.CodeInvalidArgument {
-		return wire.InField("path", err)
+	if wire.CodeOf(err) != wire.CodeInvalidArgument {
+		return err
 	}
-	return err
+	if s.cfg.IsPersonal && fileID != "" {
+		err = wire.Errorf(wire.CodeInvalidArgument, "%s. %s", wire.AsError(err).Message, personal.OfferOfTemporary)
+	}
+	return wire.InField("path", err)
 }
 
 func checkDirectoryPath(field, dir string) error {

@@ -28,10 +28,17 @@ func (s *Service) answers(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
+	chosen, err := selectionOf(c.Request.URL.Query())
+	if err != nil {
+		return web.Reply{}, err
+	}
 	query := jobs.AnswersQuery{Key: c.Query("key"), Of: c.Query("of"), Scan: scans}
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {
+			if keys := c.QueryArray("among"); len(keys) > 0 {
+				return s.jobs.SelectAmong(ctx, id, scope, chosen, keys, send)
+			}
 			return s.jobs.Answers(ctx, id, scope, query, send)
 		})
 	})

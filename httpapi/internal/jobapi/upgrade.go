@@ -37,7 +37,10 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 		return room.Reader(result), room.Release, err
 	}
 
-	warning := cmp.Or(s.jobs.FindResultsElsewhere(c.Request.Context(), id, scopeOf(c)), s.warningFor(id.Bucket))
+	var warning string
+	if c.Query("checkpoints") != "true" { // such a worker keeps its answers, whatever becomes of the results
+		warning = cmp.Or(s.jobs.FindResultsElsewhere(c.Request.Context(), id, scopeOf(c)), s.warningFor(id.Bucket))
+	}
 
 	defer web.WatchBusyPeer(c.Request)()
 	return s.upgrade(c, jobwire.Protocol, warning, func(conn net.Conn, in *bufio.Reader) {

@@ -31,6 +31,12 @@ const FeatureFiles = "files"
 // FeatureParts means that the agent knows rows and parts, and gives partial results to a reader that asks for them.
 const FeatureParts = "parts"
 
+// FeatureShard means that the agent knows shard.
+const FeatureShard = "shard"
+
+// FeatureRestore means that the agent knows restore.
+const FeatureRestore = "restore"
+
 // FeatureOutage means that the agent knows max_outage_ms.
 const FeatureOutage = "outage"
 
@@ -52,6 +58,7 @@ const FeatureCheckpointDir = "checkpoint_dir"
 // Features is the value of HeaderFeatures. Commas separate the features.
 const Features = FeatureCheckpointParts + "," + FeatureFiles + "," +
 	FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
+	"," + FeatureShard + "," + FeatureRestore +
 	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions + "," + FeatureCheckpointDir
 
 // HasFeature reports whether a response confirms a feature.

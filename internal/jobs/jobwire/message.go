@@ -128,6 +128,11 @@ type Hello struct {
 	Function *Function `json:"function,omitempty"`
 	// CheckpointDir says that the worker keeps its answers in a directory, and needs the Content of each linked item.
 	CheckpointDir bool `json:"checkpoint_dir,omitempty"`
+	// Restore says that the worker makes no call. It gets each input without a result once, and returns those
+	// that have no checkpoint. It needs CheckpointDir.
+	Restore bool `json:"restore,omitempty"`
+	// Shard narrows the selection.
+	Shard Shard `json:"shard,omitzero"`
 	// Process is the same random text for the workers that share a function, such as the threads of one
 	// program. They pause and stop together.
 	Process string `json:"process,omitempty"`

@@ -19,8 +19,8 @@ import (
 const maxAnswer = 200
 
 // readContents reads the linked files whose bytes will not go with their items, after noteStates. It returns the
-// items without those whose files are away, because their calls may be unnecessary.
-func (se *session) readContents(items []*lease) (kept []*lease) {
+// items without those whose files are away or have changed, because their calls may be unnecessary.
+func (se *session) readContents(items []*lease, inline map[schedule.Ref][]byte) (kept []*lease) {
 	if !se.hello.CheckpointDir {
 		return items
 	}
@@ -30,7 +30,9 @@ func (se *session) readContents(items []*lease) (kept []*lease) {
 
 	errs := make([]error, len(items))
 	for i, l := range items {
-		if l.task.IsLinked && !l.isInline {
+		_, isRead := inline[l.task.Ref]
+		isOnItsWay := l.isInline && l.isDistant
+		if l.task.IsLinked && !isRead && !isOnItsWay {
 			group.Go(func() error {
 				_, errs[i] = se.readContent(l)
 				return nil
@@ -40,9 +42,12 @@ func (se *session) readContents(items []*lease) (kept []*lease) {
 	group.Wait()
 
 	for i, l := range items {
-		if errors.Is(errs[i], wire.ErrUnavailable) {
+		switch {
+		case errors.Is(errs[i], wire.ErrPrecondition), errors.Is(errs[i], wire.ErrNotFound):
+			se.settle(l, notes.Note{Kind: notes.Drop, HasChanged: true})
+		case errors.Is(errs[i], wire.ErrUnavailable):
 			se.settle(l, notes.Note{Kind: notes.Drop, Reason: "a linked file cannot be read: " + wire.AsError(errs[i]).Message})
-		} else {
+		default:
 			kept = append(kept, l)
 		}
 	}

@@ -27,7 +27,7 @@ func (se *session) stayAttached() {
 		if se.hasEnded() {
 			return
 		}
-		if !notes.IsPassing(err) {
+		if !notes.IsPassing(err) || se.hello.Restore { // a reader waits for no bucket
 			se.fail(err)
 			return
 		}

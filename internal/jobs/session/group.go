@@ -49,7 +49,8 @@ func (se *session) gather(r wholeResult) {
 	g.bytes += r.size()
 
 	// The worker needs its other leases to go on while these are stored.
-	expectsMore := se.hasRunningLocked() || (se.isQuickLocked() && len(g.results) < len(se.leases)/3)
+	isQuick := se.isQuickLocked() || se.hello.Restore
+	expectsMore := se.hasRunningLocked() || (isQuick && len(g.results) < len(se.leases)/3)
 	switch {
 	case !expectsMore, se.isEnding, len(g.results) >= groupResults, g.bytes >= groupBytes:
 		se.flushLocked()

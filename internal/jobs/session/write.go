@@ -77,7 +77,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 	items, parts := se.findParts(se.dropFinished(items))
 	data := se.readInline(items)
 	se.noteStates(items)
-	items = se.readContents(items)
+	items = se.readContents(items, data)
 
 	for i, l := range items {
 		t := &l.task

@@ -23,6 +23,7 @@ from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
 from ._storage.objects import Objects
+from ._transport import temporary
 from ._transport.client import Client, path
 from ._transport.replicas import confirmed, replicated
 from ._transport.settings import DEFAULT_RETRY_FOR, Settings
@@ -345,7 +346,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         if has_rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
 
-        client = self._client_for_directories() if names_directory(folder) else self._client
+        client = self._client_for_directories(checkpoint_dir is not None) if names_directory(folder) else self._client
         common = client, folder, name, version, include, exclude, kind, checkpoint_dir
         if fps is not None:
             return FrameJob(*common, fps=fps, size=size, resume=resume)
@@ -353,11 +354,16 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
             return RowJob(*common, fields=fields, rows=rows)
         return Job(*common)
 
-    def _client_for_directories(self) -> Client:
+    def _client_for_directories(self, has_checkpoints: bool) -> Client:
         if not self._client.settings.defaults:
             return self._client
 
-        self._directory_client = self._directory_client or Client(self._client.settings.for_directories())
+        try:
+            self._directory_client = self._directory_client or Client(self._client.settings.for_directories())
+        except Error as e:
+            if has_checkpoints and temporary.helps(e):
+                return Client(self._client.settings.for_temporary_agent())
+            raise
         return self._directory_client
 
     def recording(self, source: str) -> Recording:

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
 
 from .._errors import Error, NotFoundError, invalid
+from .._transport import temporary
 from .._transport.client import Client, path
 from .._values import whole_number
 from .bar import printable
@@ -30,6 +31,7 @@ from .wire import MAX_BATCH, Message, older_agent
 if TYPE_CHECKING:
     from .checkpoints.checkpoint_dir import CheckpointDir
     from .inputs.parts import PartKind
+    from .readers.result_rows import Result
 
 T = TypeVar("T")
 Kind = Literal["image", "video", "audio", "table"]
@@ -171,6 +173,8 @@ class Job:
     kind: Kind | None = None
     _checkpoint_root = ""
     _selected_fields: tuple[str, ...] | None = None
+    _earlier_step: Job | None = None
+    _done_after_trial = 0
     _has_version = _has_parts = False
     _first_step: Job | None = None  # of a later step
 
@@ -198,8 +202,14 @@ class Job:
         self._has_version = not isinstance(version, _DefaultVersion)
         self.include, self.exclude = _patterns("include", include), _patterns("exclude", exclude)
 
+        self._earlier_step = folder if isinstance(folder, Job) else None
         self._checkpoint_root = self._choose_checkpoints(checkpoint_dir, folder)
-        self._locate(client, folder)
+        try:
+            self._locate(client, folder)
+        except Error as e:
+            if not (self._checkpoint_root and temporary.helps(e)):
+                raise
+            self._locate(Client(client.settings.for_temporary_agent()), folder)
 
     def _choose_checkpoints(self, given: str | os.PathLike[str] | None, folder: object) -> str:
         if given is not None:
@@ -218,6 +228,35 @@ class Job:
         noun = kind.noun if kind else "file"
         agent = AgentJob(self._client, self._path, {"folder": self.folder}, first_folder, self.directory, noun)
         return CheckpointDir(self._checkpoint_root, self.name, agent, kind, self._hello().get("frames"))
+
+    def _has_checkpoints(self) -> bool:
+        if not self._checkpoint_root:
+            return False
+
+        from .checkpoints.version_folder import saved_versions
+
+        return bool(saved_versions(self._checkpoint_root, self.name))
+
+    def _restore(self, missing_inputs: bool = False, only_new_job: bool = False) -> None:
+        """Give the agent the results that the checkpoints of this step and of the earlier ones have."""
+        if not (checkpoints := self._checkpoints()):
+            return
+
+        from .checkpoints.restore import Restorer
+
+        if self._earlier_step:
+            with contextlib.suppress(NotFoundError):  # this step then has no inputs
+                self._earlier_step._restore(missing_inputs, only_new_job)
+
+        restorer = Restorer(checkpoints, self._hello(), self._has_version, self._prefix, self._done_after_trial)
+        with self._explaining():
+            restorer.restore(missing_inputs, only_new_job)
+
+    def _folder_of_inputs(self) -> str:
+        """Return what the stored key of an input has before its relative key."""
+        if earlier := self._earlier_step:
+            return f"results/{earlier.name}/{earlier._folder_of_inputs()}"
+        return self.folder and self.folder.removesuffix("/") + "/"
 
     def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
         self._client = client
@@ -239,8 +278,8 @@ class Job:
         return Directory.find(self._client, self.directory, create=True, files=self._files).bucket
 
     def _existing_bucket(self) -> str:
-        """Return `bucket` for a reader, which creates none."""
-        if "bucket" not in vars(self):
+        """Return `bucket` for a reader, which creates one only to restore checkpoints."""
+        if "bucket" not in vars(self) and not self._has_checkpoints():
             self.bucket = existing_bucket(self._client, self.directory, self._files)
         return self.bucket
 
@@ -259,6 +298,7 @@ class Job:
         timeout: float | None = ...,
         prefetch: bool = ...,
         limit: int | None = ...,
+        shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
@@ -274,6 +314,7 @@ class Job:
         timeout: float | None = ...,
         prefetch: bool = ...,
         limit: int | None = ...,
+        shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
@@ -291,6 +332,7 @@ class Job:
         timeout: float | None = ...,
         prefetch: bool = ...,
         limit: int | None = ...,
+        shard: tuple[int, int] | None = ...,
         max_outage: float | None = ...,
         errors: Literal["raise", "warn"] = ...,
     ) -> JobCounts: ...
@@ -307,6 +349,7 @@ class Job:
         timeout: float | None = None,
         prefetch: bool = True,
         limit: int | None = None,
+        shard: tuple[int, int] | None = None,
         max_outage: float | None = None,
         errors: Literal["raise", "warn"] = "raise",
     ) -> JobCounts:
@@ -328,6 +371,8 @@ class Job:
 
         With `prefetch=False`, no large object is fetched ahead, so `item.open()` transfers only what is read.
         `limit` makes a trial: it processes at most that many objects, keeps their results, and returns with work left.
+        `shard=(i, n)` processes and counts one of `n` disjoint parts of the objects, where `i` is from 0 to `n - 1`.
+        Machines without a common agent can thus share a job, and meet in its `checkpoint_dir`.
 
         An exception fails its object, after three attempts. A refusal, such as the status 429, 503 or 529, is no
         attempt, and the run slows down until those are rare. While all calls fail, the run pauses, and no object fails.
@@ -362,6 +407,8 @@ class Job:
             hello["timeout_ms"] = _milliseconds("timeout", timeout)
         if max_outage is not None:
             hello["max_outage_ms"] = _milliseconds("max_outage", max_outage)
+        if shard is not None:
+            hello["shard"] = _shard(shard)
         if limit is not None:
             limit = whole_number("limit", limit, 1, _MAX_LIMIT)
         hello["fingerprint"] = fingerprint(function)
@@ -373,6 +420,8 @@ class Job:
 
         workers = whole_number("workers", workers, 1, _MAX_WORKERS)
         target, kind = path("jobs", self.bucket, self.name, "work"), self._part_kind()
+        if self._has_checkpoints():
+            target += "?checkpoints=true"
         preparer = None if prepare is None else Preparer(prepare, prepare_workers)
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
         forget_caveats()
@@ -385,6 +434,7 @@ class Job:
         counts = _from_json(
             JobCounts, end.get("progress") or {}, stored=end.get("stored", 0), restored=end.get("restored", 0)
         )
+        self._done_after_trial = counts.done if limit else 0
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
@@ -498,7 +548,7 @@ class Job:
 
         Only results of the present inputs that this handle selects, and of the job's present version count. They
         come in the order of the keys, bucket by bucket. The stream resumes if an agent fails. Raises NotFoundError if
-        the job has never run.
+        the job has never run. With `checkpoint_dir`, it first restores the results that the agent lacks.
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
         With rows or frames, `partial` also gives the good ones of the objects in which others have failed or are left.
@@ -566,6 +616,7 @@ class Job:
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
+        self._restore(only_new_job=True)
         fields = self._request("GET", "")
         in_work = [
             JobWork(work["key"].removeprefix(self._prefix), work["bucket"], work["node"], work["running_ms"] / 1000)
@@ -597,6 +648,7 @@ class Job:
 
         body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
         if checkpoints := self._checkpoints():
+            self._restore(missing_inputs=True, only_new_job=True)
             return int(checkpoints.redo(body)["results"])
 
         try:
@@ -630,13 +682,11 @@ class Job:
     def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
         query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
-            if checkpoints := self._checkpoints():
-                checkpoints.before_reading()
+            self._restore(reading.missing_inputs)
             self._check_version()
             target = f"{self._path}/results"
-            counts = yield from read_results(
-                self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces
-            )
+            found = read_results(self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces)
+            counts = yield from self._with_gone(found) if reading.missing_inputs else found
 
         if reason := counts.get("scan_error"):
             note = "job %s: the scan has failed, so the results are for the files as last seen: %s"
@@ -662,6 +712,15 @@ class Job:
     def _refuse_checkpoints_of_files(self) -> None:
         if self._files and self._checkpoint_root:
             raise invalid("checkpoint_dir", "it also has the answers for other files: call redo with the keys")
+
+    def _with_gone(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
+        if not (checkpoints := self._checkpoints()):
+            return results
+
+        from .checkpoints.gone_results import GoneResults
+
+        gone = GoneResults(checkpoints, self._selection(), self.bucket, self._folder_of_inputs(), self._prefix)
+        return gone.merge(results)
 
     def _check_version(self) -> None:
         if not self._has_version:
@@ -734,6 +793,14 @@ def _keys(given: Any) -> list[str]:
         if not isinstance(key, str):
             raise invalid("keys", f"{key!r:.100} is not a key: give texts, such as those that results() yields")
     return keys
+
+
+def _shard(given: Any) -> Message:
+    if not isinstance(given, (tuple, list)) or len(given) != 2:
+        raise invalid("shard", f"{given!r:.100} is not a shard: give its index and the count, such as (0, 3)")
+
+    count = whole_number("shard", given[1], 1, _MAX_LIMIT)
+    return {"index": whole_number("shard", given[0], 0, count - 1), "count": count}
 
 
 def _milliseconds(field: str, seconds: Any) -> int:

@@ -42,6 +42,9 @@ def confirm(hello: Message, response: http.client.HTTPResponse) -> None:
         raise older_agent("rows")
     if "frames" in hello and not has_feature(response, "frames"):
         raise older_agent("fps")
+    for option in "shard", "restore":
+        if option in hello and not has_feature(response, option):
+            raise older_agent(option)
     if hello.get("no_prefetch") and not has_feature(response, "prefetch"):
         raise older_agent("prefetch")
     if "max_outage_ms" in hello and not has_feature(response, "outage"):

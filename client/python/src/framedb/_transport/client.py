@@ -17,7 +17,6 @@ from urllib.parse import quote, urlencode
 from .._errors import Error, OutcomeUnknownError, PermissionDeniedError, UnavailableError, invalid
 from .._fork import register
 from .._values import json_default
-from . import personal
 from .detour import STATE_ROUTE, Detour
 from .http import Agent, Body, NoResponseError, Response
 from .settings import Address, Settings, is_local_socket
@@ -256,7 +255,7 @@ class Client:
             self._probe(agent)
         except Error:
             # A pickled client may have come to another machine, where the socket has another path.
-            address = dataclasses.replace(agent.address, socket=personal.start())
+            address = Address.of_own_agent(agent.address.is_temporary)
             if address != agent.address:
                 self._configured = [Agent(address, self.settings)]
 

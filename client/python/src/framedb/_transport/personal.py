@@ -16,7 +16,7 @@ def start() -> str:
     """Return the socket of the personal agent, which is ready then. Raises UnavailableError with the reason."""
     import subprocess
 
-    program = _find_program()
+    program = find_program()
     try:
         done = subprocess.run([program, "agent", "start"], stdin=subprocess.DEVNULL, capture_output=True, check=False)
     except OSError as e:
@@ -40,7 +40,7 @@ def check_owner(connection: socket.socket) -> None:
         raise ConnectionError(f"the socket belongs to the user {uid}")
 
 
-def _find_program() -> str:
+def find_program() -> str:
     """Prefer the program that came with this package, because its environment need not be in PATH."""
     import shutil
 

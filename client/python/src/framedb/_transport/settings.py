@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from urllib.parse import urlsplit
 
 from .._errors import invalid
-from . import personal
+from . import personal, temporary
 
 _SOCKETS = ("/run/framedb/agent.sock", "/var/lib/framedb/agent.sock")
 _TCP = "127.0.0.1:5000"
@@ -27,6 +27,13 @@ class Address:
     port: int = 0
     tls: bool = False
     is_personal: bool = False
+    is_temporary: bool = False
+
+    @classmethod
+    def of_own_agent(cls, is_temporary: bool) -> Address:
+        """Start the personal or the temporary agent, unless it runs."""
+        path = temporary.start() if is_temporary else personal.start()
+        return cls(socket=path, is_personal=True, is_temporary=is_temporary)
 
     @classmethod
     def parse(cls, text: str, tls: bool = False) -> Address:
@@ -82,9 +89,12 @@ class Settings:
             return replace(self, addresses=named, defaults=0)
         return self._with_personal(password="")
 
-    def _with_personal(self, password: str) -> Settings:
+    def for_temporary_agent(self) -> Settings:
+        return self._with_personal(password="", is_temporary=True)
+
+    def _with_personal(self, password: str, is_temporary: bool = False) -> Settings:
         """Start the personal agent. The secrets that the environment names are those of another deployment."""
-        address = Address(socket=personal.start(), is_personal=True)
+        address = Address.of_own_agent(is_temporary)
         return replace(self, addresses=(address,), defaults=0, ca_file="", token_file="", password=password)
 
     def has_default_retry_for(self) -> bool:

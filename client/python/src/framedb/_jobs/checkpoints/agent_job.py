@@ -78,6 +78,11 @@ class AgentJob:
             return lambda key: os.path.lexists(f"{self.directory}/{key}")
         return lambda key: bool(listing().get(bytes.fromhex(name_of(key))))
 
+    def select(self, selection: Message, keys: list[str]) -> list[str]:
+        """Return those of some stored keys that would be inputs."""
+        query = {**self._query(), **selection, "among": keys}
+        return [item["key"] for item, _ in read_items(self.client, f"{self.route}/results", query)]
+
     def awaits_earlier_steps(self) -> bool:
         """Report whether some files have not reached the job, so that nobody knows which answers they could take."""
         if not self.scope["folder"].startswith("results/"):

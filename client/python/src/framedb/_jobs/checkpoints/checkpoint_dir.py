@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from ..._errors import NotFoundError
 from ..inputs.parts import PartKind
 from ..run import Run
 from ..wire import Message
@@ -18,7 +19,7 @@ from .file_sync import FileSync
 from .part_checkpoints import PartCheckpoints
 from .part_sync import PartSync
 from .segments import ANSWERS, CANCELLED, list_segments
-from .version_folder import VersionFolder, explaining
+from .version_folder import VersionFolder, explaining, saved_versions
 
 
 @dataclass(frozen=True)
@@ -71,8 +72,13 @@ class CheckpointDir:
     def remove(self) -> Any:
         """Do the work of `Job.remove`. It deletes only segments, and the folders that are empty then."""
         with explaining():
-            self._sync(self.agent.version()).folder.prepare()
-            changed = self.agent.request("DELETE", "")
+            try:
+                self._sync(self.agent.version()).folder.prepare()
+                changed = self.agent.request("DELETE", "")
+            except NotFoundError as e:
+                if e.field != "name" or not saved_versions(self.root, self.job):
+                    raise
+                changed = {"results": 0}  # the job has run only on other agents
 
             folders = [folder for folder in Path(self.root, self.job).glob("version-*") if folder.is_dir()]
             for folder in folders:

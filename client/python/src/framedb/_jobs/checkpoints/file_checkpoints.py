@@ -39,10 +39,11 @@ class FileCheckpoints:
         if not calls:
             return None
 
+        key = self.calls.relative(item["key"])
         with explaining():
-            found = self.index.find(calls, self.calls.relative(item["key"]))
+            found = self.index.find(calls, key)
         if found:
-            self._expect(item, found[0], None)
+            self._expect(item, found[0], None if found[0].key == key else found[1])
         return found
 
     def add(self, item: Message, data: Rows) -> str:
@@ -64,14 +65,17 @@ class FileCheckpoints:
     def confirm(self, stored: Message) -> None:
         """Follow the agent's message `stored`. It does not wait."""
         name = stored["item"]["bucket"], stored["item"]["key"]
+        key = self.calls.relative(name[1])
         with self._lock:
             if name not in self._unconfirmed or self._unconfirmed[name][0].label() != stored["answer"]:
                 return
             checkpoint, data = self._unconfirmed.pop(name)
-            self.restored += data is None
+            is_taken = checkpoint.key != key
+            self.restored += data is None or is_taken
 
-        if data is not None:
-            self.writer.add((checkpoint._asdict(), data))
+        if data is not None:  # another file's answer is copied, so that it is also found when this file is gone
+            copy = {"key": key, "taken": time.time_ns() // 10**6} if is_taken else {}
+            self.writer.add((checkpoint._asdict() | copy, data))
 
     def may_lack_results(self) -> bool:
         """Report whether the agent may have stored a result that was not confirmed, as after a lost connection."""

@@ -333,6 +333,10 @@ class Answers:
             self._has_split_rows = True
         return True
 
+    def has_earlier(self) -> bool:
+        """Report whether any earlier answer was loaded."""
+        return bool(self._earlier.reads)
+
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""
         return self._states[part.index] == _SUSPECT

@@ -9,7 +9,7 @@ from array import array
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ..._errors import Error
 from ..rows import Rows
@@ -48,6 +48,13 @@ def explaining() -> Iterator[None]:
         raise
     except OSError as e:
         raise unusable(e) from e
+
+
+def saved_versions(root: str, job: str) -> list[str]:
+    """Return the versions of a job that have checkpoints."""
+    with explaining():
+        folders = [folder for folder in Path(root, job).glob("version-*") if folder.is_dir()]
+        return sorted(unquote(one.name.removeprefix("version-")) for one in folders if list_segments(one, ANSWERS))
 
 
 class VersionFolder:

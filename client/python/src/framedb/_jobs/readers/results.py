@@ -73,7 +73,7 @@ def read_results(
 def read_items(client: Client, target: str, fields: Message) -> Iterator[tuple[Message, bytes]]:
     """Yield the items of one request, which does not resume."""
     try:
-        yield from _items(client, f"{target}?{urlencode(fields)}", lambda: None, {})
+        yield from _items(client, f"{target}?{urlencode(fields, doseq=True)}", lambda: None, {})
     except _InterruptedError as e:
         raise final_error(e.error, uncertain=False) from None
 

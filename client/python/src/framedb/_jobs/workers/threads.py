@@ -44,7 +44,7 @@ def work(run: Run) -> Message:
     reserve_descriptors(workers, run.connections, run.connections * run.max_open if run.preparer else 0)
 
     with (
-        refusing_children(run.target),
+        refusing_children(run.target.partition("?")[0]),
         contextlib.closing(Bell()) as bell,
         Signals(bell.writer, can_time_out=workers == 1 and run.has_timeout) as signals,
         run.checkpoints.writer if run.checkpoints else contextlib.nullcontext(),  # it syncs before SIGTERM takes effect

@@ -1,0 +1,87 @@
+"""The results for files that are gone, which `missing_inputs=True` takes from a checkpoint directory.
+
+No agent stores them, because nobody can confirm their inputs.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Generator, Iterator
+from urllib.parse import quote
+
+from ..readers.result_rows import Result
+from ..rows import Rows
+from ..wire import Message
+from .block_index import BlockIndex
+from .checkpoint import Checkpoint
+from .checkpoint_dir import CheckpointDir
+from .layouts import is_layout, newest_results
+from .segments import ANSWERS, PIECE
+from .version_folder import Index, VersionFolder, explaining
+
+_QUERY_BYTES = 32 << 10  # for the keys of one request
+
+
+class GoneResults:
+    """An input's stored key is `folder` and its relative key. Readers see it without `prefix`."""
+
+    def __init__(self, directory: CheckpointDir, selection: Message, bucket: str, folder: str, prefix: str) -> None:
+        self._directory, self._selection = directory, selection
+        self._bucket, self._folder, self._shown = bucket, folder, folder.removeprefix(prefix)
+
+    def merge(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
+        """Add to an agent's results. The directory decides for its keys, since the agent's may be old or cancelled."""
+        with contextlib.closing(results), explaining():
+            folder = VersionFolder(self._directory.root, self._directory.job, self._directory.agent.version())
+            keys, found = self._of_parts(folder) if self._directory.kind else self._of_files(folder)
+            own = ((self._bucket, self._shown + key, form, b"".join(data.pieces(PIECE))) for key, form, data in found)
+            waiting = next(own, None)
+
+            while True:
+                try:
+                    result = next(results)
+                except StopIteration as end:
+                    yield from [waiting] if waiting else []
+                    yield from own
+                    return dict(end.value)
+
+                while waiting and waiting[1] < result[1]:
+                    yield waiting
+                    waiting = next(own, None)
+                if result[1].removeprefix(self._shown) not in keys:
+                    yield result
+
+    def _of_parts(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
+        index, is_present = BlockIndex(folder), self._directory.agent.presence()
+        layouts = (found.block for found in index.all_blocks() if is_layout(found.block))
+
+        keys = self._select(sorted({layout.key for layout in layouts if not is_present(layout.key)}))
+        return keys, newest_results(index, keys.__contains__)
+
+    def _of_files(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
+        is_present, newest = self._directory.agent.presence(), dict[str, tuple[int, str]]()
+        for _, record in folder.records(ANSWERS):
+            if (found := Checkpoint.of(record.head)) and not is_present(found.key):
+                taken = record.head.get("taken")
+                this = (taken if isinstance(taken, int) else found.time), found.call
+                newest[found.key] = max(this, newest.get(found.key, this))
+
+        def read() -> Iterator[tuple[str, str, Rows]]:
+            index = Index(folder)
+            for key in sorted(keys):
+                if answer := index.find({newest[key][1]}, key):
+                    yield key, answer[0].content_type, answer[1]
+
+        keys = self._select(sorted(newest))
+        return keys, read()
+
+    def _select(self, keys: list[str]) -> set[str]:
+        """Ask the agent, because only that knows the patterns' rules."""
+        selected: set[str] = set()
+        count = max(_QUERY_BYTES // max((len(quote(f"&among={self._folder}{key}", "")) for key in keys), default=1), 1)
+
+        for start in range(0, len(keys), count):
+            page = [self._folder + key for key in keys[start : start + count]]
+            inputs = self._directory.agent.select(self._selection, page)
+            selected.update(key.removeprefix(self._folder) for key in inputs)
+        return selected & set(keys)

@@ -1,0 +1,127 @@
+"""The jobs and the oracle of test_checkpoint_model.py. As a program, it is a worker that kills itself."""
+
+from __future__ import annotations
+
+import json
+import os
+import random
+import sys
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+import framedb
+
+CHAINS = (("files", "files-next"), ("rows", "rows-next"))
+STEPS = (*CHAINS[0], *CHAINS[1])
+USES = ("key", "number", "source")
+
+Place = tuple[str, int]
+"""A relative key, and a row's number or 0."""
+
+
+def open_jobs(db: framedb.FrameDB, project: str, root: str, versions: dict[str, str]) -> dict[str, framedb.Job]:
+    jobs: dict[str, framedb.Job] = {}
+    for (first, later), include, rows in zip(CHAINS, ("*.txt", "*.jsonl"), (False, True), strict=True):
+        jobs[first] = db.job(project, first, version=versions[first], include=include, rows=rows, checkpoint_dir=root)
+        jobs[later] = db.job(jobs[first], later, version=versions[later], rows=rows)
+    return jobs
+
+
+class Function:
+    """Each answer says who has computed it from what, so it can be checked at any later time. No two are equal."""
+
+    def __init__(self, step: str, version: str, run: int, uses: list[str], before_call: Callable[[int], None]) -> None:
+        self._about = {"step": step, "version": version, "run": run, "uses": uses}
+        self._uses, self._before_call, self._random = uses, before_call, random.Random(run)
+        self.calls: list[None] = []
+
+    def __call__(self, given: Any) -> Any:
+        if isinstance(given, list):
+            return list(map(self, given))
+
+        self.calls.append(None)
+        self._before_call(len(self.calls))
+
+        is_row = isinstance(given, framedb.JobRow)
+        readers = {
+            "key": lambda: given.key,
+            "number": lambda: given.number if is_row else 0,
+            "source": lambda: given.source.text().strip(),
+        }
+        saw = {use: readers[use]() for use in self._uses if self._random.random() < 0.6}
+        saw["content"] = given["text"] if is_row else given.text().strip()
+
+        answer = json.dumps({**self._about, "saw": saw, "nonce": self._random.getrandbits(48)})
+        return {"text": answer} if is_row else answer
+
+
+class Input(NamedTuple):
+    """All that a call may depend on. `occurrence` tells the equal rows of a table apart."""
+
+    step: str
+    version: str
+    key: str
+    number: int
+    content: str
+    occurrence: int
+    source: str
+
+    @property
+    def is_row(self) -> bool:
+        return self.step in CHAINS[1]
+
+
+def describe(step: str, version: str, contents: dict[Place, str], files: dict[str, str]) -> dict[Place, Input]:
+    inputs, seen = {}, Counter[tuple[str, str]]()
+    for (key, number), content in sorted(contents.items()):
+        seen[key, content] += 1
+        inputs[key, number] = Input(step, version, key, number, content, seen[key, content], files[key].strip())
+    return inputs
+
+
+def check_answer(given: Input, answer: str) -> None:
+    """Fail unless a fresh call of the answer's function would see the same."""
+    fields = json.loads(answer)
+    got = {"step": fields["step"], "version": fields["version"], **fields["saw"]}
+    assert got == {name: getattr(given, name) for name in got}, f"{given} has the wrong answer {answer}"
+
+
+@dataclass
+class Ledger:
+    """What one checkpoint directory surely has. It may have more, such as the answers of a killed worker."""
+
+    saved: set[tuple[Input, str]] = field(default_factory=set)
+    cancelled: set[str] = field(default_factory=set)
+    doubtful: set[str] = field(default_factory=set)
+    """The answers that a redo may have cancelled."""
+
+    def merge(self, other: Ledger) -> None:
+        self.saved |= other.saved
+        self.cancelled |= other.cancelled
+        self.doubtful |= other.doubtful
+
+    def answer_for(self, wanted: Input, others: Iterable[Input], keys: Iterable[str]) -> str | None:
+        """Return an answer that saves an input's call. `others` are the step's inputs, and `keys` the folder's."""
+        has_rival = any(other.content == wanted.content and other.key != wanted.key for other in others)
+
+        for had, answer in self.saved:
+            names = ["step", "version", "content", "occurrence", *json.loads(answer)["uses"]]
+            if wanted.is_row and (had.key in keys or has_rival):
+                names.append("key")
+            if answer not in self.doubtful and all(getattr(had, name) == getattr(wanted, name) for name in names):
+                return answer
+        return None
+
+
+def work_until_killed(addr: str, place: list[Any], function: list[Any], last_call: int, signal: int) -> None:
+    def before_call(count: int) -> None:
+        if count == last_call:
+            os.kill(os.getpid(), signal)
+
+    open_jobs(framedb.connect(addr), *place)[function[0]].run(Function(*function, before_call))
+
+
+if __name__ == "__main__":
+    work_until_killed(*json.loads(sys.argv[1]))

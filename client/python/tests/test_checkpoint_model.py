@@ -1,0 +1,325 @@
+"""A seeded model of checkpoint directories: no answer is wrong or cancelled, and no saved call is repeated.
+
+FRAMEDB_TEST_SOAK, such as 30m, runs further seeds for that long. FRAMEDB_TEST_SEED gives the first.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import json
+import logging
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import checkpoint_model
+import pytest
+from agents import eventually, program
+from checkpoint_model import CHAINS, STEPS, USES, Function, Input, Ledger, Place, check_answer, describe, open_jobs
+
+import framedb
+
+NAMES = ("a", "b", "c", "sub/a", "sub/é d")
+WORDS = ("ant", "bee", "cat", "dog", "eel", "fox", "gnu", "large")
+PADDING = " " * (1 << 20)  # such a file does not come with its item
+
+
+class Machine:
+    """A personal agent whose data goes with it."""
+
+    def __init__(self) -> None:
+        pipe = subprocess.PIPE
+        self._process = subprocess.Popen([program(), "agent", "temporary"], stdin=pipe, stdout=pipe, text=True)
+        self.addr = "unix://" + self._process.stdout.readline().strip()
+        self.db = framedb.connect(self.addr, retry_for=120)
+
+    def close(self) -> None:
+        self.db.close()
+        self._process.communicate(timeout=120)
+
+
+class Model:
+    """The first of the machines and the first of the directories are in use. Each `do_` method is an operation."""
+
+    def __init__(self, seed: int, home: Path) -> None:
+        self.random, self.project = random.Random(seed), home / "project"
+        self.machines = [Machine(), Machine()]
+        self.directories = [(home / name, Ledger()) for name in ("ours", "theirs")]
+        self.versions = dict.fromkeys(STEPS, "1")
+        self.uses = {step: self.some_uses() for step in STEPS}
+
+        self.files: dict[str, str] = {}
+        self.history: list[tuple[str, str]] = []
+        self.seen: set[tuple[Input, str]] = set()
+        self.runs, self.chain = itertools.count(), CHAINS[0]
+        self.log: list[str] = []
+
+        (self.project / "sub").mkdir(parents=True)
+        (self.project / "README").touch()  # without any file that stays, the folder looks like a missing mount
+        for name, suffix in itertools.product(NAMES[:3], (".txt", ".jsonl")):
+            self.write(name + suffix, self.some_text(suffix))
+
+    def close(self) -> None:
+        for machine in self.machines:
+            machine.close()
+
+    def play(self, rounds: int) -> None:
+        """Do each operation in each round, on either chain. Most are followed by a run."""
+        operations = [name for name in dir(self) if name.startswith("do_")] * rounds
+        self.random.shuffle(operations)
+
+        for name in operations:
+            self.chain = self.random.choice(CHAINS)
+            self.log.append(f"{name} {self.chain[0]}")
+            getattr(self, name)()
+            if self.random.random() < 0.6:
+                self.run_chain()
+
+    # The files.
+
+    def some_uses(self) -> list[str]:
+        return [use for use in USES if self.random.random() < 0.25]
+
+    def some_text(self, key: str) -> str:
+        if key.endswith(".txt"):
+            return self.random.choice(WORDS).replace("large", "large" + PADDING)
+        return "".join(f'{{"text": "{word}"}}\n' for word in self.random.choices(WORDS, k=self.random.randint(1, 4)))
+
+    def keys(self) -> list[str]:
+        return sorted(key for key in self.files if key.endswith(".txt") == (self.chain == CHAINS[0]))
+
+    def some_key(self) -> str:
+        return self.random.choice(self.keys())
+
+    def write(self, key: str, text: str) -> None:
+        self.log.append(f"  write {key} {text.strip()!r}")
+        self.files[key] = text
+        self.history.append((key, text))
+        (self.project / key).write_text(text)
+
+    def do_edit(self) -> None:
+        key = self.some_key()
+        lines = self.files[key].splitlines(keepends=True)[:5]
+        lines[self.random.randrange(len(lines))] = self.some_text(key)
+        self.write(key, "".join(lines))
+
+    def do_cut(self) -> None:
+        key = self.some_key()
+        lines = self.files[key].splitlines(keepends=True)
+        self.write(key, "".join(self.random.sample(lines, self.random.randint(1, len(lines)))))
+
+    def do_put_back(self) -> None:
+        self.write(*self.random.choice(self.history))
+
+    def do_copy(self) -> None:
+        key = self.some_key()
+        self.write(self.random.choice(NAMES) + Path(key).suffix, self.files[key])
+
+    def do_rename(self) -> None:
+        old = self.some_key()
+        new = self.random.choice(NAMES) + Path(old).suffix
+        self.log.append(f"  {old} to {new}")
+        self.files[new] = self.files.pop(old)
+        (self.project / old).rename(self.project / new)
+
+    def do_delete(self) -> None:
+        if len(self.keys()) > 2:
+            key = self.some_key()
+            self.log.append(f"  {key}")
+            del self.files[key]
+            (self.project / key).unlink()
+
+    # The program and its places.
+
+    def do_change_version(self) -> None:
+        step = self.random.choice(self.chain)
+        self.versions[step] = "2" if self.versions[step] == "1" else "1"
+
+    def do_change_function(self) -> None:
+        self.uses[self.random.choice(self.chain)] = self.some_uses()
+
+    def do_switch_agent(self) -> None:
+        self.machines.reverse()
+
+    def do_discard_agent(self) -> None:
+        self.machines.pop(0).close()
+        self.machines.insert(0, Machine())
+
+    def do_switch_directory(self) -> None:
+        self.directories.reverse()
+
+    def do_merge_directories(self) -> None:
+        (ours, ledger), (theirs, other) = self.directories
+        if theirs.exists():
+            shutil.copytree(theirs, ours, dirs_exist_ok=True)
+            ledger.merge(other)
+
+    @property
+    def ledger(self) -> Ledger:
+        return self.directories[0][1]
+
+    def place(self) -> list[Any]:
+        return [str(self.project), str(self.directories[0][0]), self.versions]
+
+    def job(self, step: str) -> framedb.Job:
+        return open_jobs(self.machines[0].db, *self.place())[step]
+
+    # The runs.
+
+    def next_function(self, step: str) -> list[Any]:
+        arguments = [step, self.versions[step], next(self.runs), self.uses[step]]
+        self.log.append(f"  run {arguments}")
+        return arguments
+
+    def run_step(self, step: str, before_call: Callable[[int], None] = lambda _: None, **options: Any) -> None:
+        self.job(step).run(Function(*self.next_function(step), before_call), **options)
+
+    def run_chain(self) -> None:
+        contents = self.first_contents()
+        for step in self.chain:
+            arguments = self.next_function(step)
+            function = Function(*arguments, lambda _: None)
+            self.job(step).run(function, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}]))
+
+            inputs, contents = self.read(step, contents)
+            assert contents.keys() == inputs.keys(), "a run has left an input"
+
+            called = {place: answer for place, answer in contents.items() if json.loads(answer)["run"] == arguments[2]}
+            assert len(set(called.values())) == len(function.calls), "a call's answer is not among the results"
+            self.check_unsaved(inputs, list(called), "has had another call")
+            self.ledger.saved |= {(inputs[place], answer) for place, answer in contents.items()}
+
+    def do_run_a_part(self) -> None:
+        self.run_step(self.chain[0], **self.random.choice([{"limit": 1}, {"shard": (0, 2)}, {"shard": (1, 2)}]))
+        self.do_read()
+
+    def do_change_file_during_call(self) -> None:
+        def change(count: int) -> None:
+            if count == 1:
+                self.write(key, text)
+
+        step, key = self.prepare_calls()
+        text = self.some_text(key)
+        with contextlib.suppress(framedb.JobFailedError):  # the call seems to have rewritten its file
+            self.run_step(step, change)
+
+    def do_kill_worker(self) -> None:
+        step, _ = self.prepare_calls()
+        number = self.random.choice([signal.SIGKILL, signal.SIGTERM])
+        arguments = [self.machines[0].addr, self.place(), self.next_function(step), self.random.randint(1, 2), number]
+        command = [sys.executable, checkpoint_model.__file__, json.dumps(arguments)]
+
+        done = subprocess.run(command, capture_output=True, text=True, timeout=120)
+        assert done.returncode in (0, -number, 128 + number), done.stderr
+        eventually(lambda: not self.job(step).status().workers, "the worker does not leave")
+        self.job(step).retry()
+
+    def prepare_calls(self) -> tuple[str, str]:
+        """Return a step and a key that needs a call in it."""
+        step, key = self.random.choice(self.chain), self.some_key()
+        word = f"new {next(self.runs)}"
+        if key.endswith(".txt"):
+            self.write(key, word + self.random.choice(["", PADDING]))
+        else:
+            self.write(key, 2 * f'{{"text": "{word}"}}\n' + self.some_text(key))
+
+        if step != self.chain[0]:
+            self.run_step(self.chain[0])
+        return step, key
+
+    def do_redo(self) -> None:
+        self.run_chain()
+        step, is_all = self.random.choice(self.chain), self.random.random() < 0.3
+        inputs, answers = self.read(self.chain[0], self.first_contents())
+        if step != self.chain[0]:
+            inputs, answers = self.read(step, answers)
+
+        keys = self.keys() if is_all else [self.some_key()]
+        self.log.append(f"  redo {step} {is_all or keys}")
+        self.job(step).redo(None if is_all else keys, all=is_all)
+
+        contents = {given.content for given in inputs.values() if given.key in keys}
+        self.ledger.cancelled |= {answer for (key, _), answer in answers.items() if key in keys}
+        for given, answer in self.seen:
+            is_near = is_all or given.key in keys or given.content in contents
+            if is_near and (given.step, given.version) == (step, self.versions[step]):
+                self.ledger.doubtful.add(answer)
+
+    # The readers.
+
+    def do_read(self) -> None:
+        contents = self.first_contents()
+        for step in self.chain:
+            inputs, contents = self.read(step, contents)
+            self.check_unsaved(inputs, sorted(inputs.keys() - contents.keys()), "was not restored")
+
+    def do_read_on_a_new_agent(self) -> None:
+        self.do_discard_agent()
+        self.do_read()
+
+    def first_contents(self) -> dict[Place, str]:
+        if self.chain == CHAINS[0]:
+            return {(key, 0): self.files[key].strip() for key in self.keys()}
+
+        tables = {key: self.files[key].splitlines() for key in self.keys()}
+        return {(key, n): json.loads(line)["text"] for key, lines in tables.items() for n, line in enumerate(lines)}
+
+    def read(self, step: str, contents: dict[Place, str]) -> tuple[dict[Place, Input], dict[Place, str]]:
+        """Return a step's inputs, and its answers after checking each."""
+        job, version, results = self.job(step), self.versions[step], []
+        with contextlib.suppress(framedb.NotFoundError):
+            results, version = list(job.results(partial=True)), job.status().version
+
+        if step in CHAINS[0]:
+            answers = {(key, 0): answer for key, answer in results}
+        else:
+            answers = {(key, row["row"]): row["value"]["text"] for key, rows in results for row in rows}
+
+        inputs = describe(step, version, contents, self.files)
+        for place, answer in answers.items():
+            check_answer(inputs[place], answer)
+            assert answer not in self.ledger.cancelled, f"{inputs[place]} has the cancelled answer {answer}"
+            self.seen.add((inputs[place], answer))
+
+        assert len({(key, answer) for (key, _), answer in answers.items()}) == len(answers), "rows share an answer"
+        return inputs, answers
+
+    def check_unsaved(self, inputs: dict[Place, Input], places: list[Place], fault: str) -> None:
+        for place in places:
+            saved = self.ledger.answer_for(inputs[place], inputs.values(), self.files)
+            assert not saved, f"{inputs[place]} {fault}, although the directory has {saved}"
+
+
+def seconds_of(duration: str) -> int:
+    assert re.fullmatch(r"(\d+[hms])*", duration), "give FRAMEDB_TEST_SOAK a duration such as 30m"
+    return sum(int(count) * 60 ** "smh".index(unit) for count, unit in re.findall(r"(\d+)(.)", duration))
+
+
+@pytest.mark.slow
+def test_checkpoints_give_right_answers_and_save_their_calls(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    caplog.set_level(logging.ERROR, "framedb")
+    soak = seconds_of(os.environ.get("FRAMEDB_TEST_SOAK", ""))
+    first = int(os.environ.get("FRAMEDB_TEST_SEED", random.randrange(10**9) if soak else 1))
+    end = time.monotonic() + soak
+
+    for seed in itertools.count(first):
+        print(f"FRAMEDB_TEST_SEED={seed}", flush=True)
+        with contextlib.closing(Model(seed, tmp_path / str(seed))) as model:
+            try:
+                model.play(rounds=4 if soak else 1)
+            except BaseException:
+                print(*model.log, sep="\n")
+                raise
+
+        shutil.rmtree(tmp_path / str(seed))
+        if time.monotonic() >= end:
+            return

@@ -1,0 +1,121 @@
+"""A reader with `checkpoint_dir` restores the results first, and makes no call."""
+
+from __future__ import annotations
+
+import functools
+import shutil
+import threading
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from jobs import Folder
+from numbered import Numbered, answer
+from test_checkpoint_dir import calls_of, forget, text
+
+import framedb
+
+Handle = Callable[..., framedb.Job]
+
+
+@pytest.fixture
+def handle(db: framedb.FrameDB, folder: Folder, tmp_path: Path) -> Handle:
+    return functools.partial(db.job, folder.path, folder.name, checkpoint_dir=tmp_path / "checkpoints")
+
+
+def values(job: framedb.Job, **options: Any) -> list[Any]:
+    return [value for _, value in job.results(**options)]
+
+
+@pytest.mark.parametrize("inputs", ["files", "rows", "frames"], indirect=True)
+def test_reader_restores_whole_and_partial_results(inputs: Numbered, handle: Handle) -> None:
+    inputs.fill(6, objects=3)
+    inputs.job = handle(**inputs._job_options)
+    inputs.run(answer, limit=3)
+    forget(inputs.job)
+
+    with pytest.raises(framedb.NotFoundError, match="no checkpoint"):
+        values(handle(fps=7))
+    assert inputs.answers() == [0, 1, 2]
+    assert (inputs.job.status().failed, calls_of(inputs.job, answer)) == (0, 3)
+
+    whole = list(inputs.job.results())
+    forget(inputs.job)
+    for key, _ in whole[0], whole[-1]:
+        inputs.folder.objects.delete(key)
+    assert (list(inputs.job.results()), list(inputs.job.results(missing_inputs=True))) == (whole[1:-1], whole)
+
+
+def test_reader_restores_a_chain_step_by_step(db: framedb.FrameDB, folder: Folder, handle: Handle) -> None:
+    folder.fill(3)
+    step = db.job(handle(), f"{folder.name}-next")
+    handle().run(text)
+    step.run(lambda item: item.text() + item.source.text())
+    whole = list(step.results())
+
+    forget(step, handle())
+    folder.objects.delete(f"{folder.name}/001")
+    assert (values(step), list(step.results(missing_inputs=True))) == (["000000", "002002"], whole)
+
+
+def test_reader_changes_no_version(folder: Folder, handle: Handle) -> None:
+    folder.fill(1)
+    handle(version="org/a").run(lambda _: "a")
+    forget(handle())
+    assert values(handle()) == ["a"]
+
+    handle(version="b").run(lambda _: "b")
+    assert (values(handle(version="org/a")), handle().status().version) == (["b"], "b")
+
+    forget(handle())
+    for options, error in ({}, framedb.ConflictError), ({"version": "c"}, framedb.NotFoundError):
+        with pytest.raises(error, match=r"\['b', 'org/a'\]"):
+            values(handle(**options))
+    assert values(handle(version="org/a")) == ["a"]
+
+
+def test_reader_of_missing_inputs_takes_the_newest_content(folder: Folder, handle: Handle, tmp_path: Path) -> None:
+    for files in {"a": b"old", "b": b"b", "c": b"c"}, {"a": b"new"}, {"b": b"old"}:
+        folder.put(files)
+        handle().run(text)
+    for name in "ab":
+        folder.objects.delete(f"{folder.name}/{name}")
+
+    # Another copy of the directory cancels an answer that this agent has.
+    shutil.copytree(tmp_path / "checkpoints", tmp_path / "earlier")
+    handle().redo(f"{folder.name}/c")
+    assert values(handle(checkpoint_dir=tmp_path / "earlier")) == ["c"]
+    folder.objects.delete(f"{folder.name}/c")
+    assert values(handle(), missing_inputs=True) == ["new", "old"]
+
+    forget(handle())
+    assert values(handle(exclude="a"), missing_inputs=True) == ["old"]
+
+
+def test_reader_waits_for_no_worker(folder: Folder, handle: Handle) -> None:
+    began, may_end = threading.Event(), threading.Event()
+    folder.fill(2)
+    handle().run(text, limit=1)
+
+    with ThreadPoolExecutor() as pool:
+        running = pool.submit(handle().run, lambda _: began.set() or may_end.wait(120))
+        assert began.wait(120)
+        found = values(handle())
+        may_end.set()
+    assert (found, running.result().done) == (["000"], 2)
+
+
+def test_status_redo_and_remove_work_on_a_new_agent(folder: Folder, handle: Handle, tmp_path: Path) -> None:
+    folder.fill(2)
+    handle().run(text)
+    forget(handle())
+    assert handle().status().done == 2
+
+    forget(handle())
+    assert (handle().redo(f"{folder.name}/000"), calls_of(handle())) == (1, 1)
+
+    handle(version="2").run(text)
+    forget(handle())
+    assert (handle().remove(), list((tmp_path / "checkpoints").iterdir())) == (0, [])
