@@ -140,6 +140,34 @@ def test_file_keeps_the_failures_and_saved_rows_of_others(local: framedb.FrameDB
     assert names == ["a", "b", "a"]
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("rows", [False, True])
+def test_file_cancels_only_its_own_checkpoints(local: framedb.FrameDB, rows: Any, tmp_path: Path) -> None:
+    def first(source: str, version: int = 1) -> Any:
+        return local.job(source, "first", rows=rows, version=version, checkpoint_dir=tmp_path / "checkpoints")
+
+    def calls(job: framedb.Job) -> list[str]:
+        def answer(given: Any) -> Any:
+            names.append(given.key)
+            return dict(given) if rows else given.text()
+
+        names: list[str] = []
+        job.run(answer)
+        return names
+
+    assert len(calls(first("."))) == len(calls(local.job(first("."), "next", rows=rows))) == 4
+
+    first("./a.csv").redo(all=True)
+    local.job(first("./a.csv"), "next", rows=rows).redo(all=True)
+    assert calls(first(".")) == calls(local.job(first("."), "next", rows=rows)) == ["a.csv"]
+
+    assert len(calls(first(".", 2))) == 4
+    assert first("./b.csv", 2).remove() == 1
+    assert calls(first(".", 2)) == ["b.csv"]
+    first(".").retry(version=1)
+    assert calls(first(".")) == ["b.csv"]
+
+
 def test_reader_warns_of_a_failed_scan(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:
     job = local.job(".", "size")
     job.run(lambda item: item.size)

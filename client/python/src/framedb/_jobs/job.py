@@ -226,7 +226,7 @@ class Job:
         first_folder = first_key((self._first_step or self).folder.rstrip("/") + "/")
         kind = self._part_kind()
         noun = kind.noun if kind else "file"
-        agent = AgentJob(self._client, self._path, {"folder": self.folder}, first_folder, self.directory, noun)
+        agent = AgentJob(self._client, self._path, self._scope(), first_folder, self.directory, noun)
         return CheckpointDir(self._checkpoint_root, self.name, agent, kind, self._hello().get("frames"))
 
     def _has_checkpoints(self) -> bool:
@@ -643,8 +643,6 @@ class Job:
         """
         if (keys is None) != bool(all):
             raise invalid("keys", "give either the keys of the inputs, or all=True")
-        if all:
-            self._refuse_checkpoints_of_files()
 
         body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
         if checkpoints := self._checkpoints():
@@ -674,8 +672,9 @@ class Job:
 
         A job on a file or a pattern deletes only what belongs to its files.
         """
-        self._refuse_checkpoints_of_files()
         if checkpoints := self._checkpoints():
+            if self._files:  # only the agent knows which files those are
+                self._restore(missing_inputs=True, only_new_job=True)
             return int(checkpoints.remove()["results"])
         return int(self._request("DELETE", "")["results"])
 
@@ -708,10 +707,6 @@ class Job:
             if self._has_parts:
                 note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
-
-    def _refuse_checkpoints_of_files(self) -> None:
-        if self._files and self._checkpoint_root:
-            raise invalid("checkpoint_dir", "it also has the answers for other files: call redo with the keys")
 
     def _with_gone(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
         if not (checkpoints := self._checkpoints()):

@@ -66,7 +66,15 @@ class AgentJob:
 
     def presence(self) -> Callable[[str], bool]:
         """Return a function that reports whether the unfiltered first folder has a relative key."""
+        if self.directory:
+            return lambda key: os.path.lexists(f"{self.directory}/{key}")
+        return self._listed()
 
+    def coverage(self) -> Callable[[str], bool]:
+        """Return a function that reports whether a relative key lies within the job's file or pattern, if any."""
+        return self._listed() if "files" in self.scope else lambda _: True
+
+    def _listed(self) -> Callable[[str], bool]:
         @functools.cache
         def listing() -> HashTable:
             keys, query = HashTable("B"), {**self._query(), "of": "sources", "scan": "true"}
@@ -74,8 +82,6 @@ class AgentJob:
                 keys.set(bytes.fromhex(name_of(item["key"].removeprefix(self.first_folder))), 1)
             return keys
 
-        if self.directory:
-            return lambda key: os.path.lexists(f"{self.directory}/{key}")
         return lambda key: bool(listing().get(bytes.fromhex(name_of(key))))
 
     def select(self, selection: Message, keys: list[str]) -> list[str]:

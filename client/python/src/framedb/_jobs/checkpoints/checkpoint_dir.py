@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 from ..._errors import NotFoundError
 from ..inputs.parts import PartKind
@@ -71,6 +72,9 @@ class CheckpointDir:
 
     def remove(self) -> Any:
         """Do the work of `Job.remove`. It deletes only segments, and the folders that are empty then."""
+        if "files" in self.agent.scope:
+            return self._remove_files()
+
         with explaining():
             try:
                 self._sync(self.agent.version()).folder.prepare()
@@ -88,6 +92,18 @@ class CheckpointDir:
         for folder in (*folders, Path(self.root, self.job)):
             with contextlib.suppress(OSError):
                 folder.rmdir()
+        return changed
+
+    def _remove_files(self) -> Any:
+        """Cancel their answers in each version, because the segments also have those of other files."""
+        with explaining():
+            self._sync(self.agent.version()).folder.prepare()
+            folders = (folder for folder in Path(self.root, self.job).glob("version-*") if folder.is_dir())
+            plans = [self._sync(unquote(folder.name.removeprefix("version-"))).plan_redo(None) for folder in folders]
+
+            changed = self.agent.request("DELETE", "")
+            for cancel in plans:
+                cancel()
         return changed
 
     def _sync(self, version: str) -> FileSync | PartSync:

@@ -64,7 +64,8 @@ class FileSync:
             if found := self._calls.of_result(item):
                 yield found.id
 
+        covers = self._agent.coverage()
         for _, record in self.folder.records(ANSWERS):
             found = Checkpoint.of(record.head)
-            if found and (takes_all or found.key in own or found.call in matching):
+            if found and ((takes_all and covers(found.key)) or found.key in own or found.call in matching):
                 yield found.id

@@ -142,7 +142,8 @@ class PartSync:
                 yield from (line for line in group.lines() if line.block.key != group.key)
 
         takes_all = keys is None and self._agent.awaits_earlier_steps()
-        blocks = (found for found in self._index.all_blocks() if takes_all or found.block.key in own)
+        takes = self._agent.coverage() if takes_all else own.__contains__
+        blocks = (found for found in self._index.all_blocks() if takes(found.block.key))
         yield from self._index.lines(found for found in blocks if not is_layout(found.block))
 
     def _spares_for(self, fields: Message, spares: SpareAnswers) -> Iterator[Line]:
