@@ -24,7 +24,7 @@ func (a *agent) startActors(context.Context) error {
 		Storage: actors.Storage{
 			Driver: a.storage, External: external.New(), InPod: a.inPod.storageDriver(), Database: database{a.space}, Backups: a.backups,
 		},
-		Objects: sweeper{a.objects, a.clocks}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
+		Objects: sweeper{a.objects, a.clocks, a.isIdle}, Counts: &instance.Counts{Registerer: a.metrics, Counters: a.counters, SumGroupMetrics: a.cfg.SumGroupMetrics}, Ingest: a.ingest.intake.Actor, Record: a.record, Move: a.mover.Run,
 		Leader: a.isLeader, Alive: a.alive, Answers: a.responds,
 		SpecVersions: specs{a}.Versions, MayTakeOver: a.store.MayTakeOver,
 		AllKeepAddress:   func() bool { return a.features().Allows(feature.Address) },

@@ -10,7 +10,7 @@ import (
 // monitorBuckets starts the slow check, the upkeep of links, and the search for findings of buckets.
 func (a *agent) monitorBuckets(context.Context) error {
 	a.bucketMonitor = buckets.NewMonitor(a.buckets, a.metrics, a.log)
-	a.unsaved = &unsavedResults{node: a.node, view: a.store.View, catalogs: a.objects.WithCatalog, backups: a.backups}
+	a.unsaved = &unsavedResults{buckets: a.buckets, node: a.node, view: a.store.View, catalogs: a.objects.WithCatalog, backups: a.backups}
 
 	ctx, cancel := context.WithCancel(context.Background())
 	done := a.background("bucket monitor", func() error {

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/framedb/framedb/actors/sweep"
@@ -17,9 +18,14 @@ func (a *agent) locator() pool.Locator {
 
 // openObjects creates the pool, which opens each instance on first use.
 func (a *agent) openObjects(context.Context) error {
+	maxOpen := 0
+	if a.cfg.Personal {
+		maxOpen = math.MaxInt // each directory is an instance, and holds no connection to a server
+	}
+
 	a.objects = pool.New(pool.Config{
 		Locator: a.locator(), BucketOf: a.buckets.BucketOf, Embedded: a.sqliteFiles.At, ObserveObject: a.damaged.ObserveObject,
-		Sentinels: a.sentinels, Logger: a.log,
+		Sentinels: a.sentinels, Logger: a.log, MaxOpen: maxOpen,
 		// Keep stores open between sweeps, so that each sweep resumes where the last one ended.
 		IdleFor: 2 * sweep.DefaultEvery,
 	})

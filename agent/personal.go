@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/idledirs"
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
@@ -56,6 +57,33 @@ func (a *agent) exitWhenIdle(context.Context) error {
 		return wait(stop, done)
 	})
 	return nil
+}
+
+// watchIdleDirectories returns nil unless this is a personal agent.
+func (a *agent) watchIdleDirectories() *idledirs.Tracker {
+	if !a.cfg.Personal {
+		return nil
+	}
+
+	tracker := &idledirs.Tracker{Files: &a.sqliteFiles, Logger: a.log}
+	tracker.Instances = func() []*wire.PersistentInstance { return a.store.View().PersistentInstances() }
+
+	ctx, cancel := context.WithCancel(context.Background())
+	done := a.background("idle directories", func() error {
+		tracker.Run(ctx)
+		return nil
+	})
+
+	a.lifecycle.started("idle directories", func(stop context.Context) error {
+		cancel()
+		return wait(stop, done)
+	})
+	return tracker
+}
+
+func (a *agent) isIdle(id wire.FrameDBID) bool {
+	p, found := a.store.View().Persistent(id)
+	return found && a.buckets.IsIdle(p)
 }
 
 // damagedLog is an error of raftstore.Open.

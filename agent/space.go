@@ -34,6 +34,8 @@ const (
 	nearlyFull = 90
 	// An instance is reported as full with less room than minRoom.
 	minRoom = 1 << 20
+	// An idle instance is not measured again if it had this much room.
+	ampleRoom = 64 << 20
 )
 
 // spaceMonitor tells the persistent instances on this node's disk how much they may write, and
@@ -49,7 +51,9 @@ type spaceMonitor struct {
 	// local is true for the process driver. On Kubernetes, an instance outside the agent's pod has TiKV's volumes.
 	local  bool
 	meters sync.Map // of meterKey to *tikv.Meter
-	log    *slog.Logger
+	// hadRoom says for each instance whether its last measurement has found ampleRoom.
+	hadRoom sync.Map
+	log     *slog.Logger
 	// trims reports whether recordings keep an instance nearly full, which has its own finding.
 	trims func(wire.FrameDBID) bool
 
@@ -109,6 +113,9 @@ func (s *spaceMonitor) measureAll(ctx context.Context) {
 		if p.Status.Owner != s.node || !findings.Answers(p) {
 			continue
 		}
+		if hadRoom, _ := s.hadRoom.Load(p.ID); hadRoom == true && s.buckets.IsIdle(p) && buckets.Limit(p) == 0 {
+			continue
+		}
 		if p.Bodies != nil {
 			queries.Go(func() (err error) {
 				ofBuckets[i], err = s.measureBucket(ctx, p)
@@ -148,6 +155,7 @@ func (s *spaceMonitor) measure(ctx context.Context, p *wire.PersistentInstance) 
 	if err != nil {
 		return found, err
 	}
+	s.hadRoom.Store(p.ID, room >= ampleRoom)
 	if room < minRoom {
 		found = append(found, wire.Finding{Grade: wire.GradeWrong, Check: findings.Disk, Node: s.node, Storage: p.ID,
 			What:   fmt.Sprintf("persistent instance %s refuses puts: the disk of node %s is full, apart from storage_min_free", p.ID, s.node),

@@ -47,6 +47,7 @@ func (d database) Prepare(ctx context.Context, at sqlstore.Server) error {
 type sweeper struct {
 	pool   *pool.Pool
 	clocks *clocks.Watch
+	isIdle func(wire.FrameDBID) bool
 }
 
 var (
@@ -59,6 +60,10 @@ func (s sweeper) Sweep(ctx context.Context, id wire.FrameDBID) (objects.Swept, e
 }
 
 func (s sweeper) SweepQuickly(ctx context.Context, id wire.FrameDBID) (objects.Swept, error) {
+	if s.isIdle(id) {
+		return objects.Swept{}, nil
+	}
+
 	ages := objects.DefaultSweepAges()
 	ages.Quick = true
 	return s.sweep(ctx, id, ages)

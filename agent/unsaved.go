@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -33,6 +34,7 @@ type unsavedResults struct {
 	view     func() *state.View
 	catalogs bodies.Catalogs
 	backups  *backups
+	buckets  *buckets.Service
 
 	mu       sync.Mutex
 	verdicts map[wire.FrameDBID]backupVerdict // guarded by mu; replaced, never changed
@@ -61,7 +63,7 @@ func (u *unsavedResults) look(ctx context.Context, now time.Time) {
 
 	verdicts := map[wire.FrameDBID]backupVerdict{}
 	for _, p := range u.view().PersistentInstances() {
-		if !u.needsBackups(p) {
+		if _, hasMany := before[p.ID]; !u.needsBackups(p) || (!hasMany && u.buckets.IsIdle(p)) {
 			continue
 		}
 

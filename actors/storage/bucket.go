@@ -14,6 +14,12 @@ func (w *worker) isBucket(row *wire.PersistentInstance) bool {
 	return row.Bodies != nil && w.cfg.Buckets != nil
 }
 
+// isIdle reports whether a round may be left out, because it would only open the database.
+func (w *worker) isIdle() bool {
+	row, _, isOwned := w.owned(w.cfg.Store.View())
+	return isOwned && w.cfg.Record.past.Prepared == row.Generation && w.cfg.Buckets.IsIdle(row)
+}
+
 func (w *worker) prepare(ctx context.Context, in *Input, at sqlstore.Server) error {
 	row := &in.Row
 	if row.Status.Adoption == wire.AdoptionRebuilding {

@@ -36,6 +36,10 @@ type worker struct {
 
 // round observes, plans and acts once. The caller must hold the instance's round.Turn.
 func (w *worker) round(ctx context.Context) round.Outcome {
+	if w.isIdle() {
+		return round.Outcome{Ready: true}
+	}
+
 	held, release, err := w.cfg.Lease.Hold(ctx)
 	if err != nil {
 		return round.Outcome{Err: err, Untold: err}

@@ -32,7 +32,7 @@ func (s *Service) Links() *links.Service {
 func (s *Service) newLinks() *links.Service {
 	return links.New(links.Config{
 		Node: s.cfg.Node, View: s.cfg.View, Origins: s.cfg.Origins, Catalogs: s.cfg.Catalogs, Logger: s.cfg.Logger,
-		Send: s.sendTo, Cached: s.cachedLinked, AddrFlag: s.cfg.AddrFlag, Alive: s.cfg.Alive, Raft: s.cfg.Raft,
+		Send: s.sendTo, Cached: s.cachedLinked, AddrFlag: s.cfg.AddrFlag, Alive: s.cfg.Alive, Raft: s.cfg.Raft, IsIdle: s.IsIdle,
 	})
 }
 

@@ -114,6 +114,9 @@ func (m *Monitor) owned() (list []*wire.PersistentInstance) {
 // Step advances the slow check of each bucket.
 func (m *Monitor) Step(ctx context.Context, elapsed time.Duration) {
 	for _, p := range m.owned() {
+		if m.service.IsIdle(p) {
+			continue
+		}
 		if !findings.Answers(p) || m.service.ProbeBucket(ctx, p) != nil {
 			continue // that has a finding of its own
 		}
@@ -152,6 +155,10 @@ func (m *Monitor) Look(ctx context.Context) {
 	damaged := map[wire.FrameDBID][]objects.Key{}
 	for _, p := range m.owned() {
 		damaged[p.ID] = before[p.ID] // a database that does not answer has repaired nothing
+		if m.service.IsIdle(p) {
+			continue
+		}
+
 		if keys, err := m.marked(ctx, p); err == nil {
 			damaged[p.ID] = keys
 		}

@@ -122,6 +122,10 @@ func (d *Dir) ownerCure() string {
 // recheckDatabases reads all pages of the databases that a former agent, or this one long ago, found damaged.
 func (s *Service) recheckDatabases(ctx context.Context) {
 	for _, p := range s.cfg.View().PersistentInstances() {
+		if s.IsIdle(p) && !s.hasDamagedDatabase(p) {
+			continue
+		}
+
 		dir := s.Dir(p)
 		note, isNoted := s.damagedDatabases.noteOf(p)
 		if isNoted && dir != nil {

@@ -42,6 +42,8 @@ type Config struct {
 	ReceiptsDir string
 	// AddrFlag ends each command that an error of a link or of a database advises.
 	AddrFlag string
+	// IsIdle reports whether periodic work may skip a bucket. Nil skips none.
+	IsIdle func(*wire.PersistentInstance) bool
 	// Stores may be nil.
 	Stores *Stores
 	// Password is the deployment's password, the default of an external database.
@@ -125,6 +127,11 @@ func (s *Service) Close() {
 	s.peers.CloseIdleConnections()
 	s.cfg.Stores.close()
 	s.links.Close()
+}
+
+// IsIdle is that of Config. s may be nil.
+func (s *Service) IsIdle(p *wire.PersistentInstance) bool {
+	return s != nil && s.cfg.IsIdle != nil && s.cfg.IsIdle(p)
 }
 
 // Passwords returns what an agent must prove to read or write a bucket's files: that it can open

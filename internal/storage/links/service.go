@@ -40,6 +40,8 @@ type Config struct {
 	Cached func(ctx context.Context, bucket wire.FrameDBID, info objects.Info, changed int64) *os.File
 	// AddrFlag ends each command that an error advises.
 	AddrFlag string
+	// IsIdle reports whether the upkeep may skip a bucket. Nil skips none.
+	IsIdle func(*wire.PersistentInstance) bool
 	// StallLimit is how long one call to an origin may take. The default leaves a NAS the time to wake its disks.
 	StallLimit time.Duration
 	Logger     *slog.Logger // nil is silent

@@ -70,7 +70,7 @@ func (u *upkeep) look(ctx context.Context) {
 	u.standBy(ctx)
 
 	for _, p := range u.cfg.View().PersistentInstances() {
-		if p.Bodies == nil || !findings.Answers(p) {
+		if p.Bodies == nil || !findings.Answers(p) || (u.cfg.IsIdle != nil && u.cfg.IsIdle(p)) {
 			continue
 		}
 

@@ -8,13 +8,14 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"time"
 )
 
 // maxIdleReaders is how many connections for reads stay open. Each has a cache; see readerSettings.
 const maxIdleReaders = 8
 
 // file is an open database. It has one connection that writes, and one for each read in progress.
-// The writer stays open, because the close of the last connection checkpoints and deletes the WAL.
+// The writer stays open until Suspend, because the close of the last connection checkpoints and deletes the WAL.
 type file struct {
 	path   string
 	space  *space
@@ -29,10 +30,16 @@ type file struct {
 	isClosed bool       // guarded by mu
 	idle     []*session // guarded by mu
 	damage   error      // guarded by mu
+
+	// These serve Suspend, and are guarded by mu. A suspended file has no connections.
+	userCount            int
+	wasUsed, isSuspended bool
+	changedAt            time.Time
+	resumeErr            error
 }
 
 func openFile(path string) (*file, error) {
-	f := &file{path: path}
+	f := &file{path: path, changedAt: time.Now()}
 
 	var err error
 	if f.space, err = openSpace(path); err != nil {
@@ -57,18 +64,39 @@ func (f *file) isInPlace() bool {
 	return err == nil && os.SameFile(now, f.space.opened)
 }
 
-// enter keeps the file open until leave. It returns false if the file is being closed.
-func (f *file) enter() bool {
+// errGone says that a file is being closed, or that its path leads to another one.
+var errGone = errors.New("the database is closed")
+
+// enter keeps the file open until leave.
+//
+// Errors: errGone, or SQLite's for a file that cannot be resumed.
+func (f *file) enter() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 
-	if !f.isClosed {
-		f.users.Add(1)
+	if f.isClosed {
+		return errGone
 	}
-	return !f.isClosed
+	if f.isSuspended {
+		f.resumeErr = f.resumeLocked()
+	}
+	if f.resumeErr != nil {
+		return f.resumeErr
+	}
+
+	f.users.Add(1)
+	f.userCount++
+	f.wasUsed = true
+	return nil
 }
 
-func (f *file) leave() { f.users.Done() }
+func (f *file) leave() {
+	f.mu.Lock()
+	f.userCount--
+	f.mu.Unlock()
+
+	f.users.Done()
+}
 
 func (f *file) close() (err error) {
 	f.mu.Lock()
@@ -78,10 +106,19 @@ func (f *file) close() (err error) {
 	f.endChecks()
 	f.users.Wait()
 
+	if !f.isSuspended {
+		err = f.closeSessions()
+	}
+	return errors.Join(err, f.space.close())
+}
+
+// closeSessions requires that the file has no users.
+func (f *file) closeSessions() (err error) {
 	for _, reader := range f.idle {
 		err = errors.Join(err, reader.close())
 	}
-	return errors.Join(err, f.writer.session.close(), f.space.close())
+	f.idle = nil
+	return errors.Join(err, f.writer.session.close())
 }
 
 // borrowReader returns a connection that only the caller uses, until returnReader.

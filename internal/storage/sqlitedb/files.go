@@ -136,8 +136,10 @@ func (s *slot) closeLocked() error {
 
 // enter returns the open file, which stays open until the caller leaves it.
 func (s *slot) enter() (*file, error) {
-	if f := s.open.Load(); f != nil && f.enter() {
-		return f, nil
+	if f := s.open.Load(); f != nil {
+		if err := f.enter(); err != errGone {
+			return f, f.explain(err)
+		}
 	}
 	if err := s.failure.Load(); err != nil {
 		return nil, *err

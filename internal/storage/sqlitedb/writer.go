@@ -168,6 +168,7 @@ func (t *transaction) Commit() error {
 
 	t.mustRun("RELEASE member")
 	t.w.batch.hasChanges = true
+	t.w.file.noteChange()
 	return t.end()
 }
 
