@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 )
 
@@ -155,7 +156,7 @@ func realPath(path string) string {
 // JobOn returns the job of this name on a directory. The keys of its items, results and failures are
 // relative to the directory. JobOptions.Folder must stay empty.
 func (c *Client) JobOn(dir wire.Directory, name wire.JobName) *Job {
-	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder, files: dir.Files}
+	return &Job{client: c, bucket: dir.Bucket, name: name, directory: dir.Folder, files: dir.Files, source: glob.Pattern(dir.Files).In(dir.Path)}
 }
 
 // SelectsFile reports whether a file with this path below the job's directory would be an input, by the last run of

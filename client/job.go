@@ -30,8 +30,8 @@ type Job struct {
 	directory string
 	// earlier precedes the folder for a later step: it is "results/NAME/" for each step before it, the nearest first.
 	earlier string
-	// files is wire.Directory.Files.
-	files string
+	// files is wire.Directory.Files, and source the path that commands take for the job.
+	files, source string
 }
 
 // Job returns the job of this name in a bucket, or in a set of buckets. Its first run creates it.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"go/scanner"
@@ -9,6 +10,9 @@ import (
 	"reflect"
 	"runtime"
 	"strings"
+
+	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/shell"
 )
 
 // fingerprintOf returns what tells whether a function has changed between two runs, or "" if nothing does.
@@ -81,6 +85,7 @@ func bodyAt(source []byte, line int) string {
 func (r *jobRun) warnOfChange(kept int64) {
 	if !r.hasChanged.Swap(true) {
 		r.warn(fmt.Sprintf("the function has changed under the same version, and the results so far are kept (%d): "+
-			"to compute them again, give a new version, or run framedb job redo %s %s --all", kept, r.job.bucket, r.job.name))
+			"to compute them again, give a new version, or run framedb job redo %s %s --all%s",
+			kept, shell.Quote(cmp.Or(r.job.source, string(r.job.bucket))), r.job.name, personal.AddrFlag(r.job.client.cfg.isPersonal())))
 	}
 }

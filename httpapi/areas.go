@@ -29,6 +29,7 @@ import (
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -77,6 +78,7 @@ func newSharedDeps(cfg *Config) (s sharedDeps, err error) {
 		Node: cfg.Node, Tokens: cfg.Tokens.inner(), PageHosts: cfg.PageHosts, AuditFile: cfg.AuditFile, Members: cfg.Members,
 		Ready: cfg.Ready, Logger: cfg.Logger, Registerer: cfg.Registerer, Passwords: cfg.passwords,
 		Deployment: func() string { return cfg.Store.Deployment() }, Freshen: s.control.Freshen,
+		Advice:  personal.Advice(cfg.Agent.IsPersonal),
 		Answers: s.answers, MaxStreams: min(maxStreams, int64(cfg.connections())/2), Stopping: s.stopping,
 	})
 	return s, err

@@ -3164,6 +3164,7 @@ components:
       properties:
         node: {$ref: '#/components/schemas/NodeName'}
         version: {type: string}
+        personal: {type: boolean, description: whether this is a user's personal agent}
         tokens: {type: boolean, description: whether the agent asks for API tokens; without them everybody is an admin}
         name: {type: string, description: the token's name}
         role: {type: string, enum: [consumer, reader, writer, admin]}

@@ -101,7 +101,7 @@ func (a *app) run(f action) func(*cobra.Command, []string) error {
 		}
 		s := &session{app: a, cmd: cmd, client: c, out: cmd.OutOrStdout()}
 		defer s.close()
-		return f(ctx, s, args)
+		return a.addressError(f(ctx, s, args))
 	}
 }
 
@@ -156,7 +156,7 @@ func (s *session) result(v any, err error, tables func()) error {
 // printLine prints v as one line with -o json, and the formatted text otherwise.
 func (s *session) printLine(v any, format string, args ...any) error {
 	if !s.json() {
-		_, err := fmt.Fprintf(s.out, format+"\n", args...)
+		_, err := fmt.Fprintf(s.out, s.advice(format)+"\n", args...)
 		return err
 	}
 	e := json.NewEncoder(s.out)
@@ -166,7 +166,7 @@ func (s *session) printLine(v any, format string, args ...any) error {
 
 // note prints a line to stderr.
 func (s *session) note(format string, args ...any) {
-	fmt.Fprintf(s.cmd.ErrOrStderr(), format+"\n", args...)
+	fmt.Fprintln(s.cmd.ErrOrStderr(), s.advice(fmt.Sprintf(format, args...)))
 }
 
 // readInput reads at most limit bytes from a file, or from stdin if name is "-".

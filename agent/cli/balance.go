@@ -107,7 +107,7 @@ func (s *session) makeMoves(ctx context.Context, moves []wire.Move) error {
 func (s *session) printMoves(moves []wire.Move, verb string) {
 	if len(moves) == 0 {
 		fmt.Fprintln(s.out, "no placed source needs to move")
-		fmt.Fprintln(s.out, "A drained node gets none until framedb node drain NODE --undo.")
+		fmt.Fprintln(s.out, s.advice("A drained node gets none until framedb node drain NODE --undo."))
 		return
 	}
 

@@ -65,7 +65,7 @@ func (s *session) bucketTable(all []wire.Bucket) {
 			copies = fmt.Sprint(b.Copies)
 		}
 
-		t.row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, bucketState(b))
+		t.row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, s.advice(bucketState(b)))
 	}
 	t.flush()
 	s.linkTable(all)

@@ -53,7 +53,7 @@ func (s *session) bucketReport(r wire.BucketCheck) {
 	}
 	rest := func(total int64, named int, what string) {
 		if more := total - int64(named); more > 0 {
-			line("%d more %s", more, what)
+			line("%d more %s", more, s.advice(what))
 		}
 	}
 

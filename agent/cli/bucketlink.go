@@ -232,7 +232,7 @@ func (s *session) scanLinks(ctx context.Context, bucket wire.FrameDBID, scan wir
 
 			fmt.Fprintln(s.out, printable(summary(link)))
 			for _, left := range link.Scan.LeftOut {
-				fmt.Fprintln(s.out, printable(describeLeftOut(&link, set, left)))
+				fmt.Fprintln(s.out, printable(s.advice(describeLeftOut(&link, set, left))))
 			}
 		}
 	}))
@@ -300,7 +300,7 @@ func (s *session) linkTable(buckets []wire.Bucket) {
 		if link.Shared {
 			node += ", shared"
 		}
-		t.row(nameOfLink(link), link.Origin, node, files, bytes, ended, joinSet(": ", string(link.State), link.Reason))
+		t.row(nameOfLink(link), link.Origin, node, files, bytes, ended, joinSet(": ", string(link.State), s.advice(link.Reason)))
 	}
 	t.flush()
 

@@ -65,7 +65,7 @@ func (s *session) awaitRebuilt(ctx context.Context, adopted wire.AdoptedBucket, 
 // bucketLine returns a function that prints one line about a bucket.
 func (s *session) bucketLine(name wire.FrameDBID) func(format string, args ...any) {
 	return func(format string, args ...any) {
-		fmt.Fprintf(s.out, "%s: %s\n", name, printable(fmt.Sprintf(format, args...)))
+		fmt.Fprintf(s.out, "%s: %s\n", name, printable(fmt.Sprintf(s.advice(format), args...)))
 	}
 }
 

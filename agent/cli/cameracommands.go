@@ -100,7 +100,7 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 			fmt.Fprintln(s.out, joinSet(" ", string(c.Source), "is streaming", c.Status.Size, ifSet(c.Status.FPS, "at "+rateCell(c)+" fps"), "on", string(c.Status.Node)))
 			s.printRecord(c)
 		} else if waited <= 0 {
-			fmt.Fprintf(s.out, "an agent is connecting to %s: see framedb camera list\n", c.Source)
+			fmt.Fprintf(s.out, s.advice("an agent is connecting to %s: see framedb camera list\n"), c.Source)
 		}
 		s.printNotes(c, ifSet(recordFails, c.Status.RecordTrouble))
 	})
@@ -127,7 +127,7 @@ func (s *session) printRecord(c *wire.Camera) {
 	case c.Record.URL == "" || state == wire.CameraStreaming:
 		fmt.Fprintln(s.out, "it is", recordCell(c.Record))
 	case state == wire.CameraConnecting:
-		fmt.Fprintln(s.out, "an agent is connecting to its record URL: see framedb camera list")
+		fmt.Fprintln(s.out, s.advice("an agent is connecting to its record URL: see framedb camera list"))
 	}
 }
 

@@ -102,7 +102,7 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 	}
 	t.row("Phase", c.Status.Phase)
 	if c.Status.Reason != "" {
-		t.row("Reason", c.Status.Reason)
+		t.row("Reason", s.advice(c.Status.Reason))
 	}
 	t.row("Members", fmt.Sprintf("%s of %d ready, quorum %d", readyMembers(c), c.Replicas, c.Quorum))
 	if c.AcrossNodes {

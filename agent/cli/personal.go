@@ -40,6 +40,26 @@ func (a *app) usesPersonal() bool {
 	return strings.TrimSpace(cmp.Or(a.chosenAddr, a.namedAddr())) == client.PersonalAddr
 }
 
+// advice makes the commands in a message reach the personal agent, if this command uses it.
+func (a *app) advice(text string) string { return personal.Advice(a.usesPersonal()).Address(text) }
+
+// addressedError is an error whose text has passed app.advice.
+type addressedError struct {
+	error
+	text string
+}
+
+func (e addressedError) Error() string { return e.text }
+func (e addressedError) Unwrap() error { return e.error }
+
+// addressError leaves the causes of a job's failures alone, because they are the output of the user's program.
+func (a *app) addressError(err error) error {
+	if _, hasCauses := errors.AsType[*client.JobFailedError](err); err == nil || hasCauses || !a.usesPersonal() {
+		return err
+	}
+	return addressedError{err, a.advice(err.Error())}
+}
+
 // startPersonal starts the personal agent if the command uses it. The client would start it too, but
 // would not offer it this program, which may be newer.
 func (a *app) startPersonal(ctx context.Context) error {
@@ -97,6 +117,8 @@ func (s *session) openPage(ctx context.Context, noBrowser bool) error {
 	}
 	if err := startBrowser(forBrowser); err != nil {
 		s.note("no browser was opened, because %v: open the address yourself", err)
+	} else if forBrowser != page {
+		s.note("if your browser cannot read the file that it gets, as with Ubuntu's snaps, paste this address into it")
 	}
 	return nil
 }

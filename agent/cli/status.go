@@ -179,7 +179,7 @@ func (s *session) printFindings(st *statusReport, heading string, list []wire.Fi
 	for _, kind := range findings.ByKind(list, &st.Status) {
 		for i, f := range kind {
 			if i == findingsOfAKind && !st.unfolded {
-				fmt.Fprintf(s.out, "  and %d more of this kind; see framedb status --all\n", len(kind)-i)
+				fmt.Fprintf(s.out, s.advice("  and %d more of this kind; see framedb status --all\n"), len(kind)-i)
 				break
 			}
 			fmt.Fprintf(s.out, "  %s\n    → %s\n", f.What, findings.Advice(&f))
@@ -207,7 +207,7 @@ func (s *session) memberTable(st *statusReport) {
 
 func (s *session) noteMore(n int, command string) {
 	if more := n - statusRows; more > 0 {
-		fmt.Fprintf(s.out, "and %d more; see %s\n", more, command)
+		fmt.Fprintf(s.out, "and %d more; see %s\n", more, s.advice(command))
 	}
 }
 

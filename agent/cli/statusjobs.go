@@ -42,7 +42,7 @@ func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJo
 func (s *session) printStatusJobs(jobs statusJobs) {
 	switch {
 	case jobs.areLate:
-		fmt.Fprintln(s.out, "\nthe jobs take longer to count; see framedb job list")
+		fmt.Fprintln(s.out, s.advice("\nthe jobs take longer to count; see framedb job list"))
 	case len(jobs.list) > 0:
 		fmt.Fprintln(s.out)
 		s.jobTable(worstFirst(jobs.list, jobUrgency)...)
@@ -50,7 +50,7 @@ func (s *session) printStatusJobs(jobs statusJobs) {
 	}
 
 	if len(jobs.unreachable) > 0 {
-		fmt.Fprintf(s.out, "\nthe jobs of %s cannot be counted; see framedb job list %s\n", join(jobs.unreachable), jobs.unreachable[0])
+		fmt.Fprintf(s.out, s.advice("\nthe jobs of %s cannot be counted; see framedb job list %s\n"), join(jobs.unreachable), jobs.unreachable[0])
 	}
 }
 

@@ -28,7 +28,7 @@ func (s *session) storageTable(all []wire.PersistentInstance) {
 	t := newTable(s.out, "STORAGE", "NODE TAG", "PHASE", "ENGINE", "READY", "SIZE", "URL", "OWNER", "REASON")
 	for i := range all {
 		p := &all[i]
-		t.row(p.ID, p.NodeTag, p.Status.Phase, p.Status.Engine, readyServers(p), sizeOf(p), p.Status.URL, p.Status.Owner, p.Status.Reason)
+		t.row(p.ID, p.NodeTag, p.Status.Phase, p.Status.Engine, readyServers(p), sizeOf(p), p.Status.URL, p.Status.Owner, s.advice(p.Status.Reason))
 	}
 	t.flush()
 }
@@ -100,7 +100,7 @@ func (s *session) printStorage(p *wire.PersistentInstance) {
 	t.row("Node tag", p.NodeTag)
 	t.row("Phase", p.Status.Phase)
 	if p.Status.Reason != "" {
-		t.row("Reason", p.Status.Reason)
+		t.row("Reason", s.advice(p.Status.Reason))
 	}
 	t.row("Engine", engineLine(&p.Status))
 	t.row("URL", p.Status.URL)

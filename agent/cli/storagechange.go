@@ -260,8 +260,8 @@ func (s *session) updateStorage(ctx context.Context, verb, id string, u wire.Upd
 	}
 
 	if p.Bodies != nil && u.StorageSize != nil {
-		fmt.Fprintf(s.cmd.ErrOrStderr(), "warning: %s is a bucket, so this sets only the size of its database's volumes on Kubernetes. "+
-			"To limit its objects, run framedb bucket update %[1]s --size %s\n", id, *u.StorageSize)
+		s.note("warning: %s is a bucket, so this sets only the size of its database's volumes on Kubernetes. "+
+			"To limit its objects, run framedb bucket update %[1]s --size %s", id, *u.StorageSize)
 	}
 	return s.printStored(ctx, verb, p, wait)
 }

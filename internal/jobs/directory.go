@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -51,7 +52,7 @@ func (s *Service) scanDirectory(ctx context.Context, job *storedJob) (problem st
 
 	for _, link := range statuses {
 		if link.State == wire.LinkUnavailable {
-			return link.Reason, nil
+			return personal.Advice(s.cfg.IsPersonal).Address(link.Reason), nil
 		}
 		for _, left := range link.Scan.LeftOut {
 			if left.Reason == wire.LeftOutUnreadable && left.Count > left.Unselected {

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 // Worker is the connection of a worker, after its upgrade.
@@ -46,7 +47,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	defer context.AfterFunc(s.ctx, cancel)()
 
 	session.Run(ctx, session.Config{
-		Conn: w.Conn, In: w.In, Node: s.cfg.Node,
+		Conn: w.Conn, In: w.In, Node: s.cfg.Node, Advice: personal.Advice(s.cfg.IsPersonal),
 		Open:    func(hello *jobwire.Hello) (session.Job, error) { return s.open(w, hello) },
 		Crashed: func(reason any) { s.logCrash(w.Job, reason) },
 	})

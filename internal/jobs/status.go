@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 // storedJob is a job as its buckets have it.
@@ -150,6 +151,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	active = cmp.Or(active, &notes.JobActivity{})
 
 	d, job := &stored.definition, active.Job
+	job.Paused = personal.Advice(s.cfg.IsPersonal).Address(job.Paused)
 	isCounted := active.HasCounts && job.Version == d.Version && len(stored.unreachable) == 0
 	job.Bucket, job.Name, job.Folder, job.Include, job.Version = stored.Bucket, stored.Name, d.Folder, d.Include, d.Version
 	job.Files, job.Kind, job.Exclude = d.Files, d.Kind, d.Exclude

@@ -22,6 +22,7 @@ const maxDownloads = 4
 const (
 	headerMissing       = "Framedb-Job-Missing"        // inputs that are left or have failed
 	headerMissingInputs = "Framedb-Job-Missing-Inputs" // results whose files are gone
+	headerUnscanned     = "Framedb-Job-Unscanned"      // "true" if the scan of the directory has failed
 	headerEscaped       = "Framedb-Job-Escaped"        // cells that have got an apostrophe
 )
 
@@ -53,6 +54,7 @@ func (s *Service) resultsCSV(c *gin.Context, query url.Values, wanted jobs.Resul
 				c.Header("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": string(id.Name) + ".csv"}))
 				c.Header(headerMissing, strconv.FormatInt(summary.Left, 10))
 				c.Header(headerMissingInputs, strconv.FormatInt(summary.MissingInputs, 10))
+				c.Header(headerUnscanned, strconv.FormatBool(summary.ScanError != ""))
 				c.Header(headerEscaped, strconv.Itoa(summary.Escaped))
 			})
 		})

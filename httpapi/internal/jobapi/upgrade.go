@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 // linkProtocol is the value of the header Upgrade between agents.
@@ -41,6 +42,7 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 	if c.Query("checkpoints") != "true" { // such a worker keeps its answers, whatever becomes of the results
 		warning = cmp.Or(s.jobs.FindResultsElsewhere(c.Request.Context(), id, scopeOf(c)), s.warningFor(id.Bucket))
 	}
+	warning = personal.Advice(s.cfg.IsPersonal).Address(warning)
 
 	defer web.WatchBusyPeer(c.Request)()
 	return s.upgrade(c, jobwire.Protocol, warning, func(conn net.Conn, in *bufio.Reader) {

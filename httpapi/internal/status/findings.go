@@ -69,7 +69,9 @@ func (s *Service) Findings(c *gin.Context) (web.Reply, error) {
 
 // addressed makes the commands of findings reach this agent. It changes the list.
 func (s *Service) addressed(list []wire.Finding) []wire.Finding {
+	advice := personal.Advice(s.cfg.IsPersonal)
 	for i, f := range list {
+		list[i].What, list[i].Remedy = advice.Address(f.What), advice.Address(f.Remedy)
 		if strings.HasPrefix(f.Command, "framedb ") {
 			list[i].Command += personal.AddrFlag(s.cfg.IsPersonal)
 		}

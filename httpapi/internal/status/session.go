@@ -21,6 +21,8 @@ type session struct {
 	Sources []string `json:"sources,omitzero"`
 	// Instances has the patterns of instances that a narrow token has.
 	Instances []string `json:"instances,omitempty"`
+	// Personal is true for a user's own agent.
+	Personal bool `json:"personal,omitempty"`
 	// S3URL is the agent's S3 endpoint, if it has one.
 	S3URL string `json:"s3_url,omitempty"`
 }
@@ -35,6 +37,7 @@ func (s *Service) Session(c *gin.Context) (web.Reply, error) {
 	}
 
 	answer := session{Node: s.cfg.Node, Version: s.cfg.Version, Tokens: s.cfg.Tokens != nil, Name: caller.Name, Role: caller.Role.String(), S3URL: s.cfg.S3URL}
+	answer.Personal = s.cfg.IsPersonal
 	if caller.Scope != nil {
 		answer.Sources = append([]string{}, caller.Scope.Sources()...)
 		answer.Instances = caller.Scope.Instances()

@@ -111,7 +111,7 @@ func (s *Server) ToWire(c *gin.Context, err error) *wire.Error {
 	var e *wire.Error
 	switch {
 	case errors.As(err, &e):
-		return wire.AsError(err)
+		return s.cfg.Advice.AddressError(wire.AsError(err))
 	case errors.Is(err, context.DeadlineExceeded):
 		return wire.Errorf(wire.CodeTimeout, "the request timed out")
 	case errors.Is(err, context.Canceled):

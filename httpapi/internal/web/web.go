@@ -13,6 +13,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/personal"
 )
 
 // Config configures a Server. Fields that httpapi.Config has too are described there.
@@ -21,6 +22,7 @@ type Config struct {
 	Tokens     *Tokens
 	PageHosts  []string
 	AuditFile  string
+	Advice     personal.Advice
 	Members    func() []wire.Member
 	Ready      func() error
 	Logger     *slog.Logger

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -19,6 +20,8 @@ type Config struct {
 	Conn net.Conn
 	In   *bufio.Reader // reads Conn
 	Node wire.NodeName
+	// Advice is for the errors and pauses that the worker shows.
+	Advice personal.Advice
 	// Open returns the job that a worker asks for. The worker gets its error.
 	Open func(*jobwire.Hello) (Job, error)
 	// Crashed is called by a goroutine that has recovered from a panic. The session then ends.

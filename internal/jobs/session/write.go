@@ -45,6 +45,7 @@ func (se *session) write() {
 			if next.isProgress {
 				told = se.writeProgress(w, told)
 			} else if next.message != nil {
+				next.message.Error = se.Advice.AddressError(next.message.Error)
 				jobwire.Write(w, next.message)
 			}
 		}
@@ -63,6 +64,9 @@ func (se *session) writeProgress(w *bufio.Writer, told *wire.JobProgress) *wire.
 	se.isProgressQueued = false
 	se.mu.Unlock()
 
+	if progress.Paused != "" {
+		progress.Paused = se.Advice.Address(progress.Paused)
+	}
 	if told == nil || *told != progress {
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpProgress, Progress: &progress})
 	}

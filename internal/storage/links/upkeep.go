@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
 const (
@@ -214,6 +215,8 @@ func (s *Service) Findings() (list []wire.Finding) {
 			_, hasNode := view.Node(l.Node)
 
 			switch problem := s.problems[l.key()]; {
+			case problem != "" && s.cfg.AddrFlag != "" && l.Folder == dirbucket.Folder && dirbucket.LinkOf(p) != nil:
+				list = append(list, l.goneFinding(problem))
 			case problem != "" && l.scanner == s.cfg.Node:
 				list = append(list, l.unavailableFinding(problem, p.Bodies.Set))
 			case l.Shared && !hasNode && !l.isHere() && p.Status.Owner == s.cfg.Node:
@@ -228,6 +231,16 @@ func (s *Service) Findings() (list []wire.Finding) {
 
 // excludeRemedy is for errors that are stored and may be cut short, where a command could lose its last patterns.
 const excludeRemedy = "link its folder again with a further --exclude, and with all settings that framedb bucket list shows"
+
+// goneFinding is for a directory of a personal agent, whose user deletes directories and unplugs disks every day.
+func (l *link) goneFinding(problem string) wire.Finding {
+	return wire.Finding{
+		Grade: wire.GradeWarning, Notice: true, Check: findings.FrameDBs, Node: l.scanner, Storage: l.bucket,
+		What: "a directory with jobs is unavailable: " + problem,
+		Remedy: "Its results stay readable. If it has moved, run framedb job move OLD NEW. " +
+			"To delete its results, run framedb bucket remove " + string(l.bucket) + ".",
+	}
+}
 
 // unavailableFinding gets the name of the bucket's set, if it has one.
 func (l *link) unavailableFinding(problem string, set wire.FrameDBID) wire.Finding {

@@ -132,7 +132,8 @@ func TestAgentServesOnlyItsUser(t *testing.T) {
 	u.write("browser", "#!/bin/sh\necho \"$@\" > \"$HOME/opened\"")
 	u.env = append(u.env, "BROWSER="+u.path("browser"))
 
-	page, token, _ := strings.Cut(u.run("open", 0, "http://127.0.0.1:", "/#token="), "#token=")
+	page, token, _ := strings.Cut(u.run("open", 0, "http://127.0.0.1:", "/#token=", "paste this address"), "#token=")
+	token, _, _ = strings.Cut(token, " ")
 	if ports := portsOf(t, u.agent()); len(ports) != 1 || !strings.HasPrefix(ports[0], "tcp 0100007F:") {
 		t.Errorf("got the ports %q, want only the page's, on loopback", ports)
 	}

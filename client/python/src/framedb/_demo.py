@@ -112,7 +112,7 @@ def _temporary_mapping(db: FrameDB, source: str) -> Iterator[None]:
         try:
             db.map(source)
         except ConflictError as e:
-            e.remedy = f"give another --source, or run framedb source unmap {source}"
+            e.remedy = f"give another --source, or run framedb source unmap {source}{db._client.settings.addr_flag}"
             raise
         try:
             yield

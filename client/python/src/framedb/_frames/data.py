@@ -130,7 +130,7 @@ class Data:
         try:
             response = self._client.request("GET", path("sources", source), headers=HAS_TLS).json()
         except NotFoundError as e:
-            e.remedy = f"db.map({source!r}), or framedb source map {source} --groups"
+            e.remedy = f"db.map({source!r}), or framedb source map {source} --groups{self._client.settings.addr_flag}"
             raise
         routes = [Route(r, self._cluster(r, password)) for r in response["routes"]]
         self._agent, self._tags = self._client.current(), self.tags()
@@ -170,7 +170,7 @@ class Data:
             name = str(fields["cluster"])
             cluster = self._clusters.get(name)
             if cluster is None:
-                cluster = Cluster(name, password, self._client.settings.retry_for)
+                cluster = Cluster(name, password, self._client.settings.retry_for, self._client.settings.addr_flag)
                 cluster.dialer = Dialer(partial(self._authority, self._client))
                 # Clusters are used only through this object. A cycle of references would keep connections open.
                 cluster.recheck = partial(Data._recheck, weakref.proxy(self), name)
@@ -238,7 +238,8 @@ class Data:
     ) -> str:
         routes = self.routes(source)
         frame = self.next_frame(source)
-        writes = plan(source, {route.tag: route.metadata for route in routes}, sizes, announcement.meta)
+        mappings = {route.tag: route.metadata for route in routes}
+        writes = plan(source, mappings, sizes, announcement.meta, self._client.settings.addr_flag)
 
         # The agent writes to all tags, so a missing route must be known before the first write.
         for route in routes:

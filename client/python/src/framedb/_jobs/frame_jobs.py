@@ -286,16 +286,17 @@ class RecordingJob:
                 _log.warning("job %s: %s did not answer, and may hold more of the recording", self.name, name)
             return list(places["buckets"])
 
+        flag = self._client.settings.addr_flag
         if others := places.get("others"):
             message = f"the recording of {self.cameras} is in {others[0]}, which is not a bucket, as a job needs"
             remedy = (
-                f"copy it with `framedb object cp {others[0]}/{_FOLDER} BUCKET/{_FOLDER}`, "
-                "or send it through a stage with `framedb recording replay`"
+                f"copy it with `framedb object cp {others[0]}/{_FOLDER} BUCKET/{_FOLDER}{flag}`, "
+                f"or send it through a stage with `framedb recording replay SOURCE{flag}`"
             )
             raise ConflictError(message, remedy=remedy)
         if unreachable := places.get("unreachable"):
             raise UnavailableError(f"no recording of {self.cameras} was found, but {unreachable[0]} did not answer")
-        remedy = "start one with `framedb recording start SOURCE --to BUCKET`"
+        remedy = f"start one with `framedb recording start SOURCE --to BUCKET{flag}`"
         raise NotFoundError(f"{self.cameras} has no recording", remedy=remedy)
 
     def __repr__(self) -> str:

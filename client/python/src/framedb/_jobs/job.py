@@ -492,7 +492,8 @@ class Job:
         return f"{self._status_command_for_any()} {self.name}"
 
     def _status_command_for_any(self) -> str:
-        return f"framedb job status {printable(shlex.quote(self._source or self.bucket))}"
+        flag = "" if self.directory else self._client.settings.addr_flag
+        return f"framedb job status {printable(shlex.quote(self._source or self.bucket))}{flag}"
 
     def _explaining(self, reads_inputs: bool = False) -> contextlib.AbstractContextManager[None]:
         """Return the context of a request, which explains a directory that is gone or was taken for a bucket."""

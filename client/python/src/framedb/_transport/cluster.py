@@ -35,8 +35,8 @@ class NoRouteError(UnavailableError):
 class Cluster:
     """A thread-safe pool of connections to one cluster's master."""
 
-    def __init__(self, name: str, password: str, retry_for: float) -> None:
-        self.name = name
+    def __init__(self, name: str, password: str, retry_for: float, addr_flag: str = "") -> None:
+        self.name, self._addr_flag = name, addr_flag
         self.members: Sequence[dict[str, Any]] = ()
         self.functions: dict[Any, str] = {}  # versions of Redis functions, by the server's run ID
         self.dialer = Dialer()
@@ -93,7 +93,7 @@ class Cluster:
             if not backoff.wait():
                 raise UnavailableError(
                     f"cluster {self.name} has no master that answers: {error}",
-                    remedy=f"look at `framedb cluster info {self.name}`",
+                    remedy=f"look at `framedb cluster info {self.name}{self._addr_flag}`",
                 ) from error
 
     def _acquire(self) -> Connection:

@@ -97,6 +97,11 @@ class Settings:
         address = Address.of_own_agent(is_temporary)
         return replace(self, addresses=(address,), defaults=0, ca_file="", token_file="", password=password)
 
+    @property
+    def addr_flag(self) -> str:
+        """What a printed command needs to reach the personal agent, if this client uses it."""
+        return f" --addr {personal.PERSONAL}" if self.addresses[0].is_personal else ""
+
     def has_default_retry_for(self) -> bool:
         """Report whether the program has left `retry_for` open."""
         return isinstance(self.retry_for, _Default)
