@@ -17,6 +17,9 @@ export const session = { token: sessionStorage.getItem(tokenKey), role: null, na
 const roles = ['reader', 'writer', 'admin'];
 export const hasRole = (needed) => roles.indexOf(session.role) >= roles.indexOf(needed);
 
+// addressed makes a command reach a personal agent. One that takes a directory does so by itself.
+export const addressed = (line) => (session.personal ? line.replace(/^framedb (?!job \w+ '?[/.]|.*--addr )/, '$&--addr personal ') : line);
+
 // isNarrow reports whether the token allows only some sources. Such a token cannot read groups, cameras or findings.
 export const isNarrow = () => Boolean(session.sources);
 

@@ -1,6 +1,6 @@
 // The page shell: the open view, the session and the connection state.
 import { $, setCurrent, flat, h, icon, announce, state } from './dom.js';
-import { backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
+import { addressed, backoff, Failure, get, connectionEvents, isNarrow, session, setToken, takeTokenFromAddress } from './api.js';
 import { queryChanged, route } from './address.js';
 import { button } from './dialog.js';
 import { clusters } from './clusters.js';
@@ -14,7 +14,7 @@ import { sources } from './sources.js';
 import { token } from './token.js';
 
 // A view maps the segments of the address to elements. It registers its keyboard shortcuts in `keys`.
-const views = { __proto__: null, '': overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, jobs, clusters };
+const views = { __proto__: null, '': overview, overview, sources: (id, tag) => (id ? source(id, tag, keys) : sources()), groups, objects, jobs, clusters };
 let keys = {};
 let shownRoute = null;
 let connected = false; // the agent has answered the first request
@@ -26,6 +26,7 @@ function show(quietly) {
 	for (const dialog of document.querySelectorAll('dialog')) dialog.close();
 	const [, view = '', ...rest] = route().split('/').map((part) => { try { return decodeURIComponent(part); } catch { return part; } });
 	if (!isAllowed(view)) { location.replace('#/sources'); return; }
+	if (session.personal && view === '') { location.replace('#/jobs'); return; }
 	newView();
 	shownRoute = route();
 	keys = {};
@@ -88,8 +89,9 @@ async function start(quietly, failed = 0) {
 		session.refused = session.token ? e.message : '';
 	}
 	connected = true;
+	if (session.personal) $('nav').firstElementChild.hash = '#/overview';
 	drawIdentity();
-	$('foot').replaceChildren(...(session.role ? [h('span', `FrameDB ${session.version}`), h('span', 'In a shell: ', h('code', 'framedb status'))] : []));
+	$('foot').replaceChildren(...(session.role ? [h('span', `FrameDB ${session.version}`), h('span', 'In a shell: ', h('code', addressed('framedb status')))] : []));
 	show(quietly);
 }
 

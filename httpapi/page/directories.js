@@ -27,5 +27,8 @@ export function shownFolder(id, folder) {
 	return (isLink ? paths.get(id) : folder.slice(0, -1)).split('/').at(-1);
 }
 
+// shownFiles returns the file or the pattern of a job's last run as its user has typed it, or ''.
+export const shownFiles = ({ files = '' }) => (/[*?[{]/.test(files.replace(/\\./g, '')) ? files : files.replace(/\\(.)/g, '$1'));
+
 // jobArguments names a job in a command.
 export const jobArguments = (job) => `${shell(job.directory ?? job.bucket)} ${shell(job.name)}`;

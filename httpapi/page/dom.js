@@ -1,4 +1,5 @@
 // Creates elements. Names, keys and other data are inserted as text, never as markup.
+import { addressed } from './api.js';
 
 const svgTags = new Set(['svg', 'path', 'rect', 'line', 'text']);
 
@@ -54,9 +55,10 @@ export const facts = (rows) => h('dl', flat(rows.map((row) => row && [h('dt', ro
 const words = (text) => flat(text.split(/(?<= )/).map((word) => [word, h('wbr')]));
 
 // setCommand shows a command line in a <code>.
-export const setCommand = (code, text) => code.replaceChildren(...words(text));
+export const setCommand = (code, text) => code.replaceChildren(...words(addressed(text)));
 
-export function command(text) {
+export function command(line) {
+	const text = addressed(line);
 	const copy = h('button', { type: 'button', class: 'copy', 'aria-label': `Copy the command ${text}`, async onclick() {
 		try { await navigator.clipboard.writeText(text); announce('Copied.'); } catch { getSelection().selectAllChildren(copy.previousSibling); announce('Selected. Copy it with Ctrl+C.'); }
 	} }, icon('copy'));

@@ -1,4 +1,5 @@
 // The failures of a job, grouped by their causes.
+import { addressed } from './api.js';
 import { jobArguments } from './directories.js';
 import { h } from './dom.js';
 import { chooseFailures } from './filter.js';
@@ -57,7 +58,7 @@ export function failuresOf(job, searched, linkTo, shown) {
 	};
 
 	return h('div.panel.job.part', h('h2', count(job.failed, 'failure'), causes.length > 1 && ` with ${number(causes.length)} causes`),
-		h('p.hint', job.failed > total && `These are ${number(total)} of them. `, 'To try them again: ', h('code', `framedb job retry ${jobArguments(job)}`)),
+		h('p.hint', job.failed > total && `These are ${number(total)} of them. `, 'To try them again: ', h('code', addressed(`framedb job retry ${jobArguments(job)}`))),
 		causes.slice(0, maxShown).map(causeOf),
 		causes.length > maxShown && h('p.hint', `"Only failures" also shows the other ${count(causes.length - maxShown, 'cause')}.`));
 }

@@ -1,9 +1,10 @@
 // The jobs of a bucket, and one job with its objects in work, its failures and its results.
 import { empty, facts, h, head, replaceIfChanged, state, table } from './dom.js';
-import { Failure, get, path, sleep } from './api.js';
+import { Failure, get, path, session, sleep } from './api.js';
 import { button } from './dialog.js';
-import { noteDirectory, shownKey } from './directories.js';
+import { noteDirectory, shownFiles, shownKey } from './directories.js';
 import { failuresOf } from './failures.js';
+import { agentProblems, ownJobs } from './ownjobs.js';
 import { poll, pollNow } from './poll.js';
 import { folderAddress } from './preview.js';
 import { jobAddress as link } from './results.js';
@@ -35,7 +36,7 @@ function stateOf(j) {
 	if (j.unreachable) return state('warning', `Not counted, because unreachable: ${j.unreachable.join(', ')}`);
 	if (j.workers) return state('ok', `${j.counting ? 'Counting' : 'Running'}, ${count(j.workers, 'worker')}`);
 	if (j.stopped) return [state('wrong', 'A worker was stopped'), h('small.reason.cause', sentence(j.stopped))];
-	if (j.left) return state('warning', 'No workers');
+	if (j.left) return state('warning', session.personal ? 'Unfinished: run it again' : 'No workers');
 	return j.failed ? state('wrong', 'Finished with failures') : state('ok', 'Finished');
 }
 
@@ -47,11 +48,17 @@ function list(bucket) {
 		if (answer instanceof Failure) return replaceIfChanged(body, answer.message, () => empty('The jobs cannot be read', answer.message));
 		replaceIfChanged(body, JSON.stringify(answer), () => [
 			answer.unreachable && h('p', state('warning', `The jobs of ${answer.unreachable.join(', ')} are missing, because those buckets do not answer.`)),
-			answer.jobs.length ? jobTable(answer.jobs) : empty('There are no jobs yet', 'A job processes each object of a folder, and keeps the results beside it.', `framedb job run ${shell(`${bucket || 'corpus'}/docs/`)} words -- wc -w`),
+			session.personal ? ownJobs(answer.jobs, bar, stateOf) : allJobs(answer.jobs, bucket),
 		]);
 		return answer.jobs.some((j) => j.workers);
 	});
+	if (session.personal) return [head(bucket ? 'Jobs' : 'Your jobs', refresh), agentProblems(), body];
 	return [head(bucket ? `Jobs of ${bucket}` : 'Jobs', refresh), body];
+}
+
+function allJobs(all, bucket) {
+	if (all.length) return jobTable(all);
+	return empty('There are no jobs yet', 'A job processes each object of a folder, and keeps the results beside it.', `framedb job run ${shell(`${bucket || 'corpus'}/docs/`)} words -- wc -w`);
 }
 
 const folderOf = (j) => j.directory ?? `${j.bucket}/${j.folder}`;
@@ -95,6 +102,7 @@ function summaryOf(j) {
 		['Objects', `${number(j.done)} done, ${number(j.left)} left, ${number(j.failed)} failed`],
 		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, folderOf(j))],
 		(j.kind || j.include) && ['Only', [j.kind && `${j.kind} files`, ...(j.include ?? [])].filter(Boolean).join(', ')],
+		j.files && ['Files', shownFiles(j)],
 		j.exclude && ['Without', j.exclude.join(', ')],
 		j.left_out && ['Left out', j.left_out],
 		j.unmatched && ['Patterns', j.unmatched.split('\n').map((line) => state('warning', sentence(line)))],

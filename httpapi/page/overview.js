@@ -1,6 +1,6 @@
 // The overview: findings with their remedies, activity and resources.
 import { chart, command, empty, flat, h, icon, state, replaceIfChanged, table, screenReaderText } from './dom.js';
-import { get, path } from './api.js';
+import { get, path, session } from './api.js';
 import { poll } from './poll.js';
 import { button } from './dialog.js';
 import { drainNode, firstJob, firstSteps, removeNode } from './actions.js';
@@ -21,7 +21,7 @@ export function overview() {
 	let drained = []; // names of nodes
 	const verdict = () => {
 		if (!problems && status && !status.clusters.length && !status.storage.length) title.textContent = 'Nothing is stored yet';
-		else if (problems != null) title.textContent = problems ? `${count(problems, 'problem')} to solve` : 'All is well';
+		else if (problems != null) title.textContent = problems ? `${count(problems, 'problem')} to solve` : `${session.personal ? 'The agent' : 'All'} is well`;
 	};
 
 	const draw = () => {
@@ -30,7 +30,7 @@ export function overview() {
 		rates.hidden = !status.clusters.length;
 		const parts = [status.clusters, status.storage, status.members, drained, activity?.clusters, activity?.storage];
 		replaceIfChanged(all, JSON.stringify(parts), () => (status.clusters.length + status.storage.length ? [tables(status, activity, drained)] : [
-			empty('Run a model on your files', 'Link a folder of pictures, such as photos, and run a job on it. The results show under Jobs.', ...firstJob),
+			!session.personal && empty('Run a model on your files', 'Link a folder of pictures, such as photos, and run a job on it. The results show under Jobs.', ...firstJob),
 			empty('Create a cluster, then send it a camera', 'Frames show under Sources as soon as the first one is written.', ...firstSteps(status.members[0]?.tags[0] ?? 'TAG', true)), nodes(status, drained)]));
 		drawFigures(figures, status, activity);
 	};
@@ -52,7 +52,7 @@ export function overview() {
 	poll(8000, async (signal) => {
 		const found = await get('v1/findings', { signal });
 		const list = found.slice(0, maxFindings);
-		problems = found.length;
+		problems = found.filter((f) => !(session.personal && f.notice)).length;
 		verdict();
 		replaceIfChanged(findings, JSON.stringify(list.map((f) => ({ ...f, age_ms: 0, what: '', remedy: '' }))), () => list.length > 0 && [
 			h('ul.findings.panel', list.map((f) => finding(f, signal))),
@@ -170,7 +170,7 @@ function nodeMarks(m) {
 	return marks.length > 0 && h('small.reason', marks.join(', '));
 }
 
-const nodes = (status, drained) => h('section', h('h2', 'Nodes'), h('div.panel', table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => [
+const nodes = (status, drained) => !session.personal && h('section', h('h2', 'Nodes'), h('div.panel', table('Nodes', [['Name'], ['State'], ['Tags'], ['', 'acts']], status.members.map((m) => [
 	m.name, [nodeState(m, drained), nodeMarks(m)], h('span.names', m.tags.join(', ')),
 	m.alive ? button(m.draining ? 'End the drain' : 'Drain', () => drainNode(m, m.draining), { kind: 'quiet', needs: 'admin', label: `${m.draining ? 'End the drain of' : 'Drain'} ${m.name}` })
 		: button('Remove', () => removeNode(m.name), { kind: 'quiet', needs: 'admin', label: `Remove ${m.name}` })]))));

@@ -173,7 +173,8 @@ export class Results {
 		announce('Collecting the results …');
 
 		try {
-			const { body, headers } = await send(`${this.url}/results?format=csv`, { as: 'blob', signal: this.signal, timeout: csvTimeout });
+			const files = encodeURIComponent(this.#job.files ?? '');
+			const { body, headers } = await send(`${this.url}/results?format=csv&files=${files}`, { as: 'blob', signal: this.signal, timeout: csvTimeout });
 			// The header also counts the files that the job's kind and patterns leave out.
 			const missing = Math.min(Number(headers.get('Framedb-Job-Missing')), this.#job.left + this.#job.failed);
 			save(body, `${this.name}.csv`);
@@ -181,6 +182,7 @@ export class Results {
 			const [gone, escaped] = ['Missing-Inputs', 'Escaped'].map((name) => Number(headers.get(`Framedb-Job-${name}`)));
 			announce([
 				`${this.name}.csv is ready.`,
+				headers.get('Framedb-Job-Unscanned') === 'true' && 'The scan has failed, so its results are for the files as last seen.',
 				missing && `It lacks ${count(missing, 'object')} without a result.`,
 				gone && `It lacks the results of ${count(gone, 'missing file')}; framedb job results --missing-inputs includes them.`,
 				escaped && `An apostrophe keeps spreadsheets from computing ${count(escaped, 'cell')}; framedb job results --escape-formulas=false omits it.`,

@@ -23,6 +23,7 @@ import (
 
 	"github.com/framedb/framedb/agent"
 	"github.com/framedb/framedb/internal/agentparts"
+	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
@@ -30,6 +31,7 @@ import (
 const childEnv = "FRAMEDB_TEST_PAGE_AGENT"
 
 func TestMain(m *testing.M) {
+	agenttest.RunCommand(agent.Version(), agent.AddCommands)
 	if os.Getenv(childEnv) == "" {
 		m.Run()
 		if shared.chromium != nil {
