@@ -44,7 +44,7 @@ func TestSuspendedFileResumesWithItsNextStatement(t *testing.T) {
 func TestSuspendedFileDoesNotResumeAsAnother(t *testing.T) {
 	d := newDatabase(t, t.TempDir())
 	d.wantSuspensions(false, true)
-	must(t, os.Rename(writeDatabase(t, filled(t)), d.path))
+	must(t, os.Rename(withContent(t, filled(t)).path, d.path))
 
 	if err := d.inserting("new")(); !errors.Is(err, wire.ErrUnavailable) {
 		t.Errorf("got %v, want ErrUnavailable", err)

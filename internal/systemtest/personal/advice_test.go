@@ -11,11 +11,11 @@ import (
 // follow runs the command of a message that matches a pattern. It runs none that would ask another agent.
 func (u *user) follow(message, pattern, more string, words ...string) string {
 	u.t.Helper()
-	found := regexp.MustCompile(`framedb (--addr personal ` + pattern + `)`).FindStringSubmatch(message)
+	found := regexp.MustCompile(`framedb --addr personal (` + pattern + `)`).FindStringSubmatch(message)
 	if found == nil {
 		u.t.Fatalf("got %s, want the command %s for the personal agent", message, pattern)
 	}
-	return u.run(found[1]+more, 0, words...)
+	return u.run(found[1]+more+" --addr personal", 0, words...) // the test binary takes a first flag for its own
 }
 
 func TestPrintedCommandsReachTheAgent(t *testing.T) {

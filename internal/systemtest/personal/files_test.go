@@ -22,7 +22,7 @@ func TestCommandsTakeAFileOrAPattern(t *testing.T) {
 	u.run("job status ./d[1]/a[1].txt words", 0, u.path("d[1]/a[1].txt")+" 1 1 0 0")
 
 	bucket := strings.Fields(u.run("job list ./d[1]/b.md", 0))[9]
-	if got := u.run("--addr personal object list "+bucket+"/d/", 0, "a1.txt"); strings.Contains(got, "b.md") {
+	if got := u.run("object list --addr personal "+bucket+"/d/", 0, "a1.txt"); strings.Contains(got, "b.md") {
 		t.Errorf("got %s, want no file that no job has asked for", got)
 	}
 
