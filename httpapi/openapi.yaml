@@ -2324,7 +2324,7 @@ paths:
       - *recordingTo
       responses:
         '200':
-          description: 'items, or CSV. Its header `Framedb-Job-Missing` counts the inputs that are left or have failed, `Framedb-Job-Missing-Inputs` the results whose files are gone, and `Framedb-Job-Escaped` the cells with an added apostrophe'
+          description: 'items, or CSV. Its header `Framedb-Job-Missing` counts the inputs that are left or have failed, `Framedb-Job-Missing-Inputs` the results whose files are gone, and `Framedb-Job-Escaped` the cells with an added apostrophe. `Framedb-Job-Unscanned` is true if the scan has failed'
           content:
             application/octet-stream: {schema: {type: string, contentMediaType: application/octet-stream}}
             text/csv: {schema: {type: string}}

@@ -89,16 +89,21 @@ async function start(quietly, failed = 0) {
 		session.refused = session.token ? e.message : '';
 	}
 	connected = true;
-	if (session.personal) $('nav').firstElementChild.hash = '#/overview';
+	if (session.personal) putJobsFirst();
 	drawIdentity();
 	$('foot').replaceChildren(...(session.role ? [h('span', `FrameDB ${session.version}`), h('span', 'In a shell: ', h('code', addressed('framedb status')))] : []));
 	show(quietly);
 }
 
+function putJobsFirst() {
+	$('nav').querySelector('[href="#/"]')?.setAttribute('href', '#/overview');
+	$('nav').prepend($('nav').querySelector('[href="#/jobs"]'));
+}
+
 // drawIdentity shows the responding agent and the name of the token in use.
 function drawIdentity() {
 	const { role, name, tokens, node } = session;
-	$('who').replaceChildren(...flat(role ? [state(disconnected ? 'wrong' : 'ok', node), tokens && button(`${name}, ${role}`, signOut, { kind: 'quiet', label: `Your token ${name} has the role ${role}. Use another one` })] : []));
+	$('who').replaceChildren(...flat(role ? [state(disconnected ? 'wrong' : 'ok', node), tokens && !session.personal && button(`${name}, ${role}`, signOut, { kind: 'quiet', label: `Your token ${name} has the role ${role}. Use another one` })] : []));
 }
 function signOut() {
 	session.refused = '';

@@ -84,7 +84,7 @@ function drawFigures(el, status, activity) {
 	const used = activity && sum(activity.clusters, (c) => c.used_bytes);
 	el.replaceChildren(...flat([
 		sources.length > 0 && [`${number(sending)} of ${number(sources.length)}`, 'sources send'],
-		[`${status.members.filter((m) => m.alive).length} of ${status.members.length}`, 'nodes answer'],
+		!session.personal && [`${status.members.filter((m) => m.alive).length} of ${status.members.length}`, 'nodes answer'],
 		activity?.clusters.length > 0 && [memory(used), 'used'],
 	].filter(Boolean).map(([figure, what]) => h('span', h('b', figure), ` ${what}`))));
 }
