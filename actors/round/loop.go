@@ -15,6 +15,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 // Outcome is the result of a round.
@@ -28,7 +29,12 @@ type Outcome struct {
 	Gone bool
 	// Ready means that the item is healthy, and Acted that the round took an action.
 	Ready, Acted bool
+	// Idle means that the round was left out. Idle items pause longer, and wake the process together.
+	Idle bool
 }
+
+// idleFactor is the pause of an idle item, as a multiple of Pauses.Ready.
+const idleFactor = 3
 
 // Pauses holds the delays between rounds.
 type Pauses struct {
@@ -204,6 +210,9 @@ func (l *Loop[T]) finish(c actor.Context, end roundDone[T]) (keepRunning bool) {
 // lockstep.
 func (l *Loop[T]) next(o Outcome) time.Duration {
 	p := l.cfg.Pauses
+	if o.Idle {
+		return retry.NextTick(idleFactor * p.Ready)
+	}
 	if o.Err == nil && o.Acted {
 		pause := l.pause
 		l.pause = min(2*l.pause, p.Unready)

@@ -37,7 +37,7 @@ type worker struct {
 // round observes, plans and acts once. The caller must hold the instance's round.Turn.
 func (w *worker) round(ctx context.Context) round.Outcome {
 	if w.isIdle() {
-		return round.Outcome{Ready: true}
+		return round.Outcome{Ready: true, Idle: true}
 	}
 
 	held, release, err := w.cfg.Lease.Hold(ctx)

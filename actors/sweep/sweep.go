@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/retry"
 )
 
 const (
@@ -106,7 +107,7 @@ func (s *Sweeper) schedule(c actor.Context, pause time.Duration) {
 // pause returns the time until the next sweep. A failed one is retried early, with backoff.
 func (s *Sweeper) pause() time.Duration {
 	if _, quick := s.cfg.Objects.(QuickObjects); quick && s.cfg.QuickEvery > 0 {
-		return s.cfg.QuickEvery
+		return retry.NextTick(s.cfg.QuickEvery)
 	}
 	if s.failures > 0 {
 		return min(DefaultQuickEvery<<min(s.failures-1, 10), s.cfg.Every)
