@@ -43,8 +43,8 @@ func TestSentinelFailoverIsRefused(t *testing.T) {
 	answers("NOPERM")
 }
 
-// While a Sentinel is silent the agent does not demote the old master, so the
-// pause of its writes expires. The same happens when the agent dies.
+// Nobody may demote the old master, so the pause of its writes expires. The same
+// happens when the agent dies.
 func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	tiertest.Slow(t)
 	t.Parallel()
@@ -52,6 +52,9 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	fx.create("alpha", spec(3))
 	old := fx.redisOf(fx.member(fx.ready("alpha").Status.Master))
 	fx.replicated("alpha")
+	for _, user := range old.ACLUsers(t.Context()).Val() {
+		old.ACLSetUser(t.Context(), user, "-replicaof", "-slaveof")
+	}
 	pid := fx.signal(fx.sentinel(fx.sentinels("alpha")[2]), syscall.SIGSTOP)
 	defer syscall.Kill(pid, syscall.SIGCONT)
 	eventually(t, func() error { return fx.Failover(t.Context(), "alpha", "alpha-redis-node-1") })
@@ -64,8 +67,8 @@ func TestReplacedMasterRejectsWritesAfterPause(t *testing.T) {
 	pipe := old.Pipeline()
 	pipe.ClientUnpause(t.Context())
 	pipe.Set(t.Context(), "late", "pixels", 0)
-	if _, err := pipe.Exec(t.Context()); err == nil {
-		t.Error("the old master acknowledged a write that its successor will never have")
+	if _, err := pipe.Exec(t.Context()); !redis.IsNoReplicasError(err) {
+		t.Errorf("got %v for a write that the successor will never have, want NOREPLICAS", err)
 	}
 }
 

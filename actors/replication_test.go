@@ -3,6 +3,7 @@ package actors_test
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
@@ -41,6 +42,33 @@ func TestHandoverCopiesNoData(t *testing.T) {
 		if got := fullCopies(); got != before {
 			t.Fatalf("got the full copies %s after hand-over %d, want %s", got, n, before)
 		}
+	}
+}
+
+func TestHandoverCopiesNoDataWhileASentinelStalls(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	fx := newFixture(t, newMachine(t)).start()
+	patient := spec(3)
+	patient.DownAfter = 60_000
+	fx.create("alpha", patient)
+	fx.ready("alpha")
+	fx.replicated("alpha")
+
+	const successor = "alpha-redis-node-1"
+	stalled := fx.signal(fx.sentinel(fx.sentinels("alpha")[2]), syscall.SIGSTOP)
+	defer syscall.Kill(stalled, syscall.SIGCONT)
+	eventually(t, func() error { return fx.Failover(t.Context(), "alpha", successor) })
+
+	master := fx.redisOf(fx.member(successor))
+	eventually(t, func() error {
+		if got := master.InfoMap(t.Context(), "replication").Item("Replication", "connected_slaves"); got != "2" {
+			return fmt.Errorf("got %q replicas, want 2", got)
+		}
+		return nil
+	})
+	if got := master.InfoMap(t.Context(), "stats").Item("Stats", "sync_full"); got != "0" {
+		t.Errorf("got %q full copies, want 0", got)
 	}
 }
 

@@ -129,8 +129,13 @@ type Reign struct {
 // Sentinel named in a newer epoch. Sentinel itself demotes the former master only after 8
 // s. A demoted member loses any data that its new master lacks, so replaced returns nil
 // unless both members report the master role. Every running Sentinel must also have
-// answered, because an unreachable one could know a newer epoch.
+// answered, because an unreachable one could know a newer epoch, unless the former master has
+// nothing to lose.
 func (p *planner) replaced() (old, successor *Member) {
+	if old, successor = p.Seen.losslessHandover(); old != nil {
+		return old, successor
+	}
+
 	newest := p.Seen.newestReport()
 	if newest == nil || newest.Epoch <= p.Past.Reign.Epoch || newest.Master == p.Past.Reign.Master || p.Seen.anySentinelUnreachable() {
 		return nil, nil
@@ -140,6 +145,28 @@ func (p *planner) replaced() (old, successor *Member) {
 		return nil, nil
 	}
 	return old, successor
+}
+
+// losslessHandover returns a master whose whole history the named master has, and the named master.
+// Their offsets prove that, so it needs neither an earlier round nor all Sentinels.
+//
+// The old master must follow before its pause ends. It would then publish the Sentinels' waiting
+// hello messages, get ahead of its successor, and have to copy all data.
+func (o *Observation) losslessHandover() (old, successor *Member) {
+	named, _ := o.namedMaster()
+	successor = o.memberAt(named)
+	if !successor.reportsMaster() {
+		return nil, nil
+	}
+
+	for i := range o.Members {
+		m := &o.Members[i]
+		isPredecessor := m.reportsMaster() && m.Info.Origin.ReplID == successor.Info.Origin.FormerReplID
+		if isPredecessor && m.Info.Offset < successor.Info.firstOwnOffset {
+			return m, successor
+		}
+	}
+	return nil, nil
 }
 
 // reign returns the Reign to remember after this round.

@@ -116,6 +116,31 @@ func TestPlanDemotesReplacedMaster(t *testing.T) {
 	})
 }
 
+func TestPlanDemotesAMasterThatHasNothingToLose(t *testing.T) {
+	t.Parallel()
+	const disagree = "the Sentinels do not agree on who is master"
+	handedOver := func(change func(old, successor *Info)) func(*Input) {
+		return func(in *Input) {
+			supersede(in)
+			in.Past.Reign = Reign{}
+			in.Seen.Members[2].Says = sentinel.Report{Err: errUnobserved}
+
+			old, successor := &in.Seen.Members[0].Info, &in.Seen.Members[1].Info
+			old.Origin, old.Offset = Origin{ReplID: "first"}, 500
+			successor.Origin, successor.firstOwnOffset = Origin{ReplID: "second", FormerReplID: "first"}, 501
+			change(old, successor)
+		}
+	}
+
+	run(t, []planCase{
+		{"by a new owner, while a Sentinel is silent", 3, handedOver(func(_, _ *Info) {}), "follow(0,1)", disagree},
+		{"not after a further write", 3, handedOver(func(old, _ *Info) { old.Offset++ }), "", disagree},
+		{"not with another history", 3, handedOver(func(old, _ *Info) { old.Origin.ReplID = "third" }), "", disagree},
+		{"not twice", 3, handedOver(func(old, _ *Info) { old.Role = wire.RoleReplica }), "", disagree},
+		{"not to a replica", 3, handedOver(func(_, successor *Info) { successor.Role = wire.RoleReplica }), "", disagree},
+	})
+}
+
 func TestMasterTenureLastsUntilOldMasterFollows(t *testing.T) {
 	t.Parallel()
 	in := healthy(3)

@@ -33,6 +33,7 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 		OpsPerSecond: number("instantaneous_ops_per_sec"),
 	}
 	info.linkDownFor = time.Duration(max(number("master_link_down_since_seconds"), 0)) * time.Second
+	info.firstOwnOffset = number("second_repl_offset")
 	info.Origin = Origin{
 		RunID: fields["run_id"], Uptime: time.Duration(number("uptime_in_seconds")) * time.Second,
 		ReplID: fields["master_replid"], FormerReplID: fields["master_replid2"],

@@ -49,6 +49,8 @@ type Info struct {
 	// linkDownFor is how long ago the replica lost that connection. It is 0 while the link is up, and if
 	// there never was one.
 	linkDownFor time.Duration
+	// firstOwnOffset is that of the first byte that a promoted member has not got from its former master.
+	firstOwnOffset int64
 	// Syncing is true during a full sync and while data is loading.
 	Syncing bool
 	// Online is the number of replicas that a master lists as online. It lags slightly behind

@@ -109,13 +109,13 @@ func (s *site) fullCopies() (counts []string) {
 	return counts
 }
 
-// resyncReasons returns what the members have logged of their full copies.
+// resyncReasons returns what the members and Sentinels have logged of full copies.
 func (s *site) resyncReasons() string {
-	reason := regexp.MustCompile(`.*(Full resync|not accepted|not possible|Unable to partial|PSYNC).*`)
+	reason := regexp.MustCompile(`.*(Full resync|not accepted|not possible|Unable to partial|PSYNC|convert-to-slave|fix-slave-config|tilt).*`)
 
 	var lines []string
 	for _, server := range s.servers[1:] {
-		paths, _ := filepath.Glob(filepath.Join(server.ClusterDir("wide"), "*", "redis.log"))
+		paths, _ := filepath.Glob(filepath.Join(server.ClusterDir("wide"), "*", "*.log"))
 		for _, path := range paths {
 			log, _ := os.ReadFile(path)
 			lines = append(lines, reason.FindAllString(string(log), -1)...)
@@ -199,12 +199,12 @@ func TestPlannedFailoverFigure(t *testing.T) {
 	}
 
 	before := b.fullCopies()
-	for range trials {
+	for n := range trials {
 		master = master%3 + 1
 		f.add("planned failover", b.moveMaster(master), 0)
-	}
-	if got := b.fullCopies(); !slices.Equal(got, before) {
-		t.Errorf("got the full copies %v, want %v as before; Redis says:\n%s", got, before, b.resyncReasons())
+		if got := b.fullCopies(); !slices.Equal(got, before) {
+			t.Fatalf("got the full copies %v after failover %d, want %v as before; Redis says:\n%s", got, n+1, before, b.resyncReasons())
+		}
 	}
 	b.audit()
 }
