@@ -13,26 +13,27 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
+func serveOwnAgent(t *testing.T, socket, password string) *http.Server {
+	listener, err := net.Listen("unix", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	script := []http.HandlerFunc{ok(wire.Credentials{Password: password})}
+	own := &http.Server{Handler: &fakeAgent{script: script, status: wire.Status{Node: "own"}}}
+	go own.Serve(listener)
+	t.Cleanup(func() { own.Close() })
+	return own
+}
+
 func TestCredentialsComeFromTheOwnAgentThroughItsRestart(t *testing.T) {
 	t.Parallel()
 	socket := filepath.Join(proctest.TempDir(t), "agent.sock")
-	start := func(password string) *http.Server {
-		listener, err := net.Listen("unix", socket)
-		if err != nil {
-			t.Fatal(err)
-		}
-		script := []http.HandlerFunc{ok(wire.Credentials{Password: password})}
-		own := &http.Server{Handler: &fakeAgent{script: script, status: wire.Status{Node: "own"}}}
-		go own.Serve(listener)
-		t.Cleanup(func() { own.Close() })
-		return own
-	}
-	own := start("first")
+	own := serveOwnAgent(t, socket, "first")
 
 	// The own agent returns at the other's third refusal.
 	refusal := refuse(wire.CodeForbidden, 0)
 	other := newFakeAgent(t, refusal, refusal, func(w http.ResponseWriter, r *http.Request) {
-		start("second")
+		serveOwnAgent(t, socket, "second")
 		refusal(w, r)
 	}, refusal)
 
@@ -49,6 +50,22 @@ func TestCredentialsComeFromTheOwnAgentThroughItsRestart(t *testing.T) {
 	expect("orders", "first")
 	expect("invoices", "second")
 	expect("orders", "second")
+}
+
+func TestCredentialsOfTheConfigurationNeedNoOwnAgent(t *testing.T) {
+	t.Parallel()
+	socket := filepath.Join(proctest.TempDir(t), "agent.sock")
+	own := serveOwnAgent(t, socket, "first")
+	other := newFakeAgent(t, refuse(wire.CodeForbidden, 0), refuse(wire.CodeInternal, 0))
+	c := newClient(t, client.Config{Addrs: []string{"unix://" + socket}, Password: "configured", RetryFor: time.Minute}, other)
+	if _, err := c.Agents(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+
+	own.Close()
+	if got, err := client.Passwords(t.Context(), c, "orders"); err != nil || got[0] != "configured" {
+		t.Errorf("got %q, %v; want the configured password after one refusal", got, err)
+	}
 }
 
 func TestLocationOutlastsAFailedRefreshButNoRemoval(t *testing.T) {
@@ -69,5 +86,19 @@ func TestLocationOutlastsAFailedRefreshButNoRemoval(t *testing.T) {
 
 	if _, err := c.Locate(t.Context(), id); !errors.Is(err, wire.ErrNotFound) {
 		t.Errorf("got %v, want ErrNotFound", err)
+	}
+}
+
+func TestLocationOutlastsANarrowTokenButNoChangeToABucket(t *testing.T) {
+	t.Parallel()
+	members, bucket := ok([]wire.Instance{{ID: "mem-redis-node-0"}}), ok(map[string]any{"bodies": struct{}{}})
+	agent := newFakeAgent(t, refuse(wire.CodeNotFound, 0), members, refuse(wire.CodeForbidden, 0), bucket)
+	c := newClient(t, client.Config{Password: "secret"}, agent)
+
+	for step, want := range []error{nil, nil, wire.ErrForbidden} {
+		if _, err := c.Locate(t.Context(), "mem"); !errors.Is(err, want) {
+			t.Fatalf("step %d: got %v, want %v", step, err, want)
+		}
+		client.ExpireLocation(c, "mem")
 	}
 }

@@ -31,6 +31,8 @@ type fakeAgent struct {
 	unready http.HandlerFunc
 	// staleness, in milliseconds, and index describe its state in each answer.
 	staleness, index atomic.Int64
+	// session answers /v1/session, if not nil.
+	session http.HandlerFunc
 
 	mu     sync.Mutex
 	script []http.HandlerFunc // guarded by mu
@@ -55,6 +57,9 @@ func (f *fakeAgent) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case "/v1/session":
+		if f.session != nil {
+			f.session(w, r)
+		}
 		return
 	case "/v1/status":
 		ok(f.status)(w, r)

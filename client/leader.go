@@ -64,8 +64,10 @@ func (c *Client) tryRead(ctx context.Context, a *agent, r request) ([]byte, erro
 		return body, err
 	}
 
+	// An agent can hear the leader and still be further behind.
+	usualIndex := seen.index
 	newer, otherErr := c.try(ctx, other, r, "")
-	if seen.leaderless || (otherErr != nil && !errors.Is(otherErr, wire.ErrNotFound)) {
+	if seen.leaderless || seen.index < usualIndex || (otherErr != nil && !errors.Is(otherErr, wire.ErrNotFound)) {
 		c.detour.forget(other)
 		return body, err
 	}

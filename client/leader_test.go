@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,6 +73,20 @@ func TestReadsTakeAbsenceFromTheAgentWithALeader(t *testing.T) {
 	})
 }
 
+func TestReadsIgnoreAnAgentThatIsFurtherBehindOrRefuses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, own, other := splitDeployment(t)
+		other.script = append(other.script, refuse(wire.CodeForbidden, 0))
+		own.staleness.Store(longCutOff)
+		own.index.Store(9)
+
+		for _, index := range []int64{8, 9} {
+			other.index.Store(index)
+			wantReadFrom(t, c, "own")
+		}
+	})
+}
+
 func TestReadsStayLocalWhileNoAgentHasALeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, own, other := splitDeployment(t)
@@ -96,6 +111,26 @@ func TestReadsStayLocalWhileNoAgentHasALeader(t *testing.T) {
 	})
 }
 
+func TestReadsProbeAnAgentThatRefusesTheTokenOnlyOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, own, other := splitDeployment(t)
+		own.staleness.Store(longCutOff)
+		var probes atomic.Int64
+		other.session = func(w http.ResponseWriter, _ *http.Request) {
+			probes.Add(1)
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+
+		for range 3 {
+			wantReadFrom(t, c, "own")
+			synctest.Wait()
+		}
+		if got := probes.Load(); got != 1 {
+			t.Errorf("got %d probes, want 1", got)
+		}
+	})
+}
+
 func TestConsistentReadFindsTheLeaderAndKeepsTheAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, own, other := splitDeployment(t)
@@ -112,15 +147,16 @@ func TestConsistentReadFindsTheLeaderAndKeepsTheAgent(t *testing.T) {
 	})
 }
 
-func TestWatchLeavesAnAgentWithoutLeader(t *testing.T) {
-	eventAt := func(index int) []http.HandlerFunc {
-		return []http.HandlerFunc{func(w http.ResponseWriter, r *http.Request) {
-			fmt.Fprintf(w, "event: put\ndata: {\"index\":%d}\n\nid: %[1]d\nevent: index\ndata: {}\n\n", index)
-			w.(http.Flusher).Flush()
-			hang(w, r)
-		}}
-	}
+// eventAt is the script of a stream with one event.
+func eventAt(index int) []http.HandlerFunc {
+	return []http.HandlerFunc{func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "event: put\ndata: {\"index\":%d}\n\nid: %[1]d\nevent: index\ndata: {}\n\n", index)
+		w.(http.Flusher).Flush()
+		hang(w, r)
+	}}
+}
 
+func TestWatchLeavesAnAgentWithoutLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, own, other := splitDeployment(t)
 		own.script, other.script = eventAt(5), eventAt(9)
@@ -142,4 +178,43 @@ func TestWatchLeavesAnAgentWithoutLeader(t *testing.T) {
 			t.Errorf("got %s, %v after the split; want to resume at 5 after it", got, time.Since(split))
 		}
 	})
+}
+
+func TestWatchReturnsFromAnAgentThatRefusesItsToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, own, other := splitDeployment(t)
+		own.script, other.script = append(eventAt(5), eventAt(9)...), []http.HandlerFunc{refuse(wire.CodeForbidden, 0)}
+		own.staleness.Store(longCutOff)
+
+		for event, err := range c.Watch(t.Context(), 1) {
+			if err != nil {
+				t.Fatalf("got %v, want the own agent's next event", err)
+			}
+			if event.Index == 9 {
+				break
+			}
+		}
+	})
+}
+
+func TestWatchStaysConnectedWhenNoBetterAgentIsLeft(t *testing.T) {
+	for name, fault := range map[string]http.HandlerFunc{"it streams on": eventAt(9)[0], "it fails": refuse(wire.CodeInternal, 0)} {
+		synctest.Test(t, func(t *testing.T) {
+			c, own, other := splitDeployment(t)
+			own.script = eventAt(5)
+			own.staleness.Store(longCutOff)
+			other.script = []http.HandlerFunc{func(w http.ResponseWriter, r *http.Request) {
+				other.staleness.Store(longCutOff)
+				fault(w, r)
+			}}
+
+			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second)
+			defer cancel()
+			for range c.Watch(ctx, 1) {
+			}
+			if got := other.got(); len(got) != 1 {
+				t.Errorf("%s: got the connections %v to an agent that has lost its leader too, want one", name, got)
+			}
+		})
+	}
 }

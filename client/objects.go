@@ -83,7 +83,11 @@ func (c *Client) storeThroughAgent(id wire.FrameDBID) *objects.Store {
 
 // indirectError is returned when an instance has no location for this client, although an agent
 // may serve its objects.
-type indirectError struct{ error }
+type indirectError struct {
+	error
+	// isBucket is false if only the token is the cause. The program's own agent may need none.
+	isBucket bool
+}
 
 func (e indirectError) Unwrap() error { return e.error }
 
@@ -142,6 +146,8 @@ func (p *locationCache) Locate(ctx context.Context, id wire.FrameDBID) (pool.Pla
 		return location, nil
 	}
 	location, err := p.client.locate(ctx, id)
+	indirect, _ := errors.AsType[indirectError](err)
+
 	at.mu.Lock()
 	defer at.mu.Unlock()
 	switch {
@@ -149,7 +155,7 @@ func (p *locationCache) Locate(ctx context.Context, id wire.FrameDBID) (pool.Pla
 		at.location, at.fetched, at.valid = location, time.Now(), true
 	case ctx.Err() != nil:
 		return pool.Place{}, err
-	case at.valid && !pool.IsGone(err) && !errors.As(err, &indirectError{}):
+	case at.valid && !pool.IsGone(err) && !indirect.isBucket:
 		p.client.log.Warn("cannot locate the instance; using its last known address", "framedb", id, "err", err)
 		at.fetched = time.Now()
 	default:
@@ -246,7 +252,7 @@ func (c *Client) locate(ctx context.Context, id wire.FrameDBID) (pool.Place, err
 		return c.locateStorage(ctx, &row)
 	}
 	if errors.Is(err, wire.ErrForbidden) { // a narrow token may not read the row
-		return pool.Place{}, indirectError{err}
+		return pool.Place{}, indirectError{error: err}
 	}
 	if !errors.Is(err, wire.ErrNotFound) || wire.ClusterName(id).Validate() != nil {
 		return pool.Place{}, withFrameDBField(err)
@@ -280,7 +286,8 @@ func (c *Client) locateStorage(ctx context.Context, row *wire.PersistentInstance
 	case row.Status.Phase == wire.PhaseRemoving:
 		return pool.Place{}, withFrameDBField(wire.Errorf(wire.CodeConflict, "instance %q is being removed", row.ID))
 	case row.Bodies != nil:
-		return pool.Place{}, indirectError{wire.Errorf(wire.CodeForbidden, "%q is a bucket now: call Objects again", row.ID)}
+		refusal := wire.Errorf(wire.CodeForbidden, "%q is a bucket now: call Objects again", row.ID)
+		return pool.Place{}, indirectError{error: refusal, isBucket: true}
 	case err != nil || u.Host == "":
 		e := wire.Errorf(wire.CodeUnavailable, "instance %q is not running yet: %s", row.ID, row.Status.Reason)
 		e.RetryAfter = time.Second

@@ -71,6 +71,7 @@ func (w *watch) run(ctx context.Context) error {
 	pauses := newBackoff(forever, maxWatchPause)
 	for {
 		tries, after := 1, time.Duration(0)
+		isDetour := w.next != nil
 		agent, err := w.chooseAgent(ctx)
 		if err == nil {
 			w.progressed, w.skip = false, w.begun
@@ -83,8 +84,10 @@ func (w *watch) run(ctx context.Context) error {
 			}
 
 			w.client.detour.forget(agent)
+
+			// Another agent may refuse what the program's own allows on its socket.
 			var shouldRetry bool
-			if shouldRetry, after = retryable(err); !shouldRetry && ctx.Err() == nil {
+			if shouldRetry, after = retryable(err); !shouldRetry && !isDetour && ctx.Err() == nil {
 				return err
 			}
 			failed := err

@@ -83,3 +83,11 @@ def test_reads_follow_the_leader(monkeypatch: pytest.MonkeyPatch) -> None:
 
         own.staleness = other.staleness = CUT_OFF
         assert [db.cluster("alpha").name for _ in range(2)] == ["own", "own"]
+
+
+def test_reads_ignore_an_agent_that_is_further_behind(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(detour, "_PROBE_TIMEOUT", 120)
+
+    with scripted("own") as own, scripted("other") as other, framedb.connect([own.addr, other.addr]) as db:
+        own.staleness, own.index, other.index = CUT_OFF, 9, 8
+        assert db.cluster("alpha").name == "own"

@@ -61,15 +61,15 @@ class Detour:
         try:
             response = send(other, _SEARCH_INTERVAL)
         except Error as e:
-            if isinstance(e, NotFoundError) and self._accepts(other):
+            if isinstance(e, NotFoundError) and self._accepts(other, usual):
                 raise
             self._found = None
             return None
-        return response if self._accepts(other) else None
+        return response if self._accepts(other, usual) else None
 
-    def _accepts(self, other: Agent) -> bool:
-        """Report whether the found agent still had a leader when it answered."""
-        if _is_leaderless(other):
+    def _accepts(self, other: Agent, usual: Agent) -> bool:
+        """Report whether the found agent still had a leader when it answered, and was not further behind."""
+        if _is_leaderless(other) or other.index < usual.index:
             self._found = None
             return False
 
