@@ -181,23 +181,82 @@ func TestReplicaWaitBlocksNoReadAndSurvivesAnInterruption(t *testing.T) {
 		results <- err
 	}()
 
-	var clients string
 	polltest.Until(t, "all writes wait", polltest.Holds(func() bool {
-		clients = m.master.ClientList(t.Context()).Val()
+		clients := m.master.ClientList(t.Context()).Val()
 		return strings.Count(clients, "cmd=wait") == cap(results)
 	}))
 	wantString(t, store, "order-0", "paid")
 
-	for line := range strings.Lines(clients) {
-		var id int64
-		fmt.Sscanf(line, "id=%d", &id)
-		m.must(m.master.ClientUnblockWithError(t.Context(), id).Err())
+	if got := interruptWaits(t, m.master); got == 0 {
+		t.Error("got no interrupted wait, want some")
 	}
 	resume()
 	for range cap(results) {
 		m.must(<-results)
 	}
 	m.wantOnReplica(count, "9")
+}
+
+func TestReplicaWaitRepeatsNoDecrementWithoutAToken(t *testing.T) {
+	t.Parallel()
+	servers := redistest.StartCluster(t, 1)
+	cluster := frames.New(frames.Config{Password: redistest.Password}, "mem", servers.Members("mem"))
+	defer cluster.Close()
+	master, batch := servers.Servers[0].Client(), []wire.Decrement{decrementOne(0, "8x8")}
+	master.Set(t.Context(), batch[0].Key, 10, 0)
+
+	_, err := cluster.DecrementWith(t.Context(), "", batch, nil, frames.DecrementOptions{Replicas: wire.MaxReplicas, ReplicaTimeout: briefWait})
+	if !errors.Is(err, wire.ErrInvalidArgument) {
+		t.Fatalf("got %v for more replicas than any cluster has, want ErrInvalidArgument", err)
+	}
+
+	result := make(chan error, 1)
+	go func() {
+		_, err := cluster.DecrementWith(t.Context(), "", batch, nil, frames.DecrementOptions{Replicas: 1, ReplicaTimeout: replicawait.MaxTimeout})
+		result <- err
+	}()
+	polltest.Until(t, "the wait is interrupted", polltest.Holds(func() bool { return interruptWaits(t, master) > 0 }))
+
+	if err := <-result; !errors.Is(err, wire.ErrOutcomeUnknown) {
+		t.Errorf("got %v, want ErrOutcomeUnknown", err)
+	}
+	if got := master.Get(t.Context(), batch[0].Key).Val(); got != "9" {
+		t.Errorf("got the count %s, want 9", got)
+	}
+}
+
+func interruptWaits(t *testing.T, master *redis.Client) (interrupted int64) {
+	for line := range strings.Lines(master.ClientList(t.Context()).Val()) {
+		var id int64
+		fmt.Sscanf(line, "id=%d", &id)
+		interrupted += master.ClientUnblockWithError(t.Context(), id).Val()
+	}
+	return interrupted
+}
+
+func TestReplicaWaitCoversASourcesFormerCluster(t *testing.T) {
+	t.Parallel()
+	p := newControlPlane(t)
+	old := p.addCluster(t, "old", 1).Servers[0].Client()
+	p.addCluster(t, "new", 2)
+	p.write(cam, "tag-a", "old", `{"ref_count":1}`)
+	db := p.open(t)
+	mustPut(t, db, 1, map[string][]byte{"8x8": nil})
+
+	p.write(cam, "tag-a", "new", "")
+	polltest.Until(t, "the move is followed", polltest.Holds(func() bool {
+		_, mapping, _ := db.Cluster(t.Context(), cam)
+		return mapping.Cluster == "new"
+	}))
+
+	// Only the former cluster has the frame, and it has no replica.
+	ctx, opts := client.WithRequestID(t.Context(), "once"), frames.DecrementOptions{Replicas: 1, ReplicaTimeout: briefWait}
+	var err error
+	polltest.Until(t, "the decrement reaches the former cluster", polltest.Holds(func() bool {
+		_, err = db.DecrBatchKeysWith(ctx, cam, []wire.Decrement{decrementOne(1, "8x8")}, opts)
+		return old.Exists(ctx, frame(1).Count()).Val() == 0
+	}))
+	wantUnconfirmed(t, err, "0 of 1")
 }
 
 func TestReplicaWaitFailsAtAnOlderAgent(t *testing.T) {
@@ -271,7 +330,7 @@ func TestReplicaWaitInREST(t *testing.T) {
 	resume := m.stall()
 	expect("mem/objects/copy?ack=master", "", `"size":4`)
 	expect("mem/objects/copy?ack=replicated:1&wait=20ms", "", `"field":"replicas"`)
-	expect("mem/put-many?ack=replicated:1&wait=20ms", "1", `"field":"replicas"`)
+	expect("mem/put-many?ack=replicated:1&wait=20ms", "", `"field":"replicas"`)
 	resume()
 	expect("mem/objects/copy?ack=replicated:1&wait=10s", "1", `"size":4`)
 	expect("mem/put-many?ack=replicated:1&wait=10s", "1", `"failed":[]`)

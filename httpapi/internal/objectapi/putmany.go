@@ -285,7 +285,6 @@ func (p *streamPut) reply(cause error) (web.Reply, error) {
 	}
 
 	p.c.Set(web.Changed, true)
-	replicawait.For(p.opts.Replicas, p.opts.ReplicaTimeout).Confirm(p.c.Writer.Header())
 	if cause != nil {
 		p.receipt.Error = p.cfg.Web.ToWire(p.c, cause)
 	}
@@ -295,5 +294,7 @@ func (p *streamPut) reply(cause error) (web.Reply, error) {
 	if cause != nil || len(p.receipt.Failed) > 0 {
 		return web.Reply{Status: http.StatusMultiStatus, Body: p.receipt}, nil
 	}
+
+	replicawait.For(p.opts.Replicas, p.opts.ReplicaTimeout).Confirm(p.c.Writer.Header())
 	return web.OK(p.receipt)
 }

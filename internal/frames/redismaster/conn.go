@@ -14,12 +14,7 @@ type Conn struct {
 	*resp.Conn
 	Broken bool   // has unread replies and must not be reused
 	socket string // "" is TCP
-	// hasWritten is set if an attempt fails after its write. The connection is then closed.
-	hasWritten bool
 }
-
-// mayHaveWritten reports whether Redis may have executed a failed attempt.
-func (cn *Conn) mayHaveWritten() bool { return cn.hasWritten || cn.Sent() }
 
 // WithContext runs op with a timeout and interrupts it when ctx ends.
 func (cn *Conn) WithContext(ctx context.Context, op func() error) error {

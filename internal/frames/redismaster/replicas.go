@@ -24,7 +24,6 @@ func (c *Client) DoReplicated(ctx context.Context, repeatable bool, wait replica
 		cn.Command("WAIT", strconv.Itoa(wait.Replicas), Milliseconds(wait.Timeout))
 		replies, err := cn.Replies(2)
 		if err != nil {
-			cn.hasWritten = true
 			return replicawait.Interrupted(err)
 		}
 

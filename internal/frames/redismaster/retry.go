@@ -108,7 +108,7 @@ func (c *Client) endAttempt(ctx context.Context, l *link, cn *Conn, repeatable b
 		}
 		return classifyReply(err)
 	}
-	sent := cn.mayHaveWritten()
+	sent := cn.Sent()
 	l.put(cn, false)
 	if ctx.Err() != nil {
 		err = errors.Join(err, ctx.Err())
@@ -172,7 +172,7 @@ func (c *Client) doTracked(ctx context.Context, repeatable bool, stall time.Dura
 		if !end() {
 			cn.Broken = true
 		}
-		if err != nil && resp.CodeOf(err) == "" && cn.mayHaveWritten() && !IsFinal(err) {
+		if err != nil && resp.CodeOf(err) == "" && cn.Sent() && !IsFinal(err) {
 			uncertain = true
 		}
 		return err
