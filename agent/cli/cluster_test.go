@@ -21,6 +21,29 @@ func TestCreateSendsRequestedSpec(t *testing.T) {
 	}
 }
 
+func TestScaleKeepsAMajorityAndNamesTheQuorumFlag(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		quorum      int // of three members
+		flags, want string
+	}{
+		{2, "--replicas 5", `{"replicas":5,"quorum":3}`},
+		{2, "--replicas 1", `{"replicas":1,"quorum":1}`},
+		{2, "--replicas 5 --quorum 2", `{"replicas":5,"quorum":2}`},
+		{3, "--replicas 2", `{"replicas":2}`},
+	} {
+		f, before := newFakeAPI(t), cluster("cameras", wire.PhaseReady)
+		before.Quorum = c.quorum
+		f.answer("GET /v1/clusters/cameras", before)
+		f.on("PATCH /v1/clusters/cameras", failure(&wire.Error{Code: wire.CodeInvalidArgument, Field: "quorum", Message: "quorum: too high"}))
+
+		o := cliFixture{api: f}.run(t, strings.Fields("cluster scale cameras "+c.flags)...)
+		if got := f.callsWith("PATCH"); len(got) != 1 || !strings.HasSuffix(got[0], c.want) || !strings.Contains(o.stderr, "--quorum: too high") {
+			t.Errorf("%s: got %v and %q, want %s and an error that names --quorum", c.flags, got, o.stderr, c.want)
+		}
+	}
+}
+
 func TestCreateFollowsTheClusterUntilItIsReady(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPI(t)
