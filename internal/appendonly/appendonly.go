@@ -7,12 +7,15 @@ package appendonly
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -79,6 +82,10 @@ func Repair(dir string) (kept string, err error) {
 		return "", nil
 	}
 
+	if err := checkRoom(filepath.Join(dir, folder)); err != nil {
+		return "", err
+	}
+
 	kept = filepath.Join(dir, CopyPrefix+time.Now().UTC().Format("20060102T150405.000"))
 	err = copySynced(filepath.Join(dir, folder), kept)
 	if err == nil {
@@ -88,6 +95,24 @@ func Repair(dir string) (kept string, err error) {
 		return "", errors.Join(err, os.RemoveAll(kept)) // each retry would leave another copy
 	}
 	return kept, nil
+}
+
+// checkRoom refuses a copy of a directory that cannot fit. Each attempt would fill the disk, which
+// Raft and the other members share.
+func checkRoom(dir string) error {
+	var size uint64
+	entries, _ := os.ReadDir(dir) // the copy reports what cannot be read
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil {
+			size += uint64(info.Size())
+		}
+	}
+
+	var disk unix.Statfs_t
+	if unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < size {
+		return fmt.Errorf("%w for a copy of the files: free %d MiB on that disk", unix.ENOSPC, size>>20+1)
+	}
+	return nil
 }
 
 // listed returns the files that Redis loads, or nothing unless the last is a log of commands. A

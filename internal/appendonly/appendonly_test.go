@@ -74,6 +74,9 @@ func FuzzRepairCutsOnlyZerosAndKeepsACopy(f *testing.F) {
 		if want := strings.TrimRight(log, "\x00"); string(got) != want && (listing == baseAndLog || !isUntouched) {
 			t.Errorf("got %d bytes, want %d", len(got), len(want))
 		}
+		if isUntouched && listing == baseAndLog && kept != "" {
+			t.Errorf("got the copy %s of intact files, want none", kept)
+		}
 		if original, _ := os.ReadFile(filepath.Join(kept, "log")); !isUntouched && string(original) != log {
 			t.Errorf("got a copy of %d bytes, want %d", len(original), len(log))
 		}
