@@ -107,7 +107,7 @@ func TestSavesOutlastALongOutageBeforeAPartialResult(t *testing.T) {
 		se, l := holding(t, bucket, changingFile{}, jobwire.Hello{})
 
 		sendSaves(t, se, "a", "b")
-		l.partial = &partialResult{outcome: notes.Note{Kind: notes.Return}}
+		l.partial = &partialResult{Partial: &jobwire.Partial{}, outcome: notes.Note{Kind: notes.Return}}
 		se.notePartial(l)
 		se.stores.Wait()
 
