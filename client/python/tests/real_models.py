@@ -15,6 +15,7 @@ from agents import Agent
 from camera_example import check_one_person, run_stages
 from job_examples import EXAMPLES, check_embed, check_tiles, run_example, transcribe
 from jobs import Folder, link_texts
+from killed_examples import check_chunks, check_masks
 from photos import PHOTOS, README_PHOTOS, make_messy_folder, make_readme_folder
 from readme import README
 from test_directory import home  # noqa: F401
@@ -74,6 +75,20 @@ def test_readme_program_finds_things_in_real_photos(
         job = json.loads(subprocess.check_output(["framedb", "job", "list", tmp_path / "photos", "-o", "json"]))[0]
         env = {"PATH": path, "FRAMEDB_TEST_PAGE": page, "FRAMEDB_TEST_JOB": f"{job['bucket']}/{job['name']}"}
         subprocess.run([screenshots, "-test.run", "Readme"], env=os.environ | env, check=True)
+
+
+def test_chunks_example_resumes_after_a_kill(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HF_HOME", os.environ.get("HF_HOME") or str(Path.home() / ".cache" / "huggingface"))
+    request.getfixturevalue("home")
+    with framedb.connect() as db:
+        check_chunks(db)
+
+
+@pytest.mark.usefixtures("home")
+def test_masks_example_resumes_after_a_kill() -> None:
+    make_readme_folder(Path("photos"))
+    with framedb.connect() as db:
+        check_masks(db, [path.name for path in Path("photos").iterdir()])
 
 
 def test_embed_example_finds_similar_texts(folder: Folder) -> None:
