@@ -381,3 +381,27 @@ def test_layout_rebuilds_a_result_without_its_file(any_parts: Project, first: An
 
     any_parts.job().redo(all=True)
     assert rebuilt() == []
+
+
+@pytest.mark.parametrize("reads_source", [False, True])
+def test_split_rows_and_their_input_come_back(project: Project, reads_source: bool) -> None:
+    def run() -> list[tuple[int, int, int]]:
+        first = project.job()
+        first.run(lambda _: (project.calls.append(None) or "same" for _ in range(2)))
+        second = project.db.job(first, f"{first.name}-next", rows=True)
+        second.run(project.ask)
+
+        rows = second.table().to_pylist()
+        forget(second)
+        forget(first)
+        return [(row["row"], row["part"], row["call"]) for row in rows]
+
+    project.use = lambda row: (row.input, reads_source and row.source)
+    project.tables(a="xy")
+    assert run() == run() == [(0, 0, 5), (0, 1, 6), (1, 0, 7), (1, 1, 8)]
+
+    project.tables(a="yz")
+    assert [call for _, _, call in run()] == ([11, 12, 13, 14] if reads_source else [7, 8, 11, 12])
+
+    as_first_step = project.db.job(project.folder.path, f"{project.folder.name}-next", **project.options)
+    assert as_first_step.run(project.ask).done == 1
