@@ -115,6 +115,10 @@ class JobItem:
     def _has_read_source(self) -> bool:
         return self._source is not None and self._source.mark.is_set()
 
+    def _identify_input(self, place: int) -> bytes:
+        """Return nothing in a first step, whose checkpoint directory may have a later step's answers under its name."""
+        return self._first_table.identify(self, place) if self._first_table else b""
+
     @property
     def name(self) -> str:
         """The last part of the key, such as "cat.jpg"."""

@@ -155,7 +155,7 @@ class Answers:
         """Read the earlier answers that the agent has named. Those that are gone or damaged only cost their calls."""
         objects = Objects(item._client, item.bucket)
         self._key, self._saver.is_kept = item.key, where.get("kept", False)
-        self._earlier.identify_input = lambda place: item._first_table.identify(item, place)
+        self._earlier.identify_input = item._identify_input
 
         for load in self._load_saved, self._load_previous:
             try:

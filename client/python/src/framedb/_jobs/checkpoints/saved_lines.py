@@ -106,14 +106,13 @@ class Earlier:
     `source` returns a checksum of the chain's first input.
     """
 
-    identify_input: Callable[[int], bytes]
-    """Names a place by its row of the chain's first table. The owner sets it before the first lookup."""
-
     def __init__(self, lines: Rows, source: Callable[[], str]) -> None:
         self._lines, self._source = lines, source
         self._offsets = HashTable("Q")  # each plus 1
         self.reads: list[str] = []
         """What the calls have read. It is empty if there are no lines."""
+        self.identify_input: Callable[[int], bytes] = lambda _: b""
+        """Names a place by its row of the chain's first table."""
         self.alias: Earlier | None = None
         """Gives the hashes of lines that know the same source by another checksum."""
 
