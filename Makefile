@@ -150,6 +150,10 @@ test-ffmpeg: setup ## Run the tests of video and recording with the newest ffmpe
 test-nginx: setup python-agent ## Test consumers behind nginx from conda-forge, with the manual's configuration
 	deploy/dev/with-server.sh nginx python3 client/python/check.py test newest tests/test_proxy.py
 
+.PHONY: test-minio
+test-minio: setup python-agent ## Test jobs on s3:// and AWS's chain of credentials against MinIO from conda-forge, in a network without a route out
+	deploy/dev/with-server.sh minio-server python3 client/python/check.py test newest tests/test_job_s3.py
+
 .PHONY: test-models
 test-models: setup python-agent ## Run the examples with real models; it downloads PyTorch, and the models from Hugging Face
 	@python3 client/python/check.py models

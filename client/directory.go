@@ -26,7 +26,7 @@ const (
 // The personal agent always is: see [PersonalAddr]. A client with the default addresses is refused. [Client.JobOn] takes the result.
 //
 // The path may also be a file, or a pattern such as "photos/**/*.jpg". The result is then their directory, and its
-// Files limit all that a job does.
+// Files limit all that a job does. It may be s3://BUCKET/PREFIX/, if the agent's setting origins covers that.
 //
 // Errors: ErrNotFound and ErrInvalidArgument with Field "path"; ErrConflict (the agent is too old);
 // ErrForbidden (a new bucket needs the role admin).
@@ -58,6 +58,10 @@ func (c *Client) FindDirectory(ctx context.Context, path string) (wire.Directory
 //
 // Errors: those of LinkDirectory; ErrNotFound (from has no bucket); ErrConflict (to has results of its own).
 func (c *Client) MoveDirectory(ctx context.Context, from, to string) (wire.Directory, error) {
+	if strings.HasPrefix(from, "s3://") || strings.HasPrefix(to, "s3://") {
+		return wire.Directory{}, wire.Errorf(wire.CodeInvalidArgument, "results move only between directories: give both jobs the same checkpoint_dir")
+	}
+
 	in, err := mustExist(describeDirectory(to))
 	if err != nil {
 		return wire.Directory{}, err

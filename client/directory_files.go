@@ -14,6 +14,10 @@ import (
 
 // describeSource is like describeDirectory, and also takes a file or a pattern.
 func (c *Client) describeSource(ctx context.Context, path string) (wire.LinkDirectory, error) {
+	if strings.HasPrefix(path, "s3://") {
+		return wire.LinkDirectory{Path: path, FileID: "0:0"}, nil // the agent ignores the ID of a URL
+	}
+
 	directory, files := splitSource(path)
 
 	// A directory that is gone may have brackets in its name.

@@ -127,6 +127,7 @@ func endpoints() []endpoint {
 		{method: "DELETE", route: "/v1/buckets/:name/links", path: "/v1/buckets/nobody/links?folder=a/", status: 404},
 		{"POST", "/v1/buckets/:name/scan", "/v1/buckets/nobody/scan", `{"folder":"a/","force":true,"if_new":true}`, nil, 404},
 		post("/v1/origins/check", `{"folder":"a/","origin":"/a"}`, 400, "folder", "origin"),
+		{method: "POST", route: "/v1/origins/loan", path: "/v1/origins/loan", status: 400},
 		{method: "GET", route: "/v1/directories", path: "/v1/directories?path=/a&file_id=1:2", status: 404},
 		post("/v1/directories", `{"path":"/a","file_id":"1:2","moved_from":"/b"}`, 400, "path", "file_id"),
 

@@ -1146,13 +1146,22 @@ paths:
       responses:
         '200': {description: it can, content: {application/json: {schema: {type: object}}}}
         default: *failure
+  /v1/origins/loan:
+    post:
+      operationId: lendKeys
+      tags: [storage]
+      summary: Lend the personal agent AWS credentials for a URL, while the connection lasts
+      description: 'The program `framedb` calls it through the socket, with the header `Upgrade: framedb-key-loan`. Any other agent refuses it.'
+      responses:
+        '101': {description: the connection is upgraded}
+        default: *failure
   /v1/directories:
     get:
       operationId: findDirectory
       tags: [storage]
       summary: Find the bucket of a directory of this agent's node
       parameters:
-      - {name: path, in: query, required: true, description: absolute and without symbolic links, schema: {type: string}}
+      - {name: path, in: query, required: true, description: 'absolute and without symbolic links, or s3://BUCKET/PREFIX/', schema: {type: string}}
       - {name: file_id, in: query, description: 'DEVICE:INODE of the directory; fail unless the agent sees the same', schema: {type: string}}
       - {name: files, in: query, description: a pattern for the requests about a job; fail unless all agents know that parameter, schema: {type: string}}
       responses:
@@ -1186,9 +1195,9 @@ paths:
               required: [path, file_id]
               additionalProperties: false
               properties:
-                path: {type: string, description: absolute and without symbolic links}
-                file_id: {type: string, description: 'DEVICE:INODE of the directory, in decimal; fail unless the agent sees the same'}
                 files: {type: string, description: 'the pattern of the only files that are needed; a new link then waits for a job to scan it'}
+                path: {type: string, description: 'absolute and without symbolic links, or s3://BUCKET/PREFIX/'}
+                file_id: {type: string, description: 'DEVICE:INODE of the directory, in decimal; fail unless the agent sees the same. A URL ignores it'}
                 moved_from: {type: string, description: 'the former path, whose bucket the directory keeps, as do the directories below it'}
       responses: {'200': *oneDirectory, default: *failure}
   /v1/ingestions:

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/resources"
 	"github.com/framedb/framedb/httpapi/internal/status"
 	"github.com/framedb/framedb/httpapi/internal/web"
+	"github.com/framedb/framedb/internal/storage/keyloan"
 )
 
 // routes lists the whole API. Each entry starts with the required role. Changing a mapping
@@ -117,6 +118,7 @@ func (s *Server) v1Routes() []web.Route {
 		web.Admin.Delete("/v1/buckets/:name/links", s.resources.RemoveLink),
 		web.Writer.Post("/v1/buckets/:name/scan", web.Strict(s.objects.ScanLinks)),
 		web.Admin.Post(control.CheckOriginPath, web.Strict(s.resources.CheckOrigin, "folder", "origin")),
+		web.Admin.Post(keyloan.Path, s.jobs.BorrowKeys),
 		web.Reader.Get("/v1/directories", s.resources.FindDirectory),
 		web.Admin.Post("/v1/directories", web.Strict(s.resources.LinkDirectory, "path", "file_id")),
 

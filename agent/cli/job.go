@@ -16,7 +16,7 @@ import (
 
 func (a *app) jobCommand() *cobra.Command {
 	return group("job", "Process the files of a directory or a bucket's folder, and keep a result for each",
-		a.jobRun(), a.jobWorkers(), a.jobResults(), a.jobRetry(), a.jobRedo(), a.jobRemove(), a.jobMove())
+		readingS3(a.jobRun()), a.jobWorkers(), readingS3(a.jobResults()), a.jobRetry(), a.jobRedo(), a.jobRemove(), a.jobMove(), jobLendKeys())
 }
 
 // completeJob completes the arguments BUCKET NAME.

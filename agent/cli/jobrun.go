@@ -25,6 +25,7 @@ const jobRunHelp = `Run a command for each object of a folder that has no result
 A DIRECTORY begins with /, ./, ../ or ~, or is . or ..; its keys are relative to it. Your
 personal agent keeps its results, unless --addr, FRAMEDB_ADDR or FRAMEDB_SOCKET names another.
 It may also be one file, or a pattern in quotes, such as './photos/**/*.jpg'.
+In its place, s3://BUCKET/PREFIX/ is read with your AWS variables, profile or role.
 
 The command's stdout is stored as results/NAME/KEY if it exits with 0. Otherwise the
 object is tried three times, and the end of stderr is kept as the cause. No shell is

@@ -16,12 +16,13 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
-// namesDirectory reports whether the argument of a job's command is a path. No bucket has such a name.
+// namesDirectory reports whether the argument of a job's command is a path or a URL in S3. No bucket has such a name.
 func namesDirectory(arg string) bool {
 	first, _, _ := strings.Cut(arg, "/")
-	return first == "." || first == ".." || strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, "~")
+	return first == "." || first == ".." || strings.HasPrefix(arg, "/") || strings.HasPrefix(arg, "~") || s3url.Is(arg)
 }
 
 // expandHome replaces a ~ or ~USER that the shell has left, as it does within quotes.
@@ -119,7 +120,7 @@ func (s *session) target(ctx context.Context, arg string) (jobTarget, error) {
 		return jobTarget{Bucket: wire.FrameDBID(arg)}, nil
 	}
 
-	path, err := expandHome(arg)
+	path, err := s.pathForAgent(ctx, arg, false)
 	if err != nil {
 		return jobTarget{}, err
 	}
@@ -130,7 +131,7 @@ func (s *session) target(ctx context.Context, arg string) (jobTarget, error) {
 
 // linkedTarget is like target for a directory, and gives that a bucket if it has none.
 func (s *session) linkedTarget(ctx context.Context, arg string) (jobTarget, error) {
-	path, err := expandHome(arg)
+	path, err := s.pathForAgent(ctx, arg, true)
 	if err != nil {
 		return jobTarget{}, err
 	}

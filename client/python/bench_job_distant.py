@@ -1,4 +1,4 @@
-"""Read the objects of a prefix in S3, in one of four ways. See internal/bench/distant.go.
+"""Read the objects of a prefix in S3, in one of five ways. See internal/bench/distant.go.
 
 It reads its order as JSON, and prints the figures as JSON. The time leaves out the imports.
 """
@@ -72,11 +72,30 @@ def with_job() -> Callable[[], list[int]]:
     return work
 
 
+def with_personal_agent() -> Callable[[], list[int]]:
+    """Give the job the URL, with the keys in variables."""
+    sys.path.insert(0, str(Path(__file__).parent / "src"))
+    import framedb
+
+    os.environ.update(AWS_ACCESS_KEY_ID=ORDER["access_key"], AWS_SECRET_ACCESS_KEY=ORDER["secret_key"])
+    os.environ.update(AWS_ENDPOINT_URL_S3=ORDER["endpoint"], AWS_REGION=ORDER["region"], AWS_SESSION_TOKEN="")
+    os.environ.update(AWS_IGNORE_CONFIGURED_ENDPOINT_URLS="false")
+    db = framedb.connect("personal")
+
+    def work() -> list[int]:
+        job = db.job(f"s3://{ORDER['bucket']}/{ORDER['prefix']}", ORDER["name"])
+        job.run(lambda item: digest(item.read()))
+        return [value for _, value in job.results()]
+
+    return work
+
+
 if __name__ == "__main__":
     os.environ.update(AWS_EC2_METADATA_DISABLED="true", AWS_CONFIG_FILE=os.devnull, NO_PROXY="127.0.0.1")
     os.environ.update(AWS_SHARED_CREDENTIALS_FILE=os.devnull)
     os.environ.pop("AWS_PROFILE", None)
-    prepared = {"loop": loop, "daft": with_daft, "job": with_job, "headers": with_job}[ORDER["way"]]()
+    ways = {"loop": loop, "daft": with_daft, "job": with_job, "personal": with_personal_agent, "headers": with_job}
+    prepared = ways[ORDER["way"]]()
 
     start = time.monotonic()
     digests = prepared()

@@ -12,7 +12,10 @@ export function noteDirectory(id, path) {
 }
 
 // directoryOf follows the rule of internal/storage/dirbucket.
-export const directoryOf = (id, links) => /-[0-9a-f]{8}$/.test(id) && links.find((l) => l.folder === linkFolder && l.origin?.startsWith('/'))?.origin;
+export function directoryOf(id, links) {
+	const path = links.find((l) => l.folder === linkFolder)?.origin?.replace(/^url\.[^:]*:/, 's3://');
+	return /-[0-9a-f]{8}$/.test(id) && /^(s3:)?\//.test(path) && path;
+}
 
 export const isInDirectory = (id, key) => paths.has(id) && key.startsWith(linkFolder);
 
@@ -24,7 +27,7 @@ export const shownPath = (id, key) => `${isInDirectory(id, key) ? paths.get(id).
 // shownFolder returns the last part of a folder's key, without the slash.
 export function shownFolder(id, folder) {
 	const isLink = paths.has(id) && linkInKey.exec(folder)?.[0] === folder;
-	return (isLink ? paths.get(id) : folder.slice(0, -1)).split('/').at(-1);
+	return (isLink ? paths.get(id) : folder).replace(/\/$/, '').split('/').at(-1);
 }
 
 // shownFiles returns the file or the pattern of a job's last run as its user has typed it, or ''.

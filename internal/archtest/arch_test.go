@@ -28,6 +28,7 @@ var restrictedImports = []struct{ library, folder, reason string }{
 	{"k8s.io", "deploy/kubernetes", "nobody else inherits Kubernetes' modules"},
 	{"sigs.k8s.io/kustomize", "deploy/kustomize", "manifests are rendered in one place"},
 	{"github.com/spf13/cobra", "agent/cli", "commands are in one place"},
+	{"github.com/aws", "internal/storage/awschain", "no user's program carries AWS's SDK"},
 	{"github.com/minio/minio-go", "internal/storage/s3client", "keys and errors of S3 are handled in one place; backups add their calls, and tests and benchmarks use it to call the S3 endpoint"},
 }
 

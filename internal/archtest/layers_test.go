@@ -102,6 +102,7 @@ var layers = []layer{
 	{"agent/cli",
 		basicsAnd("agent/demo", "client", "internal/storage/objectdir", "internal/storage/objecttar", "internal/video",
 			"internal/storage/objectstream", "internal/jobs/jobexec", "internal/jobs/jobwire", "internal/jobs/resultcsv",
+			"internal/storage/keyloan", "internal/storage/s3url",
 			"internal/storage/backup", "internal/storage/bodies", "internal/frames", "internal/fleet"),
 		"it is a client like any other and works from any machine"},
 	{"agent/demo", []string{"client", "internal/frames/metadata", "internal/video"}, "it shows what a user's program can do"},

@@ -32,7 +32,7 @@ type distantKind struct {
 
 // distantOrder is the input of client/python/bench_job_distant.py.
 type distantOrder struct {
-	Way     string `json:"way"` // loop, daft, job or headers
+	Way     string `json:"way"` // loop, daft, job, personal or headers
 	Objects int    `json:"objects"`
 	// Digest is the right result for each object.
 	Digest int64 `json:"digest"`
@@ -129,7 +129,7 @@ func (d *distantBench) upload(kind distantKind) distantOrder {
 	}
 }
 
-// runWay fails unless each object gets the right result. A job has a new link, of which the cache has nothing.
+// runWay fails unless each object gets the right result. A job has a new link or agent, of which the cache has nothing.
 func (d *distantBench) runWay(way string, order distantOrder) distantRun {
 	d.runs++
 	order.Way, order.Name = way, fmt.Sprint("run-", d.runs)
@@ -138,7 +138,17 @@ func (d *distantBench) runWay(way string, order distantOrder) distantRun {
 		order.Objects = min(order.Objects, loopObjects)
 	}
 
-	cmd := command(d.pythonProgram(), []string{filepath.Join(d.pythonDir, "bench_job_distant.py")}, "PYTHONDONTWRITEBYTECODE=")
+	env, agent := []string{"PYTHONDONTWRITEBYTECODE="}, d.agent.Pid
+	if way == "personal" {
+		home := &pictureBench{jobBench: jobBench{bench: d.bench}}
+		program, stop := home.newHome()
+		defer stop()
+
+		check(command(d.binary, []string{"agent", "start"}, home.env...).Run())
+		env, agent = append(env, home.env...), processOf(program)
+	}
+
+	cmd := command(d.pythonProgram(), []string{filepath.Join(d.pythonDir, "bench_job_distant.py")}, env...)
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(must(json.Marshal(order))), os.Stderr
 
 	var result struct {
@@ -146,7 +156,7 @@ func (d *distantBench) runWay(way string, order distantOrder) distantRun {
 		Right   int     `json:"right"`
 	}
 	d.relay.take()
-	before := cpuTime(d.agent.Pid)
+	before := cpuTime(agent)
 	output, err := cmd.Output()
 	if err != nil {
 		check(fmt.Errorf("the way %s has failed after the output %q: %w", way, output, err))
@@ -158,7 +168,7 @@ func (d *distantBench) runWay(way string, order distantOrder) distantRun {
 	}
 	return distantRun{
 		traffic: d.relay.take(), rate: float64(order.Objects) / result.Seconds,
-		program: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), agent: cpuTime(d.agent.Pid) - before,
+		program: cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), agent: cpuTime(agent) - before,
 	}
 }
 
@@ -167,11 +177,14 @@ func (d *distantBench) compareWays(name string, kind distantKind) {
 	order := d.upload(kind)
 	loop := d.runWay("loop", order)
 
-	var job, daft distantRun
-	var ratios, jobRates, daftRates []float64
+	var job, personal, daft distantRun
+	var ratios, jobRates, personalRates, daftRates []float64
 	for range min(d.rounds, 3) {
 		daft, job = d.runWay("daft", order), d.runWay("job", order)
 		ratios, jobRates, daftRates = append(ratios, job.rate/daft.rate), append(jobRates, job.rate), append(daftRates, daft.rate)
+
+		personal = d.runWay("personal", order)
+		personalRates = append(personalRates, personal.rate)
 	}
 
 	count := float64(kind.count)
@@ -183,6 +196,10 @@ func (d *distantBench) compareWays(name string, kind distantKind) {
 		fmt.Sprintf("and %d listings in all; Daft: %.2f, and %d", job.listings, float64(daft.requests)/count, daft.listings))
 	d.report(name+", processor time", (job.program + job.agent).Seconds(), "s", goal{},
 		fmt.Sprintf("the agent: %.2f s, without its database; Daft: %.2f s", job.agent.Seconds(), daft.program.Seconds()))
+	d.report(name+", by its URL on the personal agent, against the link", median(personalRates)/median(jobRates), "times", goal{lower: 0.9},
+		fmt.Sprintf("%.1f/s, with the creation of its bucket; %.2f downloads and %.2f requests for an object, and %d listings; CPU time: %.2f s",
+			median(personalRates), float64(personal.bytes)/count/float64(kind.size), float64(personal.requests)/count, personal.listings,
+			(personal.program+personal.agent).Seconds()))
 
 	if kind.size > 1<<20 {
 		headers := d.runWay("headers", order)

@@ -94,12 +94,20 @@ func measureFirstCall(b *bench, name string) {
 	b.report(name+", after the agent has stopped", median(afterStop), "s", goal{}, peer)
 
 	retry.Sleep(b.ctx, b.idle)
+	now, _ := memoryMiB(processOf(agent))
+	b.report("personal: memory of the idle agent", now, "MiB", goal{upper: 80})
+}
+
+// processOf returns the ID of the process that runs a program.
+func processOf(program string) int {
 	for _, process := range must(procfs.AllProcs()) {
-		if program, _ := process.Executable(); program == agent {
-			now, _ := memoryMiB(process.PID)
-			b.report("personal: memory of the idle agent", now, "MiB", goal{upper: 80})
+		if running, _ := process.Executable(); running == program {
+			return process.PID
 		}
 	}
+
+	check(fmt.Errorf("%s is not running", program))
+	return 0
 }
 
 // newEngineAgents returns an agent whose buckets get SQLite, and one whose buckets get MariaDB.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
@@ -30,7 +31,7 @@ func (s *Service) pathsFor(w Worker, d *definition) func(objects.Key) string {
 	}
 
 	directory := directoryOf(bucket, d)
-	if directory == "" {
+	if !path.IsAbs(directory) {
 		return nil
 	}
 	return func(key objects.Key) string {

@@ -43,6 +43,8 @@ func TestJobOnDistantObjects(t *testing.T) {
 		"gives no range of another version":            distantJobRefusesOtherVersion,
 		"blames no object for a refused key":           distantJobWaitsForItsKey,
 		"blames no object for a brief refusal":         distantJobOutlastsABriefRefusal,
+		"knows a small object under another ETag":      func(l *lake) { distantJobKnowsItsBytes(l, smallSize) },
+		"knows a large object under another ETag":      func(l *lake) { distantJobKnowsItsBytes(l, fileSize) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -131,7 +133,7 @@ func inFlight(count int64) s3test.Fault {
 }
 
 // padded returns an object of a size that a job turns into the word.
-func padded(word string, size int) string { return fmt.Sprintf("%-*s", size, word) }
+func padded(word string, size int) string { return word + strings.Repeat(" ", size-len(word)) }
 
 // numbered returns objects by their names, and the results of a job on them.
 func numbered(count, size int) (texts, results map[string]string) {
@@ -182,6 +184,28 @@ func distantJobFetchesOnce(l *lake, size int) {
 	l.runWords(client.JobOptions{}, ignoreRead)
 	l.wantRequests(map[string]int{"GET": 16, "HEAD": 16})
 	l.wantResults("corpus/words", results)
+}
+
+// fileSize is that of an object that never travels with its item.
+const fileSize = jobwire.MaxData + 100
+
+// The second version finds a large object in the cache.
+func distantJobKnowsItsBytes(l *lake, size int) {
+	l.linkObjects(map[string]string{"same": padded("same", size), "other": padded("old", size)})
+	l.runWords(client.JobOptions{}, ignoreRead)
+	l.awaitNoWorkers("corpus/words")
+
+	opts := client.JobOptions{Version: "2"}
+	l.runWords(opts, ignoreRead)
+
+	l.s3.Write("lake", "in/other", []byte(padded("new", size)))
+	l.s3.ChangeETags()
+	l.runWords(opts, func(key objects.Key, _ string) {
+		if key != "docs/other" {
+			l.t.Errorf("got a call for %s, which has kept its bytes", key)
+		}
+	})
+	l.wantResults("corpus/words", map[string]string{"docs/same": "same", "docs/other": "new"})
 }
 
 func distantJobFetchesBodiesOnce(l *lake) {

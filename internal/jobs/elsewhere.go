@@ -57,7 +57,7 @@ func (s *Service) adoptFolder(id ID, wanted *definition) {
 // a job of that name and the same files. The two never share answers, because one name may mean two models.
 func (s *Service) FindResultsElsewhere(ctx context.Context, id ID, scope Scope) string {
 	own := s.directoryLink(id.Bucket)
-	if own == nil || scope.Narrow { // a narrow token sees no origins
+	if own == nil || dirbucket.IsURL(own) || scope.Narrow { // a narrow token sees no origins
 		return ""
 	}
 
@@ -68,7 +68,8 @@ func (s *Service) FindResultsElsewhere(ctx context.Context, id ID, scope Scope) 
 	}
 
 	others := slices.DeleteFunc(slices.Clone(s.cfg.View().PersistentInstances()), func(p *wire.PersistentInstance) bool {
-		return p.ID == id.Bucket || dirbucket.LinkOf(p) == nil || p.Status.Phase == wire.PhaseRemoving
+		link := dirbucket.LinkOf(p)
+		return p.ID == id.Bucket || link == nil || dirbucket.IsURL(link) || p.Status.Phase == wire.PhaseRemoving
 	})
 	warnings := make([]string, len(others))
 

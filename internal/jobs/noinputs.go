@@ -13,7 +13,7 @@ import (
 // directoryOf returns the path that a job's folder shows, if it is a job on a directory. Otherwise it returns "".
 func directoryOf(member *wire.PersistentInstance, d *definition) string {
 	if link := dirbucket.LinkOf(member); link != nil && link.Folder == d.Folder {
-		return link.Origin
+		return dirbucket.PathOf(link)
 	}
 	return ""
 }

@@ -105,3 +105,7 @@ func (w workerInputs) Checksum(ctx context.Context, t *schedule.Task) (objects.S
 func (w workerInputs) Sketch(ctx context.Context, t *schedule.Task) (objects.Info, objects.Sum, error) {
 	return w.service.cfg.Links.Sketch(ctx, t.Bucket, t.Key)
 }
+
+func (w workerInputs) PassedContent(t *schedule.Task) objects.Sum {
+	return w.service.cfg.PassedContent(buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size})
+}

@@ -45,6 +45,8 @@ type Config struct {
 	// are called only for objects that are large or linked.
 	Hold      func(v buckets.Version, isPrefetched bool) (release func())
 	CacheSize func() int64
+	// PassedContent is that of buckets.Service.
+	PassedContent func(buckets.Version) objects.Sum
 	// Spool returns a file for a result that cannot be stored at once.
 	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate

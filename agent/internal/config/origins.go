@@ -10,9 +10,11 @@ import (
 	"github.com/knadh/koanf/v2"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/awschain"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/s3client"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 const originsKey = "origins"
@@ -116,7 +118,7 @@ func (c *Config) checkS3Origin(origin backup.Target, isDuplicate bool) error {
 
 // locationOf knows a server only by the spelling of its endpoint, apart from a default port.
 func locationOf(t backup.Target) string {
-	server := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(t.Endpoint), ":443"), ":80")
+	server := s3url.ServerOf(t.Endpoint)
 	return strings.TrimSuffix(fmt.Sprintf("%s/%s/%s", server, t.Bucket, strings.TrimSuffix(t.Prefix, "/")), "/") + "/"
 }
 
@@ -132,6 +134,7 @@ func (c *Config) s3Origins() (targets []backup.Target) {
 // OriginsOf returns what the agent's links may show, and what they must never show.
 func OriginsOf(c *Config) links.OriginsConfig {
 	origins := links.OriginsConfig{S3: c.s3Origins(), Dev: c.Dev || c.Personal, LeavesOutReserved: c.Personal, FollowsFiles: c.Personal}
+	origins.Borrows = c.Personal
 	for _, origin := range c.Origins {
 		if origin.S3 == nil {
 			origins.Directories = append(origins.Directories, origin.Directory)
@@ -144,6 +147,9 @@ func OriginsOf(c *Config) links.OriginsConfig {
 
 	const serviceAccount = "/var/run/secrets"
 	origins.Reserved = append(SecretFiles(c), c.DataDir, c.BodiesDir, c.Kubeconfig, serviceAccount)
+	if slices.ContainsFunc(slices.Concat(c.BackupTargets, c.Stores, origins.S3), func(t backup.Target) bool { return t.Credentials != "" }) {
+		origins.Reserved = append(origins.Reserved, awschain.SecretPaths()...)
+	}
 	for _, t := range c.BackupTargets {
 		if t.Directory != "" {
 			origins.Reserved = append(origins.Reserved, filepath.Join(t.Directory, backup.OwnFolder))

@@ -156,7 +156,7 @@ func spawn(home personal.Home) (*process, error) {
 
 	cmd := exec.Command(home.Program(), "agent", ServeCommand)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", log, log
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool { return strings.HasPrefix(entry, "FRAMEDB_") })
+	cmd.Env = slices.DeleteFunc(os.Environ(), isOfProgram)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 
 	withholdDescriptors()
@@ -173,6 +173,11 @@ func spawn(home personal.Home) (*process, error) {
 		close(p.exited)
 	}()
 	return p, nil
+}
+
+// isOfProgram reports whether a variable must not outlive the program that starts the agent.
+func isOfProgram(entry string) bool {
+	return strings.HasPrefix(entry, "FRAMEDB_") || strings.HasPrefix(entry, "AWS_")
 }
 
 func openLog(path string) (log *os.File, size int64, err error) {

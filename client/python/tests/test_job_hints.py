@@ -8,9 +8,9 @@ import framedb
 from framedb._jobs.chain import warn_of_earlier_steps
 
 
-def test_job_on_a_url_advises_a_link(db: framedb.FrameDB) -> None:
-    with pytest.raises(framedb.InvalidArgumentError, match=r"is a URL.*framedb bucket link"):
-        db.job("s3://lake/raw/", "words")
+def test_job_on_another_url_advises_s3(db: framedb.FrameDB) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match=r"is a URL.*s3://BUCKET"):
+        db.job("gs://lake/raw/", "words")
 
 
 def test_earlier_steps_count_one_object_in_the_singular(caplog: pytest.LogCaptureFixture) -> None:

@@ -54,6 +54,7 @@ commonAnnotations: {}
 # Those of the agents' pods alone.
 podLabels: {}
 podAnnotations: {}
+# On EKS, the annotation eks.amazonaws.com/role-arn gives a role to the entries of config that have `credentials: aws`.
 serviceAccount:
   annotations: {}
 

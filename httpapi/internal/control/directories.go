@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 // FindDirectory returns the bucket of a directory of this node. If fileID is not empty, the agent must
@@ -17,6 +18,10 @@ import (
 //
 // Errors: ErrNotFound and ErrInvalidArgument, both with Field "path".
 func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Directory, error) {
+	if s3url.Is(dir) {
+		found, _, err := s.findURL(dir)
+		return found, err
+	}
 	if err := checkDirectoryPath("path", dir); err != nil {
 		return wire.Directory{}, err
 	}
@@ -42,6 +47,9 @@ func (s *Service) FindDirectory(c *gin.Context, dir, fileID string) (wire.Direct
 //
 // Errors: ErrInvalidArgument; for a move, ErrNotFound and ErrConflict; those of CreateLink.
 func (s *Service) LinkDirectory(c *gin.Context, in wire.LinkDirectory) (wire.Directory, error) {
+	if s3url.Is(in.Path) {
+		return s.linkURL(c, in)
+	}
 	if err := checkDirectoryPath("path", in.Path); err != nil {
 		return wire.Directory{}, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/s3url"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -25,6 +26,11 @@ func (s *Service) CreateLink(c *gin.Context, name wire.FrameDBID, spec wire.Link
 	}
 	if err := s.Require(feature.Links, "origin"); err != nil {
 		return result, err
+	}
+	if _, isURL := s3url.FromOrigin(spec.Origin); isURL {
+		if err := s.Require(feature.Tables, "origin"); err != nil {
+			return result, err
+		}
 	}
 
 	members, err := s.BucketsNamed(c, name)

@@ -224,7 +224,7 @@ func (s *Service) addDirectory(job *wire.Job, scope jobs.Scope) {
 	}
 
 	if link := dirbucket.LinkOf(bucket); link != nil && link.Folder == jobwire.FirstKey(job.Folder) {
-		job.Directory = link.Origin
+		job.Directory = dirbucket.PathOf(link)
 	}
 }
 

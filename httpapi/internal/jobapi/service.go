@@ -58,6 +58,7 @@ func New(cfg Config) *Service {
 		Node: cfg.Node, View: cfg.View, Alive: cfg.Alive, Store: cfg.Store, Logger: cfg.Logger,
 		Catalogs: s.catalog, Dial: s.dial, Prefetch: s.prefetch, Links: cfg.Buckets.Links(), Features: cfg.Features,
 		Spool: cfg.Buckets.Spool, Hold: cfg.Buckets.Hold, CacheSize: s.cacheSize, IsPersonal: cfg.IsPersonal,
+		PassedContent: cfg.Buckets.PassedContent,
 	})
 	return s
 }

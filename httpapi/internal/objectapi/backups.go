@@ -78,7 +78,7 @@ func backupError(err error) error {
 	e := web.Respell(err, map[string]string{
 		"endpoint": "target.endpoint", "bucket": "target.bucket", "region": "target.region", "ca_file": "target.ca_file",
 		"access_key_file": "target.access_key_file", "secret_key_file": "target.secret_key_file",
-		"session_token_file": "target.session_token_file", "directory": "target.directory",
+		"session_token_file": "target.session_token_file", "directory": "target.directory", "credentials": "target.credentials",
 	})
 	if e.Code == wire.CodeNotFound && e.Field == "" {
 		missing := *e

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -219,6 +220,9 @@ func (se *session) contentOfSource(source *schedule.Task, took time.Duration) (o
 // readChecksum reads a linked file, unless that would take longer than its call did. Without a checksum the
 // stamp decides, and confirmInput finds any fault. So it fails only for a small file that is away or has changed.
 func (se *session) readChecksum(file *schedule.Task, took time.Duration) (objects.Sum, bodies.FileState, error) {
+	if file.IsLinked && !file.InDirectory { // a second download would cost money
+		return cmp.Or(file.Content, se.job.Inputs.PassedContent(file)), bodies.FileState{}, nil
+	}
 	if !file.InDirectory || !isWorthChecksum(file.Size, took) {
 		return objects.Sum{}, bodies.FileState{}, nil
 	}

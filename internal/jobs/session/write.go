@@ -89,7 +89,7 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		if l.isInline && l.isDistant {
 			bytes, isInline = se.awaitDistant(w, l)
 		}
-		if isInline && t.InDirectory {
+		if isInline && t.IsLinked {
 			se.noteContent(l, objects.SumOf(bytes))
 		}
 

@@ -67,19 +67,41 @@ func linkedCopyOf(p *wire.PersistentInstance, info objects.Info, changed int64) 
 	}
 }
 
-// openCopy returns neither a file nor an error if the cache lacks the copy, or its checksum.
-func (s *Service) openCopy(ctx context.Context, patience <-chan struct{}, c linkedCopy, size int64) (*os.File, error) {
-	var sum objects.Sum
+// PassedContent returns the true checksum of a linked object in S3, if its bytes have passed through this agent: into
+// the cache, or to the worker that holds it. Otherwise it returns zero. It sends no request.
+func (s *Service) PassedContent(v Version) (content objects.Sum) {
+	if h := s.holds.find(v.ID, v.Key, v.Sum); h != nil {
+		content = h.linked.Content()
+	}
+
+	if p, found := s.cfg.View().Persistent(v.ID); found && content == (objects.Sum{}) {
+		content, _ = s.sumOfCopy(linkedCopyOf(p, objects.Info{Key: v.Key, Sum: v.Sum}, 0))
+	}
+	return content
+}
+
+func (s *Service) sumOfCopy(c linkedCopy) (sum objects.Sum, found bool) {
 	stored := s.cfg.Cache.Open(c.sum, int64(len(sum)))
 	if stored == nil {
+		return sum, false
+	}
+	defer stored.Close()
+
+	if _, err := io.ReadFull(stored, sum[:]); err != nil {
+		return objects.Sum{}, false
+	}
+	return sum, true
+}
+
+// openCopy returns neither a file nor an error if the cache lacks the copy, or its checksum.
+func (s *Service) openCopy(ctx context.Context, patience <-chan struct{}, c linkedCopy, size int64) (*os.File, error) {
+	sum, found := s.sumOfCopy(c)
+	if !found {
 		return nil, nil
 	}
-	_, err := io.ReadFull(stored, sum[:])
-	stored.Close()
 
 	file := s.cfg.Cache.Open(c.bytes, size)
-	if file == nil || err != nil {
-		file.Close()
+	if file == nil {
 		return nil, nil
 	}
 

@@ -1,7 +1,8 @@
 // Package dirbucket decides which bucket belongs to a directory that jobs name by its path.
 //
 // Raft has no record of that. Such a bucket is known by the form of its name and by its link, whose
-// origin is the directory. So it follows the link when the directory has moved.
+// origin is the directory. So it follows the link when the directory has moved. A prefix in S3 that jobs name by
+// its URL counts as a directory of no node.
 package dirbucket
 
 import (
@@ -13,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 // Folder is the link that shows the directory. It has one letter, to leave room in keys.
@@ -33,11 +35,35 @@ func LinkOf(p *wire.PersistentInstance) *wire.Link {
 	}
 
 	for i := range p.Links {
-		if link := &p.Links[i]; link.Folder == Folder && path.IsAbs(link.Origin) {
+		if link := &p.Links[i]; link.Folder == Folder && (path.IsAbs(link.Origin) || IsURL(link)) {
 			return link
 		}
 	}
 	return nil
+}
+
+// IsURL reports whether a link is that of a URL.
+func IsURL(link *wire.Link) bool {
+	_, isURL := s3url.FromOrigin(link.Origin)
+	return isURL
+}
+
+// PathOf returns the path or the URL by which jobs name a link of LinkOf.
+func PathOf(link *wire.Link) string {
+	if url, isURL := s3url.FromOrigin(link.Origin); isURL {
+		return url.String()
+	}
+	return link.Origin
+}
+
+// OnOtherServer returns the same bucket and prefix on another server, if jobs have run there.
+func OnOtherServer(all []*wire.PersistentInstance, url s3url.URL) (s3url.URL, bool) {
+	for _, p := range all {
+		if link := LinkOf(p); link != nil && PathOf(link) == url.String() && link.Origin != url.Origin() {
+			return s3url.FromOrigin(link.Origin)
+		}
+	}
+	return s3url.URL{}, false
 }
 
 // Find returns the bucket of a node's directory.
@@ -45,7 +71,7 @@ func Find(all []*wire.PersistentInstance, node wire.NodeName, dir string) (wire.
 	for _, p := range all {
 		link := LinkOf(p)
 		if link != nil && link.Origin == dir && link.Node == node && p.Status.Phase != wire.PhaseRemoving {
-			return wire.Directory{Path: dir, Bucket: p.ID, Folder: Folder}, true
+			return wire.Directory{Path: PathOf(link), Bucket: p.ID, Folder: Folder}, true
 		}
 	}
 	return wire.Directory{}, false

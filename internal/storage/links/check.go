@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 // Grants reports whether this agent takes any directory from its own user.
@@ -60,6 +61,9 @@ func (s *Service) checkNewRoot(d *directory) error {
 // checkPrefix takes a prefix without objects for a typing error, because S3 has no empty folders.
 func checkPrefix(ctx context.Context, t *s3Tree) error {
 	has, err := t.hasObjects(ctx)
+	if err == nil && !has && s3url.Is(t.origin) {
+		return explainEmptyURL(ctx, t)
+	}
 	if err == nil && !has {
 		return unavailable("%s has no objects: check the prefix, which follows that of the entry in the setting origins", t.origin)
 	}

@@ -104,6 +104,9 @@ func (s *Service) AddContents(ctx context.Context, bucket wire.FrameDBID, listed
 func (l *link) readContents(ctx context.Context, files []*bodies.Entry) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(parallelChecksums)
+	if l.isS3() {
+		group.SetLimit(parallelReads)
+	}
 
 	for _, f := range files {
 		group.Go(func() (err error) {

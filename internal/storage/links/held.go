@@ -28,6 +28,10 @@ type Held struct {
 	// at another open.
 	opened           *os.File
 	isRead, isClosed bool
+	// summer has got the first summed bytes of an object in S3. content is its sum once that is all of them.
+	summer  *objects.Summer
+	summed  int64
+	content objects.Sum
 }
 
 // NewHeld returns a Held, which the caller must close.
@@ -42,6 +46,33 @@ func (h *Held) Close() {
 		go h.opened.Close() // it may wait for the mount's server
 	}
 	h.opened, h.isClosed = nil, true
+}
+
+// Content returns the true checksum of an object in S3 if all its bytes have been read in order, and otherwise zero.
+func (h *Held) Content() objects.Sum {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.content
+}
+
+// noteRead takes the pieces of any number of reads, which may overlap.
+func (h *Held) noteRead(info objects.Info, off int64, piece []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	end := off + int64(len(piece))
+	if info.Sum != h.stamp || off > h.summed || end <= h.summed {
+		return
+	}
+	if h.summer == nil {
+		h.summer = objects.NewSummer()
+	}
+
+	h.summer.Write(piece[h.summed-off:])
+	h.summed = end
+	if end == info.Size {
+		h.content = h.summer.Sum()
+	}
 }
 
 type heldKey struct{}

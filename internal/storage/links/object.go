@@ -67,6 +67,9 @@ func (o *object) next(ctx context.Context) ([]byte, error) {
 	for attempt := 1; ; attempt++ {
 		piece, err := o.read(ctx)
 		if err == nil {
+			if h := heldIn(ctx, o.info.Key); h != nil && o.link.isS3() {
+				h.noteRead(o.info, o.off, piece)
+			}
 			o.off += int64(len(piece))
 			return piece, nil
 		}

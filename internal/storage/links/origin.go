@@ -7,6 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 // tree is an origin that has been opened for one guarded call. It has no method that changes anything.
@@ -78,6 +79,9 @@ func (l *link) guard() *guard {
 func (l *link) openTree(w *watch) (tree, error) {
 	origins, node := l.service.cfg.Origins, l.service.cfg.Node
 
+	if url, isURL := s3url.FromOrigin(l.Origin); isURL {
+		return l.openURL(url, w)
+	}
 	if name, prefix, isS3 := l.S3(); isS3 {
 		reader, err := origins.s3(node, name)
 		if err != nil {

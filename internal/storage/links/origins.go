@@ -14,7 +14,9 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/keyloan"
 	"github.com/framedb/framedb/internal/storage/s3client"
+	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
 // s3Tries limits the attempts of the S3 client. It is low, because the callers wait and repeat.
@@ -36,6 +38,8 @@ type OriginsConfig struct {
 	ReservedName string
 	// FollowsFiles lets a link that this agent has granted follow each symbolic link to a file, unless that is reserved.
 	FollowsFiles bool
+	// Borrows reads URLs with the credentials that programs lend.
+	Borrows bool
 }
 
 // Origins says what an agent may read. Without tokens the API is open, so this alone keeps a link from
@@ -49,6 +53,9 @@ type Origins struct {
 	reservedDirs []fs.FileInfo
 	reservedName string
 	followsFiles bool
+	// locations has the place of each reader.
+	locations map[string]s3url.URL
+	loans     *keyloan.Loans // nil unless the agent borrows
 }
 
 // NewOrigins opens no connection and no origin. The Service that gets the result closes it.
@@ -75,12 +82,17 @@ func NewOrigins(cfg OriginsConfig) (*Origins, error) {
 		}
 	}
 
+	if cfg.Borrows {
+		o.loans = &keyloan.Loans{}
+	}
+
+	o.locations = map[string]s3url.URL{}
 	for _, target := range cfg.S3 {
 		reader, err := s3client.NewReader(target, s3Tries)
 		if err != nil {
 			return nil, fmt.Errorf("origin %s: %w", target.Name, err)
 		}
-		o.readers[target.Name] = reader
+		o.readers[target.Name], o.locations[target.Name] = reader, locationOf(target)
 	}
 	return o, nil
 }

@@ -10,13 +10,23 @@ import (
 	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
+// s3Reader is a *s3client.Reader, or keyloan.Readers.
+type s3Reader interface {
+	Location() string
+	Stat(ctx context.Context, key string) (s3client.Object, bool, error)
+	Open(ctx context.Context, s s3client.Section) (io.ReadCloser, error)
+	List(ctx context.Context, prefix string, pageSize int, visit func(s3client.Object) bool) error
+	ListSorted(ctx context.Context, prefix string, progress func(), visit func(s3client.Object) error) error
+}
+
 // s3Tree is an origin in S3.
 type s3Tree struct {
 	selection
-	reader *s3client.Reader
+	reader s3Reader
 	origin string // as the link names it
 	prefix string
 	watch  *watch
+	isLent bool // the credentials are a program's
 }
 
 var _ tree = (*s3Tree)(nil)
@@ -33,6 +43,9 @@ func (t *s3Tree) fileOf(o s3client.Object) file {
 func (t *s3Tree) explain(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
+	}
+	if t.isLent {
+		return unavailable("%s cannot be read: %s", t.origin, wire.AsError(err).Message)
 	}
 	return unavailable("%s cannot be read; check it and the agent's setting origins: %s", t.origin, wire.AsError(err).Message)
 }
@@ -89,6 +102,9 @@ func (t *s3Tree) explainObject(ctx context.Context, name string, err error) erro
 	switch {
 	case errors.Is(err, wire.ErrConflict):
 		return errChanged
+	case errors.Is(err, wire.ErrForbidden) && t.isLent:
+		return wire.Errorf(wire.CodeForbidden, "S3 refuses %q: give your credentials s3:GetObject for it, restore it from "+
+			"an archive, or leave it out with the option exclude", t.origin+name)
 	case errors.Is(err, wire.ErrForbidden):
 		return wire.Errorf(wire.CodeForbidden, "S3 does not let the agent read %q: let its key get the object, restore that from "+
 			"an archive, or "+excludeRemedy, t.origin+name)

@@ -136,6 +136,10 @@ func (l *link) scanHere(ctx context.Context, req wire.ScanLinks, progress Progre
 
 // scanInTurn scans a directory, which is empty or ends with a slash, and keeps the link's memory.
 func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, progress Progress) (wire.LinkStatus, error) {
+	if err := l.checkLoan(); err != nil {
+		return wire.LinkStatus{}, err
+	}
+
 	before, err := l.recall(ctx)
 	if err != nil {
 		return wire.LinkStatus{}, err

@@ -76,7 +76,7 @@ func (u *upkeep) look(ctx context.Context) {
 		}
 
 		for _, l := range u.linksIn(p, "") {
-			if l.scanner == u.cfg.Node {
+			if l.scanner == u.cfg.Node && !l.isLent() {
 				u.start(l.key(), func() { l.lookAfter(ctx) })
 			}
 		}
@@ -215,6 +215,7 @@ func (s *Service) Findings() (list []wire.Finding) {
 			_, hasNode := view.Node(l.Node)
 
 			switch problem := s.problems[l.key()]; {
+			case l.isLent(): // its jobs name the fault, and nothing looks at it after them
 			case problem != "" && s.cfg.AddrFlag != "" && l.Folder == dirbucket.Folder && dirbucket.LinkOf(p) != nil:
 				list = append(list, l.goneFinding(problem))
 			case problem != "" && l.scanner == s.cfg.Node:

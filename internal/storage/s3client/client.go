@@ -3,14 +3,18 @@
 package s3client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
+	"os"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/awschain"
 )
 
 // Client reaches one Target. It is safe for concurrent use.
@@ -23,8 +27,10 @@ type Client struct {
 	transport *http.Transport
 	versions  *versions
 	rights    string // that the key needs
+	region    string
 
-	isAnonymous bool
+	// These choose the remedies in errors.
+	isAnonymous, hasChain, isOfProgram bool
 }
 
 // New returns a client without connecting. The caller must close it. tries limits the attempts at
@@ -39,6 +45,17 @@ func New(t Target, tries int) (*Client, error) {
 }
 
 func newClient(t Target, tries int) (*Client, error) {
+	if t.Credentials == "" {
+		return newClientWith(t, &keyFiles{target: t}, tries)
+	}
+
+	t.Region = cmp.Or(t.Region, os.Getenv("AWS_REGION")) // EKS and ECS set it
+	return newClientWith(t, &renewedKeys{source: awschain.Retrieve}, tries)
+}
+
+// newClientWith ignores the keys if the target is anonymous.
+func newClientWith(t Target, keys credentials.Provider, tries int) (*Client, error) {
+	t.Region = cmp.Or(t.Region, defaultRegion)
 	if err := t.Validate(); err != nil {
 		return nil, err
 	}
@@ -48,9 +65,10 @@ func newClient(t Target, tries int) (*Client, error) {
 		return nil, err
 	}
 
-	c := &Client{Bucket: t.Bucket, transport: transport, rights: writerRights, isAnonymous: t.Anonymous}
+	c := &Client{Bucket: t.Bucket, transport: transport, rights: writerRights, region: t.Region}
+	c.isAnonymous, c.hasChain = t.Anonymous, t.Credentials != ""
 	c.versions = &versions{next: newThrottle(transport)}
-	if c.Core, err = t.client(c.versions, tries); err != nil {
+	if c.Core, err = t.client(c.versions, keys, tries); err != nil {
 		return nil, err
 	}
 	if t.Prefix != "" {

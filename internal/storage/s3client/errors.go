@@ -60,6 +60,13 @@ var faults = map[string]fault{
 	"XMinioAdminBucketQuotaExceeded": {wire.CodeDiskFull, "bucket", "the quota of the bucket is used up"},
 }
 
+// The faults of a request without a response.
+var (
+	noAnswer        = fault{wire.CodeUnavailable, "endpoint", "S3 does not answer"}
+	plainHTTP       = fault{wire.CodeUnavailable, "endpoint", "S3 answers in plain HTTP: set insecure to true, or give its port for HTTPS"}
+	untrustedServer = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
+)
+
 func byStatus(status int) fault {
 	switch {
 	case status == http.StatusInsufficientStorage:
@@ -83,8 +90,10 @@ func byStatus(status int) fault {
 func (c *Client) translate(key string, err error) error {
 	var res minio.ErrorResponse
 	var untrusted *tls.CertificateVerificationError
-	f := fault{wire.CodeUnavailable, "endpoint", "S3 does not answer"}
+	f := noAnswer
 	switch {
+	case c.otherRegion(err) != "":
+		f = c.wrongRegion(c.otherRegion(err))
 	case errors.As(err, &res) && res.StatusCode != 0:
 		known, ok := faults[res.Code]
 		isGuessed := res.Code == minio.NoSuchKey && res.XMLName.Local == "" // from a bare 404, as a proxy sends
@@ -92,15 +101,11 @@ func (c *Client) translate(key string, err error) error {
 			f = byStatus(res.StatusCode)
 		}
 	case errors.Is(err, http.ErrSchemeMismatch):
-		f = fault{wire.CodeUnavailable, "endpoint", "S3 answers in plain HTTP: set insecure to true, or give its port for HTTPS"}
+		f = plainHTTP
 	case errors.As(err, &untrusted):
-		f = fault{wire.CodeUnavailable, "ca_file", "the certificate of the S3 server is not trusted"}
+		f = untrustedServer
 	}
-	if f == faults["AccessDenied"] && c.isAnonymous {
-		f = fault{f.code, "anonymous", "S3 refuses this without keys: give access_key_file and secret_key_file in place of anonymous"}
-	} else if f == faults["AccessDenied"] {
-		f.message += "; it needs " + c.rights
-	}
+	f = c.withRemedy(f)
 
 	e := wire.Errorf(f.code, "%s (bucket %q, key %q: %v)", f.message, c.Bucket, key, err)
 	if f.field == "" {

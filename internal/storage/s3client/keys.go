@@ -21,7 +21,7 @@ const (
 	maxSettles = 5
 )
 
-// keyFiles reads the keys for each request. There is no other source, such as a cloud's metadata address.
+// keyFiles reads the keys for each request.
 type keyFiles struct {
 	target Target
 

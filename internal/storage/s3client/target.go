@@ -42,6 +42,9 @@ type Target struct {
 	SecretKeyFile string `json:"secret_key_file"`
 	// SessionTokenFile is the path of a file that holds the token of temporary keys; empty for none.
 	SessionTokenFile string `json:"session_token_file,omitempty"`
+	// Credentials is "aws" for AWS's chain of credentials in place of the files, or else empty. Region then
+	// defaults to AWS_REGION.
+	Credentials string `json:"credentials,omitempty"`
 	// Anonymous sends no keys, for a public bucket. Only NewReader takes it.
 	Anonymous bool `json:"anonymous,omitempty"`
 	// CAFile holds PEM certificates to trust in addition to the system's. New reads it.
@@ -52,8 +55,9 @@ type Target struct {
 }
 
 const (
-	defaultRegion = "us-east-1"
-	maxPrefix     = 512
+	defaultRegion  = "us-east-1"
+	maxPrefix      = 512
+	awsCredentials = "aws"
 )
 
 var (
@@ -69,6 +73,9 @@ func (t Target) Validate() error {
 		return err
 	}
 
+	hasFiles := t.AccessKeyFile+t.SecretKeyFile+t.SessionTokenFile != ""
+	needsFiles := !t.Anonymous && t.Credentials == ""
+
 	switch {
 	case t.Directory != "":
 		return invalid("directory", "only a backup target can be a directory: give endpoint and bucket")
@@ -78,11 +85,15 @@ func (t Target) Validate() error {
 		return invalid("bucket", "give the name of an existing bucket")
 	case t.Region != "" && !regionName.MatchString(t.Region):
 		return invalid("region", "%q is not the name of a region, such as %s", t.Region, defaultRegion)
-	case t.Anonymous && t.AccessKeyFile+t.SecretKeyFile+t.SessionTokenFile != "":
+	case t.Anonymous && hasFiles:
 		return invalid("anonymous", "anonymous requests use no keys: remove either anonymous or the files of the keys")
-	case t.AccessKeyFile == "" && !t.Anonymous:
-		return invalid("access_key_file", "give the path of a file that holds the access key; instance roles are not supported")
-	case t.SecretKeyFile == "" && !t.Anonymous:
+	case t.Credentials != "" && t.Credentials != awsCredentials:
+		return invalid("credentials", "give %s for AWS's variables, profiles and roles, or leave it out", awsCredentials)
+	case t.Credentials != "" && (t.Anonymous || hasFiles):
+		return invalid("credentials", "it takes the place of anonymous and of the files of the keys: remove those, or remove credentials")
+	case t.AccessKeyFile == "" && needsFiles:
+		return invalid("access_key_file", "give the path of a file that holds the access key, or credentials: aws for a role")
+	case t.SecretKeyFile == "" && needsFiles:
 		return invalid("secret_key_file", "give the path of a file that holds the secret key")
 	case t.CAFile != "" && t.Insecure:
 		return invalid("ca_file", "plain HTTP uses no CA: remove either ca_file or insecure")
@@ -155,19 +166,14 @@ func (t Target) transport() (*http.Transport, error) {
 }
 
 // client makes the S3 client; it does not dial.
-func (t Target) client(transport http.RoundTripper, tries int) (*minio.Core, error) {
-	region := t.Region
-	if region == "" {
-		region = defaultRegion
-	}
-
-	keys := credentials.New(&keyFiles{target: t})
+func (t Target) client(transport http.RoundTripper, provider credentials.Provider, tries int) (*minio.Core, error) {
+	keys := credentials.New(provider)
 	if t.Anonymous {
 		keys = credentials.NewStatic("", "", "", credentials.SignatureAnonymous)
 	}
 
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
-		Creds: keys, Secure: !t.Insecure, Region: region, Transport: transport, MaxRetries: tries,
+		Creds: keys, Secure: !t.Insecure, Region: t.Region, Transport: transport, MaxRetries: tries,
 	})
 	if err != nil {
 		return nil, invalid("endpoint", "%v", err)

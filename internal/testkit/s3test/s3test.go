@@ -47,7 +47,7 @@ type Server struct {
 	api   http.Handler
 	http  *httptest.Server
 
-	isPublic atomic.Bool
+	isPublic, hasOtherETags atomic.Bool
 
 	down    atomic.Bool
 	serving sync.RWMutex // read-locked during each request, so that Kill can wait for them
@@ -87,7 +87,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
 	isAnonymous := r.Header.Get("Authorization") == ""
 	if (isRead && isAnonymous && s.isPublic.Load()) || authenticate(w, r) {
-		s.api.ServeHTTP(w, r)
+		s.serveAPI(w, r)
 	}
 }
 

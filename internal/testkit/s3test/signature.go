@@ -28,6 +28,7 @@ func authenticate(w http.ResponseWriter, r *http.Request) bool {
 	case accessKey != AccessKey:
 		Refuse(w, http.StatusForbidden, "InvalidAccessKeyId", "unknown access key")
 	case region != Region:
+		w.Header().Set("X-Amz-Bucket-Region", Region)
 		Refuse(w, http.StatusBadRequest, "AuthorizationHeaderMalformed", "wrong region")
 	case got != signature(r, at, headers):
 		Refuse(w, http.StatusForbidden, "SignatureDoesNotMatch", "wrong signature")

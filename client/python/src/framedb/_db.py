@@ -19,6 +19,7 @@ from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
 from ._jobs.job import DEFAULT_VERSION, Job, Kind
 from ._jobs.row_jobs import RowJob
+from ._jobs.s3 import S3Source, names_s3
 from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
@@ -254,6 +255,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
+        anonymous: bool = ...,
         fps: None = None,
         rows: Literal[False] = False,
         checkpoint_dir: str | os.PathLike[str] | None = ...,
@@ -269,6 +271,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
+        anonymous: bool = ...,
         rows: Literal[True] | dict[str, Any],
         fields: str | Sequence[str] | None = ...,
         checkpoint_dir: str | os.PathLike[str] | None = ...,
@@ -284,6 +287,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = ...,
         include: str | Sequence[str] = ...,
         exclude: str | Sequence[str] = ...,
+        anonymous: bool = ...,
         fps: float,
         size: str | None = ...,
         resume: bool = ...,
@@ -299,6 +303,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         kind: Kind | None = None,
         include: str | Sequence[str] = (),
         exclude: str | Sequence[str] = (),
+        anonymous: bool = False,
         checkpoint_dir: str | os.PathLike[str] | None = None,
         fps: float | None = None,
         size: str | None = None,
@@ -321,6 +326,9 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         a bucket at its first run, and its keys are relative to it. Your personal agent keeps its results, unless
         `connect`, FRAMEDB_ADDR or FRAMEDB_SOCKET has named another. Such a path may also be a file, or a pattern such
         as "./photos/**/*.jpg". The job then touches only those files, and shares its results with their directory's.
+
+        "s3://BUCKET/PREFIX/" works like a directory. The personal agent reads it with the AWS variables, profile or
+        role that this program has now, or with `anonymous=True` without any. Another agent uses its `origins`.
 
         `checkpoint_dir` also keeps the answers in that directory. Wherever it is copied or mounted,
         `run` repeats no call. A later step inherits it.
@@ -345,9 +353,13 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
             raise invalid("fields", "it selects the columns of a job on rows: give rows=True too")
         if has_rows and fps is not None:
             raise invalid("rows", "the function gets rows or frames: give only one of rows and fps")
+        if anonymous and not names_s3(folder):
+            raise invalid("anonymous", "it is for a public bucket in S3: give s3://BUCKET/PREFIX/, or leave it out")
 
-        client = self._client_for_directories(checkpoint_dir is not None) if names_directory(folder) else self._client
-        common = client, folder, name, version, include, exclude, kind, checkpoint_dir
+        names_files = names_directory(folder) or names_s3(folder)
+        client = self._client_for_directories(checkpoint_dir is not None) if names_files else self._client
+        source = S3Source(client, str(folder), bool(anonymous)) if names_s3(folder) else folder
+        common = client, source, name, version, include, exclude, kind, checkpoint_dir
         if fps is not None:
             return FrameJob(*common, fps=fps, size=size, resume=resume)
         if has_rows:
@@ -647,6 +659,7 @@ def job(
     kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
+    anonymous: bool = ...,
     fps: None = None,
     rows: Literal[False] = False,
     checkpoint_dir: str | os.PathLike[str] | None = ...,
@@ -662,6 +675,7 @@ def job(
     kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
+    anonymous: bool = ...,
     rows: Literal[True] | dict[str, Any],
     fields: str | Sequence[str] | None = ...,
     checkpoint_dir: str | os.PathLike[str] | None = ...,
@@ -677,6 +691,7 @@ def job(
     kind: Kind | None = ...,
     include: str | Sequence[str] = ...,
     exclude: str | Sequence[str] = ...,
+    anonymous: bool = ...,
     fps: float,
     size: str | None = ...,
     resume: bool = ...,
@@ -692,6 +707,7 @@ def job(
     kind: Kind | None = None,
     include: str | Sequence[str] = (),
     exclude: str | Sequence[str] = (),
+    anonymous: bool = False,
     checkpoint_dir: str | os.PathLike[str] | None = None,
     fps: float | None = None,
     size: str | None = None,
@@ -702,5 +718,5 @@ def job(
     """Return a job on a directory, or on a bucket of this machine's agent; see `FrameDB.job`."""
     options: dict[str, Any] = {"version": version, "include": include, "exclude": exclude, "fps": fps, "size": size}
     options |= {"rows": rows, "fields": fields, "checkpoint_dir": checkpoint_dir}
-    found: Job = connect().job(folder, name, kind=kind, resume=resume, **options)
+    found: Job = connect().job(folder, name, kind=kind, resume=resume, anonymous=anonymous, **options)
     return found

@@ -13,7 +13,7 @@ from .._errors import ConflictError, Error, NotFoundError, invalid
 from .._transport.client import Client, path
 from .sources import is_local, split_source
 
-_NEW_BUCKET_WAIT = 120.0  # seconds, as long as the agent waits
+NEW_BUCKET_WAIT = 120.0  # seconds, as long as the agent waits
 
 
 def names_directory(folder: Any) -> bool:
@@ -60,7 +60,7 @@ class Directory:
                 raise _missing(real) from None
             if not create:
                 return cls(real, files=files)
-            found = client.request("POST", path("directories"), json_body=fields, wait=_NEW_BUCKET_WAIT).json()
+            found = client.request("POST", path("directories"), json_body=fields, wait=NEW_BUCKET_WAIT).json()
 
         if found.get("files", "") != files:  # it would apply each request to all files
             raise ConflictError("the agent is too old for a job on a file or a pattern", remedy="upgrade all agents")

@@ -77,6 +77,7 @@ class JobItem:
 
     _prefix = ""  # what a job on a directory takes from the keys
     _source: _Source | None = None
+    _s3: object = None  # a sample keeps the credentials of its job with the agent
     _no_source = ""  # why the agent has sent none
     _first_table: Any = None  # a FirstTable, if the item has the answers of an earlier job on rows
     _rows_know_source = False  # a row has asked for `source`, which the function may remember for the later ones

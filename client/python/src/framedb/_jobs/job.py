@@ -24,6 +24,7 @@ from .directory import Directory, check_exists, checkpoint_root, existing_bucket
 from .item import JobItem
 from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
+from .s3 import S3Source
 from .sources import join_source
 from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
@@ -168,7 +169,7 @@ class Job:
     _client: Client
 
     directory = ""
-    """The real path, for a job on a directory. For a file or a pattern, it is their directory."""
+    """The real path, for a job on a directory, or the URL in S3. For a file or a pattern, it is their directory."""
     _files = ""  # the pattern of a job on a file or a pattern, and of its later steps
     kind: Kind | None = None
     _checkpoint_root = ""
@@ -176,12 +177,13 @@ class Job:
     _earlier_step: Job | None = None
     _done_after_trial = 0
     _has_version = _has_parts = False
+    _s3: S3Source | None = None
     _first_step: Job | None = None  # of a later step
 
     def __init__(
         self,
         client: Client,
-        folder: str | os.PathLike[str] | Job,
+        folder: str | os.PathLike[str] | Job | S3Source,
         name: str,
         version: str | int,
         include: str | Sequence[str],
@@ -189,7 +191,7 @@ class Job:
         kind: Kind | None = None,
         checkpoint_dir: str | os.PathLike[str] | None = None,
     ) -> None:
-        if not isinstance(folder, Job) and not names_directory(folder):
+        if not isinstance(folder, (Job, S3Source)) and not names_directory(folder):
             _check_folder(folder)
         if not isinstance(name, str) or not name or "." in name or "/" in name:
             raise invalid("name", f'{name!r:.100} is not the name of a job: give letters, digits, "-" and "_"')
@@ -258,12 +260,14 @@ class Job:
             return f"results/{earlier.name}/{earlier._folder_of_inputs()}"
         return self.folder and self.folder.removesuffix("/") + "/"
 
-    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
+    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job | S3Source) -> None:
         self._client = client
         if isinstance(folder, Job):
-            self.directory, self._client = folder.directory, folder._client
+            self.directory, self._client, self._s3 = folder.directory, folder._client, folder._s3
             self._first_step, self._files = folder._first_step or folder, folder._files
             bucket, self.folder = vars(folder).get("bucket", ""), f"results/{folder.name}/{folder._prefix}"
+        elif isinstance(folder, S3Source):
+            self._s3, self.directory, bucket, self.folder = folder, folder.url, "", Directory.folder
         elif names_directory(folder):
             self.directory, bucket, self.folder, self._files = dataclasses.astuple(Directory.of_source(client, folder))
         else:
@@ -275,11 +279,15 @@ class Job:
     @functools.cached_property
     def bucket(self) -> str:
         """The bucket or the set. A directory gets its bucket from `run`, `sample` or this attribute."""
+        if self._s3:
+            return self._s3.bucket(create=True, reads_inputs=True)
         return Directory.find(self._client, self.directory, create=True, files=self._files).bucket
 
     def _existing_bucket(self) -> str:
         """Return `bucket` for a reader, which creates one only to restore checkpoints."""
-        if "bucket" not in vars(self) and not self._has_checkpoints():
+        if "bucket" not in vars(self) and self._s3:
+            self.bucket = self._s3.bucket(create=self._has_checkpoints(), reads_inputs=False)
+        elif "bucket" not in vars(self) and not self._has_checkpoints():
             self.bucket = existing_bucket(self._client, self.directory, self._files)
         return self.bucket
 
@@ -476,7 +484,11 @@ class Job:
     def _sample(self, n: int, fields: Message) -> list[JobItem]:
         query = {"n": whole_number("n", n, 1, _MAX_SAMPLE), "folder": self.folder, **self._selection(), **fields}
         with self._explaining(reads_inputs=True):
-            return read_sample(self._client, path("jobs", self.bucket, self.name, "sample"), query, self._prefix)
+            items = read_sample(self._client, path("jobs", self.bucket, self.name, "sample"), query, self._prefix)
+
+        for item in items:
+            item._s3 = self._s3
+        return items
 
     @property
     def _prefix(self) -> str:
@@ -500,7 +512,9 @@ class Job:
         if not self.directory:
             return suggesting_directory(self._client, f"{self.bucket}/{self.folder}".removesuffix("/"))
 
-        if reads_inputs:
+        if self._s3:
+            self._s3.connect(reads_inputs)
+        elif reads_inputs:
             check_exists(self.directory)
         return contextlib.nullcontext()
 
@@ -768,7 +782,7 @@ def _check_folder(folder: Any) -> None:
         remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
         raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
     if folder.partition("/")[0].endswith(":"):
-        remedy = "link its objects with `framedb bucket link BUCKET/FOLDER/ ORIGIN:PREFIX`, and give BUCKET/FOLDER/"
+        remedy = "give s3://BUCKET/PREFIX/, and set AWS_ENDPOINT_URL for any S3-compatible server but Amazon's"
         raise invalid("folder", f"{folder!r:.100} is a URL: {remedy}")
 
 

@@ -14,6 +14,7 @@ from .._transport.client import Client
 from .inputs.row_options import NO_OPTIONS, RowOptions
 from .job import Job, JobCounts
 from .row import JobRow
+from .s3 import S3Source
 from .wire import Message
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ class RowJob(Job):
         self._selected_fields = None if fields is None else _names(fields)
         super().__init__(*arguments, **named)
 
-    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job) -> None:
+    def _locate(self, client: Client, folder: str | os.PathLike[str] | Job | S3Source) -> None:
         super()._locate(client, folder)
         if isinstance(folder, RowJob) and not self._row_options.text():  # `row.input` reads with them
             self._row_options = folder._row_options

@@ -54,7 +54,7 @@ def _spawn() -> str:
     from subprocess import PIPE, STDOUT, Popen
 
     command = [find_program(), "agent", "temporary"]
-    env = {name: value for name, value in os.environ.items() if not name.startswith("FRAMEDB_")}
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("FRAMEDB_", "AWS_"))}
     process = Popen(command, 0, stdin=PIPE, stdout=PIPE, stderr=STDOUT, cwd="/", env=env, start_new_session=True)
     atexit.register(_stop, process, os.getpid())
 

@@ -66,7 +66,7 @@ class AgentJob:
 
     def presence(self) -> Callable[[str], bool]:
         """Return a function that reports whether the unfiltered first folder has a relative key."""
-        if self.directory:
+        if self.directory.startswith("/"):  # and not a URL
             return lambda key: os.path.lexists(f"{self.directory}/{key}")
         return self._listed()
 

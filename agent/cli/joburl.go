@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/storage/keyloan"
+	"github.com/framedb/framedb/internal/storage/s3url"
+)
+
+// anonymousFlag also marks the commands that read S3. The others need no credentials.
+const anonymousFlag = "anonymous"
+
+// readingS3 lets a command lend its AWS credentials for a URL.
+func readingS3(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Bool(anonymousFlag, false, "read s3://BUCKET/PREFIX/ without credentials, from a public bucket")
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed(anonymousFlag) && !s3url.Is(argument(args, 0, "")) {
+			return usagef(cmd, "--anonymous is for a public bucket in S3: give s3://BUCKET/PREFIX/, or leave it out")
+		}
+		return nil
+	}
+	return cmd
+}
+
+// pathForAgent returns the directory or the URL of an argument as the agent takes it. For a URL, a personal agent
+// gets this program's credentials until the session ends. Only a run fails without them.
+func (s *session) pathForAgent(ctx context.Context, arg string, isRun bool) (string, error) {
+	if !s3url.Is(arg) {
+		return expandHome(arg)
+	}
+	if !s.usesPersonal() {
+		_, err := s3url.Parse(arg) // a URL with a password must not reach the agent
+		return arg, err
+	}
+
+	home, err := personal.FindHome()
+	if err != nil {
+		return "", err
+	}
+	isAnonymous, noFlag := s.cmd.Flags().GetBool(anonymousFlag)
+	lender, err := keyloan.NewLender(ctx, home.Socket(), arg, isAnonymous)
+	if err != nil {
+		return "", err
+	}
+	if noFlag != nil && !isRun {
+		return lender.URL.Qualified(), nil
+	}
+
+	end, err := lender.Lend(ctx)
+	switch {
+	case err == nil:
+		s.closers = append(s.closers, func() error {
+			end()
+			return nil
+		})
+	case isRun || ctx.Err() != nil:
+		return "", err
+	default:
+		s.note("warning: S3 cannot be read: %s", printable(err.Error()))
+	}
+	return lender.URL.Qualified(), nil
+}
+
+// loanOrder is the line that `job lend-keys` reads, and loanReport the line that it prints. Python packages of
+// other versions use them, so fields are only added.
+type (
+	loanOrder struct {
+		Socket    string `json:"socket"`
+		URL       string `json:"url"`
+		Anonymous bool   `json:"anonymous"`
+	}
+	loanReport struct {
+		// URL has its server. It is empty if not even that is known.
+		URL   string      `json:"url"`
+		Error *wire.Error `json:"error,omitempty"`
+	}
+)
+
+func jobLendKeys() *cobra.Command {
+	return &cobra.Command{
+		Use:    "lend-keys",
+		Short:  "Lend the personal agent AWS credentials until stdin ends (started by Python)",
+		Hidden: true,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			// After Ctrl-C or SIGTERM, the parent still stores its last results.
+			return lendKeys(context.WithoutCancel(cmd.Context()), cmd.InOrStdin(), cmd.OutOrStdout())
+		},
+	}
+}
+
+func lendKeys(ctx context.Context, in io.Reader, out io.Writer) error {
+	var order loanOrder
+	if err := json.NewDecoder(in).Decode(&order); err != nil {
+		return err
+	}
+
+	report := json.NewEncoder(out)
+	lender, err := keyloan.NewLender(ctx, order.Socket, order.URL, order.Anonymous)
+	if err != nil {
+		return report.Encode(loanReport{Error: wire.AsError(err)})
+	}
+
+	end, err := lender.Lend(ctx)
+	if err != nil {
+		return report.Encode(loanReport{URL: lender.URL.Qualified(), Error: wire.AsError(err)})
+	}
+	defer end()
+
+	if err := report.Encode(loanReport{URL: lender.URL.Qualified()}); err != nil {
+		return err
+	}
+	_, err = io.Copy(io.Discard, in)
+	return err
+}

@@ -1,0 +1,67 @@
+package keyloan
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/s3client"
+	"github.com/framedb/framedb/internal/storage/s3url"
+	"github.com/framedb/framedb/internal/testkit/s3test"
+)
+
+func TestLoansOfOneURLStandInForEachOther(t *testing.T) {
+	const count = 1001 // two pages
+	server := s3test.Start(t)
+	server.MakeBucket("lake")
+	server.Publish()
+	for i := range count {
+		server.Write("lake", fmt.Sprintf("%04d", i), []byte("a"))
+	}
+
+	expiring := server.Proxy()
+	expiring.Fail(func(w http.ResponseWriter, r *http.Request) bool {
+		isRefused := r.URL.RawQuery == "" || r.URL.Query().Has("continuation-token")
+		if isRefused {
+			s3test.Refuse(w, http.StatusBadRequest, "ExpiredToken", "")
+		}
+		return isRefused
+	})
+
+	var loans Loans
+	url := s3url.URL{Bucket: "lake"}
+	for _, endpoint := range []string{server.Endpoint, expiring.Endpoint} {
+		program := s3client.Program{Server: awschain.Server{Endpoint: endpoint, Insecure: true}, Bucket: "lake"}
+		reader, err := program.OpenReader(t.Context(), "", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer reader.Close()
+		loans.add(url, reader)
+	}
+
+	both, listed := loans.Of(url), 0
+	err := both.ListSorted(t.Context(), "", func() {}, func(s3client.Object) error {
+		listed++
+		return nil
+	})
+	if err != nil || listed != count {
+		t.Errorf("got %d objects and %v, want %d", listed, err, count)
+	}
+	if _, found, err := both.Stat(t.Context(), "0000"); !found {
+		t.Errorf("got %v, want the object", err)
+	}
+
+	loans.remove(url, both[1])
+	if _, err := loans.Of(url).Open(t.Context(), s3client.Section{Key: "0000", Size: 1, Length: 1}); !errors.Is(err, wire.ErrForbidden) {
+		t.Errorf("got %v, want the refusal of the remaining loan", err)
+	}
+
+	loans.remove(url, both[0])
+	if got := loans.Of(url); got != nil {
+		t.Errorf("got %v, want no loan", got)
+	}
+}
