@@ -2293,6 +2293,8 @@ paths:
       - {name: counts, in: query, description: 'false gives only the folder and the version, which costs no listing', schema: {type: boolean, default: true}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one', schema: {type: boolean}}
       - {name: file, in: query, description: 'a path below that directory, for `selects_file`', schema: {type: string}}
+      - {name: kind, in: query, description: the caller's kind for `file`, schema: {type: string}}
+      - {name: include, in: query, description: the caller's patterns for `file`, schema: {type: array, items: {type: string}}}
       - {name: exclude, in: query, description: further patterns that leave out `file`, schema: {type: array, items: {type: string}}}
       responses:
         '200': {description: the job, content: {application/json: {schema: {$ref: '#/components/schemas/Job'}}}}
@@ -2319,13 +2321,14 @@ paths:
       - {name: format, in: query, description: 'one CSV file in place of the messages. It begins when all results have been read, and cannot be resumed', schema: {type: string, enum: [csv]}}
       - &jobKind {name: kind, in: query, description: only the inputs that have an extension of this kind, schema: {enum: [image, video, audio, table]}}
       - {name: partial, in: query, description: 'also the partial results of inputs that have no whole one, of a job on rows or frames', schema: {type: boolean}}
+      - {name: inputs, in: query, description: 'give these items their `input`, with its failure and where its answers are', schema: {enum: [all, begun, only_begun]}}
       - {name: missing_inputs, in: query, description: also the results whose inputs are gone, schema: {type: boolean}}
       - {name: scan, in: query, description: 'scan the directory first, for a job on one, unless `after` is given', schema: {type: boolean, default: true}}
       - {name: escape_formulas, in: query, description: 'in CSV, put an apostrophe before a text that a spreadsheet would compute', schema: {type: boolean, default: true}}
       - {name: checkpoint_dir, in: query, description: 'give the inputs, each with its true checksum and its `result`; only `folder`, `key`, `of` and `scan` apply then, and `scan` defaults to false', schema: {type: boolean}}
       - {name: of, in: query, description: 'with `checkpoint_dir`, all inputs, or only the keys in the folder of the first step', schema: {type: string, enum: [inputs, sources]}}
       - {name: among, in: query, description: 'with `checkpoint_dir`, give those of these keys that the selection would take', schema: {type: array, items: {type: string}}}
-      - {name: key, in: query, description: 'with `checkpoint_dir`, only this input, also without a result', schema: {type: string}}
+      - {name: key, in: query, description: 'with `checkpoint_dir` or `inputs`, only this input, also without a result', schema: {type: string}}
       - &jobInclude {name: include, in: query, description: only the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobExclude {name: exclude, in: query, description: not the inputs whose names match one of these patterns, schema: {type: array, items: {type: string}}}
       - &jobCameras {name: cameras, in: query, description: 'of a job on recordings, only the sources that match this pattern', schema: {type: string}}
@@ -2469,6 +2472,16 @@ paths:
               properties:
                 keys: {type: array, items: {type: string}, description: the keys of the inputs}
                 all: {type: boolean, description: 'all inputs, in place of keys'}
+                answers:
+                  type: array
+                  description: single answers of a job on rows, in place of keys
+                  items:
+                    type: object
+                    required: [bucket, key, hashes]
+                    properties:
+                      bucket: {type: string}
+                      key: {type: string}
+                      hashes: {type: array, items: {type: string}}
       responses:
         '200': *changedJob
         default: *failure
@@ -3932,12 +3945,24 @@ components:
         missing_inputs: {type: integer, description: 'the results whose files are gone; only at the end of a stream of results'}
         scan_error: {type: string, description: 'why the directory could not be scanned; only at the end of a stream of results'}
         files: {type: string, description: 'the file or pattern that the counts cover: that of the request, or else of the last run'}
-        selects_file: {type: boolean, description: whether the last run of the chain's first step would select `file`}
+        selects_file: {type: boolean, description: whether the caller or the last run of the chain's first step would select `file`}
         unmatched: {type: string, description: a line for each pattern that matches no object}
         stopped: {type: string, description: 'why the last run has stopped a worker as broken, while objects are left and no worker runs'}
         done: {type: integer}
         left: {type: integer}
         failed: {type: integer}
+        parts:
+          type: object
+          description: the rows or frames of the objects, once a worker has counted some
+          required: [unit, done, left, failed]
+          properties:
+            unit: {enum: [rows, frames]}
+            done: {type: integer}
+            left: {type: integer}
+            failed: {type: integer}
+            estimated: {type: boolean, description: '`left` is an estimate'}
+            per_second: {type: number}
+            left_ms: {type: integer, description: the time left at that rate}
         reused: {type: integer, description: 'linked files with other times whose bytes the present run has found to be the same'}
         earlier_left: {type: integer, description: objects that an earlier step of the chain has not processed yet}
         earlier_failed: {type: integer, description: objects that have failed in an earlier step}

@@ -60,9 +60,30 @@ func (s *session) jobTable(all ...wire.Job) {
 	for i := range all {
 		j := &all[i]
 		folder := joinSet(" ", glob.Pattern(j.Files).In(cmp.Or(j.Directory, j.Folder)), string(j.Kind), join(j.Include), ifSet(len(j.Exclude), "without "+join(j.Exclude)))
-		t.row(j.Bucket, j.Name, folder, j.Version, j.Done, j.Left, j.Failed, j.Workers, jobState(j))
+		t.row(j.Bucket, j.Name, folder, j.Version, j.Done, j.Left, j.Failed, j.Workers, joinSet("; ", jobState(j), jobParts(j.Parts)))
 	}
 	t.flush()
+}
+
+// jobParts returns such as "120 of about 500 rows, 2 failed, 3m left", or "" for a job on whole files.
+func jobParts(p wire.JobParts) string {
+	if p.Unit == "" {
+		return ""
+	}
+
+	about := ""
+	if p.Estimated {
+		about = "about "
+	}
+
+	text := fmt.Sprintf("%d of %s%d %s", p.Done, about, p.Done+p.Left+p.Failed, p.Unit)
+	if p.Failed > 0 {
+		text += fmt.Sprintf(", %d failed", p.Failed)
+	}
+	if p.LeftMS > 0 {
+		text += fmt.Sprintf(", %s left", age(time.Duration(p.LeftMS)*time.Millisecond))
+	}
+	return text
 }
 
 func jobState(j *wire.Job) string {

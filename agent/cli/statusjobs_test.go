@@ -42,6 +42,20 @@ func TestStatusShowsJobsAndThoseWithFailuresFirst(t *testing.T) {
 	}
 }
 
+func TestStatusCountsTheRowsOfAJob(t *testing.T) {
+	t.Parallel()
+	job := wire.Job{Bucket: "corpus", Name: "ask", Workers: 1}
+	job.Parts = wire.JobParts{Unit: "rows", Done: 120, Left: 378, Failed: 2, Estimated: true, LeftMS: 30_000}
+
+	f := newFakeAPIWithBucket(t)
+	f.answer("GET /v1/jobs", wire.Jobs{Jobs: []wire.Job{job}})
+
+	got := cliFixture{api: f, jobsWait: polltest.Timeout}.run(t, "status").stdout
+	if want := "running; 120 of about 500 rows, 2 failed, 30s left"; !strings.Contains(got, want) {
+		t.Errorf("got\n%s\nwant %q", got, want)
+	}
+}
+
 func TestStatusCountsNoJobsForAMonitor(t *testing.T) {
 	t.Parallel()
 	f := newFakeAPIWithBucket(t)

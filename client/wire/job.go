@@ -90,6 +90,8 @@ type JobProgress struct {
 	Done   int64 `json:"done"`
 	Left   int64 `json:"left"`
 	Failed int64 `json:"failed"`
+	// Parts counts the rows or frames of those objects. It is zero until a worker has counted some.
+	Parts JobParts `json:"parts,omitzero"`
 	// OtherCase counts the objects that Include leaves out only because of letter case, such as IMG.JPG.
 	OtherCase int64 `json:"other_case,omitempty"`
 	// LeftOut says what the folder has beside the job's objects, such as "200 .xml, 10 symbolic links".
@@ -115,6 +117,20 @@ type JobProgress struct {
 	Counting bool `json:"counting,omitempty"`
 	// Paused says what holds the job up, such as a full disk. No object is blamed for that.
 	Paused string `json:"paused,omitempty"`
+}
+
+// JobParts counts the rows or the frames of a job.
+type JobParts struct {
+	// Unit is "rows" or "frames".
+	Unit   string `json:"unit"`
+	Done   int64  `json:"done"`
+	Left   int64  `json:"left"`
+	Failed int64  `json:"failed"`
+	// Estimated is true if Left is an estimate, because not all objects have been read to their end.
+	Estimated bool `json:"estimated,omitempty"`
+	// PerSecond is how many the workers have finished lately, and LeftMS is how long the rest takes at that rate.
+	PerSecond float64 `json:"per_second,omitempty"`
+	LeftMS    int64   `json:"left_ms,omitempty"`
 }
 
 // JobWork is an object that a worker is processing.
@@ -151,6 +167,16 @@ type RedoJob struct {
 	Keys []string `json:"keys,omitempty"`
 	// All deletes the results of all inputs. It excludes Keys.
 	All bool `json:"all,omitempty"`
+	// Answers names single rows of a job on rows. It excludes Keys and All.
+	Answers []RedoAnswers `json:"answers,omitempty"`
+}
+
+// RedoAnswers names some answers for the rows of one input. Its other rows keep their answers.
+type RedoAnswers struct {
+	Bucket FrameDBID `json:"bucket"`
+	Key    string    `json:"key"`
+	// Hashes has the field "hash" of each answer.
+	Hashes []string `json:"hashes"`
 }
 
 // ChangedJob says what a retry, a redo, a prune or a removal has changed.

@@ -40,7 +40,12 @@ function stateOf(j) {
 	return j.failed ? state('wrong', 'Finished with failures') : state('ok', 'Finished');
 }
 
-const bar = (j) => h('progress', { max: j.done + j.failed + j.left || 1, value: j.done + j.failed, 'aria-label': `Progress of ${j.name}` });
+function bar(j) {
+	const { done, failed, left } = j.parts ?? j;
+	return h('progress', { max: done + failed + left || 1, value: done + failed, 'aria-label': `Progress of ${j.name}` });
+}
+
+const countsOf = (n) => `${number(n.done)} done, ${n.estimated ? 'about ' : ''}${number(n.left)} left, ${number(n.failed)} failed`;
 
 function list(bucket) {
 	const body = h('div', h('p.none', 'Counting the objects …'));
@@ -99,7 +104,9 @@ function summaryOf(j) {
 	const read = j.read_locally + j.read_remotely;
 	return h('div.panel.job', bar(j), facts([
 		['State', stateOf(j)],
-		['Objects', `${number(j.done)} done, ${number(j.left)} left, ${number(j.failed)} failed`],
+		j.parts && [j.parts.unit === 'rows' ? 'Rows' : 'Frames', countsOf(j.parts)],
+		j.parts?.left_ms > 0 && !j.paused && ['Time left', time(Math.ceil(j.parts.left_ms / 1000))],
+		['Objects', countsOf(j)],
 		['Folder', h('a', { href: folderAddress(j.bucket, j.folder) }, folderOf(j))],
 		(j.kind || j.include) && ['Only', [j.kind && `${j.kind} files`, ...(j.include ?? [])].filter(Boolean).join(', ')],
 		j.files && ['Files', shownFiles(j)],

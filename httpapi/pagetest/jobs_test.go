@@ -3,9 +3,13 @@ package pagetest
 import (
 	"context"
 	"net/http"
+	"path/filepath"
 	"testing"
 
 	"github.com/framedb/framedb/client"
+	"github.com/framedb/framedb/internal/jobs/jobwire"
+	"github.com/framedb/framedb/internal/testkit/jobtest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
 func TestPageShowsAJob(t *testing.T) {
@@ -67,4 +71,34 @@ func TestPageShowsAJob(t *testing.T) {
 
 	b.eval("click(find('Show the new results'))") // it is offered only if the click above has scrolled the page
 	b.waitUntil("the last result is shown", `visible('.card small').filter((x) => said(x) === 'empty').length === 2`)
+}
+
+func TestPageCountsTheRowsOfAJob(t *testing.T) {
+	t.Parallel()
+	socket := filepath.Join(proctest.TempDir(t), "agent.sock")
+	n := start(t, "FRAMEDB_SOCKET="+socket)
+	n.mustRequest(http.MethodPost, "v1/buckets?wait=2m", "application/json", `{"name": "corpus"}`)
+	n.mustRequest(http.MethodPut, "v1/framedbs/corpus/objects/docs/tickets.csv", "text/csv", "text")
+
+	w, err := jobtest.Connect(socket, "corpus/topics", jobwire.Hello{Folder: "docs/", Rows: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+
+	// Each count changes the progress, and each progress gets another count.
+	go func() {
+		count := jobwire.Message{Op: jobwire.OpCount, Count: &jobwire.Count{Done: 250, Failed: 2, Left: 748, Estimated: true, Computed: 1}}
+		for m, err := w.Receive(); err == nil; m, err = w.Receive() {
+			count.ID = max(count.ID, m.ID)
+			count.Count.Left++
+			w.Send(count)
+		}
+	}()
+
+	b := open(t, wideWidth, wideHeight)
+	b.visit(n.url() + "#/jobs/corpus/topics")
+	b.waitUntil("the rows are counted", `/Rows250 done, about [\d,]+ left, 2 failedTime left\d/.test(document.querySelector('main').textContent)`)
+	b.waitUntil("the bar follows them", `visible('progress')[0].value === 252`)
+	b.screenshot("job-rows")
 }

@@ -76,6 +76,7 @@ func (c *coordinator) summaryLocked() wire.Job {
 	}
 	found.addTo(&job.JobProgress)
 	job.Drift = drifted.String()
+	job.Parts = c.partsLocked()
 
 	// The lowest text, so that it does not change with the order of the map.
 	for _, w := range c.workers {

@@ -57,6 +57,7 @@ type coordinator struct {
 	unwritten  int       // failures that are not stored yet
 	writeError string    // why that is so
 	deserted   time.Time // when the last worker left
+	speed      speed
 }
 
 // worker is a worker as its coordinator sees it.
@@ -265,6 +266,9 @@ func (c *coordinator) report(w *worker, n notes.Note) {
 		}
 	case notes.Saved:
 		c.scheduler.Saved(w.id, n.Ref)
+	case notes.Count:
+		c.scheduler.Count(w.id, n.Ref, n.Parts)
+		c.speed.add(time.Now(), n.Computed)
 	case notes.Wait:
 		c.scheduler.Wait(w.id, n.Ref)
 	case notes.Fail:
@@ -336,8 +340,11 @@ func (c *coordinator) settleLocked() {
 
 // lastNoteLocked is for a worker that has nothing left to do.
 func (c *coordinator) lastNoteLocked() notes.Note {
-	if err := cmp.Or(c.errUnlinkedLocked(), c.errLeftOutLocked()); err != nil {
+	if err := c.errUnlinkedLocked(); err != nil {
 		return notes.Note{Kind: notes.Error, Error: err}
+	}
+	if err := c.errLeftOutLocked(); err != nil {
+		return notes.Note{Kind: notes.Error, Error: err, Progress: c.summaryLocked().JobProgress}
 	}
 	return notes.Note{Kind: notes.End, Progress: c.summaryLocked().JobProgress}
 }

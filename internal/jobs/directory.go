@@ -83,12 +83,13 @@ func (s *Service) Rescan(ctx context.Context, id ID, scope Scope) error {
 }
 
 // SelectsFile reports whether a file with this path below a job's directory would be an input. The last run of
-// the chain's first step decides, with these further patterns to exclude.
+// the chain's first step decides, and so does the caller's selection for that step. A caller that selects all
+// may be a mere reader, so it adds only the files that have results.
 //
 // Errors: those of Status.
-func (s *Service) SelectsFile(ctx context.Context, id ID, scope Scope, name string, exclude []string) (bool, error) {
-	further := wire.JobSelection{Exclude: exclude}
-	if err := checkSelection(further); err != nil {
+func (s *Service) SelectsFile(ctx context.Context, id ID, name string, chosen wire.JobSelection) (bool, error) {
+	further := wire.JobSelection{Exclude: chosen.Exclude}
+	if err := checkSelection(chosen); err != nil {
 		return false, err
 	}
 	job, err := s.load(ctx, id)
@@ -102,7 +103,20 @@ func (s *Service) SelectsFile(ctx context.Context, id ID, scope Scope, name stri
 		first = earlier[len(earlier)-1]
 	}
 
-	isShown := s.cfg.Links.WouldShow(id.Bucket, objects.Key(dirbucket.Folder+name))
-	first = first.selecting(selectionFor(scope.Files, first.JobSelection))
-	return isShown && first.files().Match(name) && isSelected(first.JobSelection, name) && isSelected(further, name), err
+	caller := first.selecting(chosen)
+	first = first.selecting(selectionFor(caller.files(), first.JobSelection))
+
+	key := objects.Key(dirbucket.Folder + name)
+	switch {
+	case err != nil, !s.cfg.Links.WouldShow(id.Bucket, key), !isSelected(further, name):
+		return false, err
+	case first.files().Match(name) && isSelected(first.JobSelection, name):
+		return true, nil
+	case selectionKey(chosen) != selectionKey(further):
+		return caller.files().Match(name) && isSelected(chosen, name), nil
+	}
+
+	results := []objects.Key{objects.Key(jobwire.ResultsFolder(first.Name)) + key, partialKey(first.Name, key)}
+	found, err := s.bucket(id.Bucket).findAll(ctx, results)
+	return len(found) > 0, err
 }

@@ -121,6 +121,7 @@ func (b bucket) writeRecord(ctx context.Context, d *definition, run string, r sc
 		user[metaInputBytes] = recordOfDamaged(&r.Task, found[partial]).String()
 	}
 	d.noteRowOptions(user)
+	noteParts(user, r.Task.Parts)
 	planRetry(user, r, failure.Time)
 	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: r.Task.Expires}, Old: found[key].Name}
 	return b.swapFailure(ctx, key, failure, user, opts)

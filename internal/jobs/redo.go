@@ -18,6 +18,9 @@ import (
 //
 // Errors: those of Status; ErrInvalidArgument or ErrNotFound with Field "keys", after which nothing has changed.
 func (s *Service) Redo(ctx context.Context, id ID, scope Scope, redo wire.RedoJob) (changed wire.ChangedJob, err error) {
+	if len(redo.Answers) > 0 {
+		return s.redoRows(ctx, id, scope, redo)
+	}
 	if redo.All && len(redo.Keys) > 0 {
 		return changed, wire.InField("keys", wire.Errorf(wire.CodeInvalidArgument, "give either keys or all"))
 	}

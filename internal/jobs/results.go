@@ -26,6 +26,9 @@ type ResultsQuery struct {
 	MissingInputs bool
 	// NoScan takes a directory as its latest scan has seen it.
 	NoScan bool
+	// Inputs, if not empty, says which items get their jobwire.Input. Key then restricts them to one input.
+	Inputs WantedInputs
+	Key    string
 }
 
 // Results calls f for each result of the chosen inputs and the present version, bucket by bucket and in the order
@@ -37,7 +40,7 @@ type ResultsQuery struct {
 // an error. Otherwise a caller that goes on after its last item would skip that bucket.
 func (s *Service) Results(ctx context.Context, id ID, scope Scope, query ResultsQuery, f func(*jobwire.Message) error) error {
 	chosen, position := query.Selection, query.After
-	if err := checkSelection(chosen); err != nil {
+	if err := cmp.Or(checkSelection(chosen), query.Inputs.validate()); err != nil {
 		return err
 	}
 
@@ -86,12 +89,19 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, query Results
 			sel.from = after(objects.Key(lastInput))
 		}
 
-		if isOnDirectory || (query.MissingInputs && !job.definition.isOnRecordings()) {
+		read := selection.readResults
+		if query.Inputs != "" {
+			read = (&inputReader{member: member, wanted: query.Inputs}).read
+			sel.within = job.definition.inputKey(query.Key)
+		}
+
+		findsOrphans := isOnDirectory || (query.MissingInputs && !job.definition.isOnRecordings())
+		if findsOrphans && sel.within == "" {
 			if sel.gone, err = sel.newOrphanFinder(ctx, query.MissingInputs, &gone); err != nil {
 				return err
 			}
 		}
-		if err := sel.sendResults(ctx, f); err != nil {
+		if err := sel.sendResults(ctx, read, f); err != nil {
 			return err
 		}
 	}
@@ -105,8 +115,10 @@ func (s *Service) Results(ctx context.Context, id ID, scope Scope, query Results
 	return f(&jobwire.Message{Op: jobwire.OpEnd, Progress: progress, Mixture: mixed.summary()})
 }
 
+type pageReader func(selection, context.Context, chan<- []*jobwire.Message) error
+
 // sendResults reads the next page while the caller takes one. Each needs about as long as the other.
-func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) error) error {
+func (s selection) sendResults(ctx context.Context, read pageReader, f func(*jobwire.Message) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -117,7 +129,7 @@ func (s selection) sendResults(ctx context.Context, f func(*jobwire.Message) err
 		defer s.bucket.service.contain(ID{Bucket: s.bucket.id, Name: s.definition.Name}, func() {
 			readErr = wire.Errorf(wire.CodeInternal, "the results could not be read: see the agent's log")
 		})
-		readErr = s.readResults(ctx, pages)
+		readErr = read(s, ctx, pages)
 	}()
 
 	for page := range pages {

@@ -60,21 +60,29 @@ func (w workerParts) rescue(ctx context.Context, t *schedule.Task, result *bodie
 		return nil
 	}
 
-	err := w.copyToSaved(ctx, t, result)
+	store := func(key objects.Key, opts bodies.SwapOptions, piece *bytes.Reader) error {
+		opts.Expires = t.Expires
+		return w.results.swap(ctx, t.Bucket, key, opts, piece, piece.Size(), func() error { return nil })
+	}
+
+	err := w.bucket(t.Bucket).copyToSaved(ctx, result, savedPrefix(w.name(), t.Key), store)
 	if errors.Is(err, wire.ErrNotFound) || errors.Is(err, wire.ErrCorrupt) {
 		return nil // nothing is left to keep
 	}
 	return err
 }
 
-func (w workerParts) copyToSaved(ctx context.Context, t *schedule.Task, result *bodies.Entry) error {
-	r, err := w.bucket(t.Bucket).store().Get(ctx, result.Key, objects.GetOptions{IfMatch: []objects.Sum{result.Sum}})
+// copyToSaved calls store for each piece of a result, with a key that has the prefix.
+func (b bucket) copyToSaved(
+	ctx context.Context, result *bodies.Entry, prefix string, store func(objects.Key, bodies.SwapOptions, *bytes.Reader) error,
+) error {
+	r, err := b.store().Get(ctx, result.Key, objects.GetOptions{IfMatch: []objects.Sum{result.Sum}})
 	if err != nil {
 		return ignore(err, wire.ErrPrecondition) // another worker has replaced it, after its own rescue
 	}
 	defer r.Close()
 
-	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: t.Expires}}
+	opts := bodies.SwapOptions{PutOptions: objects.PutOptions{Expires: result.Expires}}
 	opts.ContentType, opts.User = contentSaved, result.User
 	id := objects.SumOf([]byte(result.User[metaVersion] + " " + result.Sum.String()))
 
@@ -82,12 +90,11 @@ func (w workerParts) copyToSaved(ctx context.Context, t *schedule.Task, result *
 	pieces.Buffer(nil, jobwire.MaxSave)
 	pieces.Split(splitSaves)
 
-	for i := 0; pieces.Scan(); i++ {
-		key := objects.Key(fmt.Sprintf("%s00%.16s%06d", savedPrefix(w.name(), t.Key), id.String(), i))
-		piece := bytes.NewReader(pieces.Bytes())
+	// The scanner also yields what it has got before an error, and that must not be stored.
+	for i := 0; pieces.Scan() && pieces.Err() == nil; i++ {
+		key := objects.Key(fmt.Sprintf("%s00%.16s%06d", prefix, id.String(), i))
 
-		// The scanner also yields what it has got before an error, and that must not be stored.
-		err := w.results.swap(ctx, t.Bucket, key, opts, piece, piece.Size(), pieces.Err)
+		err := store(key, opts, bytes.NewReader(pieces.Bytes()))
 		if ignore(err, wire.ErrPrecondition) != nil {
 			return err
 		}

@@ -153,6 +153,7 @@ func (sc *scanner) countsLocked() counts {
 	n.left = max(n.left-done-failed, 0)
 	n.ReadLocally += now.ReadLocally - sc.tallied.ReadLocally
 	n.ReadRemotely += now.ReadRemotely - sc.tallied.ReadRemotely
+	n.addParts(now.Parts.Minus(sc.tallied.Parts))
 	return n
 }
 

@@ -124,6 +124,7 @@ func (w *workerResults) swapOptions(t *schedule.Task, contentType string) bodies
 	opts.ContentType = contentType
 	opts.User = map[string]string{metaVersion: w.definition.Version}
 	w.definition.noteRowOptions(opts.User)
+	noteParts(opts.User, t.Parts)
 	inputBasis().write(opts.User, t)
 	if t.HasReadSource {
 		sourceBasis().write(opts.User, t.Source)

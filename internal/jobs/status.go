@@ -162,6 +162,7 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 	job.JobProgress, job.ReadLocally, job.ReadRemotely = wire.JobProgress{Paused: job.Paused}, 0, 0
 	job.Unreachable = stored.unreachable
 	var found surveys
+	var all []counts
 	for _, member := range stored.members {
 		var n counts
 		sel := s.selectionOf(stored, member, scope)
@@ -169,8 +170,12 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 		sel.survey = newSurvey(stored.ID, d, directoryOf(member, d))
 
 		err := sel.walk(ctx, func(c candidate) error {
+			left := n.left
 			n.count(c, d.judge(c, noRun))
-			return nil
+			if n.left == left {
+				return nil
+			}
+			return sel.countSaved(ctx, &n, c.input)
 		})
 		if err == nil {
 			sel.survey.ofLinks, err = s.cfg.Links.LeftOut(ctx, member.ID, d.Folder+d.Files)
@@ -179,8 +184,9 @@ func (s *Service) summarize(ctx context.Context, stored *storedJob, scope Scope)
 			return job, err
 		}
 		n.addTo(&job)
-		found = append(found, sel.survey)
+		found, all = append(found, sel.survey), append(all, n)
 	}
+	job.Parts = d.sumParts(all)
 
 	if len(stored.unreachable) == 0 {
 		found.addTo(&job.JobProgress)

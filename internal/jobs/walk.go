@@ -50,7 +50,7 @@ func (s selection) addFailures(ctx context.Context, page []pair, f func(candidat
 	var keys []objects.Key
 	wanted := make([]objects.Key, len(page))
 	for i, p := range page {
-		if !s.definition.isCurrent(p.result, p.input) {
+		if p.input != nil && !s.definition.isCurrent(p.result, p.input) {
 			wanted[i] = failureKey(s.definition.Name, p.input.Key)
 			keys = append(keys, wanted[i])
 		}
@@ -116,16 +116,21 @@ type counts struct {
 	schedule.Tally
 	left, otherCase int64
 	earlier         lack
+	// unreadBytes is the size of the objects that are left, and whose parts nobody has counted.
+	unreadBytes int64
 }
 
 func (n *counts) count(c candidate, v verdict) {
 	switch v {
 	case verdictFailed:
 		n.Failed++
+		n.Parts = n.Parts.Plus(partsOf(c.failure))
 	case verdictFresh, verdictLast, verdictCarried:
 		n.left++
+		n.unreadBytes += c.input.Size
 	case verdictDone:
 		n.Done++
+		n.Parts = n.Parts.Plus(partsOf(c.result))
 		switch c.result.User[metaRead] {
 		case readLocally:
 			n.ReadLocally++

@@ -242,7 +242,7 @@ def test_result_that_would_be_too_large_stops_the_calls(
     for _ in range(2):
         with pytest.raises(framedb.JobFailedError, match=r"10 GiB: .*partial=True.*split.*checkpoint_dir"):
             table.job().run(lambda rows: list(map(table.ask, rows)), batch=batch)
-        assert (len(table.calls), len(table.job().table(partial=True))) == (calls, 4)
+        assert (len(table.calls), len(table.job().table(partial=True))) == (calls, calls)
 
 
 @pytest.mark.parametrize(

@@ -210,7 +210,11 @@ func (s *Service) GetJob(c *gin.Context) (web.Reply, error) {
 
 		if file := c.Query("file"); file != "" && err == nil {
 			c.Header(jobwire.HeaderFeatures, jobwire.Features)
-			job.SelectsFile, err = s.jobs.SelectsFile(ctx, id, scope, file, c.QueryArray("exclude"))
+			chosen, badSelection := selectionOf(c.Request.URL.Query())
+			if badSelection != nil {
+				return job, badSelection
+			}
+			job.SelectsFile, err = s.jobs.SelectsFile(ctx, id, file, chosen)
 		}
 		return job, err
 	})
@@ -301,6 +305,7 @@ func (s *Service) Results(c *gin.Context) (web.Reply, error) {
 		return s.resultsCSV(c, query, wanted)
 	}
 	wanted.After, wanted.Partial = query.Get("after"), withPartial
+	wanted.Inputs, wanted.Key = jobs.WantedInputs(query.Get("inputs")), query.Get("key")
 
 	return scanJob(s, c, func(ctx context.Context, id jobs.ID, scope jobs.Scope) (any, error) {
 		return nil, s.sendItems(c, func(send func(*jobwire.Message) error) error {

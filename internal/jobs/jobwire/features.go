@@ -37,6 +37,9 @@ const FeatureShard = "shard"
 // FeatureRestore means that the agent knows restore.
 const FeatureRestore = "restore"
 
+// FeatureInputs means that the agent knows inputs in a request for results, and answers in a redo.
+const FeatureInputs = "inputs"
+
 // FeatureOutage means that the agent knows max_outage_ms.
 const FeatureOutage = "outage"
 
@@ -56,7 +59,7 @@ const FeatureCheckpointParts = "checkpoint_parts"
 const FeatureCheckpointDir = "checkpoint_dir"
 
 // Features is the value of HeaderFeatures. Commas separate the features.
-const Features = FeatureCheckpointParts + "," + FeatureFiles + "," +
+const Features = FeatureCheckpointParts + "," + FeatureFiles + "," + FeatureInputs + "," +
 	FeatureSelection + "," + FeatureFrames + "," + FeatureKind + "," + FeatureParts + "," + FeaturePrefetch +
 	"," + FeatureShard + "," + FeatureRestore +
 	"," + FeatureOutage + "," + FeatureMissingInputs + "," + FeatureRowOptions + "," + FeatureCheckpointDir

@@ -60,6 +60,10 @@ type Message struct {
 	Hello *Hello `json:"hello,omitempty"`
 	Item  *Item  `json:"item,omitempty"`
 
+	// Input is what the Item is the result of, for a reader that has asked for inputs.
+	Input *Input `json:"input,omitempty"`
+	Count *Count `json:"count,omitempty"`
+
 	ContentType string `json:"content_type,omitempty"`
 	More        bool   `json:"more,omitempty"`
 	Changed     bool   `json:"changed,omitempty"`

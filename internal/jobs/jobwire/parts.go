@@ -18,6 +18,30 @@ const savedSuffix, partialSuffix = ".saved", ".partial"
 // It has More if further data of the same answers follows.
 const OpSave Op = "save"
 
+// OpCount is sent by a worker, with ID and Count. What is stored for the item afterwards records that count.
+const OpCount Op = "count"
+
+// Count says how far a worker has come with the parts of an item.
+type Count struct {
+	Done   int64 `json:"done"`
+	Failed int64 `json:"failed"`
+	Left   int64 `json:"left"`
+	// Estimated is true until the worker has read the item to its end.
+	Estimated bool `json:"estimated,omitempty"`
+	// Computed counts the parts whose calls have ended since the last Count.
+	Computed int64 `json:"computed,omitempty"`
+}
+
+// Input lets a reader look up the answer for each part of an object, as a worker does.
+type Input struct {
+	Item
+	// Version is the job's.
+	Version string `json:"version"`
+	// Done is true if its result is whole. Otherwise the message's Item is a partial result, or has no checksum.
+	Done    bool             `json:"done,omitempty"`
+	Failure *wire.JobFailure `json:"failure,omitempty"`
+}
+
 // MaxSave bounds the data of an OpSave with those that continue it.
 const MaxSave = 16 << 20
 
@@ -34,6 +58,8 @@ type Parts struct {
 	PreviousFunctions string `json:"previous_functions,omitempty"`
 	// Kept is true if saved answers outlive the result. The worker then saves each answer, however quick its call was.
 	Kept bool `json:"kept,omitempty"`
+	// Counted is true if the worker may send OpCount.
+	Counted bool `json:"counted,omitempty"`
 	// WithResult is true if the last saved answers may come with the result; see Message.SavedBytes.
 	WithResult bool `json:"with_result,omitempty"`
 

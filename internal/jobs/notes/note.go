@@ -28,6 +28,7 @@ const (
 	Answer  Kind = "answer"  // Ref
 	Stored  Kind = "stored"  // Ref
 	Saved   Kind = "saved"   // Ref
+	Count   Kind = "count"   // Ref, Parts, Computed
 	Wait    Kind = "wait"    // Ref
 	Fail    Kind = "fail"    // Ref, Cause
 	Return  Kind = "return"  // Ref
@@ -47,7 +48,7 @@ const (
 	Revoke   Kind = "revoke"   // Ref
 	Progress Kind = "progress" // Progress
 	End      Kind = "end"      // Progress; Reason, Ref and Cause if the worker is broken
-	Error    Kind = "error"    // Error
+	Error    Kind = "error"    // Error; Progress if the run has finished all that it could
 	Activity Kind = "activity" // Activity
 )
 
@@ -83,6 +84,9 @@ type Note struct {
 	IsRewritten bool `json:"is_rewritten,omitempty"`
 	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
 	Ahead int `json:"ahead,omitempty"`
+	// Parts and Computed come from a worker's jobwire.Count.
+	Parts    schedule.Parts `json:"parts,omitzero"`
+	Computed int64          `json:"computed,omitempty"`
 
 	Progress wire.JobProgress `json:"progress,omitzero"`
 	Activity *JobActivity     `json:"activity,omitempty"`

@@ -85,6 +85,7 @@ func (s *Scheduler) Stored(id WorkerID, ref Ref) {
 
 	tally := &s.buckets[t.Bucket].tally
 	tally.Done++
+	tally.Parts, t.Parts = tally.Parts.Plus(t.Parts), Parts{}
 	if t.Node == w.node {
 		tally.ReadLocally++
 	} else if t.Node != "" {
@@ -223,6 +224,7 @@ func (s *Scheduler) Written(ref Ref) {
 		return
 	case Failed, Killer:
 		b.tally.Failed++
+		b.tally.Parts = b.tally.Parts.Plus(t.Parts)
 	}
 	s.forget(t)
 }

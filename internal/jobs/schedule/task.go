@@ -61,6 +61,8 @@ type Task struct {
 	Authors []string `json:"-"`
 	// Answer is the label that the worker has given the result. A session sets it too.
 	Answer string `json:"-"`
+	// Parts is its worker's latest count.
+	Parts Parts `json:"-"`
 	// OldResult names the version of the outdated result, if there is one.
 	OldResult string `json:"old_result,omitempty"`
 
@@ -171,6 +173,7 @@ type Tally struct {
 	Done, Failed int64
 	// ReadLocally and ReadRemotely are those of wire.Job.
 	ReadLocally, ReadRemotely int64
+	Parts                     Parts
 }
 
 // Work is a task that has started.

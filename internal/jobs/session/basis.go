@@ -162,6 +162,7 @@ func (se *session) taskOfResult(l *lease) (*schedule.Task, error) {
 	}
 	b, task := l.basis, l.task
 	task.Authors, task.Answer = l.authors, b.answer
+	task.Parts = l.count
 	se.mu.Unlock()
 
 	if b.task != nil {

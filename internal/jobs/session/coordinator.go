@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -96,10 +98,24 @@ func (se *session) followCoordinator() error {
 			if notes.IsSuperseded(n.Error) {
 				se.abandonResults(n.Error) // before the connection closes, for which the coordinator waits
 			}
+			if n.Progress.Failed > 0 {
+				return se.withFailures(n.Error)
+			}
 			return n.Error
 		}
 		se.obey(n)
 	}
+}
+
+// withFailures adds the first causes to an error that takes the place of a run's end.
+func (se *session) withFailures(err *wire.Error) error {
+	separator := ": "
+	for _, failure := range se.job.FirstFailures(se.ctx, firstFailures) {
+		name := strings.TrimPrefix(strings.TrimPrefix(failure.Key, se.hello.Folder), "/")
+		err.Message += fmt.Sprintf("%s%q with %.300q", separator, name, failure.Message)
+		separator = ", "
+	}
+	return err
 }
 
 // watchHome ends a connection when another agent should coordinate the job.

@@ -18,6 +18,9 @@ import (
 // maxLateBytes bounds the saved answers that have waited for their bucket for longer than storePatience.
 const maxLateBytes = 64 << 20
 
+// maxCount keeps the sums of counts from overflowing.
+const maxCount = 1 << 40
+
 // Parts keeps the answers for the rows or frames of objects.
 type Parts interface {
 	// Find says where the earlier answers for a bucket's tasks are.
@@ -80,12 +83,35 @@ func (se *session) findParts(items []*lease) ([]*lease, map[*lease]*jobwire.Part
 			}
 
 			own := found[l.task.Ref]
+			own.Counted = true
 			parts[l] = &own.Parts
 			l.keepsSaved.Store(own.Kept)
 			l.hasParts.Store(own.HasPartial || (own.Saved != "" && !own.Kept))
 		}
 	}
 	return slices.DeleteFunc(items, func(l *lease) bool { return parts[l] == nil }), parts
+}
+
+func (se *session) takeCount(m *jobwire.Message) error {
+	n := m.Count
+	if n == nil || min(n.Done, n.Failed, n.Left, n.Computed) < 0 || max(n.Done, n.Failed, n.Left, n.Computed) > maxCount {
+		return wire.InField("count", wire.Errorf(wire.CodeInvalidArgument, "it is missing or out of range: give numbers from 0 to 2^40"))
+	}
+
+	se.mu.Lock()
+	defer se.mu.Unlock()
+
+	l := se.leases[m.ID]
+	if l == nil {
+		return nil
+	}
+
+	l.count = schedule.Parts{Done: n.Done, Failed: n.Failed, Left: n.Left, Bytes: l.task.Size}
+	if n.Estimated {
+		l.count.Estimates = 1
+	}
+	se.reportLocked(notes.Note{Kind: notes.Count, Ref: l.task.Ref, Parts: l.count, Computed: n.Computed})
+	return nil
 }
 
 // takeSave handles saved answers, or a piece of them. They are stored before the worker's next message is read,
@@ -214,7 +240,12 @@ func (se *session) saveWhile(l *lease, answers []byte, mayRetry func() bool) (is
 // trySave also keeps the frames of a linked file that has got another stamp meanwhile, perhaps only by a touch.
 // They name no input then, so a worker takes them only where their fingerprints match.
 func (se *session) trySave(l *lease, answers []byte) error {
-	err := se.job.Parts.Save(se.storing, &l.task, answers, func() error { return se.checkSave(l) })
+	se.mu.Lock()
+	task := l.task
+	task.Parts = l.count
+	se.mu.Unlock()
+
+	err := se.job.Parts.Save(se.storing, &task, answers, func() error { return se.checkSave(l) })
 
 	hasChanged := errors.Is(err, wire.ErrPrecondition) && wire.AsError(err).Field == fieldInput
 	if !hasChanged || !l.task.InDirectory {

@@ -80,6 +80,8 @@ func (se *session) handle(m *jobwire.Message) error {
 	switch m.Op {
 	case jobwire.OpSave:
 		return se.takeSave(m)
+	case jobwire.OpCount:
+		return se.takeCount(m)
 	case jobwire.OpStart:
 		se.noteSeen(m.Seen)
 		se.start(m)

@@ -122,6 +122,7 @@ type lease struct {
 	isWaiting              bool // its result waits for room
 	hasProgressed          bool // parts of it have been saved
 	basis                  basis
+	count                  schedule.Parts
 }
 
 // tasksOf returns the tasks of the wanted leases.

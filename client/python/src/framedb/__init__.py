@@ -30,7 +30,7 @@ from ._frames.run import Run
 from ._jobs.frame_jobs import FrameJob, RecordingJob
 from ._jobs.frames import JobFrame
 from ._jobs.item import JobItem
-from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobStatus, JobWork, WorkerBroken
+from ._jobs.job import Job, JobCounts, JobFailedError, JobFailure, JobParts, JobStatus, JobWork, WorkerBroken
 from ._jobs.row import JobRow
 from ._jobs.row_jobs import RowJob
 from ._recording import Clip, Ranges, RecordedFrame, RecordedFrames, RecordedResult, RecordedResults, Recording
@@ -66,6 +66,7 @@ __all__ = [
     "JobFailure",
     "JobFrame",
     "JobItem",
+    "JobParts",
     "JobRow",
     "JobStatus",
     "JobWork",

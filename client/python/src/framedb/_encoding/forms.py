@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import dataclasses
 import datetime
+import decimal
 import enum
 import functools
 import io
@@ -13,6 +14,7 @@ import operator
 import os
 import re
 import sys
+import uuid
 import zipfile
 from collections.abc import Iterable, Mapping, Set
 from typing import Any, TypeAlias
@@ -224,6 +226,7 @@ class _Parts:
 
     def __init__(self, lists: bool = False) -> None:
         self._lists = lists  # arrays become lists
+        self._is_in_model = False  # pydantic has its own texts for a decimal or a duration
         self.pictures: set[Place] = set()  # among the bytes
         self.arrays: dict[Place, Any] = {}
         self.bytes: dict[Place, bytes] = {}
@@ -274,6 +277,8 @@ class _Parts:
     def _split_object(self, value: Any, place: Place) -> Any:
         if isinstance(value, (datetime.date, datetime.time)):
             return value.isoformat()
+        if isinstance(value, (decimal.Decimal, uuid.UUID, datetime.timedelta)) and not self._is_in_model:
+            return _duration_text(value) if isinstance(value, datetime.timedelta) else str(value)
         if isinstance(value, enum.Enum):
             return self.split(value.value, place)
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -292,6 +297,7 @@ class _Parts:
         if not hasattr(model, "model_dump"):  # pydantic 1
             return self.split(model.dict(), place)
 
+        was_in_model, self._is_in_model = self._is_in_model, True
         try:
             return self.split(model.model_dump(), place)
         except InvalidArgumentError as e:
@@ -299,6 +305,16 @@ class _Parts:
                 return self.split(model.model_dump(mode="json"), place)
             except ValueError:
                 raise e from None
+        finally:
+            self._is_in_model = was_in_model
+
+
+def _duration_text(duration: datetime.timedelta) -> str:
+    """Return ISO 8601, as for a date."""
+    sign, duration = "-" if duration.days < 0 else "", abs(duration)
+    minutes, seconds = divmod(duration.seconds, 60)
+    fraction = f".{duration.microseconds:06}{getattr(duration, 'nanoseconds', 0):03}".rstrip(".0")
+    return f"{sign}P{duration.days}DT{minutes // 60}H{minutes % 60}M{seconds}{fraction}S"
 
 
 def _is_picture(value: Any) -> bool:

@@ -25,14 +25,21 @@ def printable(text: str) -> str:
 
 
 def describe(name: str, progress: Mapping[str, Any], rate: float) -> str:
-    """Return the line for a job that finishes `rate` objects a second."""
-    done, left, failed = (progress.get(field, 0) for field in ("done", "left", "failed"))
+    """Return the line for a job that finishes `rate` objects a second. Rows and frames bring their own rate."""
+    counts = progress.get("parts", progress)
+    done, left, failed = (counts.get(field, 0) for field in ("done", "left", "failed"))
     total, is_counting = done + left + failed, progress.get("counting")
 
     filled = 0 if is_counting or not total else _WIDTH * (done + failed) // total
     parts = [f"{done:,} of {total:,}{'+' if is_counting else ''}"]
+    if "unit" in counts:
+        parts = [f"{done:,} of {'~' if counts.get('estimated') else ''}{total:,} {counts['unit']}"]
+        rate = counts.get("per_second", 0)
+
     if failed:
         parts.append(f"{failed:,} failed")
+    elif files := progress.get("failed"):
+        parts.append(f"{files:,} {'file' if files == 1 else 'files'} failed")
 
     if progress.get("paused"):
         parts.append("paused")
@@ -63,7 +70,7 @@ class Bar:
         self._drawn_at = -_INTERVAL
         self._pause = ""  # the reason that has been said
         self._has_noted_case = self._has_noted_patterns = False
-        self.note: Callable[[], str] = str  # gives what follows the counts of the objects
+        self.note: Callable[[], str] = str  # gives what follows the counts of an agent that counts no parts
 
     def update(self, progress: Mapping[str, Any]) -> None:
         """Take the counts of the whole job."""
@@ -101,7 +108,7 @@ class Bar:
             self._show(self._line(rate))
         elif now - self._logged_at >= _LOG_INTERVAL:
             self._logged_at = now
-            self._write(describe(self._name, self._progress, rate) + self.note() + "\n")
+            self._write(self._text(rate) + "\n")
 
     def close(self) -> None:
         """Leave the last counts on the screen."""
@@ -129,11 +136,14 @@ class Bar:
         (start, before), (end, after) = samples[0], samples[-1]
         return (after - before) / (end - start) if end > start else 0.0
 
+    def _text(self, rate: float) -> str:
+        return describe(self._name, self._progress, rate) + ("" if "parts" in self._progress else self.note())
+
     def _line(self, rate: float) -> str:
         columns = 0
         with contextlib.suppress(OSError, ValueError, AttributeError):
             columns = os.get_terminal_size(self._out.fileno()).columns
-        return (describe(self._name, self._progress, rate) + self.note())[: (columns or 80) - 1]
+        return self._text(rate)[: (columns or 80) - 1]
 
     def _write(self, text: str) -> None:
         if self._out is not None:

@@ -36,8 +36,8 @@ def cause_of(error: BaseException) -> Message:
     return {"message": clip(message), "traceback": clip("".join(lines))}
 
 
-def clip(text: str) -> str:
+def clip(text: str, limit: int = _MAX_TEXT) -> str:
     """Shorten a text in its middle."""
-    if len(text) <= _MAX_TEXT:
+    if len(text) <= limit:
         return text
-    return f"{text[: _MAX_TEXT // 2]} … {text[-_MAX_TEXT // 2 :]}"
+    return f"{text[: limit // 2]} … {text[-limit // 2 :]}"

@@ -19,7 +19,7 @@ from .._optional import required
 from .._transport.client import Client, path
 from .._video.cameras import _lifetime
 from .._video.period import When, period_query
-from .job import Job, JobCounts, JobFailedError, JobStatus, WorkerBroken
+from .job import Job, JobCounts, JobFailedError, JobFailure, JobParts, JobStatus, WorkerBroken
 from .readers.reading import Reading
 from .wire import Message, older_agent
 
@@ -225,7 +225,12 @@ class RecordingJob:
         summed = ("done", "left", "failed", "workers", "read_locally", "read_remotely", "in_work", "failures")
         for other in others:
             first = dataclasses.replace(first, **{name: getattr(first, name) + getattr(other, name) for name in summed})
+            first = dataclasses.replace(first, parts=_sum_of_parts(first.parts, other.parts))
         return first
+
+    def failures(self) -> Iterator[JobFailure]:
+        """Yield each failed segment with its cause."""
+        return itertools.chain.from_iterable(self._each(lambda job: list(job.failures())))
 
     def retry(self, *, version: str | int | None = None) -> int:
         """Let all failed segments be tried again, as `Job.retry` does."""
@@ -301,3 +306,11 @@ class RecordingJob:
 
     def __repr__(self) -> str:
         return f"<RecordingJob {self.name} on {self.cameras!r}, version {self.version}>"
+
+
+def _sum_of_parts(a: JobParts | None, b: JobParts | None) -> JobParts | None:
+    if not a or not b:
+        return a or b
+
+    sums = a.done + b.done, a.left + b.left, a.failed + b.failed
+    return JobParts(a.unit, *sums, a.estimated or b.estimated, a.seconds_left or b.seconds_left)

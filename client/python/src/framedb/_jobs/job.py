@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import functools
 import logging
+import numbers
 import os
 import shlex
 from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
@@ -23,7 +24,7 @@ from .checkpoints.fingerprint import fingerprint
 from .directory import Directory, check_exists, checkpoint_root, existing_bucket, names_directory, suggesting_directory
 from .item import JobItem
 from .readers.reading import Reading
-from .readers.results import SCAN_WAIT, read_results, read_sample, warn_of_mixture
+from .readers.results import SCAN_WAIT, ListedInput, read_results, read_sample, warn_of_mixture
 from .s3 import S3Source
 from .sources import join_source
 from .starter import BROKEN, tell_starter
@@ -32,7 +33,7 @@ from .wire import MAX_BATCH, Message, older_agent
 if TYPE_CHECKING:
     from .checkpoints.checkpoint_dir import CheckpointDir
     from .inputs.parts import PartKind
-    from .readers.result_rows import Result
+    from .readers.result_rows import Result, ResultRows
 
 T = TypeVar("T")
 Kind = Literal["image", "video", "audio", "table"]
@@ -92,6 +93,21 @@ class JobFailure:
     time: str = ""
     crashes: int = 0
     """How many workers have died while they processed it."""
+    row: int | None = None
+    """The number of a row that has failed. Only `Job.failures` gives single rows."""
+
+
+@dataclass(frozen=True)
+class JobParts:
+    """The rows or frames of a job, as its `unit` says. `left` is `estimated` until all objects have been read."""
+
+    unit: str = ""
+    done: int = 0
+    left: int = 0
+    failed: int = 0
+    estimated: bool = False
+    seconds_left: float | None = None
+    """At the workers' present rate, or None if that is unknown."""
 
 
 @dataclass(frozen=True)
@@ -133,6 +149,8 @@ class JobStatus:
     """What the folder has beside the job's objects, such as "200 .xml, 10 symbolic links"."""
     stopped: str = ""
     """Why the last run has stopped a worker as broken, while objects are left and no worker runs."""
+    parts: JobParts | None = dataclasses.field(default=None, compare=False)
+    """The rows or frames, once a worker has counted some. Equality ignores it."""
 
 
 class JobFailedError(Error):
@@ -566,7 +584,7 @@ class Job:
         the job has never run. With `checkpoint_dir`, it first restores the results that the agent lacks.
 
         The buckets of a set may have the same keys. `with_bucket` yields the bucket, the key and the result.
-        With rows or frames, `partial` also gives the good ones of the objects in which others have failed or are left.
+        With rows or frames, `partial` also gives all that is saved for the unfinished objects, also during a run.
 
         A directory is scanned first. Results whose files are gone are left out with a warning.
         `missing_inputs=True` includes them.
@@ -579,7 +597,12 @@ class Job:
             yield (bucket, key, result) if with_bucket else (key, result)
 
     def table(
-        self, columns: Sequence[str] | None = None, *, partial: bool = False, missing_inputs: bool = False
+        self,
+        columns: Sequence[str] | None = None,
+        *,
+        inputs: bool = False,
+        partial: bool = False,
+        missing_inputs: bool = False,
     ) -> Any:
         """Return the results as a `pyarrow.Table`, whose column `key` has the keys of the inputs.
 
@@ -593,8 +616,14 @@ class Job:
 
         For a set of buckets, the column `bucket` names the member, and a field `bucket` is named `result_bucket`.
         It logs a warning if objects are left or have failed.
+
+        With rows, `inputs=True` gives every input row in its order: its own columns, those of its answer, and then
+        `key` and `row`. A row without an answer has empty cells there, and a failed one has its cause in `error`.
         """
-        from .readers.table import join
+        from .readers.table import join, table_of
+
+        if inputs:
+            return table_of(self._input_rows(Reading(missing_inputs=missing_inputs), columns))
 
         results = self._read_results(Reading(partial, missing_inputs))
         return join(results, self._existing_bucket(), columns, files=bool(self.directory))
@@ -604,6 +633,7 @@ class Job:
         path: str | os.PathLike[str],
         columns: Sequence[str] | None = None,
         *,
+        inputs: bool = False,
         partial: bool = False,
         missing_inputs: bool = False,
         flatten: bool = False,
@@ -625,9 +655,36 @@ class Job:
         from .readers.export_job import JobExport
 
         bucket, first = self._existing_bucket(), self._first_step or self
-        chosen = {"exclude": first.exclude, "files": self._files}
-        export = JobExport(self._client, self._path, bucket, self.directory, first.folder, chosen, self._read_results)
-        return export.write(path, columns, Reading(partial, missing_inputs), flatten, escape_formulas)
+        export = JobExport(
+            self._client,
+            self._path,
+            bucket,
+            self.directory,
+            first.folder,
+            first._selection(),
+            first._list_inputs,
+            first._has_parts,
+            self._read_results,
+        )
+
+        reading = Reading(partial, missing_inputs)
+        if inputs:
+            return export.write_inputs(path, self._input_rows(reading, columns, flatten), reading, escape_formulas)
+        return export.write(path, columns, reading, flatten, escape_formulas)
+
+    def _input_rows(self, reading: Reading, columns: Sequence[str] | None, flatten: bool = False) -> ResultRows:
+        raise invalid("inputs", "only the rows of tables have columns: give framedb.job rows=True, or leave it out")
+
+    def failures(self) -> Iterator[JobFailure]:
+        """Yield each failed object with its cause, in the order of the keys. A job on rows yields each failed row.
+
+        It also works during a run, and after an interrupted one. Raises NotFoundError if the job has never run.
+        """
+        from .readers.unfinished import failures_of
+
+        kind = self._part_kind()
+        for listed in self._list_inputs(Reading.listing("only_begun")):
+            yield from (_from_json(JobFailure, fields) for fields in failures_of(listed, kind))
 
     def status(self) -> JobStatus:
         """Return the counts, the objects in work and the first failures. Raises NotFoundError."""
@@ -637,6 +694,9 @@ class Job:
             JobWork(work["key"].removeprefix(self._prefix), work["bucket"], work["node"], work["running_ms"] / 1000)
             for work in fields.get("in_work") or ()
         ]
+        if parts := fields.get("parts"):
+            fields["parts"] = _from_json(JobParts, parts, seconds_left=parts.get("left_ms", 0) / 1000 or None)
+
         unreachable = tuple(fields.get("unreachable") or ())
         return _from_json(
             JobStatus, fields, in_work=tuple(in_work), failures=_failures(fields, self._prefix), unreachable=unreachable
@@ -650,16 +710,24 @@ class Job:
         body = {} if version is None else {"version": str(version)}
         return int(self._request("POST", "/retry", body)["failures"])
 
-    def redo(self, keys: Iterable[str] | None = None, *, all: bool = False) -> int:
+    def redo(self, keys: Iterable[str | tuple[str, int]] | None = None, *, all: bool = False) -> int:
         """Delete the results of these inputs, so that the next run computes them again. Return their number.
 
         The keys are those of `results` and `table`. `all=True` takes all results, and an empty list none.
+        With rows, a pair of a key and a row deletes only the answer of that row, which counts as one.
         Raises NotFoundError, and changes nothing, if a key is not one of the job's inputs.
         """
         if (keys is None) != bool(all):
             raise invalid("keys", "give either the keys of the inputs, or all=True")
 
-        body = {"all": True} if keys is None else {"keys": [self._prefix + key for key in _keys(keys)]}
+        whole, rows = _keys(() if keys is None else keys, self._prefix)
+        body = {"all": True} if keys is None else {"keys": whole}
+        return self._redo_rows(body, rows) if rows else self._redo(body)
+
+    def _redo_rows(self, body: Message, rows: dict[str, set[int]]) -> int:
+        raise invalid("keys", "only a job with rows=True takes pairs of a key and a row: give keys alone")
+
+    def _redo(self, body: Message) -> int:
         if checkpoints := self._checkpoints():
             self._restore(missing_inputs=True, only_new_job=True)
             return int(checkpoints.redo(body)["results"])
@@ -694,18 +762,31 @@ class Job:
         return int(self._request("DELETE", "")["results"])
 
     def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
+        has_saves = self._has_parts and self.folder.rstrip("/") != "recordings"
+        reading.inputs = "begun" if reading.partial and has_saves else ""
+        return self._read(reading)
+
+    def _list_inputs(self, reading: Reading) -> Iterator[ListedInput]:
+        return self._read(reading)
+
+    def _read(self, reading: Reading) -> Generator[Any, None, None]:
+        """Yield results, or a `ListedInput` for each object if only inputs are wanted."""
         query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
             self._restore(reading.missing_inputs)
             self._check_version()
             target = f"{self._path}/results"
             found = read_results(self._client, target, query, self._check_older_agent, self._prefix, reading.in_pieces)
+            if reading.inputs == "begun" and (kind := self._part_kind()):
+                from .readers.unfinished import with_saved
+
+                found = with_saved(found, kind, reading.in_pieces)
             counts = yield from self._with_gone(found) if reading.missing_inputs else found
 
         if reason := counts.get("scan_error"):
             note = "job %s: the scan has failed, so the results are for the files as last seen: %s"
             _log.warning(note, self.name, printable(reason))
-        if (gone := counts.get("missing_inputs")) and not reading.missing_inputs:
+        if (gone := counts.get("missing_inputs")) and not reading.missing_inputs and reading.names_gone:
             reading.is_incomplete = True
             note = "job %s: results whose files are gone are left out (%d): missing_inputs=True includes them"
             _log.warning(note, self.name, gone)
@@ -723,7 +804,7 @@ class Job:
                 note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
 
-    def _with_gone(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
+    def _with_gone(self, results: Generator[Any, None, Message]) -> Generator[Result, None, Message]:
         if not (checkpoints := self._checkpoints()):
             return results
 
@@ -793,16 +874,34 @@ def _patterns(field: str, given: Any) -> tuple[str, ...]:
     return patterns
 
 
-def _keys(given: Any) -> list[str]:
-    """Also take one key, and a column of pyarrow."""
-    if hasattr(given, "to_pylist"):
-        given = given.to_pylist()
+def _keys(given: Any, prefix: str) -> tuple[list[str], dict[str, set[int]]]:
+    """Return the stored keys of whole objects, and the rows of others. Also take one entry, and values of pyarrow."""
+    is_one = isinstance(given, str) or not isinstance(given, Iterable) or (type(given) is tuple and _is_pair(given))
+    whole: list[str] = []
+    rows: dict[str, set[int]] = {}
 
-    keys = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
-    for key in keys:
-        if not isinstance(key, str):
-            raise invalid("keys", f"{key!r:.100} is not a key: give texts, such as those that results() yields")
-    return keys
+    for entry in map(_from_arrow, [given] if is_one else given):
+        if isinstance(entry, str):
+            whole.append(prefix + entry)
+        elif _is_pair(entry):
+            rows.setdefault(prefix + entry[0], set()).add(int(entry[1]))
+        else:
+            remedy = "give texts, such as those that results() yields, or pairs of a key and a row"
+            raise invalid("keys", f"{entry!r:.100} is not a key: {remedy}")
+    return whole, {key: rows[key] for key in sorted(rows.keys() - whole)}
+
+
+def _from_arrow(value: Any) -> Any:
+    if isinstance(value, (tuple, list)):
+        return tuple(map(_from_arrow, value))
+    return value.as_py() if hasattr(value, "as_py") else value
+
+
+def _is_pair(entry: Any) -> bool:
+    match entry:
+        case (str(key), numbers.Integral() as row):
+            return bool(key) and not isinstance(row, bool)
+    return False
 
 
 def _shard(given: Any) -> Message:

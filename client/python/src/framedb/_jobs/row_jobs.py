@@ -6,19 +6,21 @@ import contextlib
 import itertools
 import math
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Error, invalid
 from .._transport.client import Client
 from .inputs.row_options import NO_OPTIONS, RowOptions
 from .job import Job, JobCounts
+from .readers.reading import Reading
 from .row import JobRow
 from .s3 import S3Source
 from .wire import Message
 
 if TYPE_CHECKING:
     from .inputs.row_parts import RowParts
+    from .readers.result_rows import ResultRows
 
 _CHECKED_TABLES, _CHECKED_ROWS = 10, 100
 
@@ -87,6 +89,29 @@ class RowJob(Job):
                     e.message = f"{item.key!r}: {e.message}"
                     raise
         return rows
+
+    def _input_rows(self, reading: Reading, columns: Sequence[str] | None, flatten: bool = False) -> ResultRows:
+        from .readers.input_rows import InputRows
+
+        if reading.missing_inputs:
+            raise invalid("missing_inputs", "a file that is gone has no rows to give: leave out this option, or inputs")
+
+        reading.inputs, reading.partial = "all", True
+        return InputRows(self._list_inputs(reading), self._part_kind(), self._existing_bucket(), columns, flatten)
+
+    def _redo_rows(self, body: Message, rows: dict[str, set[int]]) -> int:
+        from .redo_rows import RowRedo
+
+        if self._checkpoint_root:
+            raise invalid("keys", "with checkpoint_dir, only whole files can be redone: give keys alone")
+
+        answers = RowRedo(rows, self._part_kind(), self._list_inputs, self._prefix)
+        results = self._redo(body) if body["keys"] else 0
+        answers.delete(self._redo)
+        return results + answers.count
+
+    def _about_next_run(self) -> str:
+        return f"job.failures() has each failed row, and {super()._about_next_run()}"
 
     def _part_kind(self) -> RowParts:
         from .inputs.row_parts import RowParts

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 import io
+import json
 import math
 import re
 import threading
@@ -16,6 +17,7 @@ from ..._encoding.answers import YIELDED, renumber
 from ..._encoding.forms import PARTS
 from ..._errors import Error, InvalidArgumentError
 from ..._storage.objects import Objects
+from ..causes import clip
 from ..inputs.parts import Part, PartKind
 from ..item import JobItem
 from ..places import MAX_NUMBER
@@ -55,6 +57,7 @@ TOO_LARGE = (
 
 _MAX_UNSAVED = 4 << 20  # bytes
 _PIECE = 256 << 10  # bytes
+_MAX_CAUSE = 2000  # characters of a saved message or traceback
 _CRASHES = re.compile(FAILED + rb',"crashes":(\d{1,3})')
 
 # The states of a part without an answer. Any other has the offset of its line.
@@ -102,6 +105,8 @@ class Saver:
 class Answers:
     """Only one thread may use it. `source` returns a checksum of the chain's first input, once a part needs it."""
 
+    _new_table: Callable[[str], HashTable] = HashTable
+
     def __init__(self, kind: PartKind, source: Callable[[], str], saver: Saver) -> None:
         self._kind, self._calls, self._saver = kind, kind.calls, saver
         self._key = ""
@@ -110,8 +115,8 @@ class Answers:
             saver.add(line, time.monotonic())
 
         self._lines, self._save = Rows(), save
-        self._earlier = Earlier(self._lines, functools.cache(source))
-        self._equals = HashTable("I")  # how many parts have had a content
+        self._earlier = Earlier(self._lines, functools.cache(source), self._new_table)
+        self._equals = self._new_table("I")  # how many parts have had a content
         self._crashes: dict[bytes, int] = {}  # by the hash of a line
         self._columns = ColumnSets(self._earlier, save)
         names = self._calls.fields
@@ -252,12 +257,17 @@ class Answers:
             part.fault = part.fault or TOO_LARGE
         return True
 
-    def _take_earlier(self, part: Part) -> None:
+    def _look_up(self, part: Part) -> tuple[Found | None, int]:
+        """Take the next part. Return its earlier line, and the occurrence under which a new one is saved."""
         if self._selected:
             found, occurrence = self._selected.find(part)
         else:
             occurrence = self._equals.increment(part.digest)
             found = self._find(part, occurrence) if self._earlier.reads and not part.fault else None
+        return found, occurrence
+
+    def _take_earlier(self, part: Part) -> None:
+        found, occurrence = self._look_up(part)
         self._occurrences.append(occurrence)
 
         if self._may_have_spares and not part.fault and not (found and found.is_answer):
@@ -352,6 +362,7 @@ class Answers:
 
         line = b"%s%s}\n" % (head, fields)
         if self._admit(part, line, reads, self._calls.function):
+            self._failed -= self._states[part.index] == _FAILED_FOR_GOOD  # a probe may have repeated it
             self._states[part.index] = self._lines.add(line)
 
         if part.row:
@@ -370,9 +381,15 @@ class Answers:
         return call
 
     def suspect(self, part: Part) -> None:
-        """Let later workers know that a part has failed."""
-        if not part.fault and not self.is_suspect(part):
-            self._save(b"%s%s}\n" % (self._head(part, ""), FAILED))
+        """Let later workers know that a part has failed, and readers why."""
+        if part.fault:
+            return
+
+        cause = {name: clip((part.failure or {}).get(name, ""), _MAX_CAUSE) for name in ("message", "traceback")}
+        end = b"%s,%s\n" % (FAILED, json.dumps(cause, separators=(",", ":"))[1:].encode())
+        known = self._earlier.get(self._identity(part, ""))
+        if not known or not known.head.string.endswith(end):
+            self._save(self._head(part, "") + end)
 
     def crash_mark(self, part: Part) -> bytes:
         """Return the line that says that a worker has died during this attempt."""
@@ -405,7 +422,10 @@ class Answers:
         return sorted({function for named in self._functions for function in named.decode().split(",")})
 
     def failed(self) -> int:
-        return self._states.count(_FAILED_FOR_GOOD)
+        return self._failed
+
+    def seen(self) -> int:
+        return len(self._states)
 
     def gaps(self, is_read: bool) -> Iterator[tuple[int, int | None]]:
         """Yield the place of each part without an answer, and that of the next. Unless `is_read`, more may follow."""

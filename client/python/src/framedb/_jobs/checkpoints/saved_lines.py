@@ -4,7 +4,7 @@ A line has the `hash` of all that its answer depends on. So it is found again wh
 
     {"hash":"…","function":"python2:…","used":"","value":{"answer":"Paris"}}
     {"hash":"…","reads":"n","function":"python2:…","used":"kn","value":7}
-    {"hash":"…","failed":true}
+    {"hash":"…","failed":true,"message":"ValueError: …","traceback":"…"}
     {"hash":"…","failed":true,"crashes":1}
 
 The hash of a frame covers only its position, so it holds only within one version of a file. The frames of a linked
@@ -106,9 +106,9 @@ class Earlier:
     `source` returns a checksum of the chain's first input.
     """
 
-    def __init__(self, lines: Rows, source: Callable[[], str]) -> None:
+    def __init__(self, lines: Rows, source: Callable[[], str], table: Callable[[str], HashTable] = HashTable) -> None:
         self._lines, self._source = lines, source
-        self._offsets = HashTable("Q")  # each plus 1
+        self._offsets = table("Q")  # each plus 1
         self.reads: list[str] = []
         """What the calls have read. It is empty if there are no lines."""
         self.identify_input: Callable[[int], bytes] = lambda _: b""
@@ -117,9 +117,9 @@ class Earlier:
         """Gives the hashes of lines that know the same source by another checksum."""
 
     def add(self, head: re.Match[bytes], call: bytes) -> None:
-        """Keep a line in place of any other with its hash. A failure replaces nothing."""
+        """Keep a line in place of any other with its hash. A failure replaces no answer."""
         digest, found = digest_in(head, "hash"), Found(0, head)
-        if found.is_answer or not self._offsets.get(digest):
+        if found.is_answer or not (known := self.get(digest)) or not known.is_answer:
             self._offsets.set(digest, 1 + self._lines.add(with_call(head, call)))
         if found.reads not in self.reads:
             self.reads = sorted([*self.reads, found.reads])

@@ -87,6 +87,9 @@ class PartKind(Protocol):
     def read(self, item: JobItem) -> Generator[Part, None, None]:
         """Yield the same parts each time. Raises Error after the last one if others are unreadable."""
 
+    def estimate(self, item: JobItem) -> int:
+        """Return about how many parts an object has, within a moment. It may raise any error."""
+
     def content(self, part: Part) -> bytes:
         """Return what makes two parts equal."""
 

@@ -21,6 +21,7 @@ from .first_table import Chain, FirstTable
 from .parts import Part
 from .records import read_records
 from .row_options import NO_OPTIONS, RowOptions
+from .table_shape import estimate_rows
 
 _log = logging.getLogger("framedb")
 
@@ -65,6 +66,9 @@ class RowParts:
             missing = [name for name in names if name not in selected]
             where = f"{part.argument.key}, {self.describe(part)},"
             self.calls.warn_once("fields", f"{where} lacks the fields {missing!r:.200}, and is processed without them")
+
+    def estimate(self, item: JobItem) -> int:
+        return estimate_rows(item, self._options)
 
     def content(self, part: Part) -> bytes:
         try:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import logging
+import math
 import threading
 from collections.abc import Generator
 from datetime import datetime, timezone
@@ -18,6 +19,7 @@ from ..._encoding.frame_values import frame_meta, with_texts
 from ..._errors import InvalidArgumentError, NotFoundError, UnavailableError
 from ..._transport.client import path
 from ..._values import meta_text, parse_time
+from ..._video.packets import open_video
 from ..._video.period import period_query
 from ..bar import printable
 from ..checkpoints.calls import Calls
@@ -57,6 +59,15 @@ class FrameParts:
         with contextlib.closing(read_frames(item, self._fps, self._size)) as frames:
             for frame in frames:
                 yield Part(frame, round(1000 * frame.position), fingerprint=frame._fingerprint)
+
+    def estimate(self, item: JobItem) -> int:
+        if segment := Segment.of(item):
+            seconds, frames = segment.end - segment.start, float(item.meta["frames"])
+        else:
+            with item._open_file() as file, open_video(file) as container:
+                seconds, stream = container.duration / 1e6, container.streams.video[0]
+                frames = stream.frames or seconds * float(stream.average_rate or stream.guessed_rate)
+        return math.ceil(min(frames, seconds * self._fps or frames))
 
     def content(self, part: Part) -> bytes:
         return b"%d" % part.place

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import datetime
+import decimal
 import json
 import logging
 import math
@@ -167,6 +168,8 @@ class _Cells:
             return repr(value) if kind is int or math.isfinite(value) else ""
         if value is None:
             return ""
+        if kind is decimal.Decimal:  # a number, which needs no apostrophe
+            return f"{value:f}"
         if kind in (list, dict, tuple, bool):
             return _quoted(_json(value))
         return self.of(_plain(value))

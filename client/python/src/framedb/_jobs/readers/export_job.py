@@ -5,15 +5,14 @@ from __future__ import annotations
 import contextlib
 import logging
 import os
-import re
 from collections.abc import Callable, Generator, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlencode
 
-from ..._errors import invalid
-from ..._optional import required
+from ..._errors import Error, invalid
 from ..._transport.client import Client
+from ..._transport.client import path as route_of
 from ..chain import first_key
 from ..directory import name_below
 from ..wire import Message
@@ -22,15 +21,14 @@ from .export_files import export_files, names_folder
 from .flatten import FlatRows
 from .reading import Reading
 from .result_rows import Result, ResultRows
+from .results import ListedInput
 
 _log = logging.getLogger("framedb")
-
-_START_OF_EXPORT = re.compile(rb'(\xef\xbb\xbf)?key[,\r]|\{"key":"|\Z')  # CSV, JSON lines, or those without a row
 
 
 @dataclass(frozen=True)
 class JobExport:
-    """What an export needs of its job. `folder` and `selection` are those of the chain's first step."""
+    """What an export needs of its job. The fields from `folder` to `has_parts` are those of the chain's first step."""
 
     client: Client
     route: str
@@ -38,6 +36,8 @@ class JobExport:
     directory: str
     folder: str
     selection: Message
+    list_inputs: Callable[[Reading], Iterator[ListedInput]]
+    has_parts: bool
     read: Callable[[Reading], Generator[Result, None, None]]
 
     def write(
@@ -71,10 +71,46 @@ class JobExport:
             _log.warning(note, str(written), name_below(self.directory, written))
         return count
 
+    def write_inputs(self, path: str | os.PathLike[str], rows: ResultRows, reading: Reading, escapes: bool) -> int:
+        """Do the work of `Job.export` with `inputs=True`. The next run would pay for each row of such an input."""
+        if names_folder(path):
+            raise invalid("inputs", "a directory gets whole results: leave it out, or give a file such as results.csv")
+
+        if isinstance(path, (str, os.PathLike)):
+            file = Path(path).expanduser()
+            self._refuse_original(file)
+            if self._is_input(file):
+                raise invalid("path", f"{str(file)!r} would be an input of the job: {self._remedy(file)}")
+        return export(rows, path, reading, escapes)
+
     def _refuse_original(self, file: Path) -> None:
-        """Never replace a user's own input. An earlier export may have become an input too, and is replaced."""
-        if name_below(self.directory, file) and file.is_file() and not _is_export(file) and self._is_input(file):
-            raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: give another path")
+        if not os.path.isfile(file):  # noqa: PTH113
+            return
+
+        is_input = self._is_input(file)
+        try:
+            is_input = is_input or (self._is_behind_symlink(file) if self.directory else self._is_linked_input(file))
+        except Error as e:
+            if e.code != "forbidden" and e.field != "inputs":  # a narrow token, or an older agent
+                raise
+
+        if is_input:
+            raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
+
+    def _remedy(self, file: Path) -> str:
+        return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
+
+    def _is_linked_input(self, file: Path) -> bool:
+        """Report whether a link of the bucket shows a file as an input."""
+        buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
+        links = (link for bucket in buckets for link in bucket.get("links", ()))
+        keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
+        return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
+
+    def _is_behind_symlink(self, file: Path) -> bool:
+        """Report whether an input leads to a file. A job on whole files may have too many inputs for this listing."""
+        inputs = self.list_inputs(Reading.listing("all", scans=False)) if self.has_parts else ()
+        return os.path.realpath(file) in (os.path.realpath(f"{self.directory}/{one.item.key}") for one in inputs)
 
     def _with_relative_paths(self, results: Iterator[Result]) -> Iterator[tuple[str, str, bytes]]:
         folder = first_key(self.folder).removesuffix("/") + "/"
@@ -85,21 +121,16 @@ class JobExport:
 
     def _is_input(self, file: Path) -> bool:
         """Report whether the next run would process a file. With an older agent, each one in the directory counts."""
-        name = name_below(self.directory, file)
-        if not name:
-            return False
+        return any(map(self._selects, _names_below(self.directory, file)))
 
+    def _selects(self, name: str) -> bool:
         query = urlencode({"counts": "false", "file": os.fsencode(name), **self.selection}, doseq=True)
         response = self.client.request("GET", f"{self.route}?{query}")
         return bool(response.json().get("selects_file")) or not response.headers.get("Framedb-Job-Features")
 
 
-def _is_export(file: Path) -> bool:
-    """Report whether a file's first column is `key`, as in each export of a directory."""
-    with file.open("rb") as opened:
-        head = opened.read(16)
-
-    if head.startswith(b"PAR1"):
-        with contextlib.suppress(OSError, ValueError):
-            return bool(required("pyarrow.parquet").read_schema(file).names[:1] == ["key"])
-    return bool(_START_OF_EXPORT.match(head))
+def _names_below(directory: str, file: Path) -> set[str]:
+    """Return the paths by which a directory has a file. A symlink in it may lead to an input that lies elsewhere."""
+    own = os.path.join(os.path.realpath(file.parent), file.name)  # noqa: PTH118
+    is_below = bool(directory) and own.startswith(directory + "/")
+    return {name_below(directory, file), own.removeprefix(directory + "/") if is_below else ""} - {""}

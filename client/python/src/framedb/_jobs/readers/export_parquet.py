@@ -87,6 +87,8 @@ class _SpooledBuilder(TableBuilder):
         types, lengths = self._pa.types, self._lengths.get(name, set())
         if len(lengths) != 1 or 0 in lengths or self._lists[name] != self.count:
             return kind
+        if self._rows.typed_column(name, []) is not None:
+            return kind
 
         is_vector = types.is_floating(kind.value_type) or types.is_integer(kind.value_type)
         return self._pa.list_(kind.value_type, *lengths) if is_vector else kind

@@ -18,10 +18,13 @@ class FlatRows(ResultRows):
     def read(self, explode: bool = False, text_times: bool = False) -> Iterator[tuple[Origin, Any, int]]:
         for origin, row, size in super().read(explode, text_times):
             if type(row) is dict:
-                yield origin, self._flat(origin, row.items(), _of_dict), size
+                yield origin, self.flat_row(origin, row), size
             else:
                 columns = self._flat(origin, zip(row.column_names, row.columns, strict=True), _of_struct)
                 yield origin, required("pyarrow").table(columns), size
+
+    def flat_row(self, origin: Origin, row: dict[str, Any]) -> dict[str, Any]:
+        return self._flat(origin, row.items(), _of_dict)
 
     def _wanted_fields(self) -> frozenset[str] | None:
         return None if any("." in name for name in self.columns or ()) else super()._wanted_fields()

@@ -19,9 +19,24 @@ class Reading:
     """That of `read_results`."""
     is_incomplete: bool = False
     """Is set after the last result, if objects are left or have failed, or if results have lost their files."""
+    inputs: str = ""
+    """Which objects come as a `ListedInput`: "all", "begun" or "only_begun"."""
+    key: str = ""
+    """With `inputs`, the stored key of the only object that is wanted."""
+    scans: bool = True
+    """Whether a directory is scanned first."""
+    names_gone: bool = True
+    """Log the results whose files are gone."""
+
+    @classmethod
+    def listing(cls, inputs: str, key: str = "", scans: bool = True) -> Reading:
+        """Return a pass that only looks at inputs, and logs nothing."""
+        return cls(warns=False, names_gone=False, inputs=inputs, key=key, scans=scans)
 
     def query(self) -> Message:
-        query = {}
+        query = {} if self.scans else {"scan": "false"}
+        if self.inputs:
+            query |= {"inputs": self.inputs, "key": self.key}
         if self.partial:
             query["partial"] = "true"
         if self.missing_inputs:

@@ -90,6 +90,10 @@ class ResultRows:
                 for row in rows:
                     yield origin, _joined(origin, row), len(data) // len(rows)
 
+    def typed_column(self, name: str, cells: list[Any]) -> Any:
+        """Return an array of pyarrow if the column's type does not follow from its cells, and otherwise None."""
+        return None
+
     def check_columns(self, found: Collection[str]) -> None:
         """Refuse a chosen column that is not among those of the rows. Without any field, all of them are empty."""
         unknown = [name for name in self.columns or () if name not in found]

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import http.client
+import io
+import itertools
 import logging
 import re
 import weakref
 from collections.abc import Callable, Generator, Iterable, Iterator
+from dataclasses import dataclass
 from typing import IO
 from urllib.parse import parse_qs, urlencode
 
@@ -24,13 +27,29 @@ _PIECE = 256 << 10
 _LINES = re.compile(r"application/vnd\.framedb\.(rows|frames|answers|parts)\+jsonl")
 
 
+@dataclass(frozen=True)
+class ListedInput:
+    """An input with its whole or partial result. Without one, `result` has no checksum."""
+
+    item: JobItem
+    fields: Message
+    """The `input` of docs/job-protocol.md."""
+    result: Message
+    pieces: Iterable[bytes]
+    """Of the result, for one pass."""
+
+    def lines(self) -> Iterator[bytes]:
+        return itertools.chain.from_iterable(map(io.BytesIO, self.pieces))
+
+
 def read_results(
     client: Client, target: str, fields: Message, if_older: Callable[[], None], prefix: str, in_pieces: bool = False
-) -> Generator[tuple[str, str, str, bytes], None, Message]:
+) -> Generator[tuple[str, str, str, bytes] | ListedInput, None, Message]:
     """Yield the bucket, the input's key, the content type and the bytes of each result.
 
     `fields` are those of the query. `if_older` is called for an agent that ignores the selection among them.
     The keys lack `prefix`. With `in_pieces`, a large result of JSON lines comes as several, each with whole lines.
+    The objects that `inputs` asks for come as a `ListedInput`, which is valid until the next one.
 
     Return the counts of the end, which lack `left` if the agent has not counted all inputs. A damaged result raises
     its error only after all others.
@@ -52,6 +71,9 @@ def read_results(
                             raise
                         damage = damage or e
                     else:
+                        if "input" in item:
+                            yield from _listed(JobItem(client, item["input"], b"", prefix), item, pieces)
+                            pieces = ()
                         for piece in pieces:
                             yield bucket, key.split("/", 2)[2].removeprefix(prefix), item.get("content_type", ""), piece
                     after = f"{bucket}/{key}"
@@ -68,6 +90,13 @@ def read_results(
             backoff = Backoff(client.settings.retry_for)
         if not backoff.wait(error.retry_after):
             raise final_error(error, uncertain=False)
+
+
+def _listed(item: JobItem, result: Message, pieces: Iterable[bytes]) -> Iterator[ListedInput]:
+    try:
+        yield ListedInput(item, result["input"], result, pieces)
+    finally:
+        item._release()
 
 
 def read_items(client: Client, target: str, fields: Message) -> Iterator[tuple[Message, bytes]]:
@@ -117,7 +146,9 @@ def _read(item: JobItem, in_pieces: bool) -> Iterable[bytes]:
             return (item.read(),)
 
         file = item._bucket()._open_file(item._stored_key, item.checksum, "fetch")
-        return _spooled(_whole_lines(file)) if isinstance(file.raw, ObjectFile) else _whole_lines(file)
+        pieces = _whole_lines(file)
+        weakref.finalize(pieces, file.close)  # a reader of inputs may never begin
+        return _spooled(pieces) if isinstance(file.raw, ObjectFile) else pieces
     except (ConflictError, NotFoundError) as e:  # the next listing has the result that replaces it, if there is one
         raise _InterruptedError(e) from e
     except Error as e:
@@ -154,11 +185,17 @@ def _items(
                 raise older_agent(option)
         if "of" in parse_qs(target.partition("?")[2]) and not has_feature(response, "checkpoint_parts"):
             raise older_agent("checkpoint_dir")
+        # Without "begun", a reader still gets the partial results.
+        wanted = parse_qs(target.partition("?")[2]).get("inputs")
+        if wanted not in (None, ["begun"]) and not has_feature(response, "inputs"):
+            raise older_agent("inputs")
         if not has_feature(response, "selection"):
             if_older()
 
         for message, data in _messages(response):
             if message["op"] == "item":
+                if "input" in message:
+                    message["item"]["input"] = message["input"]
                 yield message["item"], data
             elif message["op"] == "end":
                 progress.update(message.get("progress", {}))

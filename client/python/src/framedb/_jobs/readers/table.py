@@ -20,7 +20,11 @@ _REMEDY = "let the function return the same types for each object, leave the fie
 
 def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | None = None, files: bool = False) -> Any:
     """Return the table of results. The arguments are those of `ResultRows`."""
-    builder = TableBuilder(ResultRows(results, job_bucket, columns, files))
+    return table_of(ResultRows(results, job_bucket, columns, files))
+
+
+def table_of(rows: ResultRows) -> Any:
+    builder = TableBuilder(rows)
     builder.collect(explode=False)
     return builder.join(builder.pieces, builder.types())
 
@@ -102,7 +106,8 @@ class TableBuilder:
         for name in filter(self._is_wanted, dict.fromkeys(chain.from_iterable(rows))):
             cells = [row.get(name) for row in rows]
             try:
-                piece[name] = self._to_column(cells)
+                typed = self._rows.typed_column(name, cells)
+                piece[name] = self._to_column(cells) if typed is None else typed
                 self._note_type(name, piece[name])
             except self._errors as e:
                 raise _misfit(rows[self._odd_cell(name, cells)], name, e) from e

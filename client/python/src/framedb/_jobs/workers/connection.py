@@ -221,6 +221,11 @@ class Connection:
                 self._queue(encode(message, answers[start : start + MAX_DATA]))
             self._bell.ring()
 
+    def count(self, lease_id: int, count: Message) -> None:
+        """Queue the count of an item's parts. Any thread may call this, and it does not wait."""
+        with self._changed:
+            self._queue(encode({"op": "count", "id": lease_id, "count": count}))
+
     def await_room(self) -> None:
         """Wait while the backlog is full."""
         if self._backlog >= MAX_BACKLOG:

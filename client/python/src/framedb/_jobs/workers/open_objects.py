@@ -19,7 +19,7 @@ _MIN_DECODED = 2  # frames that a decoder may be ahead, or else its share of a b
 
 
 class OpenObjects:
-    """Only the executor's thread may use it, except for `save`."""
+    """Only the executor's thread may use it, except for `save` and `report`."""
 
     def __init__(self, run: Run, kind: PartKind, connection: Connection, signals: Signals, executor: Executor) -> None:
         self._run, self._kind, self._connection = run, kind, connection
@@ -108,6 +108,7 @@ class OpenObjects:
             owner.marks.end(part)
 
         owner.pending -= 1
+        owner.counter.computed += 1
         self._note_if_done(owner)
 
     def _note_if_done(self, owner: PartWorker) -> None:
@@ -125,6 +126,10 @@ class OpenObjects:
     def save(self, older_than: float = 0) -> None:
         for owner in list(self.all):
             owner.saver.save(older_than)
+
+    def report(self) -> None:
+        for owner in list(self.all):
+            owner.counter.tick()
 
     def conclude_done(self) -> None:
         while self.done:

@@ -16,7 +16,7 @@ from ..checkpoints.part_answers import Answers
 from ..inputs.parts import Part
 from .connection import Connection, Lease
 
-_MAX_MARKS = 2
+MAX_MARKS = 2
 _MAX_ADJACENT_KILLERS = 3
 KILLER = "its worker has died 3 times, so it waits for job.retry()"
 
@@ -38,7 +38,7 @@ class CrashMarks:
 
     def fault_if_killer(self, part: Part) -> None:
         """Give a part a fault if it has all its marks. The parts must come in their order."""
-        if part.crashes >= _MAX_MARKS:
+        if part.crashes >= MAX_MARKS:
             part.fault = KILLER
             self._killers[part.index] = self._killers.get(part.index - 1, 0) + 1
 

@@ -63,6 +63,7 @@ class PartLoop(Loop):
     def _on_tick(self) -> None:
         is_ending = self._run.stopping.is_set() or self._connection.has_heard_stop
         self._objects.save(0 if is_ending else part_answers.SAVE_INTERVAL)
+        self._objects.report()
         super()._on_tick()
 
     def _process(self, leases: list[Lease]) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Generator, Iterable
-from hashlib import blake2b
 
 from ..._encoding.forms import SKIPPED
 from ..._errors import Error
@@ -13,6 +12,7 @@ from ..._video.losses import DamagedVideoError
 from ..causes import cause_of
 from ..checkpoints.part_answers import Answers, Saver
 from ..checkpoints.part_checkpoints import ObjectCheckpoints, PartCheckpoints
+from ..checkpoints.source_identity import hash_file, identify_source
 from ..executor.signals import Signals
 from ..inputs.parts import Part, PartKind
 from ..inputs.read_ahead import ReadAhead
@@ -21,6 +21,7 @@ from ..run import Run
 from ..wire import MAX_DATA, Message
 from .connection import Connection, Lease
 from .loop import answer_unread
+from .part_counter import PartCounter
 from .part_crashes import CrashMarks
 from .part_failures import Failures
 
@@ -44,6 +45,7 @@ class PartWorker:
         self._directory: ObjectCheckpoints | None = None
         self.saver = Saver(self._send_saved)
         self.answers = Answers(kind, self._identify_source, self.saver)
+        self.counter = PartCounter(connection, lease, self.answers)
         self.failures = Failures(kind.noun)
         self.marks = CrashMarks(connection, lease, self.answers) if lease.is_alone and kind.resumes else None
 
@@ -103,7 +105,11 @@ class PartWorker:
             part = next(self._parts)
         except Exception as e:
             self.is_read, self._read_error = True, None if isinstance(e, StopIteration) else e
+            self.counter.has_seen_all = True
             return None
+
+        if self.counter.wants_estimate:
+            self.counter.estimate(self._kind, self.item)
 
         part.owner, part.index, part.follows = self, self._index, self.has_given_last
         self._index += 1
@@ -159,22 +165,10 @@ class PartWorker:
         self.error = None  # its traceback has this worker, and the variables of the user's code
 
     def _identify_source(self) -> str:
-        """Return a checksum of the chain's first input. A linked file's stamp would also fit other bytes."""
-        fields = self._lease.fields
-        if source := fields.get("source"):  # it has `content` if the first step has recorded that
-            return str(source.get("content") or source["checksum"])
-        if not fields.get("linked"):
-            return self.item.checksum
-
-        # Without checkpoints, the agent knows the `content` of a large file in some runs only.
-        return str(fields["content"]) if self._directory and "content" in fields else self._hash_file()
+        return identify_source(self.item, self._lease.fields, has_checkpoints=self._directory is not None)
 
     def _hash_file(self) -> str:
-        digest = blake2b()
-        with self.item._open_file() as file:
-            while piece := file.read(1 << 20):
-                digest.update(piece)
-        return digest.hexdigest()
+        return hash_file(self.item)
 
     def is_lost(self) -> bool:
         return (
@@ -189,6 +183,7 @@ class PartWorker:
 
     def _send_saved(self, lines: list[bytes]) -> None:
         for data, fields in self._saves(lines):
+            self.counter.report()
             self._connection.save(self._lease.id, data, fields)
 
     def _save_last(self) -> bytes:
@@ -214,6 +209,10 @@ class PartWorker:
 
     def conclude(self) -> None:
         """Answer the agent with a result, a partial one, a failure, or by returning the object."""
+        if self._run.is_at_limit():
+            self.counter.estimate(self._kind, self.item)
+        self.counter.report()
+
         trial, failure = self._run.trial, self._failure()
         is_finished = self.is_read and not self.pending and not self.is_lost()
         if is_finished and not failure and not self.item._read_error():

@@ -1,0 +1,154 @@
+"""The rows of `inputs=True`: each row of the inputs with its own columns, and then those of its answer."""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import pickle
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import Any, TypeAlias
+
+from ..._encoding.answers import decode_answers
+from ..._encoding.forms import OF_ROWS, form_of
+from ..._errors import Error
+from ..._optional import required
+from ..inputs.parts import PartKind
+from ..inputs.table_shape import declared_types
+from ..places import split_place
+from ..rows import Rows
+from .flatten import FlatRows
+from .result_rows import Origin, ResultRows, Row
+from .results import ListedInput
+from .row_lookup import Outcome, outcomes
+from .unfinished import is_unreadable
+
+_Joined: TypeAlias = tuple[Row, Row, Row]
+"""The fields of an input row, those of its answer, and the job's own."""
+
+_OWN = ("error", "bucket", "key", "row", "part")
+_BATCH = 256 << 10  # bytes of the spool that are in memory together
+
+
+class InputRows(ResultRows):
+    """The inputs' columns keep their names. Any row may bring a new one, so all rows wait in a spool first."""
+
+    def __init__(
+        self,
+        inputs: Iterable[ListedInput],
+        kind: PartKind,
+        job_bucket: str,
+        columns: Sequence[str] | None,
+        flatten: bool = False,
+    ) -> None:
+        super().__init__((), job_bucket, columns)
+        self._inputs, self._kind = inputs, kind
+        self._flat = FlatRows((), job_bucket, columns) if flatten else None
+
+        # Only the keys count, in their order.
+        self._input_fields: dict[tuple[str, type], None] = {}
+        self._answer_fields: Row = {}
+        self._own_fields: Row = {}
+
+        self._declared: dict[str, Any] | None = None  # the types on which all inputs agree
+        self._mixed: set[str] = set()  # the inputs' columns that have both texts and other values
+
+    def read(self, explode: bool = False, text_times: bool = False) -> Iterator[tuple[Origin, Any, int]]:
+        with contextlib.closing(Rows()) as spool:
+            sizes = []
+            for batch in map(pickle.dumps, self._batches()):
+                spool.add(batch)
+                sizes.append(len(batch))
+
+            empty, answer_names, own_names = self._name_columns()
+            for data in itertools.chain.from_iterable(pickle.loads(spool.read(size)) for size in sizes):
+                fields, answer, own = pickle.loads(data)
+                row = empty | fields
+                row.update(zip(map(answer_names.__getitem__, answer), answer.values(), strict=True))
+                row.update(zip(map(own_names.__getitem__, own), own.values(), strict=True))
+                yield own, row, len(data) + len(empty)
+
+    def _name_columns(self) -> tuple[Row, dict[str, str], dict[str, str]]:
+        """Return a row without values, and the columns for the fields of answers and for the job's own."""
+        inputs = dict.fromkeys(name for name, _ in self._input_fields)
+        others = {name for name, kind in self._input_fields if kind not in (str, type(None))}
+        self._mixed = {name for name in others if (name, str) in self._input_fields}
+
+        # An answer's `error` has the same column whether or not a row has failed.
+        own = _renamed([name for name in _OWN if name in self._own_fields], inputs, "job_")
+        answers = _renamed(self._answer_fields, {*inputs, *own.values(), "error"}, "result_")
+        return dict.fromkeys([*inputs, *answers.values(), *own.values()]), answers, own
+
+    def _batches(self) -> Iterator[list[bytes]]:
+        batch: list[bytes] = []
+        size = 0
+
+        for fields, answer, own in itertools.chain.from_iterable(map(self._of_input, self._inputs)):
+            if self._flat:
+                fields, answer = self._flat.flat_row(own, fields), self._flat.flat_row(own, answer)
+            self._input_fields.update(dict.fromkeys(zip(fields, map(type, fields.values()), strict=True)))
+            self._answer_fields.update(answer)
+            self._own_fields.update(own)
+
+            batch.append(pickle.dumps((fields, answer, own)))
+            size += len(batch[-1])
+            if size >= _BATCH:
+                yield batch
+                batch, size = [], 0
+        yield batch
+
+    def _of_input(self, listed: ListedInput) -> Iterator[_Joined]:
+        self.has_results, item, following = True, listed.item, 0
+        origin = {"key": item.key} if item.bucket == self._job_bucket else {"bucket": item.bucket, "key": item.key}
+        is_file = form_of(item.content_type) not in OF_ROWS
+
+        try:
+            for outcome in outcomes(listed, self._kind):
+                if outcome.part.index == 0:
+                    self._note_types(declared_types(item))
+                if is_file:  # its empty records get no call, but the rows after them must not move up
+                    for number in range(following, outcome.part.place):
+                        yield {}, {}, {**origin, "row": number}
+                    following = outcome.part.place + 1
+                yield from self._of_outcome(origin, outcome)
+        except Error as e:
+            if not is_unreadable(e, listed):
+                e.message = e.message if repr(item.key) in e.message else f"{item.key!r}: {e.message}"
+                raise
+            yield {}, {}, {**origin, "error": str(e)}
+
+    def _of_outcome(self, origin: Origin, outcome: Outcome) -> Iterator[_Joined]:
+        fields, answers = dict(outcome.part.row), decode_answers(outcome.line) if outcome.line else []
+        for answer in answers:
+            yield fields, self._row_of(answer.pop("value")), origin | answer
+
+        if not answers:
+            number, part = split_place(outcome.part.place)
+            own = {"row": number, "part": part, "error": outcome.cause["message"] if outcome.cause else None}
+            yield fields, {}, origin | {name: value for name, value in own.items() if value is not None}
+
+    def _note_types(self, types: dict[str, Any]) -> None:
+        known = types if self._declared is None else self._declared
+        self._declared = {name: kind for name, kind in known.items() if types.get(name) == kind}
+
+    def typed_column(self, name: str, cells: list[Any]) -> Any:
+        pa = required("pyarrow")
+        if name in self._mixed:  # as with "N/A" among a workbook's numbers
+            return pa.array([cell if cell is None else str(cell) for cell in cells], pa.string())
+
+        if self._declared and name in self._declared:
+            with contextlib.suppress(pa.ArrowException):  # pyarrow cannot build each type from Python's values
+                return pa.array(cells, self._declared[name])
+        return None
+
+
+def _renamed(fields: Collection[str], taken: Collection[str], prefix: str) -> dict[str, str]:
+    """Return a column for each field, which gets the prefix as often as its name is in use."""
+    used, columns = {*fields, *taken}, {}
+    for field in fields:
+        name = field
+        while field in taken and name in used:
+            name = prefix + name
+
+        used.add(name)
+        columns[field] = name
+    return columns

@@ -1,0 +1,136 @@
+"""Walks a table, and finds the answer or the failure of each row by its hash, as a worker does."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import json
+import re
+from collections.abc import Generator, Iterator
+from typing import NamedTuple
+
+from ..._encoding.answers import renumber
+from ..._errors import ConflictError
+from ..checkpoints.disk_table import disk_table
+from ..checkpoints.part_answers import Answers, Saver
+from ..checkpoints.saved_lines import Found, digest_in, hash_of, parse, with_call
+from ..checkpoints.source_identity import identify_source
+from ..inputs.parts import Part, PartKind
+from ..wire import Message
+from ..workers.part_crashes import KILLER, MAX_MARKS
+from .results import ListedInput
+
+_UNRECORDED = "an earlier version of FrameDB has not recorded the cause: run the job again"
+
+
+class Outcome(NamedTuple):
+    """What has become of a row. One that is left has neither a line nor a cause."""
+
+    part: Part
+    line: bytes = b""
+    """Its answer, as a result has it."""
+    cause: Message | None = None
+
+
+class _Lookup(Answers):
+    """A worker's answers, which save nothing. Without `fields`, they keep nothing in memory for a row."""
+
+    _new_table = staticmethod(disk_table)
+
+    def __init__(self, listed: ListedInput, kind: PartKind, where: Message) -> None:
+        super().__init__(
+            kind, functools.partial(identify_source, listed.item, listed.fields), Saver(lambda lines: None)
+        )
+        self.load(listed.item, where, listed.fields["version"])
+
+    def parts(self, listed: ListedInput) -> Iterator[Part]:
+        with contextlib.closing(self._kind.read(listed.item)) as parts:
+            for index, part in enumerate(parts):
+                part.index, part.digest = index, hash_of(self._kind.content(part))
+                yield part
+
+    def find(self, part: Part) -> Found | None:
+        """Take the next part."""
+        return self._look_up(part)[0]
+
+    def confirms(self, part: Part, head: re.Match[bytes]) -> bool:
+        """Take the next part in place of `find`, and report whether a line has its answer."""
+        reads, digest, identity = (head["reads"] or b"").decode(), digest_in(head, "hash"), self._earlier.identity
+        if digest == identity(part.digest, 0, part.place, reads):
+            return True
+        return digest == identity(part.digest, 1 + self._equals.increment(part.digest), part.place, reads)
+
+
+def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
+    """Yield each row in its order.
+
+    Raises InvalidArgumentError where the rest of the table cannot be read, and ConflictError at its end if the stored
+    result has answers that no row has taken.
+    """
+    latest: list[bytes] = []
+    numbered = renumber(iter(latest.pop, b""))
+
+    for part, found in _found(listed, kind):
+        if found and found.is_answer:
+            latest.append(kind.result_line(part.place, with_call(found.head, b"")))
+            yield Outcome(part, next(numbered))
+        else:
+            yield Outcome(part, cause=_cause(part, found))
+
+
+def _found(listed: ListedInput, kind: PartKind) -> Iterator[tuple[Part, Found | None]]:
+    lines, passed = listed.lines(), 0
+    if listed.fields.get("done"):
+        stop = yield from _beside_result(listed, kind, lines)
+        if stop is None:
+            return
+        passed = stop
+
+    # The line at which a whole result has stopped counts, too.
+    untaken = sum(1 for _ in lines) + listed.fields.get("done", False)
+    where = listed.fields["parts"]
+    if untaken:
+        where = {"previous": listed.result["key"], **where}
+
+    with contextlib.closing(_Lookup(listed, kind, where)) as lookup:
+        for part in lookup.parts(listed):
+            found = lookup.find(part)
+            if part.index >= passed:
+                untaken -= bool(found and found.is_answer)
+                yield part, found
+
+    if untaken > 0:
+        raise _mismatch(listed)
+
+
+def _mismatch(listed: ListedInput) -> ConflictError:
+    remedy = "give framedb.job the rows= and fields= of the run, or redo that file"
+    return ConflictError(f"the rows of {listed.item.key!r} are not those that have been answered", remedy=remedy)
+
+
+def _beside_result(
+    listed: ListedInput, kind: PartKind, lines: Iterator[bytes]
+) -> Generator[tuple[Part, Found], None, int | None]:
+    """Pair the rows with the lines of a whole result. Return where their hashes first differ, or None."""
+    passed = 0
+    with contextlib.closing(_Lookup(listed, kind, {})) as lookup:
+        for part in lookup.parts(listed):
+            head = parse(next(lines, b""))
+            if not head or not lookup.confirms(part, head):
+                return passed
+
+            yield part, Found(0, head)
+            passed += 1
+    return passed if next(lines, None) else None
+
+
+def _cause(part: Part, found: Found | None) -> Message | None:
+    if part.fault:
+        return {"message": part.fault}
+    if not found:
+        return None
+
+    mark = json.loads(found.head.string)
+    if "crashes" in mark:
+        return {"message": KILLER, "crashes": mark["crashes"] + 1} if mark["crashes"] >= MAX_MARKS else None
+    return {"message": mark.get("message") or _UNRECORDED, "traceback": mark.get("traceback", "")}
