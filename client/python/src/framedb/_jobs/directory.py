@@ -60,11 +60,24 @@ class Directory:
                 raise _missing(real) from None
             if not create:
                 return cls(real, files=files)
-            found = client.request("POST", path("directories"), json_body=fields, wait=NEW_BUCKET_WAIT).json()
+            found = _link(client, fields)
 
         if found.get("files", "") != files:  # it would apply each request to all files
-            raise ConflictError("the agent is too old for a job on a file or a pattern", remedy="upgrade all agents")
+            raise _too_old_for_files()
         return cls(found["path"], found["bucket"], found["folder"], files)
+
+
+def _link(client: Client, fields: dict[str, str]) -> Any:
+    try:
+        return client.request("POST", path("directories"), json_body=fields, wait=NEW_BUCKET_WAIT).json()
+    except Error as e:
+        if e.code == "unknown_field":
+            raise _too_old_for_files() from e
+        raise
+
+
+def _too_old_for_files() -> ConflictError:
+    return ConflictError("the agent is too old for a job on a file or a pattern", remedy="upgrade all agents")
 
 
 def checkpoint_root(given: Any) -> str:
