@@ -63,7 +63,7 @@ func (fx *fixture) postToAsk(route, body string) {
 func testSavedOfVersions(fx *fixture) {
 	fx.putDocs("a")
 	fx.answerRows("1", "one")
-	if got, want := *fx.answerRows("2", "two"), (jobwire.Parts{Kept: true, Counted: true}); got != want {
+	if got, want := *fx.answerRows("2", "two"), (jobwire.Parts{Kept: true, Counted: true, WithResult: true}); got != want {
 		fx.t.Errorf("got %+v for a new version, want %+v", got, want)
 	}
 
