@@ -85,7 +85,7 @@ def with_job() -> int:
     import framedb
 
     db = framedb.connect(ORDER["address"]) if ORDER["address"] else framedb  # which starts the personal agent
-    job = db.job(ORDER["folder"], ORDER["name"], version=ORDER["version"])
+    job = db.job(ORDER["folder"], ORDER["name"], version=ORDER["version"], checkpoint_dir=ORDER.get("checkpoint_dir"))
     if ORDER["batch"]:
         job.run(lambda items: [{"vector": embed(item.read())} for item in items], batch=ORDER["batch"])
     else:

@@ -27,6 +27,8 @@ type pictureOrder struct {
 	Folder  string `json:"folder"`
 	Name    string `json:"name"`
 	Version string `json:"version"`
+	// CheckpointDir is empty for a job without that option.
+	CheckpointDir string `json:"checkpoint_dir,omitempty"`
 
 	// Calls is a file that gets a byte for each finished call. The call KillAt kills Victims, and then its own process.
 	Calls   string `json:"calls"`
