@@ -136,7 +136,9 @@ class OpenObjects:
             owner = self.done.pop(0)
             owner.conclude()
             self._close(owner)
-        self._connection.flush()
+
+        if self.all:  # otherwise the answers go with the next start, which saves two changes of the thread
+            self._connection.flush()
 
     def conclude_all(self) -> None:
         """Answer each object as it is now. The executor must be idle."""
