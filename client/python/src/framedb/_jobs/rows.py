@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import tempfile
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from types import GeneratorType
 from typing import IO, Any
 
@@ -13,6 +13,7 @@ from .._errors import InvalidArgumentError
 
 _MAX_MEMORY = 4 << 20  # bytes; further lines go to a temporary file, if there can be one
 _PIECE = 256 << 10  # bytes that go there together
+_WINDOW = 8 << 10  # bytes
 _USUAL_LINE = 1024  # bytes
 
 
@@ -61,6 +62,16 @@ class Rows:
         while b"\n" not in line and (more := self._bytes_at(offset + len(line), len(line))):
             line += more
         return line[: line.index(b"\n") + 1]
+
+    def lines_at(self, offsets: Iterable[int]) -> Iterator[bytes]:
+        """Yield what `line_at` would return. Lines that lie together share a read."""
+        start, window = 0, b""
+        for offset in offsets:
+            if not 0 <= offset - start < len(window):
+                start, window = offset, self._bytes_at(offset, _WINDOW)
+
+            end = window.find(b"\n", offset - start) + 1
+            yield window[offset - start : end] if end else self.line_at(offset)
 
     def _bytes_at(self, offset: int, size: int) -> bytes:
         """Return up to this many bytes, from either the file or the memory."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import logging
 import mmap
 from typing import Any
@@ -57,6 +58,11 @@ def watched(what: int) -> Any:
     return _Watched(what)
 
 
+@functools.lru_cache
+def _describe(function: bytes, letters: bytes) -> bytes:
+    return b'"function":"%s","used":"%s",' % (function, letters.replace(b"\0", b""))
+
+
 class Calls:
     """`fields` is the job's option of that name. Any thread may use it."""
 
@@ -69,7 +75,7 @@ class Calls:
 
     def describe(self) -> bytes:
         """Return the fields of a saved line that say what has computed it."""
-        return b'"function":"%s","used":"%s",' % (self.function, self.usage.letters())
+        return _describe(self.function, self.usage._letters[:])
 
     def warn_once(self, subject: str, text: str) -> None:
         mine = object()

@@ -13,7 +13,7 @@ class HashTable:
 
     def __init__(self, typecode: str) -> None:
         self._keys, self._values = array("Q", [0]) * _FIRST_SLOTS, array(typecode, [0]) * _FIRST_SLOTS
-        self._count = 0
+        self._count, self._room = 0, int(_MAX_LOAD * _FIRST_SLOTS)
 
     def get(self, digest: bytes) -> int:
         """Return 0 for an unknown hash."""
@@ -33,13 +33,15 @@ class HashTable:
     def _change(self, digest: bytes, factor: int, summand: int) -> int:
         key = int.from_bytes(digest[:8], "little")
         slot = self._slot_of(key)
-        former = self._values[slot]
-        self._keys[slot], self._values[slot] = key, factor * former + summand
+        if former := self._values[slot]:
+            self._values[slot] = factor * former + summand
+            return former
 
-        self._count += not former
-        if self._count > _MAX_LOAD * len(self._keys):
+        self._keys[slot], self._values[slot] = key, summand
+        self._count += 1
+        if self._count > self._room:
             self._grow()
-        return former
+        return 0
 
     def _slot_of(self, key: int) -> int:
         keys, values, mask = self._keys, self._values, len(self._keys) - 1
@@ -49,10 +51,13 @@ class HashTable:
         return slot
 
     def _grow(self) -> None:
-        keys, values = self._keys, self._values
-        self._keys, self._values = array("Q", [0]) * (2 * len(keys)), array(values.typecode, [0]) * (2 * len(keys))
+        slots = 2 * len(self._keys)
+        keys, values, mask = array("Q", [0]) * slots, array(self._values.typecode, [0]) * slots, slots - 1
 
-        for key, value in zip(keys, values, strict=True):
+        for key, value in zip(self._keys, self._values, strict=True):
             if value:
-                slot = self._slot_of(key)
-                self._keys[slot], self._values[slot] = key, value
+                slot = key & mask
+                while values[slot]:
+                    slot = (slot + 1) & mask
+                keys[slot], values[slot] = key, value
+        self._keys, self._values, self._room = keys, values, int(_MAX_LOAD * slots)
