@@ -56,13 +56,14 @@ func (l *partsLister) choose(ctx context.Context, p pair) (chosen []pair, err er
 	return chosen, err
 }
 
-// fileToRead returns the linked video whose checksum nobody has recorded, or nil.
+// fileToRead returns the linked video whose checksum nobody has recorded, or nil. A single table
+// counts too, because the caller looks for the answers of its rows.
 func (l *partsLister) fileToRead(p pair) *bodies.Entry {
 	if l.definition.isCurrent(p.result, p.input) {
 		sourceOf(p) // it takes the checksum from the result
 	}
 
-	if l.definition.Frames != nil && p.input.Linked && p.input.Content == (objects.Sum{}) {
+	if (l.definition.Frames != nil || l.within != "") && p.input.Linked && p.input.Content == (objects.Sum{}) {
 		return p.input
 	}
 	return nil

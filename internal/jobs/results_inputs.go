@@ -152,7 +152,7 @@ func (r *inputReader) add(result *bodies.Entry, input *jobwire.Input) {
 
 func (r *inputReader) flush(ctx context.Context, pages chan<- []*jobwire.Message) error {
 	results := slices.DeleteFunc(slices.Clone(r.page), func(result *bodies.Entry) bool { return result == nil })
-	items, err := r.bucket.itemsOf(ctx, results, false)
+	items, err := r.bucket.itemsOf(ctx, results, len(r.definition.Checkpointed) > 0) // the reader needs their labels
 	if err != nil {
 		return err
 	}

@@ -163,6 +163,13 @@ def test_fields_give_wholly_equal_rows_of_absent_tables_their_answers(project: P
     project.tables(b=["x2", "x1", "y9", "y8"])
     assert project.run(fields="text") == project.run_elsewhere(fields="text") == [2, 1, 3, 4]
 
+    project.tables(b=["x1", "x2"])
+    project.run_elsewhere(fields="text")
+    assert project.job(fields="text").table(inputs=True).select(["id", "call"]).to_pydict() == {
+        "id": ["1", "2"],
+        "call": [1, 2],
+    }
+
 
 @pytest.mark.parametrize(
     ("name", "after_rename", "after_move"), [("number", 0, 2), ("key", 2, 0), ("source", 2, 2), ("keys", 0, 0)]
@@ -247,6 +254,58 @@ def test_redo_of_rows_reaches_their_copies_and_spares_other_absent_tables(projec
     project.job().redo(all=True)
     project.tables(a="xx", absent="y")
     assert project.run() == [6, 7, 3]
+
+
+@pytest.mark.parametrize("fields", [None, "text"])
+def test_redo_of_a_row_cancels_all_that_it_could_take(project: Project, fields: Any) -> None:
+    project.options["fields"] = fields
+    project.tables(a=["x1", "x2", "y3", "x4", "x5"], absent=["x2", "z"])
+    project.run()
+    project.tables(a=["x1", "x2", "y3"])
+    assert project.run_elsewhere() == [1, 2, 3]
+
+    assert project.job().redo([(f"{project.folder.name}/a.jsonl", 1)]) == 1
+    assert project.run() == project.run_elsewhere() == [1, 8, 3]
+
+
+@pytest.mark.parametrize("first", [{}, {"checkpoint_dir": None}])
+def test_redo_of_a_row_that_has_read_a_linked_source(project: Project, linked: Path, first: Any) -> None:
+    (linked / "a.csv").write_text("text\nx\ny\nz\n")
+    project.use = lambda row: row.source.read()
+    project.job(**first).run(project.ask, limit=2)
+
+    assert project.job().redo([(f"{project.folder.name}/a.csv", 1)]) == 1
+    assert project.run() == [1, 3, 4]
+    assert project.job().redo([(f"{project.folder.name}/a.csv", 0)]) == 1
+    assert project.run_elsewhere() == [5, 3, 4]
+
+
+@pytest.mark.parametrize("rows", [False, True])
+def test_redo_is_not_undone_by_a_file_that_gets_its_name_back(project: Project, linked: Path, rows: bool) -> None:
+    (linked / "a.csv").write_text("text\nx\n")
+    job = project.job(rows=rows)
+    calls_of(job, id)
+
+    (linked / "a.csv").rename(linked / "b.csv")
+    job.redo(all=True)
+    (linked / "b.csv").rename(linked / "a.csv")
+    assert calls_of(job, id) == 1
+
+
+def test_split_rows_and_their_inputs_follow_a_renamed_table(project: Project) -> None:
+    first = project.job()
+    judge = project.db.job(first, f"{first.name}-judge", rows=True)
+    steps = (first, lambda _: ({"n": n} for n in range(2))), (judge, lambda row: row.input["text"] + str(row["n"]))
+
+    for tables, calls in ({"a": "xy"}, [2, 4]), ({"b": "zyx"}, [1, 2]):
+        project.tables(**tables)
+        assert [calls_of(*step) for step in steps] == calls
+        forget(judge, first)
+
+    assert judge.redo([(judge.table()["key"][0].as_py(), 1)]) == 2
+    assert judge.table(inputs=True, partial=True)["value"].drop_null().to_pylist() == ["z0", "z1", "x0", "x1"]
+    assert calls_of(*steps[1]) == 2
+    assert judge.table()["value"].to_pylist() == ["z0", "z1", "y0", "y1", "x0", "x1"]
 
 
 def test_parts_of_another_function_warn_until_their_redo(any_parts: Project, caplog: pytest.LogCaptureFixture) -> None:

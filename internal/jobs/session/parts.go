@@ -278,13 +278,17 @@ func (se *session) noteSaved(l *lease) {
 	}
 }
 
-// notePartial follows a partial result that has been stored.
-func (se *session) notePartial(l *lease) {
-	l.lateSaves.Wait() // the next worker resumes from those, and they need the lease
-
+// replacePrevious discards the outdated result beside a partial one, unless it may have the only copy of an answer.
+func (se *session) replacePrevious(l *lease) {
 	if l.partial.Replaces && l.keepsSaved.Load() && l.unsaved.Load() == 0 {
 		se.job.Parts.DiscardPrevious(se.storing, &l.task)
 	}
+}
+
+// notePartial follows a partial result that has been stored.
+func (se *session) notePartial(l *lease) {
+	l.lateSaves.Wait() // the next worker resumes from those, and they need the lease
+	se.replacePrevious(l)
 
 	if l.partial.outcome.Kind == notes.Fail {
 		se.job.Count(AttemptFailed)

@@ -102,12 +102,12 @@ class RowJob(Job):
     def _redo_rows(self, body: Message, rows: dict[str, set[int]]) -> int:
         from .redo_rows import RowRedo
 
-        if self._checkpoint_root:
-            raise invalid("keys", "with checkpoint_dir, only whole files can be redone: give keys alone")
-
         answers = RowRedo(rows, self._part_kind(), self._list_inputs, self._prefix)
         results = self._redo(body) if body["keys"] else 0
-        answers.delete(self._redo)
+        if checkpoints := self._checkpoints():
+            checkpoints.redo_rows(rows)
+        else:
+            answers.delete(self._redo)
         return results + answers.count
 
     def _about_next_run(self) -> str:

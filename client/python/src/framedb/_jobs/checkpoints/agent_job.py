@@ -58,6 +58,10 @@ class AgentJob:
             message = f"the job has answers for {noun}s, and this handle is for {self.noun}s"
             raise ConflictError(message, field="name", remedy="give the same rows= and fps=, or another name")
 
+    def inputs_after_scan(self) -> Iterator[tuple[Message, bytes]]:
+        """Yield those with answers. The cancelled result of a file that has come back would count after a scan."""
+        return self.inputs(scan="true")
+
     def chosen_inputs(self, keys: list[str] | None) -> Iterator[tuple[Message, bytes]]:
         """Yield these inputs, also without answers, after a scan. None stands for all."""
         queries = [{"of": "inputs"}] if keys is None else ({"key": key} for key in keys)

@@ -65,10 +65,18 @@ class CheckpointDir:
             sync = self._sync(self.agent.version())
             sync.folder.prepare()
 
-            cancel = sync.plan_redo(body.get("keys"))
+            cancel = sync.plan_redo(None if body.get("all") else body["keys"])
             changed = self.agent.request("POST", "/redo", body)
             cancel()
         return changed
+
+    def redo_rows(self, rows: dict[str, set[int]]) -> None:
+        """Do the same for rows that are known to exist. `rows` has their numbers by the stored keys."""
+        with explaining():
+            sync = self._sync(self.agent.version())
+            assert isinstance(sync, PartSync)
+            sync.folder.prepare()
+            sync.redo_rows(rows)
 
     def remove(self) -> Any:
         """Do the work of `Job.remove`. It deletes only segments, and the folders that are empty then."""

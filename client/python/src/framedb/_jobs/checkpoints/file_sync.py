@@ -30,7 +30,7 @@ class FileSync:
 
     def drop_cancelled(self) -> None:
         if cancelled := self.folder.cancelled:
-            described = ((item["key"], self._calls.of_result(item)) for item, _ in self._agent.inputs())
+            described = ((item["key"], self._calls.of_result(item)) for item, _ in self._agent.inputs_after_scan())
             self._agent.drop([key for key, found in described if found and found.id in cancelled])
 
     def reconcile(self) -> None:

@@ -11,7 +11,8 @@ import re
 import threading
 import time
 from array import array
-from collections.abc import Callable, Iterator
+from binascii import hexlify
+from collections.abc import Callable, Iterable, Iterator
 
 from ..._encoding.answers import YIELDED, renumber
 from ..._encoding.forms import PARTS
@@ -138,16 +139,20 @@ class Answers:
         self.whole_video: list[bytes] | None = None
         """The result, if the directory has it in one piece."""
 
-    def restore(self, directory: ObjectCheckpoints, other_source: Callable[[], str] | None) -> None:
-        """Read the checkpoints, before `load`. `other_source` is as `source`, for answers from before the option."""
-        for line in directory.lines():
+    def add_checkpoints(self, lines: Iterable[Line], other_source: Callable[[], str] | None) -> None:
+        """Take the first line of each hash, before `load`. Some may know the source by `other_source`'s checksum."""
+        for line in lines:
             if not line.head or not self._earlier.get(digest_in(line.head, "hash")):
                 self._keep_line(line.text, line.head, b"")
 
-        self._directory, self._restored_below = directory, self._lines.size()
-        self._may_have_spares = not directory.has_frames
         if other_source:
             self._earlier.alias = Earlier(self._lines, functools.cache(other_source))
+
+    def restore(self, directory: ObjectCheckpoints, other_source: Callable[[], str] | None) -> None:
+        """Do as `add_checkpoints`, and let the directory decide about all other answers."""
+        self.add_checkpoints(directory.lines(), other_source)
+        self._directory, self._restored_below = directory, self._lines.size()
+        self._may_have_spares = not directory.has_frames
 
         if whole := self._earlier.get(WHOLE_VIDEO):
             self.whole_video = split_video(whole.head)
@@ -347,6 +352,10 @@ class Answers:
         """Report whether any earlier answer was loaded."""
         return bool(self._earlier.reads)
 
+    def earlier_answer(self, part: Part) -> Found | None:
+        """Return what `is_open` has found."""
+        return self._earlier.at(self._states[part.index])
+
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""
         return self._states[part.index] == _SUSPECT
@@ -407,10 +416,13 @@ class Answers:
         self._states[index] = _OPEN
 
     def _identity(self, part: Part, reads: str) -> bytes:
-        return self._earlier.identity(part.digest, self._occurrences[part.index], part.place, reads)
+        occurrence = self._occurrences[part.index]
+        if not reads and not occurrence:
+            return part.digest
+        return self._earlier.identity(part.digest, occurrence, part.place, reads)
 
     def _head(self, part: Part, reads: str) -> bytes:
-        head = b"{" + hash_field(b"hash", self._identity(part, reads))
+        head = b'{"hash":"%s",' % hexlify(self._identity(part, reads))
         return b'%s"reads":"%s",' % (head, reads.encode()) if reads else head
 
     def size(self) -> int:
@@ -451,9 +463,11 @@ class Answers:
 
     def _result_lines(self) -> Iterator[bytes]:
         yield from self.whole_video or ()
-        for place, offset in zip(self._places, self._states, strict=True):
-            if offset >= 0:
-                yield self._kind.result_line(place, without_call(self._lines.line_at(offset)))
+        places = (place for place, offset in zip(self._places, self._states, strict=True) if offset >= 0)
+        lines = self._lines.lines_at(offset for offset in self._states if offset >= 0)
+        if self._earlier.reads or self.restored:  # a new answer's line describes no call
+            lines = map(without_call, lines)
+        yield from map(self._kind.result_line, places, lines)
 
     def close(self) -> None:
         self._lines.close()

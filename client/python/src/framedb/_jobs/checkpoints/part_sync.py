@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
 from collections.abc import Callable, Iterator
 
-from ..._errors import InvalidArgumentError
 from ..inputs.parts import PartKind
-from ..item import JobItem
 from ..rows import Rows
 from ..wire import Message
 from .agent_job import AgentJob
@@ -16,9 +13,9 @@ from .block_index import BlockIndex
 from .blocks import Line, name_of
 from .cancellations import Cancellations
 from .checkpoint import FileCalls
+from .dry_run import DryRun
 from .groups import Group, Label, group_of
 from .layouts import Layout, is_layout
-from .part_answers import Answers, Saver
 from .part_checkpoints import PartCheckpoints
 from .part_import import PartImport, lines_of
 from .spare_answers import SpareAnswers
@@ -46,11 +43,11 @@ class PartSync:
 
     def drop_cancelled(self) -> None:
         if Cancellations(self.folder).state:
-            self._reconcile(self._agent.inputs(), is_reader=True)
+            self._reconcile(self._agent.inputs_after_scan(), is_reader=True)
 
     def reconcile(self) -> None:
         """Save the answers that the directory lacks, and drop the agent's results that have a cancelled one."""
-        self._reconcile(self._agent.inputs())
+        self._reconcile(self._agent.inputs_after_scan() if self._index.cancellations.state else self._agent.inputs())
 
     def _reconcile(
         self, inputs: Iterator[tuple[Message, bytes]], is_reader: bool = False, trusts_labels: bool = True
@@ -136,9 +133,9 @@ class PartSync:
         own, spares = set[str](), None if self._frames else self._find_spares()
         for item, _ in self._agent.chosen_inputs(keys):
             own.add(self._calls.relative(item["key"]))
-            if spares and spares.reads:
-                yield from self._spares_for(item, spares)
-            elif self._frames and (group := self._group(item)):
+            if spares:
+                yield from DryRun(self._agent.client, item, self._kind, None).spares(spares)
+            elif group := self._group(item):
                 yield from (line for line in group.lines() if line.block.key != group.key)
 
         takes_all = keys is None and self._agent.awaits_earlier_steps()
@@ -146,18 +143,28 @@ class PartSync:
         blocks = (found for found in self._index.all_blocks() if takes(found.block.key))
         yield from self._index.lines(found for found in blocks if not is_layout(found.block))
 
-    def _spares_for(self, fields: Message, spares: SpareAnswers) -> Iterator[Line]:
-        item, answers = JobItem(self._agent.client, fields, b""), Answers(self._kind, str, Saver(lambda _: None))
+    def redo_rows(self, rows: dict[str, set[int]]) -> None:
+        """Cancel each answer that these rows could take. The next run or reader restores their tables' other rows."""
+        inputs = list(self._agent.chosen_inputs(list(rows)))
+        self._reconcile(iter(inputs), trusts_labels=False)
+        numbers, spares = {self._calls.relative(key): chosen for key, chosen in rows.items()}, self._find_spares()
 
-        with contextlib.ExitStack() as stack, contextlib.suppress(InvalidArgumentError):  # no run gets further
-            stack.callback(item._release)
-            stack.callback(answers.close)
-            answers.load(item, {}, self._calls.version)
+        pending = []
+        for item, _ in inputs:
+            if group := self._group(item):
+                pending.append((DryRun(self._agent.client, item, self._kind, numbers[group.key]), group))
 
-            for index, part in enumerate(stack.enter_context(contextlib.closing(self._kind.read(item)))):
-                part.index = index
-                if answers.is_open(part) and not part.fault:
-                    yield from answers.spares_for(part, spares)
+        self._cancel(line for dry_run, _ in pending for line in dry_run.spares(spares))
+        while self._cancel(line for dry_run, group in pending for line in dry_run.own(group)):
+            pass
+        self._agent.drop(list(rows))
+
+    def _cancel(self, lines: Iterator[Line]) -> bool:
+        """Report whether there were any."""
+        before = self._index.cancellations
+        before.write(before.collect(lines))
+        self._index.cancellations = Cancellations(self.folder)
+        return self._index.cancellations.state != before.state
 
 
 def _comparison(group: Group, result: Message) -> str:

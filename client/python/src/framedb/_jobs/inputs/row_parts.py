@@ -37,6 +37,9 @@ class RowParts:
         self.chain = Chain(name, options)
         self._guesses: set[str] = set()  # each is logged for the first file and line only
 
+    def options_text(self) -> str:
+        return self._options.text()
+
     def is_skipped(self, item: JobItem) -> bool:
         return False
 

@@ -12,10 +12,13 @@ from typing import NamedTuple
 from ..._encoding.answers import renumber
 from ..._errors import ConflictError
 from ..checkpoints.disk_table import disk_table
+from ..checkpoints.groups import Label
 from ..checkpoints.part_answers import Answers, Saver
 from ..checkpoints.saved_lines import Found, digest_in, hash_of, parse, with_call
 from ..checkpoints.source_identity import identify_source
 from ..inputs.parts import Part, PartKind
+from ..inputs.row_parts import RowParts
+from ..places import split_place
 from ..wire import Message
 from ..workers.part_crashes import KILLER, MAX_MARKS
 from .results import ListedInput
@@ -70,12 +73,40 @@ def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
     latest: list[bytes] = []
     numbered = renumber(iter(latest.pop, b""))
 
-    for part, found in _found(listed, kind):
+    for part, found in (_by_number if _is_from_checkpoints(listed, kind) else _found)(listed, kind):
         if found and found.is_answer:
             latest.append(kind.result_line(part.place, with_call(found.head, b"")))
             yield Outcome(part, next(numbered))
         else:
             yield Outcome(part, cause=_cause(part, found))
+
+
+def _is_from_checkpoints(listed: ListedInput, kind: PartKind) -> bool:
+    """Report whether a worker with checkpoints has made the result, and has read the table as this reader does."""
+    has_label = bool(Label.of(listed.result).group)
+    return has_label and isinstance(kind, RowParts) and listed.result["user"].get("job-rows", "") == kind.options_text()
+
+
+def _by_number(listed: ListedInput, kind: PartKind) -> Iterator[tuple[Part, Found | None]]:
+    """Follow the result's numbers, because only the checkpoint directory may know why a row has taken a hash."""
+    heads, is_whole = filter(None, map(parse, listed.lines())), listed.fields.get("done")
+    where = {} if is_whole else {**listed.fields["parts"], "previous": listed.result["key"]}
+    head = next(heads, None)
+
+    with contextlib.closing(_Lookup(listed, kind, where)) as lookup:
+        for part in lookup.parts(listed):
+            found, (number, piece) = None if is_whole else lookup.find(part), split_place(part.place)
+
+            # The pieces of a split row may have been counted anew, so in a partial result only their hashes tell.
+            is_next = is_whole or piece is None or (head and found and found.head["hash"] == head["hash"])
+            if head and is_next and head.string.startswith(b'{"row":%d,' % number):
+                found, head = Found(0, head), next(heads, None)
+            elif is_whole:
+                raise _mismatch(listed)
+            yield part, found
+
+    if head:
+        raise _mismatch(listed)
 
 
 def _found(listed: ListedInput, kind: PartKind) -> Iterator[tuple[Part, Found | None]]:

@@ -1,0 +1,73 @@
+"""Reads a table as a worker would, to find the checkpoints that its rows could take. It makes no call."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterable, Iterator
+
+from ..._errors import InvalidArgumentError
+from ..._transport.client import Client
+from ..inputs.parts import Part, PartKind
+from ..item import JobItem
+from ..places import split_place
+from ..wire import Message
+from .blocks import Line
+from .groups import Group
+from .hashtable import HashTable
+from .part_answers import Answers, Saver
+from .saved_lines import digest_in
+from .source_identity import hash_file, identify_source
+from .spare_answers import SpareAnswers
+
+
+class DryRun:
+    """For the rows with these numbers, or for all if `numbers` is None. Its methods raise OSError and Error."""
+
+    def __init__(self, client: Client, fields: Message, kind: PartKind, numbers: set[int] | None) -> None:
+        self._client, self._fields, self._kind, self._numbers = client, fields, kind, numbers
+
+    def spares(self, spares: SpareAnswers) -> Iterator[Line]:
+        """Yield the answers of absent tables."""
+        for answers, part in self._rows(()) if spares.reads else ():
+            if self._is_chosen(part):
+                yield from answers.spares_for(part, spares)
+
+    def own(self, group: Group) -> Iterator[Line]:
+        """Yield the rows' answers, and those for the same `fields` that no other row has.
+
+        Once they are cancelled, a row may find a further one, such as from before the job had `fields`.
+        """
+        chosen, others = HashTable("B"), HashTable("B")
+        for answers, part in self._rows(group.lines()):
+            if not (found := answers.earlier_answer(part)):
+                continue
+
+            hashes = chosen if self._is_chosen(part) else others
+            hashes.set(digest_in(found.head, "hash"), 1)
+            if hashes is chosen and self._kind.calls.fields and found.head["fields"]:
+                chosen.set(digest_in(found.head, "fields"), 1)
+
+        for line in group.lines():
+            if line.head:
+                digest = digest_in(line.head, "hash")
+                if chosen.get(digest) or (chosen.get(digest_in(line.head, "fields")) and not others.get(digest)):
+                    yield line
+
+    def _is_chosen(self, part: Part) -> bool:
+        return self._numbers is None or split_place(part.place)[0] in self._numbers
+
+    def _rows(self, lines: Iterable[Line]) -> Iterator[tuple[Answers, Part]]:
+        fields, item = self._fields, JobItem(self._client, self._fields, b"")
+        answers = Answers(self._kind, lambda: identify_source(item, fields, True), Saver(lambda _: None))
+
+        with contextlib.ExitStack() as stack, contextlib.suppress(InvalidArgumentError):  # no run gets further
+            stack.callback(item._release)
+            stack.callback(answers.close)
+            answers.add_checkpoints(lines, None if "source" in fields else lambda: hash_file(item))
+            answers.load(item, {}, "")
+
+            for index, part in enumerate(stack.enter_context(contextlib.closing(self._kind.read(item)))):
+                part.index = index
+                answers.is_open(part)
+                if not part.fault:
+                    yield answers, part
