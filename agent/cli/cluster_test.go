@@ -21,26 +21,17 @@ func TestCreateSendsRequestedSpec(t *testing.T) {
 	}
 }
 
-func TestScaleKeepsAMajorityAndNamesTheQuorumFlag(t *testing.T) {
+func TestScaleKeepsTheQuorumAndNamesItsFlag(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		quorum      int // of three members
-		flags, want string
-	}{
-		{2, "--replicas 5", `{"replicas":5,"quorum":3}`},
-		{2, "--replicas 1", `{"replicas":1,"quorum":1}`},
-		{2, "--replicas 5 --quorum 2", `{"replicas":5,"quorum":2}`},
-		{3, "--replicas 2", `{"replicas":2}`},
-	} {
-		f, before := newFakeAPI(t), cluster("cameras", wire.PhaseReady)
-		before.Quorum = c.quorum
-		f.answer("GET /v1/clusters/cameras", before)
-		f.on("PATCH /v1/clusters/cameras", failure(&wire.Error{Code: wire.CodeInvalidArgument, Field: "quorum", Message: "quorum: too high"}))
+	f := newFakeAPI(t)
+	f.on("PATCH /v1/clusters/cameras", failure(&wire.Error{Code: wire.CodeInvalidArgument, Field: "quorum", Message: "quorum: too high"}))
 
-		o := cliFixture{api: f}.run(t, strings.Fields("cluster scale cameras "+c.flags)...)
-		if got := f.callsWith("PATCH"); len(got) != 1 || !strings.HasSuffix(got[0], c.want) || !strings.Contains(o.stderr, "--quorum: too high") {
-			t.Errorf("%s: got %v and %q, want %s and an error that names --quorum", c.flags, got, o.stderr, c.want)
-		}
+	o := cliFixture{api: f}.run(t, "cluster", "scale", "cameras", "--replicas", "1")
+	if got := f.callsWith("PATCH"); len(got) != 1 || !strings.HasSuffix(got[0], `{"replicas":1}`) {
+		t.Errorf("got %v, want a change of the replicas alone", got)
+	}
+	if !strings.Contains(o.stderr, "--quorum: too high") {
+		t.Errorf("got %q, want an error that names --quorum", o.stderr)
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -81,7 +80,7 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 	spec := wire.ClusterSpec{NodeTag: o.nodeTag}
 	u.ApplyTo(&spec)
 	if spec.Quorum == 0 {
-		spec.Quorum = majority(spec.Replicas)
+		spec.Quorum = max(spec.Replicas, 0)/2 + 1
 	}
 	if spec.NodeTag == "" {
 		tag, err := s.ownTag(ctx)
@@ -131,8 +130,6 @@ func (s *session) printReached(ctx context.Context, verb string, c wire.Cluster,
 	return errors.Join(err, printed)
 }
 
-func majority(members int) int { return max(members, 0)/2 + 1 }
-
 func (a *app) clusterScale() *cobra.Command {
 	var replicas, quorum int
 	var wait time.Duration
@@ -151,19 +148,7 @@ func (a *app) clusterScale() *cobra.Command {
 			if update.Replicas == nil && update.Quorum == nil {
 				return usagef(s.cmd, "give --replicas, --quorum or both")
 			}
-
-			name := wire.ClusterName(args[0])
-			if update.Quorum == nil {
-				before, err := s.client.Cluster(client.WithConsistentReads(ctx), name)
-				if err != nil {
-					return err
-				}
-				if before.Quorum == majority(before.Replicas) {
-					update.Quorum = new(majority(replicas))
-				}
-			}
-
-			cluster, err := s.client.UpdateCluster(ctx, name, update, 0)
+			cluster, err := s.client.UpdateCluster(ctx, wire.ClusterName(args[0]), update, 0)
 			if err != nil {
 				return withFlagName(err, map[string]string{"replicas": "--replicas", "quorum": "--quorum"})
 			}
@@ -171,7 +156,7 @@ func (a *app) clusterScale() *cobra.Command {
 		}),
 	}
 	cmd.Flags().IntVar(&replicas, "replicas", 0, "number of Redis members, including the master")
-	cmd.Flags().IntVar(&quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority if it was one, else unchanged)")
+	cmd.Flags().IntVar(&quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: unchanged)")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is done")
 	return cmd
 }
