@@ -48,6 +48,9 @@ class FileWorker:
         if not found:
             return False
 
+        # By its starts the agent finds a worker quick, and then lets its results share their commits.
+        self._connection.start_more([self.lease])
+
         checkpoint, data = found
         message = {"op": "result", "id": self.lease.id, "content_type": checkpoint.content_type}
         message |= {
