@@ -43,7 +43,7 @@ The agent stays up, and shows itself in a browser at http://${FRAMEDB_LISTEN:-12
     bin/framedb consume demo-cam --last 1 --count 1 > now.jpg
     make stop
 
-README.md shows the store, and your own function on a folder, on videos and on a camera.
+README.md shows the store, and your own function on a folder, on a CSV and on a camera.
 EOF
 s3_url=$(curl -fs --unix-socket "$data/agent.sock" http://agent/v1/session | sed -n 's/.*"s3_url": *"\([^"]*\)".*/\1/p') || true
 [[ -z $s3_url ]] || cat <<EOF

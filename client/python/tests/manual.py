@@ -246,6 +246,7 @@ def check_readme(shell: Shell) -> None:
     readme.make_files(shell.home / "work")
     shell.run("unset FRAMEDB_ADDR")
     check(shell, readme.README.read_text())
+    readme.run_on_videos(shell, shell.home / "work")
     readme.check_results(shell.home / "work")
     readme.check_broken_files(shell, shell.home / "work")
 

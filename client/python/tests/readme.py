@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import csv
 import os
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -20,14 +21,41 @@ from PIL import Image
 
 README = Path(__file__).parents[3] / "README.md"
 PHOTOS, SECONDS = 3, 3
-# The sections from here on need an agent, or a camera.
-END_OF_JOBS = "\n## The store\n"
+# The other sections need an agent, or a camera.
+START_OF_JOBS, END_OF_JOBS = "\n## Run a model on a folder\n", "\n## Cameras\n"
+
+REVIEWS = [["007", "A great café, and kind people", "POSITIVE"], ["008", 'The "soup"\nwas awful', "NEGATIVE"]]
 
 
 def scene(left: int) -> Image.Image:
     image = Image.new("RGB", (160, 96))
     image.paste("white", (left, 16, left + 32, 64))
     return image
+
+
+def program_of(name: str) -> str:
+    return re.findall(rf"```python\n(# {name}\n.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)[0]
+
+
+def make_reviews(work: Path) -> None:
+    with (work / "reviews.csv").open("w", encoding="utf-8-sig", newline="") as file:
+        csv.writer(file).writerows([["id", "text"], *(review[:2] for review in REVIEWS)])
+
+
+def check_reviews(work: Path) -> None:
+    with (work / "labelled.csv").open(encoding="utf-8-sig", newline="") as file:
+        rows = [[row["id"], row["text"], row["mood"]] for row in csv.DictReader(file)]
+    assert rows == REVIEWS, rows
+
+
+def run_on_videos(shell: Shell, work: Path) -> None:
+    """Change the program on photos as the README suggests."""
+    program = program_of("detect.py").replace("./photos", "./videos").replace('"objects"', '"frames"')
+    program = program.replace('kind="image"', 'kind="video", fps=1').replace("objects.csv", "frames.csv")
+    (work / "watch.py").write_text(program)
+
+    code, output = shell.run("python watch.py")
+    assert code == 0, output
 
 
 def make_files(work: Path) -> None:
@@ -46,11 +74,14 @@ def make_files(work: Path) -> None:
             video.mux(stream.encode(av.VideoFrame.from_image(scene(16 * number))))
         video.mux(stream.encode())
 
+    make_reviews(work)
     shutil.copy(Path(__file__).with_name("stand_in") / "transformers.py", work)
 
 
 def check_results(work: Path) -> None:
-    """Fail unless each photo and each second has its box, and has cost one call."""
+    """Fail unless each photo, second and review has its result, and has cost one call."""
+    check_reviews(work)
+
     with (work / "objects.csv").open(encoding="utf-8-sig", newline="") as file:
         photos = [(row["key"], row["label"]) for row in csv.DictReader(file)]
     assert photos == [(f"IMG_{number}.JPG", "cat") for number in range(PHOTOS)], photos
@@ -62,7 +93,7 @@ def check_results(work: Path) -> None:
     assert all("cat" in row.get("boxes", "") for row in rows), f"the page would find no boxes in {rows}"
 
     calls = len((work / "calls").read_text().splitlines())
-    assert calls == PHOTOS + SECONDS, f"got {calls} calls, want one for each photo and each second"
+    assert calls == PHOTOS + SECONDS + len(REVIEWS), f"got {calls} calls, want one for each photo, second and review"
 
 
 def check_broken_files(shell: Shell, work: Path) -> None:
@@ -75,7 +106,7 @@ def check_broken_files(shell: Shell, work: Path) -> None:
         (work / table).unlink()
 
         code, output = shell.run(f"python {program}")
-        assert code != 0, output
+        assert code == 0, output
         assert f"  {Path(broken).name}: " in output, output
         assert (work / table).exists(), f"{program} has written no {table}"
     check_results(work)
@@ -86,10 +117,11 @@ def main(home: Path) -> None:
     if not work.exists():
         make_files(work)
 
-    jobs, _, _ = README.read_text(encoding="utf-8").partition(END_OF_JOBS)
+    jobs = README.read_text(encoding="utf-8").partition(START_OF_JOBS)[2].partition(END_OF_JOBS)[0]
     shell = Shell(home, os.environ | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}, {})
     try:
         check(shell, jobs)
+        run_on_videos(shell, work)
     finally:
         shell.close()
 

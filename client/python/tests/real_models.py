@@ -3,7 +3,6 @@
 import csv
 import json
 import os
-import re
 import subprocess
 import sys
 from importlib.metadata import distribution
@@ -17,7 +16,7 @@ from job_examples import EXAMPLES, check_embed, check_tiles, run_example, transc
 from jobs import Folder, link_texts
 from killed_examples import check_chunks, check_masks
 from photos import PHOTOS, README_PHOTOS, make_messy_folder, make_readme_folder
-from readme import README
+from readme import check_reviews, make_reviews, program_of
 from test_directory import home  # noqa: F401
 
 import framedb
@@ -62,8 +61,7 @@ def test_readme_program_finds_things_in_real_photos(
     request.getfixturevalue("home")
     make_readme_folder(tmp_path / "photos")
 
-    program = re.findall(r"```python\n(# detect.py\n.*?)```", README.read_text(encoding="utf-8"), re.DOTALL)[0]
-    (tmp_path / "detect.py").write_text(program)
+    (tmp_path / "detect.py").write_text(program_of("detect.py"))
     subprocess.run([sys.executable, "detect.py"], cwd=tmp_path, check=True)
 
     with (tmp_path / "objects.csv").open(encoding="utf-8-sig", newline="") as file:
@@ -75,6 +73,15 @@ def test_readme_program_finds_things_in_real_photos(
         job = json.loads(subprocess.check_output(["framedb", "job", "list", tmp_path / "photos", "-o", "json"]))[0]
         env = {"PATH": path, "FRAMEDB_TEST_PAGE": page, "FRAMEDB_TEST_JOB": f"{job['bucket']}/{job['name']}"}
         subprocess.run([screenshots, "-test.run", "Readme"], env=os.environ | env, check=True)
+
+
+def test_readme_program_labels_reviews(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HF_HOME", os.environ.get("HF_HOME") or str(Path.home() / ".cache" / "huggingface"))
+    request.getfixturevalue("home")
+    make_reviews(Path.cwd())
+
+    subprocess.run([sys.executable, "-c", program_of("label.py")], check=True)
+    check_reviews(Path.cwd())
 
 
 def test_chunks_example_resumes_after_a_kill(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
