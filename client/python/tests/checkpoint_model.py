@@ -7,7 +7,7 @@ import os
 import random
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -72,6 +72,23 @@ class Input(NamedTuple):
     def is_row(self) -> bool:
         return self.step in CHAINS[1]
 
+    @property
+    def word(self) -> str:
+        """The content with which its chain has begun."""
+        return json.loads(self.content)["saw"]["content"] if self.step.endswith("next") else self.content
+
+
+class Redo(NamedTuple):
+    """`texts` has all that its files have ever held, and `run` counts the runs before it."""
+
+    step: str
+    version: str
+    run: int
+    texts: str
+
+    def may_cancel(self, had: Input, run: int) -> bool:
+        return (had.step, had.version) == (self.step, self.version) and run < self.run and had.word in self.texts
+
 
 def describe(step: str, version: str, contents: dict[Place, str], files: dict[str, str]) -> dict[Place, Input]:
     inputs, seen = {}, Counter[tuple[str, str]]()
@@ -94,25 +111,24 @@ class Ledger:
 
     saved: set[tuple[Input, str]] = field(default_factory=set)
     cancelled: set[str] = field(default_factory=set)
-    doubtful: set[str] = field(default_factory=set)
-    """The answers that a redo may have cancelled."""
+    redos: set[Redo] = field(default_factory=set)
 
     def merge(self, other: Ledger) -> None:
         self.saved |= other.saved
         self.cancelled |= other.cancelled
-        self.doubtful |= other.doubtful
+        self.redos |= other.redos
 
-    def answer_for(self, wanted: Input, others: Iterable[Input], keys: Iterable[str]) -> str | None:
-        """Return an answer that saves an input's call. `others` are the step's inputs, and `keys` the folder's."""
-        has_rival = any(other.content == wanted.content and other.key != wanted.key for other in others)
-
+    def answers_for(self, wanted: Input, is_spare: Callable[[Input], bool]) -> Iterator[str]:
+        """Yield the answers that save an input's call. `is_spare` says whether another table may take a row's."""
         for had, answer in self.saved:
-            names = ["step", "version", "content", "occurrence", *json.loads(answer)["uses"]]
-            if wanted.is_row and (had.key in keys or has_rival):
+            about = json.loads(answer)
+            names = ["step", "version", "content", "occurrence", *about["uses"]]
+            if wanted.is_row and ("source" in names or not is_spare(had)):
                 names.append("key")
-            if answer not in self.doubtful and all(getattr(had, name) == getattr(wanted, name) for name in names):
-                return answer
-        return None
+
+            is_doubtful = any(redo.may_cancel(had, about["run"]) for redo in self.redos)
+            if not is_doubtful and all(getattr(had, name) == getattr(wanted, name) for name in names):
+                yield answer
 
 
 def work_until_killed(addr: str, place: list[Any], function: list[Any], last_call: int, signal: int) -> None:

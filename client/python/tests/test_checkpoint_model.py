@@ -24,7 +24,19 @@ from typing import Any
 import checkpoint_model
 import pytest
 from agents import eventually, program
-from checkpoint_model import CHAINS, STEPS, USES, Function, Input, Ledger, Place, check_answer, describe, open_jobs
+from checkpoint_model import (
+    CHAINS,
+    STEPS,
+    USES,
+    Function,
+    Input,
+    Ledger,
+    Place,
+    Redo,
+    check_answer,
+    describe,
+    open_jobs,
+)
 
 import framedb
 
@@ -59,7 +71,6 @@ class Model:
 
         self.files: dict[str, str] = {}
         self.history: list[tuple[str, str]] = []
-        self.seen: set[tuple[Input, str]] = set()
         self.runs, self.chain = itertools.count(), CHAINS[0]
         self.log: list[str] = []
 
@@ -95,7 +106,10 @@ class Model:
         return "".join(f'{{"text": "{word}"}}\n' for word in self.random.choices(WORDS, k=self.random.randint(1, 4)))
 
     def keys(self) -> list[str]:
-        return sorted(key for key in self.files if key.endswith(".txt") == (self.chain == CHAINS[0]))
+        return sorted(key for key in self.files if key.endswith(".txt") == (self.chain[0] == "files"))
+
+    def texts_of(self, keys: list[str]) -> str:
+        return " ".join(text.strip() for key, text in self.history if key in keys)
 
     def some_key(self) -> str:
         return self.random.choice(self.keys())
@@ -129,6 +143,7 @@ class Model:
         new = self.random.choice(NAMES) + Path(old).suffix
         self.log.append(f"  {old} to {new}")
         self.files[new] = self.files.pop(old)
+        self.history.append((new, self.files[new]))
         (self.project / old).rename(self.project / new)
 
     def do_delete(self) -> None:
@@ -195,7 +210,8 @@ class Model:
 
             called = {place: answer for place, answer in contents.items() if json.loads(answer)["run"] == arguments[2]}
             assert len(set(called.values())) == len(function.calls), "a call's answer is not among the results"
-            self.check_unsaved(inputs, list(called), "has had another call")
+            for place in called:
+                self.check_unsaved(inputs[place], contents, "has had another call")
             self.ledger.saved |= {(inputs[place], answer) for place, answer in contents.items()}
 
     def do_run_a_part(self) -> None:
@@ -238,21 +254,19 @@ class Model:
 
     def do_redo(self) -> None:
         self.run_chain()
-        step, is_all = self.random.choice(self.chain), self.random.random() < 0.3
-        inputs, answers = self.read(self.chain[0], self.first_contents())
+        self.redo(self.random.choice(self.chain), None if self.random.random() < 0.3 else [self.some_key()])
+
+    def redo(self, step: str, chosen: list[str] | None) -> None:
+        _, answers = self.read(self.chain[0], self.first_contents())
         if step != self.chain[0]:
-            inputs, answers = self.read(step, answers)
+            _, answers = self.read(step, answers)
 
-        keys = self.keys() if is_all else [self.some_key()]
-        self.log.append(f"  redo {step} {is_all or keys}")
-        self.job(step).redo(None if is_all else keys, all=is_all)
+        keys = chosen or self.keys()
+        self.log.append(f"  redo {step} {chosen}")
+        self.job(step).redo(chosen, all=not chosen)
 
-        contents = {given.content for given in inputs.values() if given.key in keys}
         self.ledger.cancelled |= {answer for (key, _), answer in answers.items() if key in keys}
-        for given, answer in self.seen:
-            is_near = is_all or given.key in keys or given.content in contents
-            if is_near and (given.step, given.version) == (step, self.versions[step]):
-                self.ledger.doubtful.add(answer)
+        self.ledger.redos.add(Redo(step, self.versions[step], next(self.runs), self.texts_of(keys)))
 
     # The readers.
 
@@ -260,14 +274,15 @@ class Model:
         contents = self.first_contents()
         for step in self.chain:
             inputs, contents = self.read(step, contents)
-            self.check_unsaved(inputs, sorted(inputs.keys() - contents.keys()), "was not restored")
+            for place in inputs.keys() - contents.keys():
+                self.check_unsaved(inputs[place], contents, "was not restored")
 
     def do_read_on_a_new_agent(self) -> None:
         self.do_discard_agent()
         self.do_read()
 
     def first_contents(self) -> dict[Place, str]:
-        if self.chain == CHAINS[0]:
+        if self.chain[0] == "files":
             return {(key, 0): self.files[key].strip() for key in self.keys()}
 
         tables = {key: self.files[key].splitlines() for key in self.keys()}
@@ -288,15 +303,58 @@ class Model:
         for place, answer in answers.items():
             check_answer(inputs[place], answer)
             assert answer not in self.ledger.cancelled, f"{inputs[place]} has the cancelled answer {answer}"
-            self.seen.add((inputs[place], answer))
 
         assert len({(key, answer) for (key, _), answer in answers.items()}) == len(answers), "rows share an answer"
         return inputs, answers
 
-    def check_unsaved(self, inputs: dict[Place, Input], places: list[Place], fault: str) -> None:
-        for place in places:
-            saved = self.ledger.answer_for(inputs[place], inputs.values(), self.files)
-            assert not saved, f"{inputs[place]} {fault}, although the directory has {saved}"
+    def check_unsaved(self, given: Input, answers: dict[Place, str], fault: str) -> None:
+        has_rival = given.word in self.texts_of([key for key in self.keys() if key != given.key])
+        saved = set(self.ledger.answers_for(given, lambda had: had.key not in self.files and not has_rival))
+        if given.is_row:  # each answer serves one row
+            saved -= {answer for (key, _), answer in answers.items() if key == given.key}
+        assert not saved, f"{given} {fault}, although the directory has {saved}"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("chain", CHAINS)
+@pytest.mark.parametrize("hidden_by", ["version", "absence"])
+def test_cancelled_result_does_not_come_back(chain: tuple[str, str], hidden_by: str, tmp_path: Path) -> None:
+    with contextlib.closing(Model(1, tmp_path)) as model:
+        model.chain, step = chain[:1], chain[0]
+        model.run_chain()
+
+        key = model.keys()[-1]
+        if hidden_by == "version":
+            model.versions[step] = "2"
+        else:
+            (model.project / key).unlink()
+        model.run_step(step, limit=1)
+
+        model.versions[step] = "1"
+        model.write(key, model.files[key])
+        model.do_switch_agent()
+        model.redo(step, None)
+        model.do_switch_agent()
+        model.run_chain()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("chain", CHAINS)
+def test_result_of_a_file_that_comes_back_is_saved(chain: tuple[str, str], tmp_path: Path) -> None:
+    with contextlib.closing(Model(1, tmp_path)) as model:
+        model.chain, model.uses[chain[0]] = chain[:1], []
+        key, text = model.keys()[-1], '{"text": "unique"}'
+        model.write(key, text)
+        model.run_chain()
+
+        (model.project / key).unlink()
+        model.run_step(chain[0])
+        model.write(key, text)
+        model.do_switch_directory()
+        model.run_chain()
+
+        model.do_switch_agent()
+        model.do_read()
 
 
 def seconds_of(duration: str) -> int:

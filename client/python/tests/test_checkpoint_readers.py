@@ -94,6 +94,19 @@ def test_reader_of_missing_inputs_takes_the_newest_content(folder: Folder, handl
     assert values(handle(exclude="a"), missing_inputs=True) == ["old"]
 
 
+def test_reader_after_a_trial_looks_at_other_files_only_for_other_answers(folder: Folder, handle: Handle) -> None:
+    folder.put({"b": b"b"})
+    job = handle()
+    job.run(text, limit=1)
+    folder.put({"copy": b"b"})
+    assert (values(job), values(handle())) == (["b"], ["b", "b"])
+
+    forget(job)
+    folder.put({"a": b"a"})
+    job.run(text, limit=1)
+    assert values(job) == ["a", "b", "b"]
+
+
 def test_reader_waits_for_no_worker(folder: Folder, handle: Handle) -> None:
     began, may_end = threading.Event(), threading.Event()
     folder.fill(2)

@@ -59,7 +59,7 @@ class AgentJob:
             raise ConflictError(message, field="name", remedy="give the same rows= and fps=, or another name")
 
     def inputs_after_scan(self) -> Iterator[tuple[Message, bytes]]:
-        """Yield those with answers. The cancelled result of a file that has come back would count after a scan."""
+        """Yield those with answers. The result of a file that has come back would count after a scan."""
         return self.inputs(scan="true")
 
     def chosen_inputs(self, keys: list[str] | None) -> Iterator[tuple[Message, bytes]]:

@@ -13,6 +13,7 @@ from ..._errors import NotFoundError
 from ..inputs.parts import PartKind
 from ..run import Run
 from ..wire import Message
+from ..workers.take_over import take_over
 from .agent_job import AgentJob
 from .checkpoint import FileCalls
 from .file_checkpoints import FileCheckpoints
@@ -38,6 +39,8 @@ class CheckpointDir:
         with explaining():
             sync = self._sync(run.version)
             sync.folder.prepare()
+            if self._has_other_version(run.version):  # the agent hides what it still has of the run's version
+                take_over(run)
             sync.reconcile()
 
             checkpoints = run.checkpoints = sync.checkpoints(function)
@@ -49,6 +52,12 @@ class CheckpointDir:
             with explaining():
                 sync.reconcile()
         return {**end, "restored": checkpoints.restored}
+
+    def _has_other_version(self, version: str) -> bool:
+        try:
+            return self.agent.version() != version
+        except NotFoundError:
+            return False
 
     def open(self, version: str, function: Message | None) -> FileCheckpoints | PartCheckpoints:
         """Return the checkpoints for a run, and write nothing."""

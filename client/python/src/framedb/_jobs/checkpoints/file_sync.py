@@ -39,7 +39,7 @@ class FileSync:
         self.drop_cancelled()
 
         with Writer(self.folder.path, None) as writer:
-            for item, inline in self._agent.inputs():
+            for item, inline in self._agent.inputs() if self.folder.cancelled else self._agent.inputs_after_scan():
                 found = self._calls.of_result(item)
                 if found and not self._index.has(found.id) and (data := self._agent.read(item["result"], inline)):
                     writer.add_or_fail((found._asdict(), data))

@@ -47,7 +47,7 @@ class PartSync:
 
     def reconcile(self) -> None:
         """Save the answers that the directory lacks, and drop the agent's results that have a cancelled one."""
-        self._reconcile(self._agent.inputs_after_scan() if self._index.cancellations.state else self._agent.inputs())
+        self._reconcile(self._agent.inputs_after_scan())
 
     def _reconcile(
         self, inputs: Iterator[tuple[Message, bytes]], is_reader: bool = False, trusts_labels: bool = True
