@@ -201,6 +201,15 @@ def test_url_tells_checkpoints_which_keys_exist(lake: Lake, shell: Shell, db: fr
     assert list(map(checkpoints.agent.presence(), "ab")) == [True, False]
 
 
+def test_url_gives_a_table_back_with_its_inputs(lake: Lake, shell: Shell, db: framedb.FrameDB, tmp_path: Path) -> None:
+    url = lake.put("tables", {"t.csv": b"text,id\none,1\n"})
+    db.job(url, "upper", rows=True).run(lambda row: {"upper": row["text"].upper()})
+    eventually(lambda: not lenders(), "a child has outlived its job")
+
+    db.job(url, "upper", rows=True).export(tmp_path / "out.jsonl", inputs=True)
+    assert json.loads((tmp_path / "out.jsonl").read_text()).items() >= {("text", "one"), ("upper", "ONE")}
+
+
 def test_url_and_anonymous_are_checked(db: framedb.FrameDB, shell: Shell) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match="without credentials") as refused:
         db.job(f"s3://{ACCESS}:{SECRET}@lake/", "words")
