@@ -264,11 +264,11 @@ def test_directory_gets_no_export_as_an_input_in_silence(caplog: pytest.LogCaptu
         assert not Path("pets/masks").exists()
 
         for name in ("pets/own.csv", "pets/own.jsonl", "pets/own.parquet"):
-            assert job.export(name) == 1
-            write(name, "key,text")
+            assert [job.export(name), job.export(name)] == [1, 1]
+            write(name, "key,text\nmenu.open,Open")
             with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
                 job.export(name)
-            assert Path(name).read_text() == "key,text"
+            assert Path(name).read_text() == "key,text\nmenu.open,Open"
 
 
 @pytest.mark.slow

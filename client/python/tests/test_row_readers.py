@@ -190,6 +190,18 @@ def test_export_replaces_no_linked_input(table: Table, folder: Folder, tmp_path:
         job.export(tmp_path / "a.csv")
 
 
+@pytest.mark.parametrize("name", ["out.csv", "out.jsonl", "out.parquet"])
+def test_export_replaces_an_earlier_one_among_its_inputs(
+    table: Table, folder: Folder, tmp_path: Path, name: str
+) -> None:
+    (tmp_path / "a.csv").write_text("text\na\n")
+    table.db.create_link(folder.path, tmp_path.resolve())
+
+    for rows in 1, 2:
+        table.job().run(lambda row: {"n": 1})
+        assert table.job().export(tmp_path / name) == rows
+
+
 @pytest.mark.parametrize("inputs", ["rows", "frames"], indirect=True)
 def test_saved_parts_are_read_and_counted_during_a_run(inputs: Numbered, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(part_answers, "SAVE_INTERVAL", 0)

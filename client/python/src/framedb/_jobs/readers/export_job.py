@@ -16,6 +16,7 @@ from ..._transport.client import path as route_of
 from ..chain import first_key
 from ..directory import name_below
 from ..wire import Message
+from .earlier_export import is_earlier_export
 from .export import export
 from .export_files import export_files, names_folder
 from .flatten import FlatRows
@@ -55,7 +56,7 @@ class JobExport:
             raise invalid("flatten" if flatten else "columns", f"a directory gets whole results: {remedy}")
 
         if not is_folder and isinstance(path, (str, os.PathLike)):
-            self._refuse_original(Path(path).expanduser())
+            self._refuse_original(Path(path).expanduser(), may_be_export=True)
 
         reading.in_pieces = not is_folder
         with contextlib.closing(self.read(reading)) as results:
@@ -83,7 +84,7 @@ class JobExport:
                 raise invalid("path", f"{str(file)!r} would be an input of the job: {self._remedy(file)}")
         return export(rows, path, reading, escapes)
 
-    def _refuse_original(self, file: Path) -> None:
+    def _refuse_original(self, file: Path, may_be_export: bool = False) -> None:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
@@ -94,8 +95,13 @@ class JobExport:
             if e.code != "forbidden" and e.field != "inputs":  # a narrow token, or an older agent
                 raise
 
-        if is_input:
+        if is_input and not (may_be_export and is_earlier_export(file, self._is_key)):
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
+
+    def _is_key(self, text: str) -> bool:
+        if self.directory:
+            return os.path.isfile(f"{self.directory}/{text}")  # noqa: PTH113
+        return "/" in text and first_key(text).startswith(first_key(self.folder))
 
     def _remedy(self, file: Path) -> str:
         return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
