@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from agents import Agent
 from jobs import Folder
 from numbered import Numbered, answer
 from test_checkpoint_dir import calls_of, forget, text
@@ -107,6 +108,18 @@ def test_reader_after_a_trial_looks_at_other_files_only_for_other_answers(folder
     assert values(job) == ["a", "b", "b"]
 
 
+@pytest.mark.parametrize(("last", "options"), [("first", {}), ("third", {"checkpoint_dir": None})])
+def test_reader_of_missing_inputs_takes_a_content_that_was_restored_or_imported(
+    folder: Folder, handle: Handle, last: str, options: Any
+) -> None:
+    for content, job in ("first", handle()), ("second", handle()), (last, handle(**options)), (last, handle()):
+        folder.put({"a": content.encode()})
+        job.run(text)
+
+    folder.objects.delete(f"{folder.name}/a")
+    assert values(handle(), missing_inputs=True) == [last]
+
+
 def test_reader_waits_for_no_worker(folder: Folder, handle: Handle) -> None:
     began, may_end = threading.Event(), threading.Event()
     folder.fill(2)
@@ -132,3 +145,40 @@ def test_status_redo_and_remove_work_on_a_new_agent(folder: Folder, handle: Hand
     handle(version="2").run(text)
     forget(handle())
     assert (handle().remove(), list((tmp_path / "checkpoints").iterdir())) == (0, [])
+
+
+def test_reader_after_a_trial_restores_the_rows_beside_a_redone_one(folder: Folder, handle: Handle) -> None:
+    folder.put({"a.csv": b"n\n1\n2\n", "b.csv": b"n\n3\n4\n"})
+    job = handle(rows=True)
+    job.run(dict, limit=2)
+
+    job.redo([(key, 0) for key, _ in job.results()])
+    assert job.table(partial=True).num_rows == 1
+
+
+@pytest.mark.slow
+def test_narrow_token_changes_checkpoints_only_as_a_writer(tmp_path: Path, request: pytest.FixtureRequest) -> None:
+    def job_of(role: str) -> framedb.Job:
+        (tmp_path / role).write_text(role * 4)
+        db = framedb.connect(agent.tcp, token_file=str(tmp_path / role), retry_for=120)
+        request.addfinalizer(db.close)
+        return db.job("corpus/docs/", "ask", rows=True, checkpoint_dir=tmp_path / "checkpoints")
+
+    for name, roles, scope in ("all", ["admin"], ""), ("narrow", ["reader", "writer"], " instances=corpus"):
+        (tmp_path / name).touch(0o600)
+        (tmp_path / name).write_text("".join(f"{role} {role} {role * 4}{scope}\n" for role in roles))
+    agent = Agent(FRAMEDB_API_TOKENS_FILE=str(tmp_path / "all"), FRAMEDB_NARROW_TOKENS_FILE=str(tmp_path / "narrow"))
+    request.addfinalizer(agent.start().remove)
+    with framedb.connect(agent.addr, retry_for=120) as db:
+        db.create_bucket("corpus")
+        db.objects("corpus").put("docs/a.csv", b"n\n1\n2\n")
+
+    reader, writer = job_of("reader"), job_of("writer")
+    writer.run(dict)
+    for delete in reader.remove, lambda: reader.redo(all=True), lambda: reader.redo([("docs/a.csv", 0)]):
+        with pytest.raises(framedb.PermissionDeniedError):
+            delete()
+    assert reader.table().num_rows == 2
+
+    forget(writer)
+    assert (writer.table().num_rows, writer.redo([("docs/a.csv", 0)]), calls_of(writer, dict)) == (2, 1, 1)

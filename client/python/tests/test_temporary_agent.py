@@ -15,10 +15,13 @@ pytestmark = pytest.mark.slow
 PROGRAM = """
 import glob, os, signal, framedb
 
-def signal_all(number):
+def signal_agent(number):
     for children in glob.glob("/proc/self/task/*/children"):
         for child in open(children).read().split():
             os.kill(int(child), number)
+
+def signal_all(number):
+    signal_agent(number)
     os.kill(os.getpid(), number)
 
 def call(item):
@@ -67,6 +70,10 @@ def test_temporary_agent_outlasts_the_sigterm_of_a_whole_task(place: Place) -> N
 
     done = place.run()
     assert (done.returncode, done.stdout, place.leftovers()) == (0, "b\n", []), done.stderr
+
+
+def test_temporary_agent_that_was_killed_is_named(place: Place) -> None:
+    assert "the temporary agent has ended" in place.run(during_b="signal_agent(signal.SIGKILL)").stderr
 
 
 def test_temporary_agent_removes_only_what_killed_ones_have_left(place: Place) -> None:

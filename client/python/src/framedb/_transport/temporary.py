@@ -37,6 +37,10 @@ class _TemporaryAgent:
         """Return the agent's socket. Raises UnavailableError."""
         with self._lock:
             if not self._is_listening():
+                if self._socket:
+                    remedy = "run the program again, which resumes from checkpoint_dir"
+                    logging.getLogger("framedb").warning("the temporary agent has ended with its jobs: %s", remedy)
+
                 self._socket = _spawn()
                 note = "the personal agent cannot serve this program, so a temporary one does: %s"
                 logging.getLogger("framedb").warning(note, "only checkpoint_dir keeps the answers")

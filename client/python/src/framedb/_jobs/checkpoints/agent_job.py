@@ -117,6 +117,21 @@ class AgentJob:
         for start in range(0, len(keys), _KEYS_AT_ONCE):
             self.request("POST", "/redo", {"keys": keys[start : start + _KEYS_AT_ONCE]})
 
+    def lists(self, keys: list[str]) -> bool:
+        """Report whether all of them are present inputs."""
+        return all(list(self.inputs(key=key)) for key in keys)
+
+    def check_may_delete(self, root: str) -> None:
+        """Raise what the agent would say to a `redo`, and change nothing. A missing directory counts as none."""
+        exists = os.path.lexists(root)
+        query = self._query() if exists else self.scope
+        try:
+            self.client.request("POST", f"{self.route}/redo", query=query, json_body={"keys": []}, wait=SCAN_WAIT)
+        except ConflictError as e:
+            if not exists and e.field == "checkpoint_dir":
+                e.message = f"{root!r} does not exist, and {e.message}"
+            raise
+
     def version(self) -> str:
         query = {**self.scope, "counts": "false"}
         return str(self.client.request("GET", self.route, query=query, wait=SCAN_WAIT).json()["version"])

@@ -74,6 +74,11 @@ class BlockIndex:
                 elif isinstance(record.head.get("parts"), dict):
                     self.parts[str(record.head.get("fingerprint"))] = record.head["parts"]
 
+    def refresh_cancellations(self) -> None:
+        with self._lock:
+            if self.folder.refresh_cancellations():
+                self.cancellations = Cancellations(self.folder)
+
     def _add(self, path: Path, offset: int, block: Block) -> None:
         if not self._paths or self._paths[-1] is not path:
             self._paths.append(path)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import time
 from typing import Any, NamedTuple
 
 from ..chain import first_key
@@ -39,6 +40,16 @@ class Checkpoint(NamedTuple):
     def label(self) -> str:
         """Return what the answer's result records."""
         return f"{self.id}:{self.call}:{self.used}:{self.time}"
+
+    def taken_by(self, key: str) -> Message:
+        """Return the head of a record that says that a key has this answer now."""
+        return self._asdict() | {"key": key, "taken": time.time_ns() // 10**6}
+
+
+def recency(head: Message) -> tuple[int, str]:
+    """Return when a key has got an answer, and its call. The greatest is for the key's newest content."""
+    taken = head.get("taken")
+    return (taken if isinstance(taken, int) else head.get("time", 0)), head.get("call", "")
 
 
 class FileCalls(NamedTuple):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,7 +22,7 @@ from .file_sync import FileSync
 from .part_checkpoints import PartCheckpoints
 from .part_sync import PartSync
 from .segments import ANSWERS, CANCELLED, list_segments
-from .version_folder import VersionFolder, explaining, saved_versions
+from .version_folder import VersionFolder, explaining, saved_versions, version_folders
 
 
 @dataclass(frozen=True)
@@ -69,12 +70,15 @@ class CheckpointDir:
             self._sync(self.agent.version()).drop_cancelled()
 
     def redo(self, body: Message) -> Any:
-        """Do the work of `Job.redo`. The agent goes first, because it refuses unknown keys."""
+        """Do the work of `Job.redo`. It cancels first, or a running worker would restore the answers at once."""
         with explaining():
-            sync = self._sync(self.agent.version())
-            sync.folder.prepare()
+            keys = None if body.get("all") else body["keys"]
+            cancel = self._prepare_to_delete().plan_redo(keys)
+            if self.agent.lists(keys or []):
+                cancel()
+                return self.agent.request("POST", "/redo", body)
 
-            cancel = sync.plan_redo(None if body.get("all") else body["keys"])
+            # The agent may refuse a key, and then nothing must have changed.
             changed = self.agent.request("POST", "/redo", body)
             cancel()
         return changed
@@ -82,9 +86,8 @@ class CheckpointDir:
     def redo_rows(self, rows: dict[str, set[int]]) -> None:
         """Do the same for rows that are known to exist. `rows` has their numbers by the stored keys."""
         with explaining():
-            sync = self._sync(self.agent.version())
+            sync = self._prepare_to_delete()
             assert isinstance(sync, PartSync)
-            sync.folder.prepare()
             sync.redo_rows(rows)
 
     def remove(self) -> Any:
@@ -94,14 +97,14 @@ class CheckpointDir:
 
         with explaining():
             try:
-                self._sync(self.agent.version()).folder.prepare()
+                self._prepare_to_delete(needs_room=False)
                 changed = self.agent.request("DELETE", "")
             except NotFoundError as e:
                 if e.field != "name" or not saved_versions(self.root, self.job):
                     raise
                 changed = {"results": 0}  # the job has run only on other agents
 
-            folders = [folder for folder in Path(self.root, self.job).glob("version-*") if folder.is_dir()]
+            folders = version_folders(self.root, self.job)
             for folder in folders:
                 for segment in (*list_segments(folder, ANSWERS), *list_segments(folder, CANCELLED)):
                     segment.unlink(missing_ok=True)
@@ -114,14 +117,25 @@ class CheckpointDir:
     def _remove_files(self) -> Any:
         """Cancel their answers in each version, because the segments also have those of other files."""
         with explaining():
-            self._sync(self.agent.version()).folder.prepare()
-            folders = (folder for folder in Path(self.root, self.job).glob("version-*") if folder.is_dir())
+            self._prepare_to_delete()
+            folders = version_folders(self.root, self.job)
             plans = [self._sync(unquote(folder.name.removeprefix("version-"))).plan_redo(None) for folder in folders]
 
             changed = self.agent.request("DELETE", "")
             for cancel in plans:
                 cancel()
         return changed
+
+    def _prepare_to_delete(self, needs_room: bool = True) -> FileSync | PartSync:
+        """Make sure that both the agent and the directory allow it."""
+        sync = self._sync(self.agent.version())
+        self.agent.check_may_delete(self.root)
+        try:
+            sync.folder.prepare()
+        except OSError as e:
+            if needs_room or e.errno not in (errno.ENOSPC, errno.EDQUOT):
+                raise
+        return sync
 
     def _sync(self, version: str) -> FileSync | PartSync:
         folder = VersionFolder(self.root, self.job, version)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import threading
 import time
+from typing import NamedTuple
 
 from ..rows import Rows
 from ..wire import Message
@@ -12,7 +13,13 @@ from .calls import Usage
 from .checkpoint import Checkpoint, FileCalls
 from .function_change import describe_change, other_functions
 from .version_folder import Index, explaining
-from .writer import Writer
+from .writer import Entry, Writer
+
+
+class _Unconfirmed(NamedTuple):
+    label: str
+    record: Entry | None
+    is_restored: bool
 
 
 class FileCheckpoints:
@@ -24,7 +31,7 @@ class FileCheckpoints:
         self.writer, self.usage = Writer(index.folder.path, function), Usage()
 
         self._lock = threading.Lock()  # guards all below
-        self._unconfirmed: dict[tuple[str, str], tuple[Checkpoint, Rows | None]] = {}  # by the bucket and the key
+        self._unconfirmed: dict[tuple[str, str], _Unconfirmed] = {}  # by the bucket and the key
         self._has_skipped = False
         self.restored = 0
 
@@ -41,9 +48,14 @@ class FileCheckpoints:
 
         key = self.calls.relative(item["key"])
         with explaining():
-            found = self.index.find(calls, key)
-        if found:
-            self._expect(item, found[0], None if found[0].key == key else found[1])
+            if not (found := self.index.find(calls, key)):
+                return None
+            checkpoint, data = found
+            is_newest = checkpoint.key == key and self.index.is_newest(checkpoint)
+
+        # A copy says which answer the file has had last, for the time when it is gone.
+        copy = None if is_newest else (checkpoint.taken_by(key), data)
+        self._expect(item, _Unconfirmed(checkpoint.label(), copy, is_restored=True))
         return found
 
     def add(self, item: Message, data: Rows) -> str:
@@ -55,27 +67,25 @@ class FileCheckpoints:
 
         key, function, now = self.calls.relative(item["key"]), self._function["fingerprint"], time.time_ns() // 10**6
         checkpoint = Checkpoint(os.urandom(16).hex(), call, used, now, key, function, data.content_type)
-        self._expect(item, checkpoint, data)
-        return checkpoint.label()
+        label = checkpoint.label()
+        self._expect(item, _Unconfirmed(label, (checkpoint._asdict(), data), is_restored=False))
+        return label
 
-    def _expect(self, item: Message, checkpoint: Checkpoint, data: Rows | None) -> None:
+    def _expect(self, item: Message, answer: _Unconfirmed) -> None:
         with self._lock:
-            self._unconfirmed[item["bucket"], item["key"]] = checkpoint, data
+            self._unconfirmed[item["bucket"], item["key"]] = answer
 
     def confirm(self, stored: Message) -> None:
         """Follow the agent's message `stored`. It does not wait."""
         name = stored["item"]["bucket"], stored["item"]["key"]
-        key = self.calls.relative(name[1])
         with self._lock:
-            if name not in self._unconfirmed or self._unconfirmed[name][0].label() != stored["answer"]:
+            if name not in self._unconfirmed or self._unconfirmed[name].label != stored["answer"]:
                 return
-            checkpoint, data = self._unconfirmed.pop(name)
-            is_taken = checkpoint.key != key
-            self.restored += data is None or is_taken
+            answer = self._unconfirmed.pop(name)
+            self.restored += answer.is_restored
 
-        if data is not None:  # another file's answer is copied, so that it is also found when this file is gone
-            copy = {"key": key, "taken": time.time_ns() // 10**6} if is_taken else {}
-            self.writer.add((checkpoint._asdict() | copy, data))
+        if answer.record:
+            self.writer.add(answer.record)
 
     def may_lack_results(self) -> bool:
         """Report whether the agent may have stored a result that was not confirmed, as after a lost connection."""

@@ -42,22 +42,24 @@ class FileSync:
             for item, inline in self._agent.inputs() if self.folder.cancelled else self._agent.inputs_after_scan():
                 found = self._calls.of_result(item)
                 if found and not self._index.has(found.id) and (data := self._agent.read(item["result"], inline)):
-                    writer.add_or_fail((found._asdict(), data))
+                    writer.add_or_fail((found._asdict() if found.time else found.taken_by(found.key), data))
         self._index.refresh()
 
     def plan_redo(self, keys: list[str] | None) -> Callable[[], None]:
         """Return a function that cancels each answer that these inputs have had or could take. None stands for all."""
         try:
             takes_all = keys is None and self._agent.awaits_earlier_steps()
-            doomed = set(self._answers_for(self._agent.chosen_inputs(keys), takes_all))
+            doomed = set(self._answers_for(self._agent.chosen_inputs(keys), keys, takes_all))
         except ConflictError as e:
             if keys is not None or e.field != "checkpoint_dir":
                 raise
-            doomed = set(self._answers_for(self._agent.inputs(), True))  # an older agent cannot list all inputs
+            doomed = set(self._answers_for(self._agent.inputs(), None, True))  # an older agent cannot list all inputs
         return functools.partial(self.folder.cancel, doomed)
 
-    def _answers_for(self, inputs: Iterator[tuple[Message, bytes]], takes_all: bool) -> Iterator[str]:
-        matching, own = set[str](), set[str]()
+    def _answers_for(
+        self, inputs: Iterator[tuple[Message, bytes]], keys: list[str] | None, takes_all: bool
+    ) -> Iterator[str]:
+        matching, own = set[str](), set(map(self._calls.relative, keys or ()))  # an outdated input is not listed
         for item, _ in inputs:
             own.add(self._calls.relative(item["key"]))
             matching.update(self._calls.call(item, used) for used in self._index.uses)

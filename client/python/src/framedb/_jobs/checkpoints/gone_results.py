@@ -6,6 +6,7 @@ No agent stores them, because nobody can confirm their inputs.
 from __future__ import annotations
 
 import contextlib
+import logging
 from collections.abc import Generator, Iterator
 from urllib.parse import quote
 
@@ -13,7 +14,7 @@ from ..readers.result_rows import Result
 from ..rows import Rows
 from ..wire import Message
 from .block_index import BlockIndex
-from .checkpoint import Checkpoint
+from .checkpoint import Checkpoint, recency
 from .checkpoint_dir import CheckpointDir
 from .layouts import is_layout, newest_results
 from .segments import ANSWERS, PIECE
@@ -28,13 +29,15 @@ class GoneResults:
     def __init__(self, directory: CheckpointDir, selection: Message, bucket: str, folder: str, prefix: str) -> None:
         self._directory, self._selection = directory, selection
         self._bucket, self._folder, self._shown = bucket, folder, folder.removeprefix(prefix)
+        self._unfinished: set[str] = set()  # the keys without a layout, whose result an agent may still have
 
     def merge(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
         """Add to an agent's results. The directory decides for its keys, since the agent's may be old or cancelled."""
         with contextlib.closing(results), explaining():
             folder = VersionFolder(self._directory.root, self._directory.job, self._directory.agent.version())
             keys, found = self._of_parts(folder) if self._directory.kind else self._of_files(folder)
-            own = ((self._bucket, self._shown + key, form, b"".join(data.pieces(PIECE))) for key, form, data in found)
+            missing = set(keys)
+            own = self._as_results(found, missing)
             waiting = next(own, None)
 
             while True:
@@ -43,27 +46,40 @@ class GoneResults:
                 except StopIteration as end:
                     yield from [waiting] if waiting else []
                     yield from own
+                    self._warn_of(missing)
                     return dict(end.value)
 
                 while waiting and waiting[1] < result[1]:
                     yield waiting
                     waiting = next(own, None)
-                if result[1].removeprefix(self._shown) not in keys:
+                key = result[1].removeprefix(self._shown)
+                if key not in keys or key in self._unfinished:
+                    missing.discard(key)
                     yield result
+
+    def _as_results(self, found: Iterator[tuple[str, str, Rows]], missing: set[str]) -> Iterator[Result]:
+        for key, form, data in found:
+            missing.discard(key)
+            yield self._bucket, self._shown + key, form, b"".join(data.pieces(PIECE))
+
+    def _warn_of(self, missing: set[str]) -> None:
+        if missing:
+            note = "job %s: files that are gone are left out (%d): their answers are unfinished, cancelled or damaged"
+            logging.getLogger("framedb").warning(note, self._directory.job, len(missing))
 
     def _of_parts(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
         index, is_present = BlockIndex(folder), self._directory.agent.presence()
-        layouts = (found.block for found in index.all_blocks() if is_layout(found.block))
+        known = {found.block.key for found in index.all_blocks()}
 
-        keys = self._select(sorted({layout.key for layout in layouts if not is_present(layout.key)}))
+        keys = self._select(sorted(key for key in known if not is_present(key)))
+        self._unfinished = keys - {found.block.key for found in index.all_blocks() if is_layout(found.block)}
         return keys, newest_results(index, keys.__contains__)
 
     def _of_files(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
         is_present, newest = self._directory.agent.presence(), dict[str, tuple[int, str]]()
         for _, record in folder.records(ANSWERS):
             if (found := Checkpoint.of(record.head)) and not is_present(found.key):
-                taken = record.head.get("taken")
-                this = (taken if isinstance(taken, int) else found.time), found.call
+                this = recency(record.head)
                 newest[found.key] = max(this, newest.get(found.key, this))
 
         def read() -> Iterator[tuple[str, str, Rows]]:

@@ -55,10 +55,11 @@ class Group:
         self._sizes = {found.block.block: found.size for found in self._found}
         self._has_copies = any(found.block.copies for found in self._found)
         self._cancelled = HashTable("B")  # by the digests of the lines that `lines` has left out
+        self._first_cancellations = index.cancellations  # a label must not name those that came after `lines`
 
     def cancellations(self) -> str:
         """Return a text that changes whenever one of the group's answers is cancelled, or "" if none is."""
-        cancellations = self._index.cancellations
+        cancellations = self._first_cancellations
         return cancellations.state if self._has_copies else cancellations.state_of(self.name)
 
     def label(self, answers: int) -> Label:

@@ -62,6 +62,7 @@ class PartCheckpoints:
             is_first = not self._opened.set(bytes.fromhex(name_of(item["bucket"], key)), 1)
 
         with explaining():
+            self.index.refresh_cancellations()
             if not is_first:  # as after a lost connection, when the agent may lack what this run has written
                 self.writer.flush()
                 self.index.refresh()

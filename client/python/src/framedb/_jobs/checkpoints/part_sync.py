@@ -130,7 +130,8 @@ class PartSync:
         return functools.partial(cancellations.write, cancellations.collect(self._answers_for(keys)))
 
     def _answers_for(self, keys: list[str] | None) -> Iterator[Line]:
-        own, spares = set[str](), None if self._frames else self._find_spares()
+        own = set(map(self._calls.relative, keys or ()))  # an outdated input is not listed
+        spares = None if self._frames else self._find_spares()
         for item, _ in self._agent.chosen_inputs(keys):
             own.add(self._calls.relative(item["key"]))
             if spares:

@@ -9,8 +9,12 @@ from ..._errors import ConflictError, NotFoundError, PermissionDeniedError
 from ..run import Run
 from ..wire import Message
 from ..workers.restore_loop import work_without_calls
+from .blocks import Block
+from .checkpoint import Checkpoint
 from .checkpoint_dir import CheckpointDir
+from .layouts import is_layout
 from .segments import ANSWERS
+from .spare_answers import group_of_table
 from .version_folder import VersionFolder, explaining, saved_versions
 
 _log = logging.getLogger("framedb")
@@ -53,13 +57,14 @@ class Restorer:
                     keys.add(str(record.head["key"]))
                 if len(keys) > self.done_after_trial:
                     return False
-        return True
+        return bool(self.directory.agent.request("GET", "").get("done", 0) >= len(keys))  # not so after a `redo`
 
     def _complete(self, version: str) -> None:
         """Add to the results that exist, which an older agent or a reader's token still gives."""
         try:
+            self._check_kind(version)
             self._work(version)
-        except (ConflictError, PermissionDeniedError) as e:
+        except (ConflictError, NotFoundError, PermissionDeniedError) as e:
             _log.warning("job %s restores nothing from its checkpoints: %s", self.directory.job, e)
 
     def _create(self, saved: list[str], missing_inputs: bool) -> None:
@@ -67,6 +72,7 @@ class Restorer:
             return
 
         version = self._choose(saved)
+        self._check_kind(version)
         if self._work(version) or missing_inputs:
             return
 
@@ -77,6 +83,19 @@ class Restorer:
             remedy = "run the job, give its rows, fps and size, or give missing_inputs=True for files that are gone"
             message = f"no checkpoint of job {self.directory.job} fits its inputs"
             raise NotFoundError(message, field="name", remedy=remedy)
+
+    def _check_kind(self, version: str) -> None:
+        """Refuse a handle for files, rows or frames if all checkpoints are for another of these."""
+        own, other = self.directory.agent.noun, ""
+        with explaining():
+            for _, record in VersionFolder(self.directory.root, self.directory.job, version).records(ANSWERS):
+                if (noun := _noun_of(record.head)) == own:
+                    return
+                other = noun or other
+
+        if other:
+            message = f"no checkpoint of job {self.directory.job} is for {own}s, but some are for {other}s"
+            raise NotFoundError(message, field="name", remedy="give the same rows= and fps= as for its run")
 
     def _choose(self, saved: list[str]) -> str:
         message = f"job {self.directory.job} has not run here, and its checkpoints have the versions {saved!r:.1000}"
@@ -95,6 +114,13 @@ class Restorer:
 
         run = Run(agent.client, target, directory.job, hello, _no_call, self.prefix, kind=directory.kind)
         return work_without_calls(run, lambda: directory.open(version, None))
+
+
+def _noun_of(head: Message) -> str:
+    """Return what a record has answers for, or "" if it has none."""
+    if (block := Block.of(head)) and not is_layout(block):
+        return "row" if block.group == group_of_table(block.key) else "frame"
+    return "file" if Checkpoint.of(head) else ""
 
 
 def _no_call(_: object) -> None:

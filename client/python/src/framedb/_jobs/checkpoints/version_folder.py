@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import logging
 import threading
+import time
 from array import array
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -14,7 +15,7 @@ from urllib.parse import quote, unquote
 from ..._errors import Error
 from ..rows import Rows
 from ..wire import Message
-from .checkpoint import Checkpoint
+from .checkpoint import Checkpoint, recency
 from .hash_list import HashList
 from .saved_lines import hash_of
 from .segments import (
@@ -32,6 +33,7 @@ from .segments import (
 _log = logging.getLogger("framedb")
 
 _GONE = -1  # in place of a segment's size
+_LOOK_INTERVAL = 10  # seconds between two listings of a folder whose time stays the same, as on some drives
 
 
 def unusable(error: OSError) -> Error:
@@ -50,10 +52,18 @@ def explaining() -> Iterator[None]:
         raise unusable(e) from e
 
 
+def version_folders(root: str, job: str) -> list[Path]:
+    """List them. Raises OSError, which `glob` would take for an empty directory."""
+    try:
+        return [one for one in Path(root, job).iterdir() if one.name.startswith("version-") and one.is_dir()]
+    except FileNotFoundError:
+        return []
+
+
 def saved_versions(root: str, job: str) -> list[str]:
     """Return the versions of a job that have checkpoints."""
     with explaining():
-        folders = [folder for folder in Path(root, job).glob("version-*") if folder.is_dir()]
+        folders = version_folders(root, job)
         return sorted(unquote(one.name.removeprefix("version-")) for one in folders if list_segments(one, ANSWERS))
 
 
@@ -63,7 +73,28 @@ class VersionFolder:
     def __init__(self, root: str, job: str, version: str) -> None:
         self.path = Path(root, job, "version-" + quote(version, safe=""))
         self._damaged: set[Path] = set()
-        self.cancelled = {str(one.head["cancel"]) for _, one in self.records(CANCELLED) if "cancel" in one.head}
+        self.cancelled: set[str] = set()
+        self._seen_cancellations: dict[Path, int] = {}
+        self._last_look: tuple[int, float] | None = None
+        self._read_cancellations()
+
+    def _read_cancellations(self) -> bool:
+        has_news = False
+        for _, record in self.records(CANCELLED, self._seen_cancellations):
+            has_news = True
+            if "cancel" in record.head:
+                self.cancelled.add(str(record.head["cancel"]))
+        return has_news
+
+    def refresh_cancellations(self) -> bool:
+        """Report whether there are new ones, as after a `redo` during a run. It usually costs one `stat`."""
+        try:
+            look = self.path.stat().st_mtime_ns, time.monotonic() // _LOOK_INTERVAL
+        except OSError:  # the writer pauses the run
+            return False
+
+        is_due, self._last_look = look != self._last_look, look
+        return is_due and self._read_cancellations()
 
     def prepare(self) -> None:
         """Create the folder, and make sure that it can be written."""
@@ -176,7 +207,7 @@ class Index:
         self._offsets.append(offset)
         self._ids.append(bytes.fromhex(checkpoint.id))
         self._by_call.append(call if is_oldest else b"")
-        self._by_key.append(_own(checkpoint.call, checkpoint.key))
+        self._by_key.append(_hash_key(checkpoint.key))
 
     def has(self, answer_id: str) -> bool:
         return self._ids.last(bytes.fromhex(answer_id)) >= 0
@@ -184,6 +215,9 @@ class Index:
     def find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         """Return a verified answer for one of the calls. The key's own wins, then the oldest, then the lowest ID."""
         with self._lock:
+            if self.folder.refresh_cancellations():
+                self._reload()
+
             while True:
                 try:
                     return self._find(calls, key)
@@ -192,7 +226,8 @@ class Index:
 
     def _find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         candidates = []
-        for number in {number for call in calls for number in self._numbers(call, key)}:
+        oldest = (self._by_call.last(bytes.fromhex(call)) for call in calls)
+        for number in {*oldest, *self._by_key.find(_hash_key(key))}:
             if (found := self._read(number)) and found.call in calls:
                 candidates.append((found.key != key, found.time, found.id, number))
 
@@ -203,15 +238,18 @@ class Index:
                 return found, data
         return None
 
-    def _numbers(self, call: str, key: str) -> Iterator[int]:
-        yield self._by_call.last(bytes.fromhex(call))
-        yield from self._by_key.find(_own(call, key))
+    def is_newest(self, checkpoint: Checkpoint) -> bool:
+        """Report whether its key has had no other content since. When in doubt, it has."""
+        with self._lock, contextlib.suppress(FileNotFoundError):
+            numbers = list(self._by_key.find(_hash_key(checkpoint.key)))
+            return len(numbers) < 2 or max(recency(self._read_head(one)) for one in numbers)[1] == checkpoint.call
+        return False
 
     def _read(self, number: int, data: Rows | None = None) -> Checkpoint | None:
         """Return None for a negative number, and for a damaged record. Raises OSError."""
-        if number < 0:
-            return None
+        return Checkpoint.of(self._read_head(number, data)) if number >= 0 else None
 
+    def _read_head(self, number: int, data: Rows | None = None) -> Message:
         path = self._paths[self._segments[number]]
         try:
             with path.open("rb") as file:
@@ -222,9 +260,9 @@ class Index:
                         data.add(piece)
         except DamageError:
             self.folder.warn_of_damage(path)
-            return None
-        return Checkpoint.of(record.head)
+            return {}
+        return record.head
 
 
-def _own(call: str, key: str) -> bytes:
-    return hash_of(ascii((call, key)).encode())
+def _hash_key(key: str) -> bytes:
+    return hash_of(ascii(key).encode())
