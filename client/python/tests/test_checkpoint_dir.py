@@ -19,7 +19,7 @@ from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
-from framedb._jobs.checkpoints import segments, writer
+from framedb._jobs.checkpoints import file_checkpoints, segments, writer
 
 SEED, ROUNDS = (int(os.environ.get(f"FRAMEDB_TEST_{name}", "1")) for name in ("SEED", "ROUNDS"))
 
@@ -76,6 +76,7 @@ def test_checkpoints_restore_each_form_of_result(folder: Folder, job: framedb.Jo
         (text, 0, 0),
         (lambda item: item.source.name, 1, 0),
         (lambda item: item.path, 1, 0),
+        (lambda item: item.open().read(), 1, 0),
         (repr, 1, 0),
         (lambda item: dict(item.meta), 0, 1),
         (pickle.dumps, 1, 1),
@@ -102,6 +103,45 @@ def test_checkpoints_of_a_chain_depend_on_the_source(db: framedb.FrameDB, folder
             calls_of(job, lambda _: "take ") == calls_of(step, lambda item: item.value() + item.source.text()) == calls
         )
         assert [value for _, value in step.results()] == ["take " + dose]
+
+
+@pytest.mark.parametrize(
+    ("attribute", "name", "options"),
+    [("name", "b", {}), ("meta", "a", {"meta": {"language": "fr"}}), ("content_type", "a", {"content_type": "text/x"})],
+)
+def test_checkpoint_of_a_later_step_depends_on_what_it_has_used_of_its_source(
+    db: framedb.FrameDB, folder: Folder, job: framedb.Job, attribute: str, name: str, options: Any
+) -> None:
+    def run() -> tuple[int, int]:
+        return calls_of(job), calls_of(step, lambda item: getattr(item.source, attribute))
+
+    step = db.job(job, f"{folder.name}-next")
+    folder.put({"a": b"same"})
+    run()
+
+    forget(step, job)
+    folder.objects.put(f"{folder.name}/{name}", b"same", **options)
+    assert run() == (0, 1)
+
+
+def test_imported_checkpoint_depends_on_its_source(db: framedb.FrameDB, folder: Folder, job: framedb.Job) -> None:
+    for first, dose in (folder.job, "50 mg"), (job, "50 mg"), (job, "5 mg"):
+        step = db.job(first, f"{folder.name}-next")
+        folder.put({"a": dose.encode()})
+        first.run(lambda _: "take")
+        step.run(lambda item: item.source.text())
+        assert [value for _, value in step.results()] == [dose]
+
+
+def test_run_saves_a_result_whose_confirmation_was_lost(
+    folder: Folder, job: framedb.Job, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(file_checkpoints.FileCheckpoints, "confirm", lambda *_: None)
+    folder.fill(1)
+    job.run(text)
+
+    forget(job)
+    assert calls_of(job) == 0
 
 
 def test_checkpoints_take_the_results_of_an_existing_job(folder: Folder, job: framedb.Job, root: Path) -> None:

@@ -139,6 +139,28 @@ def test_imported_row_depends_on_its_key_unless_it_denies_that(project: Project,
     assert project.run() == answers
 
 
+def test_import_takes_no_saved_row_of_another_version(project: Project) -> None:
+    project.tables(a="xy")
+    project.run(checkpoint_dir=None)
+    project.job(checkpoint_dir=None, version="2").run(project.ask, limit=1)
+    assert project.run(version="2") == [3, 4]
+
+
+def test_import_takes_no_saved_frame_of_a_replaced_video(project: Project, video: bytes, tmp_path: Path) -> None:
+    project.options |= {"rows": False, "fps": 0}
+    project.put({"a.mp4": video})
+    project.run(checkpoint_dir=None)
+
+    project.folder.put({"a.mp4": make(tmp_path / "other.mp4", frames=4).read_bytes()})
+    assert project.run() == [5, 6, 7]
+
+
+def test_frame_checkpoint_depends_on_the_rate(project: Project, video: bytes) -> None:
+    project.options |= {"rows": False, "fps": 0}
+    project.put({"a.mp4": video})
+    assert (project.run(), project.run_elsewhere(fps=100)) == ([2, 3], [5, 6])
+
+
 def test_rows_take_the_answers_of_absent_tables_each_once(project: Project) -> None:
     project.tables(a="xyxx")
     assert project.run() == [1, 2, 3, 4]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 import shutil
 import threading
 from collections.abc import Callable
@@ -118,6 +119,35 @@ def test_reader_of_missing_inputs_takes_a_content_that_was_restored_or_imported(
 
     folder.objects.delete(f"{folder.name}/a")
     assert values(handle(), missing_inputs=True) == [last]
+
+
+def test_reader_of_missing_inputs_gives_the_result_of_a_table_that_only_the_agent_has_finished(
+    db: framedb.FrameDB, agent: Agent, folder: Folder, handle: Handle, tmp_path: Path
+) -> None:
+    table = tmp_path / "tables" / "a.csv"
+    table.parent.mkdir()
+    table.write_text("n\n1\n2\n")
+    os.utime(table, (1e9, 1e9))  # a scan waits for a new file
+    db.create_link(folder.path, table.parent.resolve())
+    handle(rows=True).run(dict, limit=1)
+    handle(rows=True, checkpoint_dir=None).run(dict)
+
+    agent.run("bucket", "unlink", folder.path)
+    assert handle(rows=True).table(missing_inputs=True).num_rows == 2
+
+
+def test_reader_restores_a_copy_from_a_read_only_directory(
+    folder: Folder, handle: Handle, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def refuse(_: int) -> None:
+        raise PermissionError
+
+    folder.put({"a": b"same"})
+    handle().run(text)
+    folder.put({"copy": b"same"})
+
+    monkeypatch.setattr(os, "fsync", refuse)
+    assert values(handle()) == ["same", "same"]
 
 
 def test_reader_waits_for_no_worker(folder: Folder, handle: Handle) -> None:

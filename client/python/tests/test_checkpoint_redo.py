@@ -77,8 +77,16 @@ def test_redo_reaches_a_worker_that_follows(handle: Handle, inputs: Numbered, ro
     assert inputs.answers() == [7, 7]
 
 
+def test_redo_with_an_unknown_key_cancels_nothing(handle: Handle) -> None:
+    handle().run(answer)
+    with pytest.raises(framedb.NotFoundError):
+        handle().redo([*keys_of(handle()), "unknown"])
+    assert calls_of(handle(), answer) == 0
+
+
+@pytest.mark.parametrize("count", [1, 2])
 def test_redo_of_a_later_step_cancels_the_answer_for_an_outdated_input(
-    db: framedb.FrameDB, handle: Handle, inputs: Numbered
+    db: framedb.FrameDB, handle: Handle, inputs: Numbered, count: int
 ) -> None:
     step = db.job(handle(), f"{inputs.folder.name}-next", rows=inputs.kind == "rows")
     handle().run(answer)
@@ -87,10 +95,10 @@ def test_redo_of_a_later_step_cancels_the_answer_for_an_outdated_input(
     first, key = keys_of(handle())[0], keys_of(step)[0]
     original = inputs.folder.objects.get(first)
     inputs.folder.objects.put(first, b"edited")
-    assert step.redo(key) == 1
+    assert (step.redo(key) if count == 1 else step.redo(all=True)) == count
 
     inputs.folder.objects.put(first, original)
-    assert calls_of(step, bool) == 1
+    assert calls_of(step, bool) == count
 
 
 def test_remove_frees_a_full_directory(handle: Handle, root: Path, monkeypatch: pytest.MonkeyPatch) -> None:

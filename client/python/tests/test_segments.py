@@ -125,6 +125,24 @@ def test_index_does_not_take_a_vanished_directory_for_empty(version: VersionFold
             look_up()
 
 
+def test_index_prefers_the_own_answer_then_the_oldest_then_the_lowest_id(version: VersionFolder) -> None:
+    saved = [("3", 1, "a"), ("2", 1, "b"), ("4", 1, "c"), ("1", 2, "own")]
+    heads = (Checkpoint(digit * 32, name_of(0), "", time, key, "f:1", "")._asdict() for digit, time, key in saved)
+    write_segment(version.path, ANSWERS, map(NewRecord, heads))
+
+    assert [Index(version).find({name_of(0)}, key)[0].key for key in ("own", "new")] == ["own", "b"]
+
+
+def test_cancellation_of_a_file_outlasts_any_damaged_byte(version: VersionFolder, tmp_path: Path) -> None:
+    version.cancel([name_of(0)])
+    (path,) = list_segments(version.path, CANCELLED)
+    whole = path.read_bytes()
+
+    for at in range(len(whole)):
+        path.write_bytes(whole[:at] + bytes([whole[at] ^ 0x80]) + whole[at + 1 :])
+        assert VersionFolder(str(tmp_path), "job", "1").cancelled == {name_of(0)}
+
+
 def test_cancellation_of_rows_outlasts_any_damaged_byte(version: VersionFolder) -> None:
     with Writer(version.path, None) as writer:
         write_each(writer, version, 1)
