@@ -147,3 +147,18 @@ def test_input_is_refused_where_the_numbers_are_not_the_first_tables(db: framedb
         print(row.input)
     with pytest.raises(framedb.ConflictError, match="only in the job's process"):
         print(pickle.loads(pickle.dumps(row)).input)
+
+
+def test_older_client_gets_no_split_rows(
+    db: framedb.FrameDB, folder: Folder, job: framedb.RowJob, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    put(folder, ["a b"])
+    older = after(db, job)
+    for handle in job, older:
+        monkeypatch.setattr(handle, "_hello", (handle._hello() | {"split_rows": False}).copy)
+    job.run(words)
+
+    with pytest.raises(framedb.ConflictError, match="too old to read them"):
+        older.run(dict)
+    assert calls_of(after(db, job)) == ["a", "b"]
+    assert db.job(job, f"{job.name}-whole").run(framedb.JobItem.value).done == 1

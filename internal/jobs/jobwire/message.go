@@ -152,6 +152,8 @@ type Hello struct {
 	KeepMS int64 `json:"keep_ms,omitempty"`
 	// Rows says that the worker calls its function for the rows of each object. It implies Parts.
 	Rows bool `json:"rows,omitempty"`
+	// SplitRows says that a worker on rows can read those that an earlier step's generator has split.
+	SplitRows bool `json:"split_rows,omitempty"`
 	// RowOptions stands for how the worker reads its tables. A result counts only for the same text.
 	RowOptions string `json:"row_options,omitempty"`
 	// Parts says that the worker can save and resume the parts of an object. An item says whether it may.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/jobs/forms"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
@@ -77,6 +78,11 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 	if len(items) == 0 {
 		return
 	}
+	if slices.ContainsFunc(items, se.wouldMisread) {
+		se.fail(wire.InField("rows", wire.Errorf(wire.CodeConflict,
+			"an earlier step has split its rows with a generator, and this client is too old to read them: upgrade it")))
+		return
+	}
 
 	items, parts := se.findParts(se.dropFinished(items))
 	data := se.readInline(items)
@@ -100,6 +106,11 @@ func (se *session) writeItems(w *bufio.Writer, items []*lease) {
 		se.announceContent(item, l, bytes)
 		jobwire.Write(w, &jobwire.Message{Op: jobwire.OpItem, ID: l.id, Item: item, Data: bytes, More: i+1 < len(items)})
 	}
+}
+
+// wouldMisread reports whether the worker would take an earlier step's answers for a plain table.
+func (se *session) wouldMisread(l *lease) bool {
+	return l.task.ContentType == forms.Parts && se.hello.Rows && !se.hello.SplitRows
 }
 
 // ItemOf describes an object as a worker gets it.

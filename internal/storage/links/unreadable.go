@@ -147,9 +147,9 @@ func (p *neighborProbe) visit(f file) error {
 
 func (p *neighborProbe) leaveOut(string, wire.LeftOutReason) {}
 
-// keep gets a name that cannot even be examined.
 func (p *neighborProbe) files() glob.Pattern { return "" }
 
+// keep gets a name that cannot even be examined.
 func (p *neighborProbe) keep(name string) { p.try(name) }
 
 func readFirstByte(ctx context.Context, t tree, name string) error {

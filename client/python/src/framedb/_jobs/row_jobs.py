@@ -119,7 +119,7 @@ class RowJob(Job):
         return RowParts(self.name, self._selected_fields, self._row_options)
 
     def _hello(self) -> Message:
-        return {**super()._hello(), "rows": True, "row_options": self._row_options.text()}
+        return {**super()._hello(), "rows": True, "split_rows": True, "row_options": self._row_options.text()}
 
 
 def _names(given: Any) -> tuple[str, ...]:
