@@ -137,4 +137,4 @@ def test_option_costs_only_the_rows_that_it_changes(
     job = db.job(folder.path, folder.name, rows={"quoting": False})
     assert calls_of(job) == 2 * ['"open', "plain", 'nail of 5"']
     assert (answers(job), caplog.text.count(OPTIONS)) == (2 * [row["prompt"] for row in UNMERGED], 1)
-    assert job.table(inputs=True)["id"].to_pylist() == [*"1234", None, *"1234"]  # the second header has a number
+    assert job.table(inputs=True)["id"].to_pylist() == [*"1234", "id", *"1234"]  # the second header has a number

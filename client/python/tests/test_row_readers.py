@@ -23,12 +23,13 @@ from agents import eventually
 from jobs import Folder
 from numbered import Numbered, answer, number
 from test_kept_answers import Table, pruned, table  # noqa: F401
+from test_row_jobs import short_pauses  # noqa: F401
 
 import framedb
 from framedb._encoding import forms
 from framedb._jobs import bar
 from framedb._jobs.checkpoints import part_answers
-from framedb._jobs.inputs import table_shape
+from framedb._jobs.inputs import records, row_parts, table_shape
 from framedb._jobs.inputs.row_options import NO_OPTIONS
 from framedb._jobs.workers import part_counter
 
@@ -63,6 +64,41 @@ def test_inputs_give_every_row_in_its_order(table: Table, folder: Folder) -> Non
     assert errors == ["", "", "ValueError: ba", "it has 3 cells", "", "it is not JSON", ""]
     assert [(f.key[-5:], f.row) for f in job.failures()] == [("a.csv", 2), ("a.csv", 3), ("/b.md", None)]
     assert job.table(["upper", "id"], inputs=True).column_names == ["key", "upper", "id"]
+
+
+@with_fields
+def test_inputs_keep_the_records_that_get_no_call(table: Table, folder: Folder, fields: str | None) -> None:
+    job = table.job(fields=fields)
+    folder.put({"a.csv": b"id,text\n1,a\nid,text\n2,b\n,\n", "b.csv": b"id,text\n3,c\n,\n"})
+    job.run(upper)
+
+    assert column(job, "text") == ["a", "text", "b", None, "c", None]
+    assert column(job, "upper") == ["A", None, "B", None, "C", None]
+
+
+@pytest.mark.parametrize("last", [b"d", b"bad"])
+def test_numbers_of_format_9_name_no_other_row(table: Table, folder: Folder, last: bytes) -> None:
+    def read_without_gaps(*arguments: Any) -> Any:
+        return enumerate(record for _, record in records.read_records(*arguments))
+
+    def judged() -> list[str]:
+        step.run(lambda row: row["upper"] + row.input["text"], errors="warn")
+        return step.table(partial=True)["value"].to_pylist()
+
+    job, key, text = table.job(), f"{folder.name}/a.csv", b"id,text\n1,a\n,\n2,b\n3,c\n4,%s\n" % last
+    step = table.db.job(job, f"{job.name}-judge", rows=True)
+    folder.put({"a.csv": text})
+    with pytest.MonkeyPatch.context() as older:
+        older.setattr(row_parts, "read_records", read_without_gaps)
+        job.run(upper, errors="warn")
+
+    assert judged() == ["Aa"]
+    with pytest.raises(framedb.ConflictError, match="append a blank line"):
+        job.redo([(key, 2)])
+
+    folder.put({"a.csv": text + b"\n"})
+    job.run(lambda row: 1 / 0, errors="warn")
+    assert (judged()[:3], job.redo([(key, 2)])) == (["Aa", "Bb", "Cc"], 1)
 
 
 def test_inputs_keep_their_names_and_get_the_guard(table: Table, folder: Folder, tmp_path: Path) -> None:

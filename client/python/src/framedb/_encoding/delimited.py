@@ -21,6 +21,7 @@ from .lines import (
     Lines,
     MalformedError,
     Record,
+    SkippedRecord,
     has_undecoded_bytes,
 )
 
@@ -165,6 +166,7 @@ class DelimitedReader:
             header = self._read_header(layout)
             names = self._names_of(header)
         is_spaced = len(header) > 1 and all(cell.startswith(" ") for cell in header[1:])  # as in "a, b, c"
+        repeated_header = SkippedRecord({name: name for name in names if name})
 
         while names:
             try:
@@ -172,7 +174,7 @@ class DelimitedReader:
                 if not cells:
                     return
                 if cells == [""] or (cells == header and len(header) > 1):  # the latter if files were joined
-                    yield SKIPPED_RECORD
+                    yield SKIPPED_RECORD if cells == [""] else repeated_header
                     continue
                 if is_spaced:
                     cells[1:] = [cell.removeprefix(" ") for cell in cells[1:]]

@@ -37,8 +37,11 @@ class Record(NamedTuple):
     fault: str = ""
 
 
-SKIPPED_RECORD = Record(None)
-"""Takes a number and gets no call, so that the later rows have the numbers that pandas gives them."""
+class SkippedRecord(Record):
+    """Takes a number and gets no call, so that the later rows have the numbers that pandas gives them."""
+
+
+SKIPPED_RECORD = SkippedRecord(None)
 
 
 class MalformedError(Exception):

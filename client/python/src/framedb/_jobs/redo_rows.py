@@ -6,6 +6,7 @@ import json
 from collections.abc import Callable, Iterator
 
 from .._errors import InvalidArgumentError, NotFoundError
+from .inputs.numbering import Numbering
 from .inputs.parts import PartKind
 from .places import split_place
 from .readers.reading import Reading
@@ -55,9 +56,11 @@ class RowRedo:
         return found
 
     def _hashes(self, listed: ListedInput, wanted: set[int], unseen: set[int]) -> Iterator[str]:
+        numbering = Numbering(listed.item, [listed.result["key"]] if listed.result["checksum"] else [])
         try:
             for part, line, _ in outcomes(listed, self._kind):
                 number = split_place(part.place)[0]
+                numbering.check(number)
                 unseen.discard(number)
                 if line and number in wanted:
                     yield json.loads(line)["hash"]

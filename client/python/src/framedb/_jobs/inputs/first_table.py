@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
 import pickle
@@ -21,6 +22,7 @@ from ..checkpoints.saved_lines import hash_of
 from ..item import JobItem
 from ..places import split_place
 from ..rows import Rows
+from .numbering import Numbering
 from .records import read_records
 from .row_options import RowOptions
 
@@ -35,13 +37,21 @@ class Chain:
         self._checked: set[tuple[str, ...]] = set()
 
     def read(self, item: JobItem) -> Generator[tuple[int, Record], None, None]:
-        """Return the rows of an item's source. Raises ConflictError if the item's numbers may refer to other rows."""
+        """Yield the rows of an item's source. Raises ConflictError if the item's numbers may refer to other rows."""
         source, steps = item.source, earlier_steps(item._prefix + item.key)
         if steps not in self._checked:
             with item._reading():
                 self._check(Objects(item._client, item.bucket), steps)
             self._checked.add(steps)
-        return read_records(source, lambda _: None, self._options)  # the first step has warned
+
+        results = [f"results/{steps[-1]}{suffix}/{source._stored_key}" for suffix in (".partial", "")]
+        numbering = Numbering(item, results)
+        records = read_records(source, lambda _: None, self._options)  # the first step has warned
+
+        with contextlib.closing(records):
+            for number, record in records:
+                numbering.check(number)
+                yield number, record
 
     def _check(self, objects: Objects, steps: tuple[str, ...]) -> None:
         definitions = {name: json.loads(objects.get(f"results/{name}.json")) for name in (*steps, self.job) if name}

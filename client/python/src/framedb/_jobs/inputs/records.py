@@ -18,7 +18,7 @@ from ..._encoding.delimited import DelimitedReader
 from ..._encoding.dialect import Dialect
 from ..._encoding.json_array import read_json_array
 from ..._encoding.jsonl import read_jsonl
-from ..._encoding.lines import MAX_ROW, SKIPPED_RECORD, TOO_LARGE, Lines, Record, read_plain_lines
+from ..._encoding.lines import MAX_ROW, TOO_LARGE, Lines, Record, SkippedRecord, read_plain_lines
 from ..._encoding.placeholders import refuse_placeholder
 from ..._encoding.sheet import read_sheet
 from ..._errors import InvalidArgumentError
@@ -37,7 +37,10 @@ _MAX_UNPACKED = 4 * MAX_ROW  # bytes that the dictionaries of Parquet may add to
 
 
 def read_records(
-    item: JobItem, warn: Callable[[str], None], options: RowOptions = NO_OPTIONS
+    item: JobItem,
+    warn: Callable[[str], None],
+    options: RowOptions = NO_OPTIONS,
+    note_skipped: Callable[[int, Record], None] | None = None,
 ) -> Generator[tuple[int, Record], None, None]:
     """Yield the place and the record of each row. Raises Error where the rest of the object cannot be read."""
     form = forms.form_of(item.content_type)
@@ -51,8 +54,11 @@ def read_records(
             elif form in _VALUES and "job-input" in item.meta:
                 yield from enumerate(_of_result(item.value()))
             else:
-                records = enumerate(_of_file(item, file, warn, options))
-                yield from ((number, record) for number, record in records if record is not SKIPPED_RECORD)
+                for number, record in enumerate(_of_file(item, file, warn, options)):
+                    if type(record) is not SkippedRecord:
+                        yield number, record
+                    elif note_skipped:
+                        note_skipped(number, record)
         except InvalidArgumentError:
             raise
         except ValueError as e:

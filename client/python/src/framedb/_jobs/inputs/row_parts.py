@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import logging
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from typing import Any
 
 from ..._encoding.answers import Yielded, encode_answer
 from ..._encoding.dialect import without_digits
 from ..._encoding.forms import ANSWERS, OF_ROWS, form_of, split_result
+from ..._encoding.lines import Record
 from ..bar import printable
 from ..chain import earlier_steps
 from ..checkpoints.calls import Calls
@@ -35,6 +36,8 @@ class RowParts:
     def __init__(self, name: str, fields: tuple[str, ...] | None = None, options: RowOptions = NO_OPTIONS) -> None:
         self._name, self._options, self.calls = name, options, Calls(name, fields)
         self.chain = Chain(name, options)
+        self.note_skipped: Callable[[int, Record], None] | None = None
+        """Gets each record that has a number but is no part, in each pass."""
         self._guesses: set[str] = set()  # each is logged for the first file and line only
 
     def options_text(self) -> str:
@@ -52,7 +55,7 @@ class RowParts:
         if form_of(item.content_type) in OF_ROWS and earlier_steps(item._prefix + item.key):
             item._first_table = item._first_table or FirstTable(self.chain)
 
-        for number, (fields, line, fault) in read_records(item, warn, self._options):
+        for number, (fields, line, fault) in read_records(item, warn, self._options, self.note_skipped):
             part = Part(JobRow(item, number, fields or {}, line), number, fault)
             part.row = part.argument._fields
             if self.calls.fields and not fault:

@@ -9,10 +9,10 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
 from ..._encoding.answers import decode_answers
-from ..._encoding.forms import OF_ROWS, form_of
+from ..._encoding.lines import Record
 from ..._errors import Error
 from ..._optional import required
-from ..inputs.parts import PartKind
+from ..inputs.row_parts import RowParts
 from ..inputs.table_shape import declared_types
 from ..places import split_place
 from ..rows import Rows
@@ -29,13 +29,33 @@ _OWN = ("error", "bucket", "key", "row", "part")
 _BATCH = 256 << 10  # bytes of the spool that are in memory together
 
 
+class _Skipped:
+    """The empty records and repeated headers of one file. They get no call, but no row may take their place."""
+
+    def __init__(self, origin: Origin) -> None:
+        self._origin = origin
+        self._headers: dict[int, Row] = {}
+        self._following = self.end = 0
+
+    def note(self, number: int, record: Record) -> None:
+        self.end = max(self.end, number + 1)
+        if record.fields:
+            self._headers[number] = record.fields
+
+    def before(self, place: int) -> Iterator[_Joined]:
+        """Yield those between the previous place and this one."""
+        for number in range(self._following, min(place, self.end)):
+            yield self._headers.pop(number, {}), {}, {**self._origin, "row": number}
+        self._following = place + 1
+
+
 class InputRows(ResultRows):
     """The inputs' columns keep their names. Any row may bring a new one, so all rows wait in a spool first."""
 
     def __init__(
         self,
         inputs: Iterable[ListedInput],
-        kind: PartKind,
+        kind: RowParts,
         job_bucket: str,
         columns: Sequence[str] | None,
         flatten: bool = False,
@@ -97,19 +117,18 @@ class InputRows(ResultRows):
         yield batch
 
     def _of_input(self, listed: ListedInput) -> Iterator[_Joined]:
-        self.has_results, item, following = True, listed.item, 0
+        self.has_results, item = True, listed.item
         origin = {"key": item.key} if item.bucket == self._job_bucket else {"bucket": item.bucket, "key": item.key}
-        is_file = form_of(item.content_type) not in OF_ROWS
+        skipped = _Skipped(origin)
+        self._kind.note_skipped = skipped.note
 
         try:
             for outcome in outcomes(listed, self._kind):
                 if outcome.part.index == 0:
                     self._note_types(declared_types(item))
-                if is_file:  # its empty records get no call, but the rows after them must not move up
-                    for number in range(following, outcome.part.place):
-                        yield {}, {}, {**origin, "row": number}
-                    following = outcome.part.place + 1
+                yield from skipped.before(outcome.part.place)
                 yield from self._of_outcome(origin, outcome)
+            yield from skipped.before(skipped.end)
         except Error as e:
             if not is_unreadable(e, listed):
                 e.message = e.message if repr(item.key) in e.message else f"{item.key!r}: {e.message}"
