@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import pytest
 from agents import Agent
 
@@ -166,6 +167,45 @@ def test_file_cancels_only_its_own_checkpoints(local: framedb.FrameDB, rows: Any
     assert calls(first(".", 2)) == ["b.csv"]
     first(".").retry(version=1)
     assert calls(first(".")) == ["b.csv"]
+
+
+@pytest.mark.parametrize("ending", ["csv", "jsonl", "parquet"])
+def test_export_replaces_an_earlier_export_but_no_other_input(local: framedb.FrameDB, ending: str) -> None:
+    job, name = local.job(".", "size", include=["=*", "out.*"]), f"out.{ending}"
+    write("=monday")
+    job.run(lambda item: item.size)
+    assert job.export(name) == job.export(name) == 1
+
+    Path("=monday").rename("=tuesday")
+    job.run(lambda item: item.size)
+    assert job.export(name) == 2
+
+    for row in {"key": "a.csv"}, {"note": "mine", "key": "=tuesday"}:
+        options = {"orient": "records", "lines": True} if ending == "jsonl" else {"index": False}
+        getattr(pd.DataFrame([row]), f"to_{ending.removesuffix('l')}")(name, **options)
+        with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+            job.export(name)
+
+
+def test_later_step_exports_beside_its_file(local: framedb.FrameDB) -> None:
+    first = local.job("./a.csv", "first", rows=True)
+    step = local.job(first, "next", rows=True)
+    first.run(dict)
+    step.run(dict)
+
+    assert step.export("out.csv") == step.export("out.csv", inputs=True) == step.export("out/") == 1
+    with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+        step.export("a.csv")
+
+
+@pytest.mark.parametrize(("source", "rows"), [("./link.csv", False), (".", True)])
+def test_export_spares_the_target_of_a_symlink(local: framedb.FrameDB, source: str, rows: Any) -> None:
+    Path("link.csv").symlink_to("x/c.csv")
+    job = local.job(source, "first", rows=rows, exclude="x")
+    job.run(lambda _: 1)
+
+    with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+        job.export("x/c.csv")
 
 
 def test_reader_warns_of_a_failed_scan(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:

@@ -6,7 +6,7 @@ import csv
 import io
 import json
 import re
-from collections.abc import Callable
+from collections.abc import Iterable
 from pathlib import Path
 
 from ..._optional import required
@@ -16,13 +16,13 @@ _FIRST_ROWS = 1000  # of Parquet
 _JSON_KEY = re.compile(r'^\{"key":("(?:[^"\\\n]|\\.)*")', re.MULTILINE)
 
 
-def is_earlier_export(file: Path, is_key: Callable[[str], bool]) -> bool:
-    """Report whether a file's first column is `key`, and is empty or names an input of the job."""
+def is_earlier_export(file: Path, keys_of_results: Iterable[str]) -> bool:
+    """Report whether a file's first column is `key`, and is empty or has the key of a result."""
     try:
         keys = _first_keys(file)
     except (OSError, ValueError, csv.Error):
         return False
-    return keys is not None and (not keys or any(map(is_key, keys)))
+    return keys is not None and (not keys or not set(keys).isdisjoint(keys_of_results))
 
 
 def _first_keys(file: Path) -> list[str] | None:

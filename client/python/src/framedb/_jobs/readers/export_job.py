@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlencode
 
-from ..._errors import Error, invalid
+from ..._errors import ConflictError, Error, invalid
 from ..._transport.client import Client
 from ..._transport.client import path as route_of
 from ..chain import first_key
@@ -95,13 +95,14 @@ class JobExport:
             if e.code != "forbidden" and e.field != "inputs":  # a narrow token, or an older agent
                 raise
 
-        if is_input and not (may_be_export and is_earlier_export(file, self._is_key)):
+        if is_input and not (may_be_export and is_earlier_export(file, self._keys_of_results())):
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
 
-    def _is_key(self, text: str) -> bool:
-        if self.directory:
-            return os.path.isfile(f"{self.directory}/{text}")  # noqa: PTH113
-        return "/" in text and first_key(text).startswith(first_key(self.folder))
+    def _keys_of_results(self) -> Iterator[str]:
+        for missing_inputs in False, True:  # an older agent refuses the latter
+            reading = Reading(partial=True, missing_inputs=missing_inputs, warns=False, names_gone=False, scans=False)
+            with contextlib.suppress(ConflictError), contextlib.closing(self.read(reading)) as results:
+                yield from (key for _, key, _, _ in results)
 
     def _remedy(self, file: Path) -> str:
         return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
@@ -114,8 +115,9 @@ class JobExport:
         return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
 
     def _is_behind_symlink(self, file: Path) -> bool:
-        """Report whether an input leads to a file. A job on whole files may have too many inputs for this listing."""
-        inputs = self.list_inputs(Reading.listing("all", scans=False)) if self.has_parts else ()
+        """Report whether an input leads to a file. A directory of whole files may be too large for this listing."""
+        may_list = self.has_parts or "files" in self.selection
+        inputs = self.list_inputs(Reading.listing("all", scans=False)) if may_list else ()
         return os.path.realpath(file) in (os.path.realpath(f"{self.directory}/{one.item.key}") for one in inputs)
 
     def _with_relative_paths(self, results: Iterator[Result]) -> Iterator[tuple[str, str, bytes]]:
@@ -130,8 +132,10 @@ class JobExport:
         return any(map(self._selects, _names_below(self.directory, file)))
 
     def _selects(self, name: str) -> bool:
-        query = urlencode({"counts": "false", "file": os.fsencode(name), **self.selection}, doseq=True)
-        response = self.client.request("GET", f"{self.route}?{query}")
+        query = {"counts": "false", "file": os.fsencode(name), **self.selection}
+        del query["folder"]  # the route may be that of a later step
+
+        response = self.client.request("GET", f"{self.route}?{urlencode(query, doseq=True)}")
         return bool(response.json().get("selects_file")) or not response.headers.get("Framedb-Job-Features")
 
 
