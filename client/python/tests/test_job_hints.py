@@ -16,3 +16,9 @@ def test_job_on_another_url_advises_s3(db: framedb.FrameDB) -> None:
 def test_earlier_steps_count_one_object_in_the_singular(caplog: pytest.LogCaptureFixture) -> None:
     warn_of_earlier_steps("second", {"earlier_left": 1, "earlier_job": "first"}, "framedb job status jobs")
     assert "no result for 1 object (1 left" in caplog.text
+
+
+def test_shard_from_the_environment_is_not_called_out_of_range(db: framedb.FrameDB) -> None:
+    for shard, want in (("0", "2"), "'2' is a str, not an int"), ((2, 2), "2 is out of range"):
+        with pytest.raises(framedb.InvalidArgumentError, match=want):
+            db.job("corpus/docs/", "words").run(len, shard=shard)

@@ -13,6 +13,7 @@ from typing import Any
 import pandas as pd
 import pytest
 from agents import Agent
+from test_checkpoint_dir import forget
 
 import framedb
 from framedb._jobs.sources import join_source, split_source
@@ -57,6 +58,62 @@ def test_source_is_split_at_its_first_wildcard(tmp_path: Path, monkeypatch: pyte
         "./missing.csv": ("./missing.csv", ""),
     }.items():
         assert (split_source(path), join_source(*want)) == (want, path)
+
+
+@pytest.mark.parametrize("source", ["./a.csv", "./*.csv", "."])
+def test_export_of_a_later_step_may_lie_beside_the_inputs(local: framedb.FrameDB, source: str) -> None:
+    first = local.job(source, "first", rows=True, include="a.csv")
+    second = local.job(first, "second", rows=True)
+    first.run(dict)
+    second.run(len)
+
+    assert (second.export("out.jsonl"), second.export("out.jsonl", inputs=True), second.export("out/")) == (1, 1, 1)
+    with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+        second.export("a.csv")
+
+
+def test_export_restores_the_job_before_it_checks_its_target(local: framedb.FrameDB) -> None:
+    job = local.job("./[ab].csv", "first", rows=True, checkpoint_dir="../checkpoints")
+    job.run(len)
+
+    for inputs in True, False:
+        forget(job)
+        assert job.export("out.csv", inputs=inputs) == 2
+
+    forget(job)
+    with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+        job.export("a.csv")
+
+    forget(job)
+    Path("a.csv").unlink()
+    Path("b.csv").unlink()
+    assert job.export("out.csv", missing_inputs=True) == 2
+
+
+def test_status_of_a_new_step_restores_what_the_earlier_step_lacks(local: framedb.FrameDB) -> None:
+    first = local.job("./a.csv", "first", rows=True, checkpoint_dir="../checkpoints")
+    second = local.job(first, "second", rows=True)
+    first.run(dict)
+    second.run(len)
+    forget(second, first)
+
+    local.job("./b.csv", "first", rows=True, checkpoint_dir="../checkpoints").run(dict)
+    assert second.status().done == 1
+
+
+@pytest.mark.parametrize("url", ["s3://lake/out.csv", "gs://lake/masks/"])
+def test_export_refuses_a_url(local: framedb.FrameDB, url: str) -> None:
+    job = local.job("./a.csv", "first")
+    job.run(lambda item: item.size)
+
+    with pytest.raises(framedb.InvalidArgumentError, match=r"path: .* is a URL"):
+        job.export(url)
+    assert job.export(f"./{url}") == 1
+
+
+def test_reader_names_a_checkpoint_dir_without_its_job(local: framedb.FrameDB) -> None:
+    with pytest.raises(framedb.NotFoundError, match=r"/typo' has no checkpoints of this job"):
+        keys(local.job(".", "first", checkpoint_dir="./typo"))
 
 
 def test_file_is_scanned_alone_and_shares_its_result(local: framedb.FrameDB, caplog: pytest.LogCaptureFixture) -> None:

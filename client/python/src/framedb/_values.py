@@ -35,12 +35,13 @@ class Announcement:
 
 def whole_number(field: str, value: Any, minimum: int, maximum: int) -> int:
     """Return an integer of any type as an int."""
+    fault = "is out of range"
     try:
         if minimum <= (number := operator.index(value)) <= maximum:
             return number
     except TypeError:
-        pass
-    raise invalid(field, f"{value!r:.100} is out of range: give a whole number from {minimum} to {maximum}")
+        fault = f"is a {type(value).__name__}, not an int"
+    raise invalid(field, f"{value!r:.100} {fault}: give a whole number from {minimum} to {maximum}")
 
 
 def _milliseconds(when: Any) -> int | None:

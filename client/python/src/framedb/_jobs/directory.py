@@ -88,10 +88,14 @@ def checkpoint_root(given: Any) -> str:
     return os.path.realpath(os.path.expanduser(text))
 
 
-def existing_bucket(client: Client, directory: str, files: str = "") -> str:
+def existing_bucket(client: Client, directory: str, files: str = "", checkpoint_dir: str = "") -> str:
     """Return the bucket of a directory. Raises NotFoundError, as for an unknown job, if it has none."""
     if bucket := Directory.find(client, directory, files=files).bucket:
         return bucket
+
+    if checkpoint_dir:
+        message = f"no job has run on {directory!r}, and {checkpoint_dir!r} has no checkpoints of this job"
+        raise NotFoundError(message, field="name", remedy="check checkpoint_dir and the job's name, or run the job")
 
     remedy = "run the job first; if the directory has moved there, `framedb job move OLD NEW` keeps its results"
     raise NotFoundError(f"no job has run on {directory!r}", field="name", remedy=remedy)

@@ -266,7 +266,7 @@ class Job:
 
         if self._earlier_step:
             with contextlib.suppress(NotFoundError):  # this step then has no inputs
-                self._earlier_step._restore(missing_inputs, only_new_job)
+                self._earlier_step._restore(missing_inputs, only_new_job and checkpoints.agent.exists())
 
         restorer = Restorer(checkpoints, self._hello(), self._has_version, self._prefix, self._done_after_trial)
         with self._explaining():
@@ -306,7 +306,7 @@ class Job:
         if "bucket" not in vars(self) and self._s3:
             self.bucket = self._s3.bucket(create=self._has_checkpoints(), reads_inputs=False)
         elif "bucket" not in vars(self) and not self._has_checkpoints():
-            self.bucket = existing_bucket(self._client, self.directory, self._files)
+            self.bucket = existing_bucket(self._client, self.directory, self._files, self._checkpoint_root)
         return self.bucket
 
     @functools.cached_property
@@ -652,7 +652,11 @@ class Job:
         A path that ends with a slash gets a file for each result, such as `masks/2026/a.jpg.png`, and their number is
         returned. It deletes nothing. Raises InvalidArgumentError for a file that would be an input of the job.
         """
+        from .readers.export_files import refuse_url
         from .readers.export_job import JobExport
+
+        refuse_url(path)
+        self._restore(missing_inputs, only_new_job=True)  # only an agent that has the job can tell its inputs
 
         bucket, first = self._existing_bucket(), self._first_step or self
         export = JobExport(
@@ -661,7 +665,7 @@ class Job:
             bucket,
             self.directory,
             first.folder,
-            first._selection(),
+            first._selection() | self._scope(),
             first._list_inputs,
             first._has_parts,
             self._read_results,

@@ -132,6 +132,13 @@ class AgentJob:
                 e.message = f"{root!r} does not exist, and {e.message}"
             raise
 
+    def exists(self) -> bool:
+        try:
+            self.version()
+        except NotFoundError:
+            return False
+        return True
+
     def version(self) -> str:
         query = {**self.scope, "counts": "false"}
         return str(self.client.request("GET", self.route, query=query, wait=SCAN_WAIT).json()["version"])

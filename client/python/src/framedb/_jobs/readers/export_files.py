@@ -48,6 +48,12 @@ _STARTS = {
 }
 
 
+def refuse_url(path: object) -> None:
+    """Raise InvalidArgumentError for a URL, which as a path would create a local folder such as `s3:`."""
+    if isinstance(path, str) and re.match(r"\w+://", path):
+        raise invalid("path", f"{path!r:.200} is a URL: export to a local path, and upload that")
+
+
 def names_folder(path: object) -> bool:
     """Report whether the path of an export is a directory. A `Path` loses its slash, so that must exist."""
     if isinstance(path, str):
