@@ -665,7 +665,7 @@ class Job:
             bucket,
             self.directory,
             first.folder,
-            first._selection() | self._scope(),
+            first._selection(),
             first._list_inputs,
             first._has_parts,
             self._read_results,
