@@ -187,7 +187,9 @@ def test_reader_after_a_trial_restores_the_rows_beside_a_redone_one(folder: Fold
 
 
 @pytest.mark.slow
-def test_narrow_token_changes_checkpoints_only_as_a_writer(tmp_path: Path, request: pytest.FixtureRequest) -> None:
+def test_narrow_token_changes_checkpoints_only_as_a_writer(
+    tmp_path: Path, request: pytest.FixtureRequest, caplog: pytest.LogCaptureFixture
+) -> None:
     def job_of(role: str) -> framedb.Job:
         (tmp_path / role).write_text(role * 4)
         db = framedb.connect(agent.tcp, token_file=str(tmp_path / role), retry_for=120)
@@ -208,7 +210,9 @@ def test_narrow_token_changes_checkpoints_only_as_a_writer(tmp_path: Path, reque
     for delete in reader.remove, lambda: reader.redo(all=True), lambda: reader.redo([("docs/a.csv", 0)]):
         with pytest.raises(framedb.PermissionDeniedError):
             delete()
-    assert reader.table().num_rows == 2
+    assert (reader.table().num_rows, "restores nothing" in caplog.text) == (2, True)
 
     forget(writer)
+    with pytest.raises(framedb.PermissionDeniedError):
+        reader.table()
     assert (writer.table().num_rows, writer.redo([("docs/a.csv", 0)]), calls_of(writer, dict)) == (2, 1, 1)
