@@ -144,6 +144,31 @@ def test_url_is_a_job_whose_results_outlast_the_credentials(
             job.run(words)
 
 
+def test_url_keeps_the_variables_of_its_job_and_tries_the_login_at_each_run(
+    lake: Lake, shell: Shell, db: framedb.FrameDB, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    login = tmp_path / "credentials"
+    shell(AWS_SHARED_CREDENTIALS_FILE=str(login))
+    job = db.job(lake.put("login", {"a": b"one"}), "words")
+    shell(AWS_ENDPOINT_URL="http://127.0.0.1:1")
+    with pytest.raises(framedb.PermissionDeniedError):
+        job.run(words)
+
+    login.write_text(f"[default]\naws_access_key_id={ACCESS}\naws_secret_access_key={SECRET}\n")
+    job.run(words)
+    with pytest.raises(framedb.ConflictError, match=f"the job is on {lake.host}"):
+        pickle.loads(pickle.dumps(job._s3)).connect(reads_inputs=True)
+
+    login.unlink()
+    monkeypatch.setattr("framedb._jobs.s3._RECENT", 0)
+    with pytest.raises(framedb.PermissionDeniedError):
+        job.run(words)
+
+    assert job._s3
+    assert job._s3._loan
+    assert job._s3._loan.is_running(), "a run in another thread has lost its credentials"
+
+
 def test_url_outlasts_the_agent_and_signals_to_the_child(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
     job, calls = db.job(lake.put("restart", DOCS), "words"), []
 
@@ -161,6 +186,22 @@ def test_url_outlasts_the_agent_and_signals_to_the_child(lake: Lake, shell: Shel
     command("agent", "stop")
     lake.put("restart", {"d/large.txt": b"changed"})
     assert len(list(job.results())) == 1
+
+
+def test_url_run_replaces_a_killed_child(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
+    job, calls = db.job(lake.put("killed", DOCS), "words"), []
+
+    def kill_child(item: framedb.JobItem) -> int:
+        calls.append(item.key)
+        if len(calls) == 1:
+            assert job._s3
+            assert job._s3._loan
+            job._s3._loan._child.kill()
+            job._s3._loan._child.wait()
+        return words(item)
+
+    job.run(kill_child, prefetch=False)
+    assert dict(job.results()) == WORDS
 
 
 def test_url_loan_ends_with_a_killed_program_that_has_forked(lake: Lake, shell: Shell) -> None:

@@ -9,8 +9,9 @@ from framedb._jobs.chain import warn_of_earlier_steps
 
 
 def test_job_on_another_url_advises_s3(db: framedb.FrameDB) -> None:
-    with pytest.raises(framedb.InvalidArgumentError, match=r"is a URL.*s3://BUCKET"):
-        db.job("gs://lake/raw/", "words")
+    with pytest.raises(framedb.InvalidArgumentError, match=r"is a URL.*s3://BUCKET") as refused:
+        db.job("s3a://key:hidden@lake/raw/", "words")
+    assert "hidden" not in str(refused.value)
 
 
 def test_earlier_steps_count_one_object_in_the_singular(caplog: pytest.LogCaptureFixture) -> None:

@@ -530,8 +530,10 @@ class Job:
         if not self.directory:
             return suggesting_directory(self._client, f"{self.bucket}/{self.folder}".removesuffix("/"))
 
+        if self._s3 and reads_inputs:
+            return self._s3.lending()
         if self._s3:
-            self._s3.connect(reads_inputs)
+            self._s3.connect(reads_inputs=False)
         elif reads_inputs:
             check_exists(self.directory)
         return contextlib.nullcontext()
@@ -866,9 +868,9 @@ def _check_folder(folder: Any) -> None:
     if not isinstance(folder, str) or not folder.partition("/")[0].strip("."):
         remedy = 'give BUCKET/FOLDER/, such as "corpus/docs/", or a directory, such as "./docs"'
         raise invalid("folder", f"{folder!r:.100} names no bucket: {remedy}")
-    if folder.partition("/")[0].endswith(":"):
+    if (scheme := folder.partition("/")[0]).endswith(":"):  # the rest may have a secret key
         remedy = "give s3://BUCKET/PREFIX/, and set AWS_ENDPOINT_URL for any S3-compatible server but Amazon's"
-        raise invalid("folder", f"{folder!r:.100} is a URL: {remedy}")
+        raise invalid("folder", f"{scheme + '//...'!r:.100} is a URL: {remedy}")
 
 
 def _patterns(field: str, given: Any) -> tuple[str, ...]:

@@ -13,6 +13,7 @@ import re
 import threading
 import time
 import weakref
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from .._errors import ConflictError, Error, NotFoundError, UnavailableError, error_from_json, invalid
@@ -29,6 +30,7 @@ _log = logging.getLogger("framedb")
 
 _URL = re.compile(r"s3://(?P<bucket>[-.a-z0-9]{3,63})(@[^/@]+)?(/(?P<prefix>[^\0-\x1f\ud800-\udfff]*))?")
 _RECENT = 10.0  # seconds for which credentials that have worked are not tried again before a run
+_WATCH_INTERVAL = 3.0  # seconds after which a run replaces a child that has ended
 
 
 def names_s3(folder: Any) -> bool:
@@ -87,6 +89,26 @@ class S3Source:
         if refusal and (loan := self._loan) and not loan.has_warned:
             loan.has_warned = True
             _log.warning("%s cannot be read: %s", printable(self.url), printable(refusal.message))
+
+    @contextlib.contextmanager
+    def lending(self) -> Iterator[None]:
+        """Let the agent read S3 during a run, which would wait forever if nobody replaced a killed child."""
+        self.connect(reads_inputs=True)
+
+        ended = threading.Event()
+        watcher = threading.Thread(target=self._watch_child, args=(ended,), name="framedb-s3", daemon=True)
+        watcher.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            watcher.join()
+
+    def _watch_child(self, ended: threading.Event) -> None:
+        while not ended.wait(_WATCH_INTERVAL):
+            if self._loan and not self._loan.is_running():
+                with contextlib.suppress(Error, OSError):  # the run says that it is paused
+                    self._lend(anew=True)
 
     def _lend(self, anew: bool) -> Error | None:
         """Return why the agent has no credentials from this program, if it needs any."""
