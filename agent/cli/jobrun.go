@@ -131,6 +131,9 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 	var bucket wire.FrameDBID
 	if !namesDirectory(args[0]) {
 		folder, err := objectdir.Parse(args[0])
+		if scheme, _, isURL := strings.Cut(args[0], "://"); err != nil && isURL { // the rest may have a secret key
+			return "", nil, fmt.Errorf("%.20q is not supported: give s3://BUCKET/PREFIX/, without credentials", scheme+"://")
+		}
 		if err != nil {
 			err = fmt.Errorf("%.200q does not begin with a bucket: give BUCKET/FOLDER, or a directory such as ./photos", args[0])
 			return "", nil, withDirectoryHint(err, args[0])

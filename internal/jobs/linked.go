@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
 const (
@@ -177,6 +178,9 @@ func (p *pass) useScan(scan *linkScan) error {
 		if faults := faultsOf(link); faults != nil {
 			linked.faults = append(linked.faults, faults...)
 			linked.excludeCommand = findings.ExcludeCommand(&link, p.member.Bodies.Set)
+			if dirbucket.IsURL(&link.Link) { // that command lends no credentials
+				linked.excludeCommand = "the option exclude"
+			}
 		}
 	}
 

@@ -46,3 +46,21 @@ func TestOriginsHaveDirectoriesAndS3(t *testing.T) {
 		}
 	}
 }
+
+func TestOriginsNeverShowTheFilesOfAWSsChain(t *testing.T) {
+	t.Setenv("HOME", "/secrets")
+	secrets := []string{"/secrets/.aws"}
+	for _, name := range []string{"SHARED_CREDENTIALS", "CONFIG", "WEB_IDENTITY_TOKEN", "CONTAINER_AUTHORIZATION_TOKEN"} {
+		t.Setenv("AWS_"+name+"_FILE", "/secrets/"+name)
+		secrets = append(secrets, "/secrets/"+name)
+	}
+
+	for _, key := range []string{"origins", "stores", "backup_targets"} {
+		c, err := load(t, []string{"--dev"}, nil, key+": [{name: lake, endpoint: '127.0.0.1:1', bucket: lake, credentials: aws}]")
+		for _, secret := range secrets {
+			if got := OriginsOf(&c).Reserved; !slices.Contains(got, secret) {
+				t.Errorf("%s: got %q and %v, want %s among them", key, got, err, secret)
+			}
+		}
+	}
+}

@@ -45,7 +45,7 @@ type Keys struct {
 //
 // Errors: ErrForbidden and ErrUnavailable, with Field "credentials" and the remedy.
 func Retrieve(ctx context.Context) (Keys, error) {
-	cfg, err := load(ctx)
+	cfg, err := load(ctx, nil)
 	if err != nil {
 		return Keys{}, err
 	}
@@ -71,14 +71,15 @@ func SecretPaths() []string {
 	}
 }
 
-// load reads variables and files. It sends no request.
-func load(ctx context.Context) (aws.Config, error) {
+// load reads variables and files. It sends no request. Unless credentials is nil, it takes the place of the chain.
+func load(ctx context.Context, credentials aws.CredentialsProvider) (aws.Config, error) {
 	retryer := func() aws.Retryer {
 		return retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.MaxBackoff = requestTries, maxBackoff })
 	}
 
 	var sts stsEndpoint
 	cfg, err := config.LoadDefaultConfig(ctx,
+		config.WithCredentialsProvider(credentials),
 		config.WithAssumeRoleCredentialOptions(sts.forRole),
 		config.WithWebIdentityRoleCredentialOptions(sts.forWebIdentity),
 		config.WithDefaultRegion(defaultRegion),

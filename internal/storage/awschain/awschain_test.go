@@ -3,6 +3,7 @@ package awschain
 import (
 	"fmt"
 	"net/http/httptest"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -82,12 +83,21 @@ func TestServerFollowsVariablesAndProfile(t *testing.T) {
 		return append(withProfile(t, "region=eu-west-1", "endpoint_url=http://127.0.0.1:1/"), env...)
 	}
 	services := withProfile(t, "endpoint_url=http://127.0.0.1:1", "services=own", "[services own]", "s3 =", "  endpoint_url = https://127.0.0.1:4")
+	withMFA := withProfile(t, "endpoint_url=https://127.0.0.1:6", "role_arn="+awstest.Role, "source_profile=base", "mfa_serial=phone")
+
+	_, ca := s3test.Start(t).ProxyTLS()
+	t.Chdir(filepath.Dir(ca))
 
 	for want, env := range map[Server][]string{
 		{Endpoint: "127.0.0.1:1", Region: "eu-west-1", Insecure: true}: profile(),
 		{Endpoint: "127.0.0.1:2", Region: "eu-west-2"}:                 profile("AWS_ENDPOINT_URL=https://127.0.0.1:2", "AWS_DEFAULT_REGION=eu-west-2"),
 		{Endpoint: "127.0.0.1:3", Region: "us-east-1"}:                 {"AWS_ENDPOINT_URL=https://127.0.0.1:2", "AWS_ENDPOINT_URL_S3=https://127.0.0.1:3"},
 		{Endpoint: "127.0.0.1:4", Region: "us-east-1"}:                 services,
+		{Endpoint: "127.0.0.1:5", Region: "us-east-1"}:                 append([]string{"AWS_ENDPOINT_URL=https://127.0.0.1:5"}, services...),
+		{Endpoint: "127.0.0.1:6", Region: "us-east-1"}:                 withMFA,
+		{Endpoint: "127.0.0.1:7", Region: "us-east-1", CAFile: ca}:     {"AWS_ENDPOINT_URL=https://127.0.0.1:7", "AWS_CA_BUNDLE=" + filepath.Base(ca)},
+		{Endpoint: "127.0.0.1:8", Region: "us-east-1", Insecure: true}: {"AWS_ENDPOINT_URL=http://127.0.0.1:8", "AWS_CA_BUNDLE=" + ca},
+		{Endpoint: "s3.amazonaws.com", Region: "eu-west-1"}:            profile("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS=true"),
 	} {
 		t.Run(want.Endpoint, func(t *testing.T) {
 			awstest.Setenv(t, env...)

@@ -25,7 +25,7 @@ type Server struct {
 //
 // Errors: ErrInvalidArgument with Field "endpoint"; those of Retrieve for an unusable profile.
 func FindServer(ctx context.Context) (Server, error) {
-	cfg, err := load(ctx)
+	cfg, err := load(ctx, aws.AnonymousCredentials{})
 	if err != nil {
 		return Server{}, err
 	}

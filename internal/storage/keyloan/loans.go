@@ -127,6 +127,11 @@ func (b *borrower) readReplies(lines *bufio.Scanner) {
 
 // keys is a s3client.KeySource.
 func (b *borrower) keys(ctx context.Context) (awschain.Keys, error) {
+	// A suspended program must not delay the others on its URL again and again.
+	if b.isAsking && len(b.replies) == 0 {
+		return awschain.Keys{}, errNotRenewed()
+	}
+
 	if !b.isAsking {
 		b.isAsking = true
 		_ = send(b.conn, request{NeedsKeys: true}) // readReplies notices a broken connection
@@ -144,6 +149,10 @@ func (b *borrower) keys(ctx context.Context) (awschain.Keys, error) {
 	case <-ctx.Done():
 	}
 
-	return awschain.Keys{}, wire.InField("credentials", wire.Errorf(wire.CodeUnavailable,
+	return awschain.Keys{}, errNotRenewed()
+}
+
+func errNotRenewed() error {
+	return wire.InField("credentials", wire.Errorf(wire.CodeUnavailable,
 		"the job's program has not renewed its AWS credentials: check that it runs, and that no login waits for you"))
 }

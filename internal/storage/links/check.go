@@ -60,10 +60,11 @@ func (s *Service) checkNewRoot(d *directory) error {
 
 // checkPrefix takes a prefix without objects for a typing error, because S3 has no empty folders.
 func checkPrefix(ctx context.Context, t *s3Tree) error {
-	has, err := t.hasObjects(ctx)
-	if err == nil && !has && s3url.Is(t.origin) {
-		return explainEmptyURL(ctx, t)
+	if s3url.Is(t.origin) {
+		return checkURL(ctx, t)
 	}
+
+	has, err := t.hasObjects(ctx)
 	if err == nil && !has {
 		return unavailable("%s has no objects: check the prefix, which follows that of the entry in the setting origins", t.origin)
 	}

@@ -120,6 +120,21 @@ func errNoLoan(url s3url.URL) error {
 	return unavailable("the personal agent can read %s only while a program with AWS credentials has a job on that URL", url)
 }
 
+// checkURL does not count the object by which S3's console marks an empty folder.
+func checkURL(ctx context.Context, t *s3Tree) error {
+	hasObjects := false
+	err := t.reader.List(ctx, t.prefix, 2, func(o s3client.Object) bool {
+		hasObjects = o.Key != t.prefix
+		return !hasObjects
+	})
+	t.watch.progress()
+
+	if err != nil || hasObjects {
+		return t.explain(ctx, err)
+	}
+	return explainEmptyURL(ctx, t)
+}
+
 // explainEmptyURL recognizes the URL of one object, and a pattern.
 func explainEmptyURL(ctx context.Context, t *s3Tree) error {
 	given := strings.TrimSuffix(t.origin, "/")

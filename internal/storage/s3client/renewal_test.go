@@ -46,6 +46,9 @@ func TestKeysAreRenewedBeforeTheirEnd(t *testing.T) {
 			for range 2 * c.seconds {
 				if _, err := renewed.Retrieve(); err != nil {
 					failures++
+					if c.breaks && wire.CodeOf(err) != wire.CodeUnavailable {
+						t.Errorf("%s: got %v, want the source's error", name, err)
+					}
 				}
 				<-time.After(time.Second / 2)
 			}

@@ -52,6 +52,12 @@ func TestJobOnS3UsesTheProgramsCredentials(t *testing.T) {
 	lake.Remove("lake", "docs/b.txt")
 	u.withKeys().run("job results s3://lake/docs/ words", 0, "files are gone are left out (1)")
 
+	lake.Write("lake", "odd/", nil)
+	lake.Write("lake", "odd/a.txt", nil)
+	lake.Write("lake", "odd/b.txt ", nil)
+	u.withKeys().run("job run s3://lake/odd/"+wordsJob, 4, "leave them out with the option exclude")
+	u.withKeys().run("job run --exclude b.* s3://lake/odd/"+wordsJob, 0, "words 1 0 0 0")
+
 	u.run("job results s3://lake/docs/ words", 0, "no AWS credentials")
 	u.run("status --check --addr personal", 0)
 
@@ -80,6 +86,7 @@ func TestJobOnS3ExplainsEachMistakeAndCreatesNothing(t *testing.T) {
 	})
 	silent.Fail(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) })
 	secure, ca := lake.ProxyTLS()
+	lake.Write("lake", "marked/", nil) // as the console's "Create folder" does
 
 	for _, c := range []struct {
 		user         *user
@@ -96,6 +103,8 @@ func TestJobOnS3ExplainsEachMistakeAndCreatesNothing(t *testing.T) {
 		{keys.with("AWS_ENDPOINT_URL=https://" + secure.Endpoint), "s3://lake/docs/", "set AWS_CA_BUNDLE"},
 		{keys.with("AWS_ENDPOINT_URL=https://"+secure.Endpoint, "AWS_CA_BUNDLE="+ca), "s3://pond/", "has no such bucket: check its name"},
 		{keys, "s3://lake/doc", "s3://lake/doc/ has no objects: check the prefix"},
+		{keys, "s3://lake/marked/", "s3://lake/marked/ has no objects: check the prefix"},
+		{keys, "--addr personal s3a://me:" + s3test.SecretKey + "@lake/docs/", "give s3://BUCKET/PREFIX/"},
 		{keys, "s3://lake/docs/a.txt", `give s3://lake/docs/, and select "a.txt"`},
 		{keys, "s3://lake/docs/*.txt", "a URL takes no pattern"},
 		{keys, "s3://me:" + s3test.SecretKey + "@lake/docs/", "without credentials"},
