@@ -22,7 +22,13 @@ func TestPlanOffersNoRebuildForAFaultOfTheDisk(t *testing.T) {
 	} {
 		in := healthy()
 		in.Folder.Rebuild, in.Seen.Running = "framedb bucket adopt disk --rebuild", false
+
+		var attempt Plan
+		attempt.recordFailure(in, Apply{}, failure)
 		in.Past.failed(failure)
+		if got, later := attempt.Report.Reason, MakePlan(in).Report.Reason; got != later {
+			t.Errorf("got %q right after the attempt, want %q as in the next round", got, later)
+		}
 
 		if got := MakePlan(in).Report.Reason; strings.Contains(got, "--rebuild") != want {
 			t.Errorf("%v: got %q, want it to offer a rebuild: %v", failure, got, want)

@@ -173,7 +173,7 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 		err := w.do(ctx, in, secret, a, &plan.Report)
 		if err != nil && ctx.Err() == nil {
 			w.cfg.Logger.Warn("could not "+a.String(), "framedb_id", w.cfg.ID, "err", err)
-			plan.recordFailure(err)
+			plan.recordFailure(*in, a, err)
 		}
 		if _, purge := a.(Purge); purge {
 			return err == nil
@@ -182,9 +182,16 @@ func (w *worker) act(ctx context.Context, in *Input, secret state.Secret, plan *
 	return false
 }
 
-// recordFailure records a failed step in the report.
-func (p *Plan) recordFailure(err error) {
+// recordFailure records a failed step in the report. A failed start gets the advice that the next round would give,
+// because `bucket repair` acts only on that advice.
+func (p *Plan) recordFailure(in Input, step Action, err error) {
 	p.Report.Reason = wire.AsError(err).Message
+
+	switch step.(type) {
+	case Apply, Prepare:
+		in.Past.failed(err)
+		p.Report.Reason = (&planner{Input: in}).withRebuildHint(p.Report.Reason)
+	}
 	p.Report.Phase = phase(p.Report.Phase, false)
 }
 
