@@ -31,6 +31,7 @@ from framedb._jobs import bar
 from framedb._jobs.checkpoints import part_answers
 from framedb._jobs.inputs import records, row_parts, table_shape
 from framedb._jobs.inputs.row_options import NO_OPTIONS
+from framedb._jobs.readers import input_rows, unfinished
 from framedb._jobs.workers import part_counter
 
 # ruff: noqa: F811
@@ -121,7 +122,7 @@ def test_inputs_keep_their_types(table: Table, folder: Folder, tmp_path: Path) -
         "at": pa.array([1, 2], pa.timestamp("ns", "UTC")),
         "small": pa.array([None, None], pa.int8()),
         "vector": pa.array([[0.1], [0.2]], pa.list_(pa.float32())),
-        "class": pa.array(["a", "a"]).dictionary_encode(),
+        "class": pa.array(["a", None]).dictionary_encode(),
         "map": pa.array([[("k", 1)], []], pa.map_(pa.string(), pa.int32())),
     }
     pq.write_table(pa.table(columns), tmp_path / "in.parquet")
@@ -141,14 +142,62 @@ def test_inputs_keep_their_types(table: Table, folder: Folder, tmp_path: Path) -
     assert list(map(pd.Timedelta, returned["took"])) == columns["took"].to_pylist()
 
 
+def test_inputs_of_two_types_get_the_wider_one(table: Table, folder: Folder) -> None:
+    folder.put({f"{n}.parquet": pd.DataFrame({"n": [n]}).to_parquet() for n in (1, 2.5)})
+    table.job().run(lambda row: None)
+    assert column(table.job(), "n") == [1, 2.5]
+
+
+def test_rows_come_once_across_the_pieces_of_a_spool(table: Table, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(input_rows, "_BATCH", 1)
+    monkeypatch.setattr(unfinished, "_PIECE", 50)
+    table.put("abcd")
+    table.job().run(table.ask, limit=3)
+
+    assert column(table.job(), "call") == [1, 2, 3, None]
+    assert table.job().table(partial=True)["call"].to_pylist() == [1, 2, 3]
+
+
+def test_inputs_refuse_other_options_than_those_of_the_result(table: Table, folder: Folder) -> None:
+    def job(rows: Any) -> Any:
+        return table.db.job(folder.path, folder.name, rows=rows)
+
+    folder.put({"a.txt": b"id:text\n1:a\n"})
+    job({"delimiter": ":"}).run(upper)
+
+    for rows in {"delimiter": ""}, {"delimiter": ":", "header": 1}:
+        with pytest.raises(framedb.ConflictError, match="fields= of the run"):
+            job(rows).table(inputs=True)
+    with pytest.raises(framedb.InvalidArgumentError, match=r"a\.txt"):
+        job(True).table(inputs=True)
+
+
+def test_cut_table_has_failures_and_answers_before_its_damage(table: Table, folder: Folder) -> None:
+    job = table.job()
+    folder.put({"a.json": b'[{"text": "a"}, {"text": "bad"}, {"te'})
+    job.run(upper, errors="warn")
+
+    assert [failure.row for failure in job.failures()] == [1, None]
+    assert job.redo([(f"{folder.name}/a.json", 0)]) == 1
+
+
+@pytest.mark.parametrize("inputs", ["frames"], indirect=True)
+def test_saved_frames_of_a_replaced_video_are_not_read(inputs: Numbered) -> None:
+    inputs.fill(5)
+    inputs.run(answer, limit=2)
+    inputs.fill(6)
+    assert inputs.answers() == []
+
+
 def test_duration_in_a_model_keeps_the_text_of_pydantic() -> None:
     day, model = datetime.timedelta(1, 3610), pydantic.create_model("Model", took=(datetime.timedelta, ...))
     assert forms.encode([model(took=day), day])[1] == b'[{"took":"P1DT1H10S"},"P1DT1H0M10S"]'
 
 
 def test_inputs_with_texts_among_numbers_become_texts(table: Table) -> None:
-    table.put([1, "N/A", None], n=[1, None, 3])
+    table.put([1, "N/A", None], n=[1, None, 3], content=["hi", [{"text": "hi"}], {"a": None}])
     table.job().run(lambda row: None)
+    assert column(table.job(), "content") == ["hi", '[{"text":"hi"}]', '{"a":null}']
     assert (column(table.job(), "text"), column(table.job(), "n")) == (["1", "N/A", None], [1, None, 3])
 
 
@@ -169,9 +218,18 @@ def test_inputs_follow_rows_that_are_equal_only_in_their_fields(table: Table) ->
     table.run(fields="text")
     table.put("baa", id="021")
     assert table.run(fields="text") == column(table.job(fields="text"), "call") == [1, 3, 2]
+    table.put("ba", id="02")
+    assert table.run(fields="text") == column(table.job(fields="text"), "call") == [1, 3]
 
     with pytest.raises(framedb.ConflictError, match="fields= of the run"):
         table.job().table(inputs=True)
+
+
+def test_inputs_follow_answers_from_before_the_fields(table: Table) -> None:
+    table.put("a", id="1")
+    table.run()
+    table.put("ba", id="01")
+    assert table.run(fields="text") == column(table.job(fields="text"), "call") == [2, 1]
 
 
 def test_partial_result_stays_readable_without_the_fields_of_its_run(table: Table) -> None:

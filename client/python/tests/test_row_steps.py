@@ -104,6 +104,7 @@ def test_second_generator_counts_the_parts_anew(db: framedb.FrameDB, folder: Fol
     step = after(db, job)
     step.run(lambda row: dict(row) if row["prompt"] == "c" else ({"prompt": letter} for letter in row["prompt"]))
     assert cells(step) == [(0, 0, "a"), (0, 1, "b"), (0, 2, "c"), (0, 3, "d"), (0, 4, "e"), (1, 0, "f"), (1, 1, "g")]
+    assert cells(step, "result_prompt", inputs=True) == cells(step)
 
 
 @pytest.mark.parametrize("fields", [None, ["answer"]])
@@ -119,6 +120,26 @@ def test_input_makes_an_answer_depend_on_its_row_alone(
         middle.run(lambda _: {"answer": "yes"})  # its result does not show the edit of a row
         assert judged(judge, workers=3) == sorted(2 * calls)
         assert cells(judge) == [(row, part, prompt) for row, prompt in enumerate(prompts) for part in (0, 1)]
+
+
+def test_input_keeps_equal_rows_and_parts_apart(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob) -> None:
+    step, calls = after(db, job), itertools.count()
+    for prompts in ["a a", "a a"], ["a a", "a a", "b"]:
+        put(folder, prompts)
+        job.run(words)
+        step.run(lambda row: row.input and next(calls))
+    assert step.table()["value"].to_pylist() == [0, 1, 2, 3, 4]
+
+
+def test_input_of_one_row_counts_for_its_batch(db: framedb.FrameDB, folder: Folder, job: framedb.RowJob) -> None:
+    put(folder, "ab")
+    job.run(lambda _: "yes")
+    step = after(db, job)
+    step.run(lambda rows: [rows[0].input] * len(rows), batch=2)
+
+    put(folder, "cd")
+    job.run(lambda _: "yes")
+    assert judged(step) == ["c", "d"]
 
 
 def test_input_is_read_with_the_options_of_the_first_step(db: framedb.FrameDB, folder: Folder) -> None:

@@ -133,7 +133,7 @@ def _plain(value: Any) -> Any:
 _to_json = json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, allow_nan=False, default=_plain).encode
 
 
-def _json(value: Any) -> str:
+def json_text(value: Any) -> str:
     """Return JSON that any parser reads, which has null for NaN and Infinity."""
     try:
         return _to_json(value)
@@ -144,7 +144,7 @@ def _json(value: Any) -> str:
 def _write_lines(rows: ResultRows, out: IO[bytes]) -> int:
     count = 0
     for row in _plain_rows(rows):
-        out.write(_json(row).encode(errors="replace") + b"\n")
+        out.write(json_text(row).encode(errors="replace") + b"\n")
         count += 1
     return count
 
@@ -171,7 +171,7 @@ class _Cells:
         if kind is decimal.Decimal:  # a number, which needs no apostrophe
             return f"{value:f}"
         if kind in (list, dict, tuple, bool):
-            return _quoted(_json(value))
+            return _quoted(json_text(value))
         return self.of(_plain(value))
 
 

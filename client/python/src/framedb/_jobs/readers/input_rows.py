@@ -16,6 +16,7 @@ from ..inputs.row_parts import RowParts
 from ..inputs.table_shape import declared_types
 from ..places import split_place
 from ..rows import Rows
+from .export import json_text
 from .flatten import FlatRows
 from .result_rows import Origin, ResultRows, Row
 from .results import ListedInput
@@ -152,12 +153,16 @@ class InputRows(ResultRows):
     def typed_column(self, name: str, cells: list[Any]) -> Any:
         pa = required("pyarrow")
         if name in self._mixed:  # as with "N/A" among a workbook's numbers
-            return pa.array([cell if cell is None else str(cell) for cell in cells], pa.string())
+            return pa.array([cell if cell is None else _text_of(cell) for cell in cells], pa.string())
 
         if self._declared and name in self._declared:
             with contextlib.suppress(pa.ArrowException):  # pyarrow cannot build each type from Python's values
                 return pa.array(cells, self._declared[name])
         return None
+
+
+def _text_of(cell: Any) -> str:
+    return json_text(cell) if isinstance(cell, (list, dict)) else str(cell)
 
 
 def _renamed(fields: Collection[str], taken: Collection[str], prefix: str) -> dict[str, str]:
