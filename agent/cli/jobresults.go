@@ -129,6 +129,9 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 	if err == nil && coversLastRun(flags.Selection, status) {
 		s.noteMissingResults(status, where)
 	}
+	if err == nil && status.Files != target.Files && end.Left > 0 { // the status has not counted the other files
+		s.note("warning: the CSV lacks files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
+	}
 	return err
 }
 
