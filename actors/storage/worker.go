@@ -79,8 +79,17 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	if res.Untold = w.store(ctx, &in, plan.Report); res.Untold == nil {
 		w.cfg.Record.backupReported(in.Backup.Ended)
 	}
+	if needsNoPause(&in, w.cfg.Record.past) {
+		w.cfg.Record.Poke()
+	}
 	res.Err = errors.Join(in.Seen.Err, res.Untold)
 	return res
+}
+
+// needsNoPause reports whether a round has prepared a new database. Only its report is left, and a directory's first job
+// waits for that.
+func needsNoPause(in *Input, after Past) bool {
+	return after.Prepared > in.Past.Prepared && in.Row.Status.ObservedGeneration == 0
 }
 
 // owned returns the row and its secret if this node owns the instance in this epoch.
