@@ -112,18 +112,31 @@ class Ledger:
     saved: set[tuple[Input, str]] = field(default_factory=set)
     cancelled: set[str] = field(default_factory=set)
     redos: set[Redo] = field(default_factory=set)
+    runs: set[int] = field(default_factory=set)
+    """Those that have written to this directory. The answers of other runs were imported."""
+    keyed: set[str] = field(default_factory=set)
+    """Imported rows that may come from a result. Unlike a saved line, that does not say whether the key was used."""
 
     def merge(self, other: Ledger) -> None:
         self.saved |= other.saved
         self.cancelled |= other.cancelled
         self.redos |= other.redos
+        self.runs |= other.runs
+        self.keyed |= other.keyed
+
+    def add(self, given: Input, answer: str, first_run_of_agent: int) -> None:
+        """An agent has saved lines only for the calls that were made with it."""
+        run = json.loads(answer)["run"]
+        if run not in self.runs and run < first_run_of_agent and (given, answer) not in self.saved:
+            self.keyed.add(answer)
+        self.saved.add((given, answer))
 
     def answers_for(self, wanted: Input, is_spare: Callable[[Input], bool]) -> Iterator[str]:
         """Yield the answers that save an input's call. `is_spare` says whether another table may take a row's."""
         for had, answer in self.saved:
             about = json.loads(answer)
             names = ["step", "version", "content", "occurrence", *about["uses"]]
-            if wanted.is_row and ("source" in names or not is_spare(had)):
+            if wanted.is_row and ("source" in names or answer in self.keyed or not is_spare(had)):
                 names.append("key")
 
             is_doubtful = any(redo.may_cancel(had, about["run"]) for redo in self.redos)

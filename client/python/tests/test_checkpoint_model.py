@@ -72,6 +72,7 @@ class Model:
         self.files: dict[str, str] = {}
         self.history: list[tuple[str, str]] = []
         self.runs, self.chain = itertools.count(), CHAINS[0]
+        self.last_run, self.first_run_of_agent = -1, 0
         self.log: list[str] = []
 
         (self.project / "sub").mkdir(parents=True)
@@ -164,10 +165,12 @@ class Model:
 
     def do_switch_agent(self) -> None:
         self.machines.reverse()
+        self.first_run_of_agent = self.last_run + 1
 
     def do_discard_agent(self) -> None:
         self.machines.pop(0).close()
         self.machines.insert(0, Machine())
+        self.first_run_of_agent = self.last_run + 1
 
     def do_switch_directory(self) -> None:
         self.directories.reverse()
@@ -191,7 +194,10 @@ class Model:
     # The runs.
 
     def next_function(self, step: str) -> list[Any]:
-        arguments = [step, self.versions[step], next(self.runs), self.uses[step]]
+        self.last_run = next(self.runs)
+        self.ledger.runs.add(self.last_run)
+
+        arguments = [step, self.versions[step], self.last_run, self.uses[step]]
         self.log.append(f"  run {arguments}")
         return arguments
 
@@ -212,7 +218,8 @@ class Model:
             assert len(set(called.values())) == len(function.calls), "a call's answer is not among the results"
             for place in called:
                 self.check_unsaved(inputs[place], contents, "has had another call")
-            self.ledger.saved |= {(inputs[place], answer) for place, answer in contents.items()}
+            for place, answer in contents.items():
+                self.ledger.add(inputs[place], answer, self.first_run_of_agent)
 
     def do_run_a_part(self) -> None:
         self.run_step(self.chain[0], **self.random.choice([{"limit": 1}, {"shard": (0, 2)}, {"shard": (1, 2)}]))
