@@ -147,7 +147,7 @@ def test_item_that_is_a_video_names_fps(folder: Folder) -> None:
     ("field", "arguments", "options"),
     [
         ("folder", {"folder": ""}, {}),
-        ("folder", {"folder": Path(__file__)}, {}),
+        ("folder", {"folder": [Path(__file__)]}, {}),
         ("name", {"name": "a/b"}, {}),
         ("name", {"name": "a b"}, {}),
         ("version", {"version": None}, {}),
