@@ -107,7 +107,7 @@ func (b *Backend) swapRows(ctx context.Context, tx *sql.Tx, rows []*insertion) e
 	var fresh, replacing []*insertion
 	var added int64
 	for _, row := range rows {
-		row.meta.stamp(now, 0)
+		b.clock.stamp(row.meta, now, 0)
 		added += row.meta.size
 		if row.meta.swap.old == (version{}) {
 			fresh = append(fresh, row)

@@ -67,3 +67,27 @@ func TestPutOutlivesTheCorrectionOfASlowClock(t *testing.T) {
 		}
 	}
 }
+
+func TestPutIsNeverOlderThanTheOneBefore(t *testing.T) {
+	t.Parallel()
+	dsn := mysqltest.Start(t).Database()
+
+	// The inserter leaves a large object to a commit, which reads the server's time.
+	for _, size := range []int{1, 7 << 20} {
+		b := open(t, dsn, sqlstore.Config{})
+		put := func(name string, length int) time.Time {
+			key, data := objects.Key(fmt.Sprint(name, size)), strings.NewReader(strings.Repeat("x", length))
+			info, err := objects.New(b).Put(t.Context(), key, data, objects.PutOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return info.Modified
+		}
+
+		first := put("first", size)
+		b.DelayClock(time.Hour)
+		if second := put("second", 1); second.Before(first) {
+			t.Errorf("got the time %v after a put of %d bytes at %v", second, size, first)
+		}
+	}
+}

@@ -76,7 +76,7 @@ func (h *lockedKey) replace(ctx context.Context, m *meta, opts objects.PutOption
 	if err := m.swap.check(h.version); err != nil {
 		return err
 	}
-	m.stamp(h.now, opts.TTL)
+	h.b.clock.stamp(m, h.now, opts.TTL)
 	if h.exists() && !h.damaged && !h.expired(h.now) {
 		m.created = h.created
 	}

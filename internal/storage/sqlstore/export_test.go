@@ -10,6 +10,11 @@ import (
 // SetAnswerLimit sets how long an attempt must have lasted to count as timed out.
 func (b *Backend) SetAnswerLimit(d time.Duration) { b.answerLimit = d }
 
+// DelayClock acts as if the latest reading of the server's clock had taken so long to arrive.
+func (b *Backend) DelayClock(d time.Duration) {
+	b.clock.reading.Store(&clockReading{time.Now().Add(-d).UnixMilli(), time.Now()})
+}
+
 // WaitingInserts returns the number of puts that wait for a shared transaction.
 func (b *Backend) WaitingInserts() int {
 	b.inserts.mu.Lock()

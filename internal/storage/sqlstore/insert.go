@@ -131,7 +131,7 @@ func (b *Backend) insertAll(ctx context.Context, batch []*insertion) outcome {
 	var added int64
 	for _, in := range batch {
 		added += in.meta.size
-		in.meta.stamp(now, in.ttl)
+		b.clock.stamp(in.meta, now, in.ttl)
 		metas = append(metas, []byte(in.key), in.meta.version[:], in.meta.expires, in.meta.encode())
 		rows = append(rows, string(in.key), in.data)
 	}
@@ -179,29 +179,4 @@ func insertMetas(n int) string {
 
 func insertRows(n int) string {
 	return "INSERT INTO data_table (`key`, data) VALUES (?, ?)" + strings.Repeat(", (?, ?)", n-1)
-}
-
-// clock is the latest reading of the server's clock.
-type clock struct{ atomic.Pointer[clockReading] }
-
-type clockReading struct {
-	server int64 // in milliseconds since 1970
-	at     time.Time
-}
-
-// clockTTL is how long a reading is used.
-const clockTTL = time.Second
-
-// now estimates the server's time, which saves most inserts a statement. The estimate is
-// never ahead, and behind by at most the duration of one statement.
-func (b *Backend) now(ctx context.Context) (int64, error) {
-	if r := b.clock.Load(); r != nil && time.Since(r.at) < clockTTL {
-		return r.server + time.Since(r.at).Milliseconds(), nil
-	}
-	var now int64
-	if err := b.stmt.now.QueryRowContext(ctx).Scan(&now); err != nil {
-		return 0, err
-	}
-	b.clock.Store(&clockReading{now, time.Now()})
-	return now, nil
 }
