@@ -3,6 +3,7 @@ package storage
 import (
 	"database/sql"
 	"fmt"
+	"net/http"
 	"sync"
 	"testing"
 
@@ -47,11 +48,12 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	}
 
 	// A locked table makes the agent want a connection for each request. Some of them may fail.
+	// The command line would open connections of its own.
 	var requests sync.WaitGroup
 	burst := func() {
 		execute("LOCK TABLES data_table WRITE")
 		for range 8 {
-			requests.Go(func() { _ = p.TryFramedb(t.Context(), "object stat disk/key", 0) })
+			requests.Go(func() { _, _, _ = p.Request(http.MethodHead, "/v1/framedbs/disk/objects/key", nil, nil) })
 		}
 	}
 	release := func() {
