@@ -110,7 +110,7 @@ class Ledger:
     """What one checkpoint directory surely has. It may have more, such as the answers of a killed worker."""
 
     saved: set[tuple[Input, str]] = field(default_factory=set)
-    cancelled: set[str] = field(default_factory=set)
+    cancelled: set[tuple[Input, str]] = field(default_factory=set)
     redos: set[Redo] = field(default_factory=set)
     runs: set[int] = field(default_factory=set)
     """Those that have written to this directory. The answers of other runs were imported."""
@@ -130,6 +130,12 @@ class Ledger:
         if run not in self.runs and run < first_run_of_agent and (given, answer) not in self.saved:
             self.keyed.add(answer)
         self.saved.add((given, answer))
+
+    def is_cancelled(self, given: Input, answer: str, first_run_of_directory: int) -> bool:
+        """A redo reaches each copy of an answer. But an imported row is no copy: its ID derives from its own input."""
+        redone = {had._replace(source="") for had, cancelled in self.cancelled if cancelled == answer}
+        may_be_imported = given.is_row and json.loads(answer)["run"] < first_run_of_directory
+        return given._replace(source="") in redone if may_be_imported else bool(redone)
 
     def answers_for(self, wanted: Input, is_spare: Callable[[Input], bool]) -> Iterator[str]:
         """Yield the answers that save an input's call. `is_spare` says whether another table may take a row's."""

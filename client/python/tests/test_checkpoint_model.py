@@ -72,7 +72,7 @@ class Model:
         self.files: dict[str, str] = {}
         self.history: list[tuple[str, str]] = []
         self.runs, self.chain = itertools.count(), CHAINS[0]
-        self.last_run, self.first_run_of_agent = -1, 0
+        self.last_run, self.first_run_of_agent, self.first_run_of_directory = -1, 0, 0
         self.log: list[str] = []
 
         (self.project / "sub").mkdir(parents=True)
@@ -149,10 +149,12 @@ class Model:
 
     def do_delete(self) -> None:
         if len(self.keys()) > 2:
-            key = self.some_key()
-            self.log.append(f"  {key}")
-            del self.files[key]
-            (self.project / key).unlink()
+            self.delete(self.some_key())
+
+    def delete(self, key: str) -> None:
+        self.log.append(f"  delete {key}")
+        del self.files[key]
+        (self.project / key).unlink()
 
     # The program and its places.
 
@@ -174,6 +176,7 @@ class Model:
 
     def do_switch_directory(self) -> None:
         self.directories.reverse()
+        self.first_run_of_directory = self.last_run + 1
 
     def do_merge_directories(self) -> None:
         (ours, ledger), (theirs, other) = self.directories
@@ -264,15 +267,15 @@ class Model:
         self.redo(self.random.choice(self.chain), None if self.random.random() < 0.3 else [self.some_key()])
 
     def redo(self, step: str, chosen: list[str] | None) -> None:
-        _, answers = self.read(self.chain[0], self.first_contents())
+        inputs, answers = self.read(self.chain[0], self.first_contents())
         if step != self.chain[0]:
-            _, answers = self.read(step, answers)
+            inputs, answers = self.read(step, answers)
 
         keys = chosen or self.keys()
         self.log.append(f"  redo {step} {chosen}")
         self.job(step).redo(chosen, all=not chosen)
 
-        self.ledger.cancelled |= {answer for (key, _), answer in answers.items() if key in keys}
+        self.ledger.cancelled |= {(inputs[place], answer) for place, answer in answers.items() if place[0] in keys}
         self.ledger.redos.add(Redo(step, self.versions[step], next(self.runs), self.texts_of(keys)))
 
     # The readers.
@@ -309,7 +312,8 @@ class Model:
         inputs = describe(step, version, contents, self.files)
         for place, answer in answers.items():
             check_answer(inputs[place], answer)
-            assert answer not in self.ledger.cancelled, f"{inputs[place]} has the cancelled answer {answer}"
+            is_cancelled = self.ledger.is_cancelled(inputs[place], answer, self.first_run_of_directory)
+            assert not is_cancelled, f"{inputs[place]} has the cancelled answer {answer}"
 
         assert len({(key, answer) for (key, _), answer in answers.items()}) == len(answers), "rows share an answer"
         return inputs, answers
@@ -362,6 +366,33 @@ def test_result_of_a_file_that_comes_back_is_saved(chain: tuple[str, str], tmp_p
 
         model.do_switch_agent()
         model.do_read()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("redone", ["first.jsonl", "copy.jsonl"])
+@pytest.mark.parametrize("then", ["merge", "delete the other table"])
+def test_redo_of_an_imported_row_reaches_its_original(redone: str, then: str, tmp_path: Path) -> None:
+    with contextlib.closing(Model(1, tmp_path)) as model:
+        model.chain, model.uses["rows"] = ("rows",), []
+        keys = ["first.jsonl", "copy.jsonl"]
+        for key in keys:
+            model.write(key, '{"text": "unique"}')
+            model.run_chain()
+            model.delete(key)
+        for key in keys:
+            model.write(key, '{"text": "unique"}')
+        model.run_chain()
+
+        model.do_switch_directory()
+        model.run_chain()
+        model.redo("rows", [redone])
+
+        keys.remove(redone)
+        if then == "merge":
+            model.do_merge_directories()
+        else:
+            model.delete(*keys)
+        model.run_chain()
 
 
 def seconds_of(duration: str) -> int:

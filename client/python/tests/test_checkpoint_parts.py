@@ -7,6 +7,7 @@ import json
 import os
 import shutil
 import signal
+import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -255,6 +256,21 @@ def test_redo_of_parts_is_not_undone_by_an_agent(any_parts: Project, value: Any,
     assert (list(job.results()), calls_of(job, lambda _: value), len(list(job.results()))) == ([], 3, 1)
     forget(job)
     assert calls_of(job, lambda _: value) == 0
+
+
+@pytest.mark.parametrize("skew", [-3600, 3600])
+def test_redo_on_a_wrong_clock_cancels_only_earlier_answers(any_parts: Project, skew: int) -> None:
+    job, wrong_time = any_parts.job(), time.time_ns() + skew * 10**9
+    calls_of(job, lambda _: "equal")
+
+    for _ in range(2):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(time, "time_ns", lambda: wrong_time)
+            job.redo(all=True)
+
+        assert calls_of(job, lambda _: "equal") == 3
+        forget(job)
+        assert calls_of(job, lambda _: "equal") == 0
 
 
 def test_redo_of_parts_refuses_a_handle_for_files(any_parts: Project) -> None:

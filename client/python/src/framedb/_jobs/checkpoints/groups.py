@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import re
-import time
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
@@ -79,7 +78,11 @@ class Group:
     def is_cancelled(self, text: bytes) -> bool:
         """Report whether a line of the agent's equals a cancelled answer. It must follow `lines`."""
         digest = self.digest(text)
-        return bool(self._cancelled.get(digest)) or self._index.cancellations.has_id(self.name, digest)
+        return bool(self._cancelled.get(digest)) or self._index.cancellations.has_equal(self.name, digest)
+
+    def is_cancelled_copy(self, spare: Line, text: bytes) -> bool:
+        """Report whether the answer of another table, which has this text here, was cancelled for this one."""
+        return self._index.cancellations.has_equal(self.name, self.digest(text), spare.origin().time)
 
     def new_block(
         self, lines: Iterable[bytes], function: str, *, copies: bool = False, is_import: bool = False
@@ -87,7 +90,7 @@ class Group:
         """Return the records of a further block. Its ID begins with a count, which orders blocks of the same time."""
         data = encode_lines(lines)
         unique = hash_of(ascii(self.key).encode() + data) if is_import else os.urandom(12)
-        name, now = f"{len(self._sizes):08x}{unique[:12].hex()}", 0 if is_import else time.time_ns() // 10**6
+        name, now = f"{len(self._sizes):08x}{unique[:12].hex()}", 0 if is_import else self._index.cancellations.now()
 
         self._sizes[name] = len(data)
         self._has_copies |= copies

@@ -290,20 +290,22 @@ class Answers:
         assert self._directory
         spares = self._directory.spares()
         self._may_have_spares = bool(spares.reads)
-        with explaining():
-            spare = next(self.spares_for(part, spares), None)
-        if not spare or not (head := spare.head):
-            return None
 
-        reads, call = (head["reads"] or b"").decode(), head["call"]
+        with explaining():
+            for spare in self.spares_for(part, spares):
+                line = self._as_own(part, spare)
+                if self._directory.copy(spare, line):
+                    self._columns.note(part.argument._fields)
+                    self.restored += 1
+                    return self._earlier.at(self._lines.add(line))
+        return None
+
+    def _as_own(self, part: Part, spare: Line) -> bytes:
+        assert spare.head
+        reads, call = (spare.head["reads"] or b"").decode(), spare.head["call"]
         if self._selected:
             call = call.partition(b'"fields":')[0] + self._selected.describe(part, reads)
-
-        line = self._head(part, reads) + call + spare.text[head.end() :]
-        self._directory.copy(spare, line)
-        self._columns.note(part.argument._fields)
-        self.restored += 1
-        return self._earlier.at(self._lines.add(line))
+        return self._head(part, reads) + call + spare.text[spare.head.end() :]
 
     def spares_for(self, part: Part, spares: SpareAnswers) -> Iterator[Line]:
         """Yield the answers that a row may take, those of wholly equal rows first. It must follow `is_open`."""

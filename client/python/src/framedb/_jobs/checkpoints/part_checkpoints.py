@@ -115,13 +115,17 @@ class ObjectCheckpoints:
         with explaining():
             return self._run.spares()
 
-    def copy(self, spare: Line, text: bytes) -> None:
-        """Save that a row has taken the answer of an absent table."""
+    def copy(self, spare: Line, text: bytes) -> bool:
+        """Save that a row takes the answer of an absent table. Return False if it was cancelled for that row."""
+        if self._group.is_cancelled_copy(spare, text):
+            return False
+
         self._copies.append(spare.origin().before(text))
         self._size += len(text)
         if self._size >= MAX_BLOCK:
             self._save_copies()
         self._run.writer.catch_up()
+        return True
 
     def _save_copies(self) -> None:
         if self._copies:
