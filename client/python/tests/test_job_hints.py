@@ -23,3 +23,8 @@ def test_shard_from_the_environment_is_not_called_out_of_range(db: framedb.Frame
     for shard, want in (("0", "2"), "'2' is a str, not an int"), ((2, 2), "2 is out of range"):
         with pytest.raises(framedb.InvalidArgumentError, match=want):
             db.job("corpus/docs/", "words").run(len, shard=shard)
+
+
+def test_export_of_a_recording_refuses_a_url(db: framedb.FrameDB) -> None:
+    with pytest.raises(framedb.InvalidArgumentError, match=r"path: .* is a URL"):
+        db.recording("gate").job("people", fps=1).export("s3://lake/out.csv")

@@ -212,9 +212,11 @@ class RecordingJob:
     ) -> int:
         """Write the rows of `table` to a file, as `Job.export` does."""
         from .readers.export import export
+        from .readers.export_files import refuse_url
         from .readers.flatten import FlatRows
         from .readers.result_rows import ResultRows
 
+        refuse_url(path)
         reading = Reading(partial)
         results = (("", *result[1:]) for result in self._read_results(start, end, reading))
         return export((FlatRows if flatten else ResultRows)(results, "", columns), path, reading, escape_formulas)
