@@ -15,7 +15,12 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	t.Parallel()
 	p := agenttest.Start(t)
 	p.Framedb("storage create disk", 0)
-	p.Framedb("object put disk/key -", 0)
+
+	// The command line would open connections of its own. The put also lets the agent prepare its statements.
+	const object = "/v1/framedbs/disk/objects/key"
+	if res, body, err := p.Request(http.MethodPut, object, nil, nil); err != nil || res.StatusCode/100 != 2 {
+		t.Fatalf("got %s and %v for a put", body, err)
+	}
 
 	db, err := sql.Open("mysql", p.AwaitDatabase("disk", p.Password()).DSN())
 	if err != nil {
@@ -48,12 +53,11 @@ func TestDatabaseConnectionsFitAFleet(t *testing.T) {
 	}
 
 	// A locked table makes the agent want a connection for each request. Some of them may fail.
-	// The command line would open connections of its own.
 	var requests sync.WaitGroup
 	burst := func() {
 		execute("LOCK TABLES data_table WRITE")
 		for range 8 {
-			requests.Go(func() { _, _, _ = p.Request(http.MethodHead, "/v1/framedbs/disk/objects/key", nil, nil) })
+			requests.Go(func() { _, _, _ = p.Request(http.MethodHead, object, nil, nil) })
 		}
 	}
 	release := func() {
