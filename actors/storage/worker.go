@@ -79,17 +79,25 @@ func (w *worker) round(ctx context.Context) round.Outcome {
 	if res.Untold = w.store(ctx, &in, plan.Report); res.Untold == nil {
 		w.cfg.Record.backupReported(in.Backup.Ended)
 	}
-	if needsNoPause(&in, w.cfg.Record.past) {
+	if needsNoPause(&in, w.cfg.Record.past, func() bool { return w.isEmbedded(limited) }) {
 		w.cfg.Record.Poke()
 	}
 	res.Err = errors.Join(in.Seen.Err, res.Untold)
 	return res
 }
 
-// needsNoPause reports whether a round has prepared a new database. Only its report is left, and a directory's first job
-// waits for that.
-func needsNoPause(in *Input, after Past) bool {
-	return after.Prepared > in.Past.Prepared && in.Row.Status.ObservedGeneration == 0
+// needsNoPause reports whether a round has prepared a new database, or has created one without a server that must
+// start. A directory's first job waits for the next round.
+func needsNoPause(in *Input, after Past, isEmbedded func() bool) bool {
+	if in.Row.Status.ObservedGeneration != 0 {
+		return false
+	}
+	return after.Prepared > in.Past.Prepared || (after.Applied > in.Past.Applied && in.Row.Bodies != nil && isEmbedded())
+}
+
+func (w *worker) isEmbedded(ctx context.Context) bool {
+	seen, err := w.driver.ObserveStorage(ctx, w.cfg.ID)
+	return err == nil && seen.File != ""
 }
 
 // owned returns the row and its secret if this node owns the instance in this epoch.
