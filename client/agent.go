@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/deadpeer"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // statusPath is the endpoint for an agent's identity and the member list, without the
@@ -214,5 +215,6 @@ func (ag *agent) do(req *http.Request) (*http.Response, error) {
 	if ag.deployment != "" {
 		req.Header.Set(wire.HeaderDeployment, ag.deployment)
 	}
+	caller.SetHeader(req)
 	return ag.http.Do(req)
 }

@@ -201,6 +201,9 @@ func (s *Server) engine() *gin.Engine {
 	if err := e.SetTrustedProxies(nil); err != nil {
 		panic(err) // nil is always allowed
 	}
+	if s.cfg.Agent.IsPersonal {
+		e.Use(web.NoteCaller)
+	}
 	for _, r := range s.routes() {
 		e.Handle(r.Method, r.Path, s.web.Audited(r, s.web.Serve(r)))
 	}

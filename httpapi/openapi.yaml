@@ -1151,7 +1151,7 @@ paths:
       operationId: lendKeys
       tags: [storage]
       summary: Lend the personal agent AWS credentials for a URL, while the connection lasts
-      description: 'The program `framedb` calls it through the socket, with the header `Upgrade: framedb-key-loan`. Any other agent refuses it.'
+      description: 'The program `framedb` calls it through the socket, with the header `Upgrade: framedb-key-loan`. The credentials serve the requests whose header `Framedb-Caller` names that program. Any other agent refuses it.'
       responses:
         '101': {description: the connection is upgraded}
         default: *failure

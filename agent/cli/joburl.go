@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"io"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/keyloan"
 	"github.com/framedb/framedb/internal/storage/s3url"
 )
@@ -22,6 +24,10 @@ func readingS3(cmd *cobra.Command) *cobra.Command {
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
 		if cmd.Flags().Changed(anonymousFlag) && !s3url.Is(argument(args, 0, "")) {
 			return usagef(cmd, "--anonymous is for a public bucket in S3: give s3://BUCKET/PREFIX/, or leave it out")
+		}
+
+		if s3url.Is(argument(args, 0, "")) {
+			cmd.SetContext(caller.With(cmd.Context(), caller.ID(rand.Text())))
 		}
 		return nil
 	}
@@ -71,9 +77,10 @@ func (s *session) pathForAgent(ctx context.Context, arg string, isRun bool) (str
 // other versions use them, so fields are only added.
 type (
 	loanOrder struct {
-		Socket    string `json:"socket"`
-		URL       string `json:"url"`
-		Anonymous bool   `json:"anonymous"`
+		Caller    caller.ID `json:"caller"`
+		Socket    string    `json:"socket"`
+		URL       string    `json:"url"`
+		Anonymous bool      `json:"anonymous"`
 	}
 	loanReport struct {
 		// URL has its server. It is empty if not even that is known.
@@ -101,7 +108,7 @@ func lendKeys(ctx context.Context, in io.Reader, out io.Writer) error {
 	}
 
 	report := json.NewEncoder(out)
-	lender, err := keyloan.NewLender(ctx, order.Socket, order.URL, order.Anonymous)
+	lender, err := keyloan.NewLender(caller.With(ctx, order.Caller), order.Socket, order.URL, order.Anonymous)
 	if err != nil {
 		return report.Encode(loanReport{Error: wire.AsError(err)})
 	}

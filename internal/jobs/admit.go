@@ -89,7 +89,12 @@ func (s *Service) serveJoin(conn *notes.Conn, first notes.Note, members []*wire.
 		if err != nil {
 			return nil
 		}
-		c.report(w, n)
+
+		if !n.IsForbidden {
+			c.report(w, n)
+		} else if err := c.reportForbidden(w, n); err != nil {
+			return err
+		}
 	}
 }
 
@@ -222,7 +227,7 @@ func (s *Service) checkNewRun(id ID, join *joinRequest, scope Scope, members []*
 	var otherCase int64
 	for _, member := range members {
 		sel := selection{bucket: s.bucket(member.ID), definition: wanted, scope: scopeOfFolder(scope, wanted.Folder), otherCase: new(int64)}
-		if s.mayHaveInputs(sel) || s.mayHaveLinkedInputs(sel) {
+		if s.mayHaveInputs(sel) || s.mayHaveLinkedInputs(sel, join.Caller) {
 			return nil
 		}
 		otherCase += *sel.otherCase

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // Backlog is the work that a worker would find now.
@@ -46,7 +47,7 @@ func (s *Service) Backlog(ctx context.Context, id ID, scope Scope) (Backlog, err
 		go func() {
 			defer s.work.Done()
 			defer s.contain(id, func() { done(Backlog{}, wire.Errorf(wire.CodeInternal, "the count has crashed: see the agent's log")) })
-			done(s.countBacklog(s.ctx, id, scope))
+			done(s.countBacklog(caller.With(s.ctx, caller.Of(ctx)), id, scope))
 		}()
 	})
 }

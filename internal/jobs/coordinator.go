@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 const (
@@ -64,6 +65,7 @@ type coordinator struct {
 type worker struct {
 	id     schedule.WorkerID
 	conn   *notes.Conn
+	caller caller.ID
 	follow bool
 	joined uint64 // by coordinator.clock
 	paused string // why its agent cannot store results
@@ -84,7 +86,7 @@ func (s *Service) startCoordinator(key activeKey, scope Scope, members []*wire.P
 		service: s, key: key, definition: join.Definition, scope: scope,
 		scheduler: schedule.New(), workers: map[schedule.WorkerID]*worker{},
 	}
-	c.ctx, c.cancel = context.WithCancel(s.ctx)
+	c.ctx, c.cancel = context.WithCancel(caller.WithGroup(s.ctx, func() []caller.ID { return c.callers() }))
 	if c.definition.isOnRecordings() {
 		c.scheduler.Stretch = segmentsAtOnce
 	}
@@ -219,10 +221,11 @@ func (c *coordinator) join(conn *notes.Conn, join *joinRequest) *worker {
 		c.lastStart = c.clock
 	}
 
-	w := &worker{id: schedule.WorkerID(c.clock), conn: conn, follow: join.Follow, joined: c.clock}
+	w := &worker{id: schedule.WorkerID(c.clock), conn: conn, caller: join.Caller, follow: join.Follow, joined: c.clock}
 	w.troubledAt = map[wire.FrameDBID]time.Time{}
 	c.workers[w.id] = w
 	c.surveyWorkersLocked()
+	c.retryRefusedLocked()
 
 	joining := schedule.Worker{Node: join.Node, Process: join.Process, Batch: join.Batch, Proven: join.Proven}
 	joining.MaxOutage = time.Duration(join.MaxOutageMS) * time.Millisecond

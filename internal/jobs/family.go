@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // family is what the coordinators of one job share on an agent. Workers with different selections or
@@ -22,6 +23,8 @@ type family struct {
 	coordinators []*coordinator
 	// run marks the failures that are not tried again for now.
 	run string
+	// refused has the programs that the job had when an origin last refused an object in this run.
+	refused []caller.ID
 }
 
 // familyID names a job by the set of its buckets, if they have one.
@@ -66,7 +69,7 @@ func (c *coordinator) hasHadRelatives() bool {
 
 // beginRunLocked makes the stored failures due again.
 func (f *family) beginRunLocked() {
-	f.run = rand.Text()
+	f.run, f.refused = rand.Text(), nil
 	for _, c := range f.coordinators {
 		for _, sc := range c.scanners {
 			sc.isOutdated = true

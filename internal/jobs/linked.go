@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/retry"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 )
 
@@ -265,8 +266,8 @@ func (p *pass) obstacleLocked(key objects.Key) string {
 }
 
 // mayHaveLinkedInputs is like mayHaveInputs, for the files that no scan has seen yet.
-func (s *Service) mayHaveLinkedInputs(sel selection) bool {
-	ctx, cancel := context.WithTimeout(s.ctx, memberTimeout)
+func (s *Service) mayHaveLinkedInputs(sel selection, program caller.ID) bool {
+	ctx, cancel := context.WithTimeout(caller.With(s.ctx, program), memberTimeout)
 	defer cancel()
 
 	bucket := sel.bucket.id

@@ -12,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/notes"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // A restorer assigns restorePage inputs at once, and its worker holds up to restoreWindow.
@@ -43,7 +44,7 @@ func (w *workerControl) dialRestorer() (*notes.Conn, error) {
 
 // serve returns when all inputs are answered, or the worker has left.
 func (r *restorer) serve() {
-	ctx, stop := context.WithCancelCause(r.service.ctx)
+	ctx, stop := context.WithCancelCause(caller.With(r.service.ctx, r.Caller))
 	defer stop(nil)
 
 	var listener sync.WaitGroup

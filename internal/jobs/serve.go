@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/schedule"
 	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // Worker is the connection of a worker, after its upgrade.
@@ -23,6 +24,8 @@ type Worker struct {
 	Conn  net.Conn
 	In    *bufio.Reader // reads Conn
 	Scope Scope
+	// Caller is empty unless the worker's program lends its AWS credentials.
+	Caller caller.ID
 	// AllowsBucket is asked for each bucket of a set, also for those that are added later.
 	AllowsBucket func(wire.FrameDBID) error
 	// Admit gets each result before it is stored, with its size or -1. It returns what is stored in its
@@ -42,7 +45,7 @@ func (s *Service) Serve(ctx context.Context, w Worker) {
 	s.workers.Add(1)
 	defer s.workers.Add(-1)
 
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(caller.With(ctx, w.Caller))
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
 
@@ -163,6 +166,7 @@ func (w *workerControl) home() (*wire.PersistentInstance, error) {
 }
 
 func (w *workerControl) JoinNote(join notes.JoinRequest) notes.Note {
+	join.Caller = w.Caller
 	join.Definition, _ = json.Marshal(w.definition) // it has nothing that JSON cannot hold
 	return notes.Note{Kind: notes.Join, Job: w.Job, Scope: w.Scope, Join: &join}
 }

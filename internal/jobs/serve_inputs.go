@@ -106,6 +106,6 @@ func (w workerInputs) Sketch(ctx context.Context, t *schedule.Task) (objects.Inf
 	return w.service.cfg.Links.Sketch(ctx, t.Bucket, t.Key)
 }
 
-func (w workerInputs) PassedContent(t *schedule.Task) objects.Sum {
-	return w.service.cfg.PassedContent(buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size})
+func (w workerInputs) PassedContent(ctx context.Context, t *schedule.Task) objects.Sum {
+	return w.service.cfg.PassedContent(ctx, buckets.Version{ID: t.Bucket, Key: t.Key, Sum: t.Sum, Size: t.Size})
 }

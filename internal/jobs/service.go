@@ -46,7 +46,7 @@ type Config struct {
 	Hold      func(v buckets.Version, isPrefetched bool) (release func())
 	CacheSize func() int64
 	// PassedContent is that of buckets.Service.
-	PassedContent func(buckets.Version) objects.Sum
+	PassedContent func(context.Context, buckets.Version) objects.Sum
 	// Spool returns a file for a result that cannot be stored at once.
 	Spool    func() (*buckets.Spool, error)
 	Features feature.Gate

@@ -118,7 +118,7 @@ func (c *Config) checkS3Origin(origin backup.Target, isDuplicate bool) error {
 
 // locationOf knows a server only by the spelling of its endpoint, apart from a default port.
 func locationOf(t backup.Target) string {
-	server := s3url.ServerOf(t.Endpoint)
+	server := strings.TrimSuffix(s3url.ServerOf(t.Endpoint, t.Insecure), ":80") // both ports may lead to the same objects
 	return strings.TrimSuffix(fmt.Sprintf("%s/%s/%s", server, t.Bucket, strings.TrimSuffix(t.Prefix, "/")), "/") + "/"
 }
 

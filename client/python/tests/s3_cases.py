@@ -8,13 +8,14 @@ import json
 import os
 import pickle
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -251,6 +252,28 @@ def test_url_gives_a_table_back_with_its_inputs(lake: Lake, shell: Shell, db: fr
     assert json.loads((tmp_path / "out.jsonl").read_text()).items() >= {("text", "one"), ("upper", "ONE")}
 
 
+def test_url_results_need_their_endpoint_but_no_profile(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
+    url = lake.put("orphaned", DOCS)
+    db.job(url, "words").run(words)
+
+    for source, env in ((url, {}), (f"s3://lake@{lake.host}/orphaned/", {"AWS_ENDPOINT_URL": ""})):
+        shell(AWS_PROFILE="deleted", **env)
+        assert dict(db.job(source, "words").results()) == WORDS
+        assert "d/large.txt" in command("job", "results", source, "words")
+        with pytest.raises(framedb.PermissionDeniedError, match="check AWS_PROFILE"):
+            db.job(source, "words").run(words)
+
+    with pytest.raises(framedb.PermissionDeniedError, match=r"check AWS_PROFILE.*name their endpoint"):
+        db.job(url, "words").status()
+
+
+def test_url_has_other_results_on_http_than_on_https(shell: Shell, db: framedb.FrameDB) -> None:
+    for scheme, server in (("http", "127.0.0.1:80"), ("https", "127.0.0.1")):
+        shell(AWS_ENDPOINT_URL=f"{scheme}://127.0.0.1")  # without credentials, nothing connects
+        with pytest.raises(framedb.NotFoundError, match=f"at {server}: "):
+            db.job("s3://lake/ports/", "words").status()
+
+
 def test_url_and_anonymous_are_checked(db: framedb.FrameDB, shell: Shell) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match="without credentials") as refused:
         db.job(f"s3://{ACCESS}:{SECRET}@lake/", "words")
@@ -343,6 +366,98 @@ print(*dict(job.results()).values())
             assert started.stdout.readline() == "called\n"
 
         assert [programs[team].communicate()[0] for team in teams] == ["red\n", "blue\n"]
+
+
+@contextlib.contextmanager
+def waiting_run(job: framedb.Job, key: str) -> Iterator[Future[framedb.JobCounts]]:
+    """Run a job in a thread, whose call for one key lasts as long as the block."""
+    called, released = threading.Event(), threading.Event()
+
+    def wait(item: framedb.JobItem) -> int:
+        if item.key == key:
+            called.set()
+            released.wait()
+        return words(item)
+
+    with ThreadPoolExecutor() as threads:
+        run = threads.submit(job.run, wait)
+        try:
+            eventually(called.is_set, "the call has not begun")
+            yield run
+        finally:
+            released.set()
+
+
+def test_chain_of_another_program_gives_no_input(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
+    url, seen = lake.put("own", DOCS), []
+    wide = db.job(url, "wide")
+    wide.run(words)  # its loan and its cached copy stay
+
+    shell(profile("narrow", lake.issue("nothing")), AWS_PROFILE="narrow")
+    narrow = db.job(url, "narrow")
+    with pytest.raises(framedb.Error, match="give your credentials s3:GetObject"):
+        narrow.run(lambda item: seen.append(words(item)))
+    assert not seen
+
+    with pytest.raises(subprocess.CalledProcessError):
+        command("job", "run", url, "command", "--", "wc", "-w")
+    with pytest.raises(subprocess.CalledProcessError):
+        command("--addr", "personal", "object", "get", f"{wide.bucket}/d/d/large.txt", "-")
+    assert db.job(wide, "again").run(lambda item: words(item.source)).stored == 2
+
+
+def test_chain_of_another_program_does_not_replace_expired_credentials(
+    lake: Lake, shell: Shell, db: framedb.FrameDB, identity: dict[str, str], sts: STS
+) -> None:
+    shell(AWS_ENDPOINT_URL=sts.url, **identity)
+    url = lake.put("revoked", {"large": DOCS["d/large.txt"]})
+    (expired,) = db.job(url, "words").sample()
+    sts.ends = dict.fromkeys(sts.ends, 0.0)
+
+    valid = db.job(url, "words")
+    assert valid.run(words).stored == 1
+    with pytest.raises(framedb.Error, match="expired"):
+        expired.read()
+
+
+def test_chain_of_another_program_fails_no_input_of_a_shared_job(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
+    url = lake.put("shared", {f"{i:02}": b"one" for i in range(40)})
+    with waiting_run(db.job(url, "words"), "00") as wide:
+        shell(profile("narrow", lake.issue("nothing")), AWS_PROFILE="narrow")
+        with pytest.raises(framedb.PermissionDeniedError, match=r"s3:GetObject.*Another program can read it"):
+            db.job(url, "words").run(words)
+    assert wide.result() == framedb.JobCounts(done=40, stored=40)
+
+
+def test_chain_of_a_later_program_retries_what_was_refused(lake: Lake, shell: Shell, db: framedb.FrameDB) -> None:
+    url = lake.put("later", {"a": b"one", "b": b"two"})
+    wide = db.job(url, "words")
+    shell(profile("narrow", lake.issue("later/b")), AWS_PROFILE="narrow")
+
+    with ThreadPoolExecutor() as threads, waiting_run(db.job(url, "words"), "b"):
+        eventually(lambda: wide.status().failed == 1, "the refused object has not failed")
+        run = threads.submit(wide.run, words)
+        eventually(lambda: wide.status().done == 1, "the refused object is not tried again")
+    assert run.result().done == 2
+
+
+@pytest.mark.parametrize("source", ["process", "sts"])
+def test_chain_that_hangs_is_ended(lake: Lake, shell: Shell, db: framedb.FrameDB, tmp_path: Path, source: str) -> None:
+    url, before = lake.put("hanging", DOCS), [bucket.name for bucket in db.buckets()]
+    starts = tmp_path / "starts"
+    config = f"[profile process]\ncredential_process=echo >>{starts} && sleep 21 | cat\n"
+    config += profile("plain", lake.issue()) + f"[profile sts]\nrole_arn={ROLE}\nsource_profile=plain\n"
+    remedy = "not finished within 8s: run it by hand" if source == "process" else "does not answer: check the network"
+
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        shell(config, AWS_PROFILE=source, AWS_ENDPOINT_URL_STS=f"http://127.0.0.1:{silent.getsockname()[1]}")
+        with pytest.raises(framedb.UnavailableError, match=remedy):
+            db.job(url, "words", checkpoint_dir=tmp_path / "checkpoints").run(words)
+
+    assert source == "sts" or starts.read_text() == "\n"
+    assert not any(line.startswith(b"sleep\0") for line in command_lines().values())
+    assert [bucket.name for bucket in db.buckets()] == before
+    assert not (tmp_path / "checkpoints").exists()
 
 
 def test_chain_mistakes_name_their_remedy_and_create_nothing(

@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/personal"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // linkProtocol is the value of the header Upgrade between agents.
@@ -50,7 +51,10 @@ func (s *Service) Work(c *gin.Context) (web.Reply, error) {
 		defer cancel()
 		defer context.AfterFunc(web.Revoked(c), cancel)()
 
-		s.jobs.Serve(ctx, jobs.Worker{Job: id, Conn: conn, In: in, Scope: scopeOf(c), AllowsBucket: scope.Instance, Admit: admit})
+		s.jobs.Serve(ctx, jobs.Worker{
+			Job: id, Conn: conn, In: in, Scope: scopeOf(c), Caller: caller.Of(c.Request.Context()),
+			AllowsBucket: scope.Instance, Admit: admit,
+		})
 	})
 }
 

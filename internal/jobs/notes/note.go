@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/keysource"
 	"github.com/framedb/framedb/internal/jobs/schedule"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // Kind is the kind of a note. Each side ignores kinds that it does not know.
@@ -82,6 +83,8 @@ type Note struct {
 	HasChanged bool `json:"has_changed,omitempty"`
 	// IsRewritten, with HasChanged, says that the file has got other bytes during its call, and must get no further one.
 	IsRewritten bool `json:"is_rewritten,omitempty"`
+	// IsForbidden says with Fail that the origin refuses the linked file.
+	IsForbidden bool `json:"is_forbidden,omitempty"`
 	// Ahead is how many tasks a quick worker should hold, or 0 for any other.
 	Ahead int `json:"ahead,omitempty"`
 	// Parts and Computed come from a worker's jobwire.Count.
@@ -103,6 +106,8 @@ type JoinRequest struct {
 	Follow     bool            `json:"follow,omitempty"`
 	// MaxOutageMS is that of the worker's hello.
 	MaxOutageMS int64 `json:"max_outage_ms,omitempty"`
+	// Caller is set only on a personal agent.
+	Caller caller.ID `json:"caller,omitempty"`
 
 	// Resumed is true if the worker has had a coordinator before. It brings what that one knew.
 	Resumed bool            `json:"resumed,omitempty"`

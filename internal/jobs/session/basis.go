@@ -222,7 +222,7 @@ func (se *session) contentOfSource(source *schedule.Task, took time.Duration) (o
 // stamp decides, and confirmInput finds any fault. So it fails only for a small file that is away or has changed.
 func (se *session) readChecksum(file *schedule.Task, took time.Duration) (objects.Sum, bodies.FileState, error) {
 	if file.IsLinked && !file.InDirectory { // a second download would cost money
-		return cmp.Or(file.Content, se.job.Inputs.PassedContent(file)), bodies.FileState{}, nil
+		return cmp.Or(file.Content, se.job.Inputs.PassedContent(se.storing, file)), bodies.FileState{}, nil
 	}
 	if !file.InDirectory || !isWorthChecksum(file.Size, took) {
 		return objects.Sum{}, bodies.FileState{}, nil

@@ -24,7 +24,7 @@ func (se *session) judgeLinked(file *schedule.Task, n notes.Note) notes.Note {
 	case wire.CodePrecondition:
 		return notes.Note{Kind: notes.Drop, HasChanged: true}
 	case wire.CodeForbidden:
-		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
+		return notes.Note{Kind: notes.Fail, IsForbidden: true, Cause: schedule.Cause{Message: wire.AsError(err).Message, IsFinal: true}}
 	case wire.CodeCorrupt: // its origin may recover, so it gets its further attempts
 		return notes.Note{Kind: notes.Fail, Cause: schedule.Cause{Message: notes.Clip(wire.AsError(err).Message, notes.MaxMessage)}}
 	}

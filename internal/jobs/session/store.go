@@ -210,7 +210,9 @@ func (se *session) finishStore(l *lease, err error) {
 	case errors.Is(err, wire.ErrTooLarge), errors.Is(err, wire.ErrInvalidArgument):
 		se.failResult(l, "its result cannot be stored: "+wire.AsError(err).Message)
 	case isFaultOfInput(err):
-		se.failResult(l, "its file cannot be examined after the call: "+wire.AsError(err).Message)
+		cause := schedule.Cause{Message: "its file cannot be examined after the call: " + wire.AsError(err).Message, IsFinal: true}
+		se.job.Count(AttemptFailed)
+		se.settle(l, notes.Note{Kind: notes.Fail, Cause: cause, IsForbidden: errors.Is(err, wire.ErrForbidden)})
 	default:
 		se.settle(l, notes.Note{Kind: notes.Drop, Reason: pauseReason(l, err)})
 	}

@@ -24,7 +24,9 @@ import (
 
 const (
 	defaultRegion = "us-east-1"
-	// With these limits, a service of credentials that does not answer fails within 10 s.
+	// chainTimeout lets a program learn within 10 s that its source of credentials hangs.
+	chainTimeout = 8 * time.Second
+	// These limits leave time for a second request.
 	requestTimeout = 4 * time.Second
 	requestTries   = 2
 	maxBackoff     = 500 * time.Millisecond
@@ -45,14 +47,18 @@ type Keys struct {
 //
 // Errors: ErrForbidden and ErrUnavailable, with Field "credentials" and the remedy.
 func Retrieve(ctx context.Context) (Keys, error) {
-	cfg, err := load(ctx, nil)
+	ctx, cancel := context.WithTimeout(ctx, chainTimeout)
+	defer cancel()
+
+	var sts stsSettings
+	cfg, err := load(ctx, nil, &sts)
 	if err != nil {
 		return Keys{}, err
 	}
 
-	found, err := cfg.Credentials.Retrieve(ctx)
+	found, err := runChain(ctx, cfg, &sts)
 	if err != nil {
-		return Keys{}, explain(cfg, err)
+		return Keys{}, explain(cfg, err, ctx.Err() != nil)
 	}
 
 	keys := Keys{Access: found.AccessKeyID, Secret: found.SecretAccessKey, Token: found.SessionToken}
@@ -61,6 +67,17 @@ func Retrieve(ctx context.Context) (Keys, error) {
 		keys.Expires = found.Expires
 	}
 	return keys, nil
+}
+
+func runChain(ctx context.Context, cfg aws.Config, sts *stsSettings) (aws.Credentials, error) {
+	if command, isSource := processOf(cfg); command != "" {
+		printed, err := runProcess(ctx, command)
+		if err != nil || !isSource {
+			return printed, err
+		}
+		sts.printed = printed
+	}
+	return cfg.Credentials.Retrieve(ctx)
 }
 
 // SecretPaths returns the files and directories in which the chain may find secrets. Some are empty.
@@ -72,12 +89,11 @@ func SecretPaths() []string {
 }
 
 // load reads variables and files. It sends no request. Unless credentials is nil, it takes the place of the chain.
-func load(ctx context.Context, credentials aws.CredentialsProvider) (aws.Config, error) {
+func load(ctx context.Context, credentials aws.CredentialsProvider, sts *stsSettings) (aws.Config, error) {
 	retryer := func() aws.Retryer {
 		return retry.NewStandard(func(o *retry.StandardOptions) { o.MaxAttempts, o.MaxBackoff = requestTries, maxBackoff })
 	}
 
-	var sts stsEndpoint
 	cfg, err := config.LoadDefaultConfig(ctx,
 		config.WithCredentialsProvider(credentials),
 		config.WithAssumeRoleCredentialOptions(sts.forRole),
@@ -100,11 +116,15 @@ func load(ctx context.Context, credentials aws.CredentialsProvider) (aws.Config,
 	return cfg, nil
 }
 
-func explain(cfg aws.Config, err error) error {
+func explain(cfg aws.Config, err error, isLate bool) error {
 	_, isOfProcess := errors.AsType[*processcreds.ProviderError](err)
 	_, isOfNetwork := errors.AsType[*url.Error](err)
 
 	switch {
+	case isOfProcess && isLate:
+		return failure(wire.CodeUnavailable,
+			"the credential_process of the AWS profile has not finished within %v: run it by hand to log in, or to see why. "+
+				"If it always prompts, set the variables that aws configure export-credentials --format env prints", chainTimeout)
 	case isOfProcess: // that error quotes the output, with its secrets
 		return failure(wire.CodeForbidden,
 			"the credential_process of the AWS profile has failed, or has not printed credentials as JSON: run it by hand to see why")
@@ -112,7 +132,7 @@ func explain(cfg aws.Config, err error) error {
 		return failure(wire.CodeForbidden,
 			"no AWS credentials were found: set AWS_PROFILE, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give this machine a role. "+
 				"A public bucket needs the option anonymous")
-	case isOfNetwork:
+	case isOfNetwork, isLate:
 		return failure(wire.CodeUnavailable, "the service that issues the AWS credentials does not answer: check the network (%v)", err)
 	}
 	return failure(wire.CodeForbidden,

@@ -28,10 +28,14 @@ func TestChainFindsEachSource(t *testing.T) {
 		env                 []string
 		expires, isFromFile bool
 	}{
-		"variables":                {env: []string{"AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=" + s3test.SecretKey}},
-		"a profile":                {env: withProfile(t, "aws_access_key_id=a", "aws_secret_access_key="+s3test.SecretKey), isFromFile: true},
-		"a process":                {env: withProfile(t, "credential_process=cat "+printed)},
-		"a profile's role":         {env: withProfile(t, "role_arn="+awstest.Role, "source_profile=base"), expires: true},
+		"variables":        {env: []string{"AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=" + s3test.SecretKey}},
+		"a profile":        {env: withProfile(t, "aws_access_key_id=a", "aws_secret_access_key="+s3test.SecretKey), isFromFile: true},
+		"a process":        {env: withProfile(t, "credential_process=cat "+printed)},
+		"a profile's role": {env: withProfile(t, "role_arn="+awstest.Role, "source_profile=base"), expires: true},
+		"a role after a process": {
+			env:     withProfile(t, "role_arn="+awstest.Role, "source_profile=tool", "[profile tool]", "credential_process=mkdir "+printed+".once && cat "+printed),
+			expires: true,
+		},
 		"a web identity":           {env: awstest.WebIdentity(t), expires: true},
 		"a profile's web identity": {env: withProfile(t, "role_arn="+awstest.Role, "web_identity_token_file="+printed), expires: true},
 		"a container":              {env: []string{"AWS_CONTAINER_CREDENTIALS_FULL_URI=" + sts}, expires: true},

@@ -23,14 +23,19 @@ type Server struct {
 
 // FindServer needs no credentials, and sends no request.
 //
-// Errors: ErrInvalidArgument with Field "endpoint"; those of Retrieve for an unusable profile.
+// Errors: ErrInvalidArgument with Field "endpoint"; those of Retrieve for an unusable profile, unless a variable
+// names the endpoint.
 func FindServer(ctx context.Context) (Server, error) {
-	cfg, err := load(ctx, aws.AnonymousCredentials{})
+	cfg, err := load(ctx, aws.AnonymousCredentials{}, &stsSettings{})
+	env, profile := sourcesOf(cfg)
 	if err != nil {
-		return Server{}, err
+		env, _ = config.NewEnvConfig() // Retrieve reports a wrong variable
+		if configuredEndpoint(ctx, env, profile) == "" {
+			return Server{}, err
+		}
+		cfg.Region = cmp.Or(env.Region, defaultRegion)
 	}
 
-	env, profile := sourcesOf(cfg)
 	endpoint, err := url.Parse(cmp.Or(configuredEndpoint(ctx, env, profile), amazonEndpoint(cfg.Region)))
 	if err != nil || !isOnlyServer(endpoint) { // the error does not repeat it, because it may have a password
 		return Server{}, wire.InField("endpoint", wire.Errorf(wire.CodeInvalidArgument,

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 )
@@ -56,9 +57,15 @@ func (s *Service) sendTo(ctx context.Context, node wire.NodeName, id wire.FrameD
 // the second holds the true checksum of the first.
 type linkedCopy struct{ bytes, sum objectcache.Key }
 
-// linkedCopyOf also takes the file's ctime, because another file may get its name and its stamp.
-func linkedCopyOf(p *wire.PersistentInstance, info objects.Info, changed int64) linkedCopy {
-	digest := sha256.Sum256(fmt.Appendf(nil, "%q %s %d", info.Key, info.Sum, changed))
+// linkedCopyOf also takes the file's ctime, because another file may get its name and its stamp. A copy that was
+// fetched with a program's credentials serves only that program.
+func linkedCopyOf(ctx context.Context, p *wire.PersistentInstance, info objects.Info, changed int64) linkedCopy {
+	name := fmt.Appendf(nil, "%q %s %d", info.Key, info.Sum, changed)
+	if program := caller.Of(ctx); program != "" {
+		name = fmt.Appendf(name, " %s", program)
+	}
+
+	digest := sha256.Sum256(name)
 	half := len(digest) / 2
 
 	return linkedCopy{
@@ -69,13 +76,13 @@ func linkedCopyOf(p *wire.PersistentInstance, info objects.Info, changed int64) 
 
 // PassedContent returns the true checksum of a linked object in S3, if its bytes have passed through this agent: into
 // the cache, or to the worker that holds it. Otherwise it returns zero. It sends no request.
-func (s *Service) PassedContent(v Version) (content objects.Sum) {
+func (s *Service) PassedContent(ctx context.Context, v Version) (content objects.Sum) {
 	if h := s.holds.find(v.ID, v.Key, v.Sum); h != nil {
 		content = h.linked.Content()
 	}
 
 	if p, found := s.cfg.View().Persistent(v.ID); found && content == (objects.Sum{}) {
-		content, _ = s.sumOfCopy(linkedCopyOf(p, objects.Info{Key: v.Key, Sum: v.Sum}, 0))
+		content, _ = s.sumOfCopy(linkedCopyOf(ctx, p, objects.Info{Key: v.Key, Sum: v.Sum}, 0))
 	}
 	return content
 }
@@ -127,7 +134,7 @@ func (s *Service) cachedLinked(ctx context.Context, id wire.FrameDBID, info obje
 	patience, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
-	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(p, info, changed), info.Size)
+	file, _ := s.openCopy(ctx, patience.Done(), linkedCopyOf(ctx, p, info, changed), info.Size)
 	if file != nil {
 		s.cfg.Cache.CountHit()
 	}
@@ -163,7 +170,9 @@ func (c *localCall) openLinked(ctx context.Context) (*os.File, error) {
 		return file, err
 	}
 
-	if err := c.fetches.do(ctx, c.patience, c.key, c.fetchLinked); err != nil || c.leavesVerification() {
+	program := caller.Of(ctx)
+	fetch := func(flight context.Context) error { return c.fetchLinked(caller.With(flight, program)) }
+	if err := c.fetches.do(ctx, c.patience, c.key, fetch); err != nil || c.leavesVerification() {
 		return nil, err
 	}
 	return c.openCopy(ctx, c.patience, c.linked, c.info.Size)

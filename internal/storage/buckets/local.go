@@ -132,7 +132,7 @@ func (c *localCall) find(ctx context.Context) (err error) {
 		})
 		c.info, c.key, c.dir = entry.Info, objectcache.Key{Scope: scopeOf(p), Name: entry.Name}, c.Dir(p)
 		if c.info.Linked {
-			c.linked = linkedCopyOf(p, c.info, entry.Changed)
+			c.linked = linkedCopyOf(ctx, p, c.info, entry.Changed)
 			c.key = c.linked.bytes
 		}
 	} else {

@@ -15,6 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/s3url"
 )
 
@@ -32,25 +33,31 @@ type Lender struct {
 
 	socket string
 	offer  offer
+	// unusable says why this process has no server, so that it can only read results.
+	unusable error
 }
 
 // NewLender finds the server that this process would use for a URL. socket is that of the personal agent.
+// The loan will serve the caller of ctx.
 //
-// Errors: those of s3url.Parse and awschain.FindServer.
+// Errors: those of s3url.Parse; those of awschain.FindServer, unless the URL names its server.
 func NewLender(ctx context.Context, socket, text string, isAnonymous bool) (*Lender, error) {
 	url, err := s3url.Parse(text)
 	if err != nil {
 		return nil, err
 	}
 	server, err := awschain.FindServer(ctx)
-	if err != nil {
-		return nil, err
+	if err != nil && url.Server == "" {
+		cause := *wire.AsError(err)
+		cause.Message += fmt.Sprintf(". To read results without it, name their endpoint, as in s3://%s@s3.amazonaws.com/%s", url.Bucket, url.Prefix)
+		return nil, &cause
 	}
 
 	if url.Server == "" {
-		url.Server = s3url.ServerOf(server.Endpoint)
+		url.Server = s3url.ServerOf(server.Endpoint, server.Insecure)
 	}
-	return &Lender{URL: url, socket: socket, offer: offer{URL: url.String(), Server: server, Anonymous: isAnonymous}}, nil
+	offered := offer{Caller: caller.Of(ctx), URL: url.String(), Server: server, Anonymous: isAnonymous}
+	return &Lender{URL: url, socket: socket, offer: offered, unusable: err}, nil
 }
 
 // Lend returns once the agent has listed the URL with the credentials of this process. The loan lasts until end is
@@ -58,7 +65,10 @@ func NewLender(ctx context.Context, socket, text string, isAnonymous bool) (*Len
 //
 // Errors: those of awschain.Retrieve and s3client.Program.OpenReader; ErrConflict; ErrUnavailable; ctx's.
 func (l *Lender) Lend(ctx context.Context) (end func(), err error) {
-	if own := s3url.ServerOf(l.offer.Server.Endpoint); own != l.URL.Server {
+	if l.unusable != nil {
+		return nil, l.unusable
+	}
+	if own := s3url.ServerOf(l.offer.Server.Endpoint, l.offer.Server.Insecure); own != l.URL.Server {
 		return nil, wire.InField("endpoint", wire.Errorf(wire.CodeConflict,
 			"the job is on %s, but this program's credentials are for %s: set AWS_ENDPOINT_URL or AWS_PROFILE", l.URL.Server, own))
 	}
@@ -123,7 +133,7 @@ func (l *Lender) lendOnce(ctx context.Context, accepted func()) error {
 		return err
 	}
 
-	// The first keys precede the offer, because a prompt may take longer than the agent waits.
+	// The first keys precede the offer, so that the chain does not use up the time for the listing.
 	var first awschain.Keys
 	if !l.offer.Anonymous {
 		if first, err = awschain.Retrieve(ctx); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/s3client"
 	"github.com/framedb/framedb/internal/storage/s3url"
 )
@@ -18,16 +19,29 @@ const tries = 3
 
 // Loans is the agent's side. The zero value has none. It is safe for concurrent use.
 type Loans struct {
-	mu sync.Mutex
-	// byURL is guarded by mu. Its slices are never changed in place.
-	byURL map[s3url.URL]Readers
+	mu  sync.Mutex
+	all []loan // guarded by mu; the newest is first
 }
 
-// Of returns the readers that programs lend for exactly this URL, or nil.
-func (l *Loans) Of(url s3url.URL) Readers {
+type loan struct {
+	url    s3url.URL
+	lender caller.ID
+	reader *s3client.Reader
+}
+
+// Of returns the readers that the context's programs lend for exactly this URL, or nil.
+func (l *Loans) Of(ctx context.Context, url s3url.URL) (readers Readers) {
+	programs, isViewer := caller.AllOf(ctx), caller.Of(ctx) == caller.Viewer
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.byURL[url]
+
+	for _, lent := range l.all {
+		if lent.url == url && (isViewer || slices.Contains(programs, lent.lender)) {
+			readers = append(readers, lent.reader)
+		}
+	}
+	return readers
 }
 
 // Serve keeps a program's loan until its connection or ctx ends. It reads from in, and closes conn.
@@ -59,32 +73,24 @@ func (l *Loans) Serve(ctx context.Context, conn io.WriteCloser, in io.Reader) {
 	}
 	defer reader.Close()
 
-	l.add(url, reader)
-	defer l.remove(url, reader)
+	l.add(loan{url, offered.Caller, reader})
+	defer l.remove(reader)
 
 	if send(conn, request{IsAccepted: true}) == nil {
 		<-ctx.Done()
 	}
 }
 
-func (l *Loans) add(url s3url.URL, reader *s3client.Reader) {
+func (l *Loans) add(lent loan) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-
-	if l.byURL == nil {
-		l.byURL = map[s3url.URL]Readers{}
-	}
-	l.byURL[url] = append(Readers{reader}, l.byURL[url]...)
+	l.all = slices.Insert(l.all, 0, lent)
 }
 
-func (l *Loans) remove(url s3url.URL, reader *s3client.Reader) {
+func (l *Loans) remove(reader *s3client.Reader) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-
-	l.byURL[url] = slices.DeleteFunc(slices.Clone(l.byURL[url]), func(r *s3client.Reader) bool { return r == reader })
-	if len(l.byURL[url]) == 0 {
-		delete(l.byURL, url)
-	}
+	l.all = slices.DeleteFunc(l.all, func(lent loan) bool { return lent.reader == reader })
 }
 
 // borrower asks one program for keys.
@@ -101,7 +107,7 @@ func (b *borrower) open(ctx context.Context, offered offer) (s3url.URL, *s3clien
 	if err != nil {
 		return url, nil, err
 	}
-	url.Server = s3url.ServerOf(offered.Server.Endpoint)
+	url.Server = s3url.ServerOf(offered.Server.Endpoint, offered.Server.Insecure)
 
 	program := s3client.Program{Server: offered.Server, Bucket: url.Bucket}
 	if !offered.Anonymous {
@@ -127,7 +133,7 @@ func (b *borrower) readReplies(lines *bufio.Scanner) {
 
 // keys is a s3client.KeySource.
 func (b *borrower) keys(ctx context.Context) (awschain.Keys, error) {
-	// A suspended program must not delay the others on its URL again and again.
+	// A suspended program must not delay the scans of its job again and again.
 	if b.isAsking && len(b.replies) == 0 {
 		return awschain.Keys{}, errNotRenewed()
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/s3url"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
@@ -30,24 +31,39 @@ func TestLoanEndsWithItsConnection(t *testing.T) {
 	program, agent := net.Pipe()
 	serving.Go(func() { loans.Serve(t.Context(), agent, agent) })
 
-	if err := send(program, offer{URL: url.String(), Server: awschain.Server{Endpoint: server.Endpoint, Insecure: true}}); err != nil {
+	if err := send(program, offer{Caller: "red", URL: url.String(), Server: awschain.Server{Endpoint: server.Endpoint, Insecure: true}}); err != nil {
 		t.Fatal(err)
 	}
 
+	ctx := caller.With(t.Context(), "red")
 	var during Readers
 	keys := awschain.Keys{Access: s3test.AccessKey, Secret: s3test.SecretKey}
 	err := answer(t.Context(), program, bufio.NewScanner(program), keys, func() {
-		during = loans.Of(url)
+		during = loans.Of(ctx, url)
 		program.Close()
 	})
 	serving.Wait()
 
-	if after := loans.Of(url); len(during) != 1 || after != nil {
+	if after := loans.Of(ctx, url); len(during) != 1 || after != nil {
 		t.Errorf("got %d loans, and %d after %v, want 1 and 0", len(during), len(after), err)
 	}
 }
 
-// A program does not answer after Ctrl-Z. The reads of all programs on its URL wait with its reader.
+func TestLoanServesOnlyItsProgram(t *testing.T) {
+	var loans Loans
+	url := s3url.URL{Bucket: "lake"}
+	for _, lent := range []loan{{url: url, lender: "red"}, {url: url, lender: "blue"}, {lender: "green"}} {
+		loans.add(lent)
+	}
+
+	for program, want := range map[caller.ID]int{"red": 1, "green": 0, "": 0, caller.Viewer: 2} {
+		if got := len(loans.Of(caller.With(t.Context(), program), url)); got != want {
+			t.Errorf("%q: got %d loans, want %d", program, got, want)
+		}
+	}
+}
+
+// A program does not answer after Ctrl-Z. The scans of its job wait with its reader.
 func TestBorrowerWaitsOnlyOnceForASilentProgram(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var requests bytes.Buffer

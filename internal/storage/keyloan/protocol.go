@@ -11,6 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // The route of a loan, and the value of its header Upgrade.
@@ -21,6 +22,7 @@ const (
 
 // offer is the program's first line.
 type offer struct {
+	Caller    caller.ID       `json:"caller"`
 	URL       string          `json:"url"`
 	Server    awschain.Server `json:"server"`
 	Anonymous bool            `json:"anonymous,omitempty"`

@@ -9,8 +9,8 @@ import (
 	"github.com/framedb/framedb/internal/storage/s3client"
 )
 
-// Readers has the readers of all programs on one URL, the newest first. It has the methods of s3client.Reader, and
-// tries the next reader where credentials are refused. So no program fails for the lesser rights of another.
+// Readers has the readers that one call may use, the newest first. It has the methods of s3client.Reader, and tries
+// the next reader where credentials are refused. So the scans of a job go on while any of its programs can list.
 type Readers []*s3client.Reader
 
 // each returns the newest reader's error if all are refused.

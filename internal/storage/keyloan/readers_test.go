@@ -8,12 +8,13 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/awschain"
+	"github.com/framedb/framedb/internal/storage/caller"
 	"github.com/framedb/framedb/internal/storage/s3client"
 	"github.com/framedb/framedb/internal/storage/s3url"
 	"github.com/framedb/framedb/internal/testkit/s3test"
 )
 
-func TestLoansOfOneURLStandInForEachOther(t *testing.T) {
+func TestLoansOfOneGroupStandInForEachOther(t *testing.T) {
 	const count = 1001 // two pages
 	server := s3test.Start(t)
 	server.MakeBucket("lake")
@@ -40,10 +41,11 @@ func TestLoansOfOneURLStandInForEachOther(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer reader.Close()
-		loans.add(url, reader)
+		loans.add(loan{url, caller.ID(endpoint), reader})
 	}
+	ctx := caller.WithGroup(t.Context(), func() []caller.ID { return []caller.ID{caller.ID(server.Endpoint), caller.ID(expiring.Endpoint)} })
 
-	both, listed := loans.Of(url), 0
+	both, listed := loans.Of(ctx, url), 0
 	err := both.ListSorted(t.Context(), "", func() {}, func(s3client.Object) error {
 		listed++
 		return nil
@@ -55,13 +57,13 @@ func TestLoansOfOneURLStandInForEachOther(t *testing.T) {
 		t.Errorf("got %v, want the object", err)
 	}
 
-	loans.remove(url, both[1])
-	if _, err := loans.Of(url).Open(t.Context(), s3client.Section{Key: "0000", Size: 1, Length: 1}); !errors.Is(err, wire.ErrForbidden) {
+	loans.remove(both[1])
+	if _, err := loans.Of(ctx, url).Open(t.Context(), s3client.Section{Key: "0000", Size: 1, Length: 1}); !errors.Is(err, wire.ErrForbidden) {
 		t.Errorf("got %v, want the refusal of the remaining loan", err)
 	}
 
-	loans.remove(url, both[0])
-	if got := loans.Of(url); got != nil {
+	loans.remove(both[0])
+	if got := loans.Of(ctx, url); got != nil {
 		t.Errorf("got %v, want no loan", got)
 	}
 }

@@ -18,7 +18,7 @@ func (s *Service) ScanOnThisThread(ctx context.Context, bucket wire.FrameDBID, f
 	if err != nil {
 		return wire.LinkScan{}, err
 	}
-	t, err := l.openTree(w)
+	t, err := l.openTree(ctx, w)
 	if err != nil {
 		return wire.LinkScan{}, err
 	}

@@ -20,7 +20,7 @@ func (s *Service) FileID(ctx context.Context, spec wire.LinkSpec, isGranted bool
 	}
 
 	id, err := guarded(ctx, l.guard(), func(_ context.Context, w *watch) (string, error) {
-		t, err := l.openTree(w)
+		t, err := l.openTree(ctx, w)
 		if err != nil {
 			return "", err
 		}

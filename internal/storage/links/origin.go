@@ -58,7 +58,7 @@ func enter[T any](ctx context.Context, l *link, f func(context.Context, tree, *w
 // enterUnchecked is like enter, for a caller that shows no file, or calls checkRoot itself.
 func enterUnchecked[T any](ctx context.Context, l *link, f func(context.Context, tree, *watch) (T, error)) (T, error) {
 	return guarded(ctx, l.guard(), func(ctx context.Context, w *watch) (result T, err error) {
-		t, err := l.openTree(w)
+		t, err := l.openTree(ctx, w)
 		if err != nil {
 			return result, err
 		}
@@ -76,11 +76,11 @@ func (l *link) guard() *guard {
 	return all.of(l.Origin + " on node " + string(l.service.cfg.Node))
 }
 
-func (l *link) openTree(w *watch) (tree, error) {
+func (l *link) openTree(ctx context.Context, w *watch) (tree, error) {
 	origins, node := l.service.cfg.Origins, l.service.cfg.Node
 
 	if url, isURL := s3url.FromOrigin(l.Origin); isURL {
-		return l.openURL(url, w)
+		return l.openURL(ctx, url, w)
 	}
 	if name, prefix, isS3 := l.S3(); isS3 {
 		reader, err := origins.s3(node, name)

@@ -136,7 +136,7 @@ func (l *link) scanHere(ctx context.Context, req wire.ScanLinks, progress Progre
 
 // scanInTurn scans a directory, which is empty or ends with a slash, and keeps the link's memory.
 func (l *link) scanInTurn(ctx context.Context, dir string, req wire.ScanLinks, progress Progress) (wire.LinkStatus, error) {
-	if err := l.checkLoan(); err != nil {
+	if err := l.checkLoan(ctx); err != nil {
 		return wire.LinkStatus{}, err
 	}
 
@@ -231,7 +231,7 @@ func (l *link) checkRootAfter(ctx context.Context, w *watch, report wire.LinkSca
 		return nil
 	}
 
-	t, err := l.openTree(w)
+	t, err := l.openTree(ctx, w)
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func (l *link) place() unreadable.Place {
 // off is where it begins. A link of another node is judged there.
 func judged[T any](ctx context.Context, l *link, key objects.Key, off int64, read func(context.Context) (T, error)) (T, error) {
 	result, err := read(ctx)
-	if err == nil || !l.isHere() || l.checkLoan() != nil {
+	if err == nil || !l.isHere() || l.checkLoan(ctx) != nil {
 		return result, err
 	}
 

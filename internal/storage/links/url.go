@@ -2,11 +2,13 @@ package links
 
 import (
 	"context"
+	"io"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/storage/keyloan"
 	"github.com/framedb/framedb/internal/storage/s3client"
@@ -14,7 +16,7 @@ import (
 )
 
 // The link of a job on a URL names no entry of the setting origins. A personal agent reads it with the credentials
-// that programs lend, and any other agent through an entry that covers the URL.
+// that the caller lends, and any other agent through an entry that covers the URL.
 
 // Loans returns nil unless this agent takes the credentials of programs.
 func (s *Service) Loans() *keyloan.Loans {
@@ -58,7 +60,7 @@ func errNotCovered(code wire.Code, node wire.NodeName, url s3url.URL) error {
 }
 
 func locationOf(t s3client.Target) s3url.URL {
-	location := s3url.URL{Server: s3url.ServerOf(t.Endpoint), Bucket: t.Bucket}
+	location := s3url.URL{Server: s3url.ServerOf(t.Endpoint, t.Insecure), Bucket: t.Bucket}
 	if t.Prefix != "" {
 		location.Prefix = strings.TrimSuffix(t.Prefix, "/") + "/"
 	}
@@ -80,12 +82,12 @@ func (o *Origins) covering(url s3url.URL) []string {
 	return names
 }
 
-func (l *link) openURL(url s3url.URL, w *watch) (tree, error) {
+func (l *link) openURL(ctx context.Context, url s3url.URL, w *watch) (tree, error) {
 	origins := l.service.cfg.Origins
 	t := &s3Tree{origin: url.String(), prefix: url.Prefix, selection: l.selection(), watch: w}
 
 	if origins.loans != nil {
-		readers := origins.loans.Of(url)
+		readers := origins.loans.Of(ctx, url)
 		if readers == nil {
 			return nil, errNoLoan(url)
 		}
@@ -107,21 +109,39 @@ func (l *link) isLent() bool {
 	return isURL && l.service.Loans() != nil
 }
 
-// checkLoan fails for a link that needs a program's credentials, while none lends them. That is its usual state, so
+// checkLoan fails for a link that needs a program's credentials, while the caller lends none. That is its usual state, so
 // nobody records or reports it.
-func (l *link) checkLoan() error {
-	if url, _ := s3url.FromOrigin(l.Origin); l.isLent() && l.service.Loans().Of(url) == nil {
+func (l *link) checkLoan(ctx context.Context) error {
+	if url, _ := s3url.FromOrigin(l.Origin); l.isLent() && l.service.Loans().Of(ctx, url) == nil {
 		return errNoLoan(url)
 	}
 	return nil
 }
 
+// CanRead reports whether the origin gives the caller a linked file, past the cache.
+func (s *Service) CanRead(ctx context.Context, bucket wire.FrameDBID, key objects.Key) bool {
+	l := s.linkOf(bucket, key)
+	if l == nil {
+		return false
+	}
+
+	_, err := enter(ctx, l, func(ctx context.Context, t tree, _ *watch) (struct{}, error) {
+		return struct{}{}, readFirstByte(ctx, t, l.nameOf(key))
+	})
+	return err == nil || err == io.EOF
+}
+
 func errNoLoan(url s3url.URL) error {
-	return unavailable("the personal agent can read %s only while a program with AWS credentials has a job on that URL", url)
+	return unavailable("the personal agent can read %s only for a program with AWS credentials, while that has a job on the URL", url)
 }
 
 // checkURL does not count the object by which S3's console marks an empty folder.
 func checkURL(ctx context.Context, t *s3Tree) error {
+	// The loan has just listed the prefix, which saves a round trip.
+	if lent, isLent := t.reader.(keyloan.Readers); isLent && len(lent[0].ProbedKey()) > len(t.prefix) {
+		return nil
+	}
+
 	hasObjects := false
 	err := t.reader.List(ctx, t.prefix, 2, func(o s3client.Object) bool {
 		hasObjects = o.Key != t.prefix

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"os"
 	"sync"
+
+	"github.com/framedb/framedb/internal/storage/caller"
 )
 
 // Receiver is an http.RoundTripper that asks for the descriptor with a HEAD request of an object,
@@ -28,6 +30,7 @@ func (r *Receiver) RoundTrip(req *http.Request) (*http.Response, error) {
 	req = req.Clone(req.Context())
 	req.Header.Set(Header, r.Wish)
 	req.Header["If-Match"] = r.IfMatch
+	caller.SetHeader(req)
 
 	transport := &http.Transport{DialContext: r.dial, DisableKeepAlives: true}
 	for {

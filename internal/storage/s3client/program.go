@@ -44,8 +44,9 @@ func (p Program) OpenReader(ctx context.Context, prefix string, tries int) (*Rea
 		}
 		c.rights, c.isOfProgram = readerRights, true
 
-		if err = c.probe(ctx, prefix); err == nil {
-			return &Reader{c}, nil
+		first, err := c.probe(ctx, prefix)
+		if err == nil {
+			return &Reader{client: c, probed: first}, nil
 		}
 		c.Close()
 
@@ -59,10 +60,13 @@ func (p Program) OpenReader(ctx context.Context, prefix string, tries int) (*Rea
 	}
 }
 
-// probe returns the error of the S3 client as it is.
-func (c *Client) probe(ctx context.Context, prefix string) error {
+// ProbedKey returns the first key that the prefix of OpenReader had then, or "".
+func (r *Reader) ProbedKey() string { return r.probed }
+
+// probe returns the first key, and the error of the S3 client as it is.
+func (c *Client) probe(ctx context.Context, prefix string) (string, error) {
 	for first := range c.Core.ListObjectsIter(ctx, c.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: true, MaxKeys: 1}) {
-		return first.Err
+		return first.Key, first.Err
 	}
-	return ctx.Err()
+	return "", ctx.Err()
 }

@@ -15,7 +15,11 @@ import (
 
 // Reader reaches a Target whose objects belong to the user. It cannot change them. Its keys are
 // relative to the target's prefix. It is safe for concurrent use.
-type Reader struct{ client *Client }
+type Reader struct {
+	client *Client
+	// probed is the key that Program.OpenReader has listed, or "".
+	probed string
+}
 
 // Object is what a server says of an object.
 type Object struct {
@@ -34,7 +38,7 @@ func NewReader(t Target, tries int) (*Reader, error) {
 	}
 
 	client.rights = readerRights
-	return &Reader{client}, nil
+	return &Reader{client: client}, nil
 }
 
 // Close closes idle connections.

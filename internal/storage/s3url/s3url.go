@@ -5,6 +5,7 @@
 package s3url
 
 import (
+	"net"
 	"regexp"
 	"strings"
 	"unicode"
@@ -57,12 +58,16 @@ func Parse(text string) (URL, error) {
 	case len(prefix) > maxPrefix || !utf8.ValidString(prefix) || strings.ContainsFunc(prefix, unicode.IsControl):
 		return URL{}, wire.Errorf(wire.CodeInvalidArgument, "the URL's prefix is not usable: give at most %d bytes of printable UTF-8", maxPrefix)
 	}
-	return URL{Server: server, Bucket: bucket, Prefix: prefix}, nil
+	return URL{Server: strings.TrimSuffix(server, ":443"), Bucket: bucket, Prefix: prefix}, nil
 }
 
-// ServerOf returns one spelling for an endpoint, which is host or host:port.
-func ServerOf(endpoint string) string {
-	server := strings.TrimSuffix(strings.TrimSuffix(strings.ToLower(endpoint), ":443"), ":80")
+// ServerOf returns one spelling for an endpoint, which is host or host:port. It leaves out only the port 443.
+func ServerOf(endpoint string, isPlainHTTP bool) string {
+	if _, _, noPort := net.SplitHostPort(endpoint); noPort != nil && isPlainHTTP {
+		endpoint += ":80"
+	}
+
+	server := strings.TrimSuffix(strings.ToLower(endpoint), ":443")
 	return strings.TrimSuffix(strings.Replace(server, ".:", ":", 1), ".")
 }
 

@@ -13,6 +13,7 @@ import (
 func TestURLKeepsItsOrigin(t *testing.T) {
 	for text, want := range map[string]string{
 		"s3://data@lake":                  "url.lake:data/",
+		"s3://data@lake:443":              "url.lake:data/",
 		"s3://data@my_lake:9000/a b/%41?": "url.my_ulake_p9000:data/a b/%41?/",
 		"s3://data@[::1]/a@b:c/":          "url._l_p_p1_r:data/a@b:c/",
 	} {
@@ -40,8 +41,11 @@ func TestURLIsRefusedWithoutItsText(t *testing.T) {
 }
 
 func TestServerHasOneSpelling(t *testing.T) {
-	for endpoint, want := range map[string]string{"Lake:443": "lake", "lake.:80": "lake", "lake.:8080": "lake:8080"} {
-		if got := ServerOf(endpoint); got != want {
+	for endpoint, want := range map[string]string{
+		"Lake:443": "lake", "lake.": "lake", "lake.:8080": "lake:8080",
+		"http://lake": "lake:80", "http://lake.:80": "lake:80", "http://[::1]": "[::1]:80", "http://lake:9000": "lake:9000",
+	} {
+		if got := ServerOf(strings.CutPrefix(endpoint, "http://")); got != want {
 			t.Errorf("%s: got %s, want %s", endpoint, got, want)
 		}
 	}

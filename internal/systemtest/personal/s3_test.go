@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/framedb/framedb/internal/testkit/agenttest"
@@ -72,6 +73,27 @@ func TestJobOnS3UsesTheProgramsCredentials(t *testing.T) {
 	elsewhere.run("job run --anonymous s3://lake/docs/"+wordsJob, 0, "words 1 0 0 1")
 	elsewhere.run("job results --anonymous s3://lake/docs/ words", 0, `"value":3`)
 	elsewhere.run("job results "+first+" words", 0, `"value":2`, "credentials are for "+public.Endpoint)
+}
+
+func TestJobOnS3ChecksANewURLOnce(t *testing.T) {
+	if !awstest.Isolated(t) {
+		return
+	}
+	lake, u := newUser(t, "data").startLake("one")
+
+	var checks atomic.Int32
+	counting := lake.Proxy()
+	counting.Fail(func(_ http.ResponseWriter, r *http.Request) bool {
+		if limit := r.URL.Query().Get("max-keys"); limit == "1" || limit == "2" {
+			checks.Add(1)
+		}
+		return false
+	})
+
+	u.withKeys().with("AWS_ENDPOINT_URL=http://"+counting.Endpoint).run("job run s3://lake/docs"+wordsJob, 0, "words 1 0 0 1")
+	if got := checks.Load(); got != 1 {
+		t.Errorf("got %d short listings, want 1", got)
+	}
 }
 
 func TestJobOnS3ExplainsEachMistakeAndCreatesNothing(t *testing.T) {

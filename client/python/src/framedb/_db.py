@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -19,7 +20,7 @@ from ._jobs.directory import names_directory
 from ._jobs.frame_jobs import FrameJob
 from ._jobs.job import DEFAULT_VERSION, Job, Kind
 from ._jobs.row_jobs import RowJob
-from ._jobs.s3 import S3Source, names_s3
+from ._jobs.s3 import S3Source, client_for_url, names_s3
 from ._recording import Recording
 from ._storage.bucket_links import LinkCalls
 from ._storage.buckets import BucketCalls
@@ -86,6 +87,7 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
     def __init__(self, settings: Settings) -> None:
         self._client = Client(settings)
         self._data = Data(self._client)
+        self._url_clients: weakref.WeakSet[Client] = weakref.WeakSet()
 
     def put(
         self,
@@ -358,6 +360,10 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
 
         names_files = names_directory(folder) or names_s3(folder)
         client = self._client_for_directories(checkpoint_dir is not None) if names_files else self._client
+        if names_s3(folder):
+            client = client_for_url(client)
+            self._url_clients.add(client)
+
         source = S3Source(client, str(folder), bool(anonymous)) if names_s3(folder) else folder
         common = client, source, name, version, include, exclude, kind, checkpoint_dir
         if fps is not None:
@@ -539,6 +545,8 @@ class FrameDB(BucketCalls, LinkCalls, CameraCalls):
         self._client.close()
         if self._directory_client:
             self._directory_client.close()
+        for client in self._url_clients:
+            client.close()
 
     def __enter__(self) -> FrameDB:
         return self

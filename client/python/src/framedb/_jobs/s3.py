@@ -6,6 +6,7 @@ They never pass through Python. agent/cli/joburl.go is that child.
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import json
 import logging
 import os
@@ -36,6 +37,16 @@ _WATCH_INTERVAL = 3.0  # seconds after which a run replaces a child that has end
 def names_s3(folder: Any) -> bool:
     """Report whether the first argument of a job is a URL in S3."""
     return isinstance(folder, str) and folder.startswith("s3://")
+
+
+def client_for_url(client: Client) -> Client:
+    """Return a client for one job and its later steps, whose requests use no other job's credentials."""
+    if not client.settings.addresses[0].is_personal:
+        return client
+
+    own = Client(dataclasses.replace(client.settings, caller=os.urandom(16).hex()))
+    weakref.finalize(own, own.agents()[0].close)  # in a cycle, the collector may find an open socket first
+    return own
 
 
 class S3Source:
@@ -123,6 +134,7 @@ class S3Source:
             loan = self._loan
             if not loan or not loan.stands(agent_started, anew):
                 order = {"socket": address.socket, "url": self._located, "anonymous": self._anonymous}
+                order["caller"] = self._client.settings.caller
                 loan = _Loan(order, self._environment, agent_started)
                 self._located = loan.url
 

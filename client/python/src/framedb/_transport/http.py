@@ -137,6 +137,8 @@ class Agent:
         headers = {"Host": "agent" if self.address.socket else str(self.address).partition("://")[2]}
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
+        if self._settings.caller:
+            headers["Framedb-Caller"] = self._settings.caller
         if self.deployment:
             headers["X-Framedb-Deployment"] = self.deployment
         return headers

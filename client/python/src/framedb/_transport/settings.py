@@ -80,6 +80,8 @@ class Settings:
     retry_for: float
     defaults: int = 0
     """How many of the last addresses nobody has named."""
+    caller: str = ""
+    """Tells the personal agent with whose AWS credentials it reads for this client."""
 
     def for_directories(self) -> Settings:
         """Return the settings for a job on a directory. Another user may answer at a default address."""
