@@ -21,6 +21,7 @@ import (
 	"github.com/framedb/framedb/internal/replicawait"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
+	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -195,6 +196,31 @@ func TestReplicaWaitBlocksNoReadAndSurvivesAnInterruption(t *testing.T) {
 		m.must(<-results)
 	}
 	m.wantOnReplica(count, "9")
+}
+
+func TestReplicaWaitTakesReadsAlongToANewMaster(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t)
+	store := objectsOf(t, m.Client(), "mem")
+	_, err := store.Put(t.Context(), "order", strings.NewReader("open"), objects.PutOptions{})
+	m.must(err)
+	wantString(t, store, "order", "open")
+
+	// The client hears of no failover, and the old master keeps its connections and its values.
+	successor := m.cluster.Servers[1]
+	host, port, _ := strings.Cut(proctest.Unreachable(t), ":")
+	for _, sentinel := range m.cluster.Sentry {
+		m.must(sentinel.Client().Do(t.Context(), "SENTINEL", "REMOVE", wire.MasterName).Err())
+	}
+	m.must(m.replica.Do(t.Context(), "REPLICAOF", "NO", "ONE").Err())
+	m.must(m.master.Do(t.Context(), "REPLICAOF", host, port).Err())
+	for _, sentinel := range m.cluster.Sentry {
+		m.must(sentinel.Client().Do(t.Context(), "SENTINEL", "MONITOR", wire.MasterName, successor.Host, successor.Port, 2).Err())
+	}
+
+	_, err = store.Put(t.Context(), "order", strings.NewReader("paid"), objects.PutOptions{Replicas: 1, ReplicaTimeout: briefWait})
+	wantUnconfirmed(t, err, "0 of 1 replicas")
+	wantString(t, store, "order", "paid")
 }
 
 func TestReplicaWaitRepeatsNoDecrementWithoutAToken(t *testing.T) {

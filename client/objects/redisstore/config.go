@@ -38,7 +38,8 @@ type Config struct {
 	PartSize int64
 	Logger   *slog.Logger // nil is silent
 	// Waiting has further connections to the same master, for commits that wait for replicas. A
-	// slow replica then delays no other call. Default Master.
+	// slow replica then delays no other call. By default, a frames.Cluster opens such connections,
+	// and any other Master shares its own.
 	Waiting Master
 }
 
@@ -76,7 +77,7 @@ var (
 // multiple of BlockSize.
 func New(cfg Config) *Backend {
 	if cfg.Waiting == nil {
-		cfg.Waiting = cfg.Master
+		cfg.Waiting = waitingOf(cfg.Master)
 	}
 	if cfg.UploadTTL == 0 {
 		cfg.UploadTTL = time.Hour

@@ -5,8 +5,18 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/framedb/framedb/client/frames"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/replicawait"
 )
+
+// waitingOf returns the default of Config.Waiting.
+func waitingOf(master Master) Master {
+	if cluster, ok := master.(*frames.Cluster); ok {
+		return redismaster.Waiting{Client: (*redismaster.Client)(cluster)}
+	}
+	return master
+}
 
 // change is a call of putScript or deleteScript.
 type change struct {

@@ -143,6 +143,10 @@ func (c *Client) Master(ctx context.Context) (ep wire.Endpoint, socket string, e
 // stops working when the master changes or restarts, so call Redis before each use instead
 // of keeping the result.
 func (c *Client) Redis(ctx context.Context) (*redis.Client, error) {
+	return c.goRedis(ctx, forCommands)
+}
+
+func (c *Client) goRedis(ctx context.Context, p purpose) (*redis.Client, error) {
 	var rdb *redis.Client
 	err := c.retry(ctx, func() error {
 		link, err := c.master(ctx)
@@ -150,7 +154,7 @@ func (c *Client) Redis(ctx context.Context) (*redis.Client, error) {
 			err = link.probe(ctx)
 		}
 		if err == nil {
-			rdb, err = link.client()
+			rdb, err = link.client(p)
 		}
 		return err
 	})

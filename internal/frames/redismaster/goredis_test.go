@@ -69,7 +69,7 @@ func TestLinkLeaksNothingAfterFailedLogins(t *testing.T) {
 		for name, use := range uses(t.Context()) {
 			t.Run(cause+", "+name, func(t *testing.T) {
 				l, s := newFailingLink(t)
-				rdb, err := l.client()
+				rdb, err := l.client(forCommands)
 				if err != nil {
 					t.Fatal(err)
 				}

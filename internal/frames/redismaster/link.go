@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,13 +53,25 @@ type link struct {
 	// tried is the last socket that was tried. Client.mu guards it once the link is adopted.
 	tried string
 
-	mu     sync.Mutex
-	idle   []*Conn // most recently used last
-	inUse  map[*Conn]struct{}
-	closed bool
-	rdb    *redis.Client
-	tcpRDB *redis.Client // the rdb from before moveTo; subscriptions may still use it
+	mu      sync.Mutex
+	idle    []*Conn // most recently used last
+	inUse   map[*Conn]struct{}
+	closed  bool
+	rdbs    goRedisPools
+	tcpRDBs goRedisPools // the rdbs from before moveTo; subscriptions may still use them
 }
+
+// purpose selects one of a link's go-redis clients.
+type purpose int
+
+const (
+	forCommands purpose = iota
+	forReplicaWaits
+	purposes
+)
+
+// goRedisPools has a client for each purpose, or nil before its first use.
+type goRedisPools [purposes]*redis.Client
 
 type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
@@ -90,7 +103,7 @@ func (l *link) moveTo(cn *Conn) {
 		old.Close()
 	}
 	l.idle = []*Conn{cn}
-	l.rdb, l.tcpRDB = nil, l.rdb
+	l.rdbs, l.tcpRDBs = goRedisPools{}, l.rdbs
 }
 
 func (l *link) network(socket string) (network, addr string) {
@@ -202,12 +215,12 @@ func (l *link) close(now bool) {
 			cn.Close()
 		}
 	}
-	for _, rdb := range []*redis.Client{l.rdb, l.tcpRDB} {
+	for _, rdb := range slices.Concat(l.rdbs[:], l.tcpRDBs[:]) {
 		if rdb != nil {
 			rdb.Close()
 		}
 	}
-	l.rdb, l.tcpRDB = nil, nil
+	l.rdbs, l.tcpRDBs = goRedisPools{}, goRedisPools{}
 }
 
 // dial connects by socket, or by TCP if that is "". It verifies that the server is a master of the cluster, and
@@ -254,15 +267,15 @@ func InfoField(info, name string) string {
 	return ""
 }
 
-// client returns the go-redis client, creating it on first use. It has its own pool of
+// client returns a go-redis client, creating it on first use. It has its own pool of
 // four connections, verified like the others.
-func (l *link) client() (*redis.Client, error) {
+func (l *link) client(p purpose) (*redis.Client, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
 		return nil, errClosed
 	}
-	if l.rdb == nil {
+	if l.rdbs[p] == nil {
 		network, addr := l.network(l.socket())
 		user, password := resp.SplitLogin(l.password)
 		opts := redis.Options{
@@ -284,9 +297,9 @@ func (l *link) client() (*redis.Client, error) {
 			conn, err := l.connect(ctx, network, addr)
 			return conn, l.noteDial(ctx, err)
 		}
-		l.rdb = NewGoRedis(opts)
+		l.rdbs[p] = NewGoRedis(opts)
 	}
-	return l.rdb, nil
+	return l.rdbs[p], nil
 }
 
 // noteDial marks the link as lost if connecting failed while ctx was live. It returns err.

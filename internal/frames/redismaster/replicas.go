@@ -4,8 +4,19 @@ import (
 	"context"
 	"strconv"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/framedb/framedb/internal/replicawait"
 )
+
+// Waiting has further connections of a Client, so that waits for replicas delay no other call. They
+// change to a new master together with the Client's, so a read sees the write before it.
+type Waiting struct{ Client *Client }
+
+// Redis is like [Client.Redis].
+func (w Waiting) Redis(ctx context.Context) (*redis.Client, error) {
+	return w.Client.goRedis(ctx, forReplicaWaits)
+}
 
 // DoReplicated is like DoTracked, but each attempt that succeeds also waits for replicas. If the
 // master changes meanwhile, op counts as unanswered. See replicawait.IsUnconfirmed for a further error.

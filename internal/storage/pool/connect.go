@@ -71,14 +71,10 @@ func (p *Pool) openMemory(o *instance, place Place) {
 		Password: password, Sentinels: p.cfg.Sentinels, Authority: p.cfg.Authority, Directory: p.directoryOf(o), Logger: p.cfg.Logger,
 	}
 	cluster := frames.New(cfg, place.Cluster, place.Members)
-	waiting := frames.New(cfg, place.Cluster, place.Members)
 
-	o.backend = redisstore.New(redisstore.Config{Master: cluster, Waiting: waiting, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
-	o.members = func(members []wire.Instance) {
-		cluster.SetMembers(members)
-		waiting.SetMembers(members)
-	}
-	o.close = func() error { return errors.Join(cluster.Close(), waiting.Close()) }
+	o.backend = redisstore.New(redisstore.Config{Master: cluster, Exclusive: place.Exclusive, Logger: p.cfg.Logger})
+	o.members = cluster.SetMembers
+	o.close = cluster.Close
 }
 
 // openStorage logs in with the first password that works. It prefers the unix socket.
