@@ -137,6 +137,36 @@ func TestUnconfirmedChangeHasUnknownOutcome(t *testing.T) {
 	}
 }
 
+// After a failover across nodes, the new master refuses writes until a replica follows it.
+func TestPutAwaitsTheFirstReplicaOfANewMaster(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	rdb := redistest.Start(t, "--min-replicas-to-write", "1").Client()
+
+	const refusals = 9 // more than any other error gets
+	attempts := 0
+	store := objects.New(redisstore.New(redisstore.Config{Master: masterFunc(func() *redis.Client {
+		if attempts++; attempts > refusals {
+			rdb.ConfigSet(t.Context(), "min-replicas-to-write", "0")
+		}
+		return rdb
+	})}))
+
+	if _, err := store.Put(t.Context(), "o", strings.NewReader("x"), objects.PutOptions{}); err != nil {
+		t.Errorf("got %v after %d attempts, want success", err, attempts)
+	}
+}
+
+func TestPutGivesUpOnAMasterWithoutReplicas(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	store := storeAt(t, redistest.Start(t, "--min-replicas-to-write", "1").Client(), redisstore.Config{})
+
+	if _, err := store.Put(t.Context(), "o", strings.NewReader("x"), objects.PutOptions{}); !errors.Is(err, wire.ErrUnavailable) {
+		t.Errorf("got %v, want ErrUnavailable", err)
+	}
+}
+
 // TestFullRedisRefusesPutAndKeepsObjects: a Redis without room refuses, and keeps what it has.
 func TestFullRedisRefusesPutAndKeepsObjects(t *testing.T) {
 	tiertest.Slow(t)

@@ -23,6 +23,10 @@ const (
 	maxPause   = 500 * time.Millisecond
 )
 
+// firstReplicaTimeout is how long a call is retried beyond maxTries while the master refuses it for
+// lack of replicas. A new master across nodes does so until the first replica follows it.
+const firstReplicaTimeout = 10 * time.Second
+
 // commitTimeout limits a commit including its retries; a commit ignores the caller's
 // context. doneTTL is how long Redis keeps the commit's result, and must be longer.
 const (
@@ -35,7 +39,9 @@ const (
 func (b *Backend) withRetries(ctx context.Context, master Master, f func(context.Context, *redis.Client) error) (sent bool, err error) {
 	pause := retry.NewBackoff(firstPause, maxPause)
 	pause.Multiplier = 2
-	for try := range maxTries {
+	start := time.Now()
+	awaitsReplica := false
+	for try := 0; try < maxTries || awaitsReplica; try++ {
 		if try > 0 && !pause.Sleep(ctx) {
 			return sent, contextError(ctx)
 		}
@@ -49,6 +55,7 @@ func (b *Backend) withRetries(ctx context.Context, master Master, f func(context
 		if ctx.Err() != nil {
 			return true, contextError(ctx)
 		}
+		awaitsReplica = redis.IsNoReplicasError(err) && time.Since(start) < firstReplicaTimeout
 		transient, unanswered, result := classify(err)
 		sent = sent || unanswered
 		if err = result; !transient {
