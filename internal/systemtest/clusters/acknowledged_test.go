@@ -152,9 +152,12 @@ func TestAcknowledgedWritesSurviveRestartsFailoversAndSplits(t *testing.T) {
 	b.moveMaster(1)
 	others := []*redis.Client{b.memberOn(2), b.memberOn(3)}
 	b.Cut(1, true)
-	polltest.Until(t, "the others have a master", polltest.Holds(func() bool {
+
+	// If the split ended during the promotion, the second replica would confirm writes of the old
+	// master. A wait for one replica does not cover that; see docs/reference/guarantees.md.
+	polltest.Until(t, "one of the others follows the other", polltest.Holds(func() bool {
 		return slices.ContainsFunc(others, func(rdb *redis.Client) bool {
-			return strings.Contains(rdb.Info(t.Context(), "replication").Val(), "role:master")
+			return agenttest.ContainsAll(rdb.Info(t.Context(), "replication").Val(), "role:master", "connected_slaves:1") == nil
 		})
 	}))
 	b.Cut(1, false)
