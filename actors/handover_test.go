@@ -105,7 +105,10 @@ func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 		}
 		return nil
 	})
-	atAll("ACL", "SETUSER", "default", "-slaveof") // Sentinel promotes with this command
+	users := old.ACLUsers(t.Context()).Val() // the Sentinels have a login of their own
+	for _, user := range users {
+		atAll("ACL", "SETUSER", user, "-slaveof") // Sentinel promotes with this command
+	}
 	atAll("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 1_000_000)
 	eventually(t, func() error { return c.Failover(t.Context(), sentinels[:1]) })
 	fx.awaitCommand(old, "CLIENT PAUSE 3000 WRITE")  // at Sentinel's announcement
@@ -117,7 +120,13 @@ func TestSentinelFailoverLosesNoWrite(t *testing.T) {
 		}
 		return nil
 	})
-	atAll("ACL", "SETUSER", "default", "+slaveof")
+
+	// Sentinel sends its promotion once, some time after its choice. If it came after the
+	// permission, its CLIENT KILL would end the connections of this test.
+	fx.awaitRefusal(chosen, "slaveof")
+	for _, user := range users {
+		atAll("ACL", "SETUSER", user, "+slaveof")
+	}
 	if err := chosen.Do(t.Context(), "REPLICAOF", "NO", "ONE").Err(); err != nil {
 		t.Fatal(err)
 	}
@@ -137,6 +146,20 @@ func (fx *fixture) awaitCommand(rdb *redis.Client, command string) {
 			}
 		}
 		return fmt.Errorf("%s was not executed (%v)", command, err)
+	})
+}
+
+// awaitRefusal waits until the ACL of a server has refused a command.
+func (fx *fixture) awaitRefusal(rdb *redis.Client, command string) {
+	fx.t.Helper()
+	eventually(fx.t, func() error {
+		entries, err := rdb.ACLLog(fx.t.Context(), 100).Result()
+		for _, e := range entries {
+			if e.Object == command {
+				return nil
+			}
+		}
+		return fmt.Errorf("%s was not refused (%v)", command, err)
 	})
 }
 
