@@ -78,6 +78,14 @@ func TestSummaryKeepsTheEndOfALongMessage(t *testing.T) {
 	wantOutput(t, cmd, true, `== Failures.*the cause`)
 }
 
+func TestSummaryRepeatsTheCauseRightAfterALongLog(t *testing.T) {
+	const event = `{"Action":"output","Package":"m","Test":"TestIt","Output":`
+	log := strings.Repeat(event+`"time=1 level=INFO msg=ready\n"}`+"\n", 50)
+	cmd := exec.Command("dev/summarize.py")
+	cmd.Stdin = strings.NewReader(event + `"the cause\n"}` + "\n" + log + `{"Action":"fail","Package":"m","Test":"TestIt"}`)
+	wantOutput(t, cmd, true, `msg=ready\n== The first messages of m TestIt\nthe cause\n`)
+}
+
 func TestPartsEndAfterAFailedStage(t *testing.T) {
 	path := "PATH=" + pathWith(t, map[string]string{"make": `echo "output of $2"; [ "$2" != spare ] || echo "nice $(nice)"; [ "$2" != bad ]`}) + ":" + os.Getenv("PATH")
 	parts := func(stages ...string) *exec.Cmd {

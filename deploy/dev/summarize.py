@@ -146,9 +146,14 @@ class Report:
     def fail(self, name: str, lines: list[str]) -> None:
         """Print a failure, and keep its first messages."""
         print(f"== FAIL: {name}\n{''.join(lines)}", end="")
+        is_long = len(lines) > FAILURE_LINES
         lines = [line for line in lines if not re.search(r" level=[A-Z]+ ", line)]
         start = next((i for i, line in enumerate(lines) if CRASH.match(line)), 0)
-        self.failures += [f"FAIL: {name}", *(line[:400].rstrip() for line in lines[start : start + FAILURE_LINES])]
+        first = [line[:400].rstrip() for line in lines[start : start + FAILURE_LINES]]
+        self.failures += [f"FAIL: {name}", *first]
+
+        if is_long:  # an excerpt around the line "--- FAIL" would show only the servers' logs
+            print(f"== The first messages of {name}", *first, sep="\n")
 
     def print_times(self) -> None:
         """Print where the time went."""
