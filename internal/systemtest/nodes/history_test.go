@@ -262,8 +262,8 @@ func (f *follower) check(t *testing.T, all map[string]bool) {
 	case <-time.After(time.Minute):
 		t.Fatal("a watch did not see the last change")
 	}
-	if !strings.Contains(f.log.All(), "watch interrupted") {
-		t.Error("a watch never had to go on at another agent")
+	if log := f.log.All(); !strings.Contains(log, "watch interrupted") && !strings.Contains(log, "watch leaves an agent") {
+		t.Error("a watch never had to go on with another connection")
 	}
 	if len(f.violations) > 0 {
 		t.Errorf("a watch missed or repeated %d changes: %s", len(f.violations), strings.Join(f.violations[:min(3, len(f.violations))], "; "))

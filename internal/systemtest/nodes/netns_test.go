@@ -27,7 +27,9 @@ func TestFiveAgentsSurviveNetworkFaults(t *testing.T) {
 	agents := append([]*agenttest.Agent{nil}, d.Agents...) // by the number of their server
 	w := newWriters(t, agents[1:])
 	defer w.stop()
-	watches := []*follower{follow(t, agents[2:4]), follow(t, agents[3:5])} // each of their agents gets killed
+
+	// Each of these agents gets killed. A watch may have left it by then, unless it has no other.
+	watches := []*follower{follow(t, agents[2:4]), follow(t, agents[3:5]), follow(t, agents[4:5])}
 
 	faults := []struct {
 		name       string
