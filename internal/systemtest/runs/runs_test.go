@@ -64,10 +64,17 @@ func TestRunSurvivesAgentLossButNotRedisLoss(t *testing.T) {
 	c = fx.Join("g", client.Consume{})
 	fx.Must(fx.Redis().ClientPause(t.Context(), 4*time.Second).Err()) // longer than the agent waits for an answer
 	run := fx.Start()
-	fx.Must(fx.Redis().ConfigSet(t.Context(), "maxmemory", "1").Err())
+
+	// The cluster's owner would undo a CONFIG SET.
+	p.Framedb("cluster update c1 --max-memory 64Mi", 0)
+	polltest.Until(t, "Redis has its limit", func() error {
+		return runtest.ContainsAll(fx.Redis().Info(t.Context(), "memory").Val(), "maxmemory_human:64.00M")
+	})
+	fx.Must(fx.Redis().SetRange(t.Context(), "ballast", 80<<20, "x").Err())
+
 	_, wait = runtest.PutAll(run, 3)
 	polltest.Until(t, "Redis has refused a frame", func() error { return runtest.ContainsAll(fx.Redis().Info(t.Context(), "errorstats").Val(), "OOM") })
-	fx.Must(fx.Redis().ConfigSet(t.Context(), "maxmemory", "1gb").Err())
+	fx.Must(fx.Redis().Del(t.Context(), "ballast").Err())
 	fx.WantAll(c, 0, 3)
 	fx.Must(wait())
 	c.Close()
