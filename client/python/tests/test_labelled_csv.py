@@ -147,6 +147,28 @@ def test_export_replaces_no_table_that_its_job_selects() -> None:
         refuses(whole, "in/a.csv")
 
 
+@pytest.mark.parametrize("source", ["./in", "./in/**/*.txt"])
+def test_export_replaces_no_whole_file_behind_a_symlink(source: str) -> None:
+    write("in/a.txt", "a")
+    Path("in/sub").mkdir()
+    Path("in/sub/up").symlink_to("..")
+    Path("alias").symlink_to("out")
+    for link, target in ("b.txt", "far.csv"), ("c.txt", "out/a.txt.txt"), ("skipped.txt", "other.csv"):
+        write(target, "original")
+        Path("in/sub", link).symlink_to(f"../../{target}")
+
+    with framedb.connect() as db:
+        job = db.job(source, "upper", exclude="skipped.*")
+        job.run(lambda item: item.text().upper())
+
+        for target in "far.csv", "out/", "alias/":
+            with pytest.raises(framedb.InvalidArgumentError, match="an input of the job"):
+                job.export(target)
+        assert [Path(name).read_text() for name in ("far.csv", "out/a.txt.txt")] == ["original"] * 2
+
+        assert [job.export(target) for target in ("other.csv", "new/", "new/", "./")] == [3] * 4
+
+
 def test_name_with_a_line_break_hides_no_failure() -> None:
     for name in "in/bad", "in/good", "in/two\nlines":
         write(name, "1" if "good" in name else "x")

@@ -669,7 +669,6 @@ class Job:
             first.folder,
             first._selection(),
             first._list_inputs,
-            first._has_parts,
             self._read_results,
         )
 

@@ -29,7 +29,7 @@ _log = logging.getLogger("framedb")
 
 @dataclass(frozen=True)
 class JobExport:
-    """What an export needs of its job. The fields from `folder` to `has_parts` are those of the chain's first step."""
+    """What an export needs of its job. The fields from `folder` to `list_inputs` are those of the first step."""
 
     client: Client
     route: str
@@ -38,7 +38,6 @@ class JobExport:
     folder: str
     selection: Message
     list_inputs: Callable[[Reading], Iterator[ListedInput]]
-    has_parts: bool
     read: Callable[[Reading], Generator[Result, None, None]]
 
     def write(
@@ -61,7 +60,7 @@ class JobExport:
         reading.in_pieces = not is_folder
         with contextlib.closing(self.read(reading)) as results:
             if is_folder:
-                return export_files(self._with_relative_paths(results), path, self._is_input)
+                return self._write_files(results, Path(path).expanduser())
 
             rows = (FlatRows if flatten else ResultRows)(results, self.bucket, columns, bool(self.directory))
             count = export(rows, path, reading, escape_formulas)
@@ -84,16 +83,22 @@ class JobExport:
                 raise invalid("path", f"{str(file)!r} would be an input of the job: {self._remedy(file)}")
         return export(rows, path, reading, escapes)
 
+    def _write_files(self, results: Iterator[Result], folder: Path) -> int:
+        behind_symlinks = self._inputs_behind_symlinks(folder) if os.path.lexists(folder) else set()
+
+        def is_input(file: Path) -> bool:
+            return self._is_input(file) or file.resolve() in behind_symlinks
+
+        return export_files(self._with_relative_paths(results), folder, is_input)
+
     def _refuse_original(self, file: Path, may_be_export: bool = False) -> None:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
-        is_input = self._is_input(file)
-        try:
-            is_input = is_input or (self._is_behind_symlink(file) if self.directory else self._is_linked_input(file))
-        except Error as e:
-            if e.code != "forbidden" and e.field != "inputs":  # a narrow token, or an older agent
-                raise
+        is_input = self._is_input(file) or bool(self._inputs_behind_symlinks(file))
+        if not self.directory:
+            with _unless_listing_is_refused():
+                is_input = self._is_linked_input(file)
 
         if is_input and not (may_be_export and is_earlier_export(file, self._keys_of_results())):
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
@@ -114,11 +119,28 @@ class JobExport:
         keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
         return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
 
-    def _is_behind_symlink(self, file: Path) -> bool:
-        """Report whether an input leads to a file. A directory of whole files may be too large for this listing."""
-        may_list = self.has_parts or "files" in self.selection
-        inputs = self.list_inputs(Reading.listing("all", scans=False)) if may_list else ()
-        return os.path.realpath(file) in (os.path.realpath(f"{self.directory}/{one.item.key}") for one in inputs)
+    def _inputs_behind_symlinks(self, target: Path) -> set[Path]:
+        """Return the real paths at or below `target` to which a symlink among the inputs leads."""
+        found, target = set[Path](), target.resolve()
+
+        with _unless_listing_is_refused():
+            for name in self._symlinks():
+                real = Path(os.path.realpath(f"{self.directory}/{name}"))
+                if real.is_relative_to(target) and self._selects(name):
+                    found.add(real)
+        return found
+
+    def _symlinks(self) -> Iterator[str]:
+        """Yield the names of the symlinks that may be inputs."""
+        if not Path(self.directory).is_absolute():  # a bucket, or a URL
+            return
+
+        # A walk costs far less than a listing, unless the job takes a few files of a large tree.
+        if "files" in self.selection:
+            names = (listed.item.key for listed in self.list_inputs(Reading.listing("all", scans=False)))
+            yield from (name for name in names if os.path.islink(f"{self.directory}/{name}"))  # noqa: PTH114
+        else:
+            yield from _symlinks_below(self.directory)
 
     def _with_relative_paths(self, results: Iterator[Result]) -> Iterator[tuple[str, str, bytes]]:
         folder = first_key(self.folder).removesuffix("/") + "/"
@@ -137,6 +159,29 @@ class JobExport:
 
         response = self.client.request("GET", f"{self.route}?{urlencode(query, doseq=True)}")
         return bool(response.json().get("selects_file")) or not response.headers.get("Framedb-Job-Features")
+
+
+@contextlib.contextmanager
+def _unless_listing_is_refused() -> Iterator[None]:
+    """End a block quietly if a narrow token or an older agent cannot list the inputs."""
+    try:
+        yield
+    except Error as e:
+        if e.code != "forbidden" and e.field != "inputs":
+            raise
+
+
+def _symlinks_below(directory: str) -> Iterator[str]:
+    """Yield relative paths. Like a job, it follows no symlink to a directory, and goes on after an unreadable one."""
+    folders = [""]
+    while folders:
+        folder = folders.pop()
+        with contextlib.suppress(OSError), os.scandir(f"{directory}/{folder}") as entries:
+            for entry in entries:
+                if entry.is_symlink():
+                    yield folder + entry.name
+                elif entry.is_dir():
+                    folders.append(f"{folder}{entry.name}/")
 
 
 def _names_below(directory: str, file: Path) -> set[str]:
