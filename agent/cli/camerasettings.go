@@ -21,7 +21,7 @@ func (fl *settingsFlags) add(a *app, cmd *cobra.Command) {
 
 	f := cmd.Flags()
 	f.StringVar((*string)(&fl.decoding.Pixels), "pixels", "", "the format of the frames: jpeg, or bgr24 for raw pixels")
-	f.StringSliceVar(&fl.decoding.Sizes, "sizes", nil, "the sizes of the frames, such as 1920x1080,640x360 (default: the camera's)")
+	f.StringSliceVar(&fl.decoding.Sizes, "sizes", nil, "the sizes of the frames, such as 1920x1080,640x360 (default: the mapping's, or else the camera's)")
 	f.DurationVar(&fl.wait, "wait", wire.DefaultCameraWait, "how long to wait for a frame")
 	f.BoolVar(&fl.noWait, "no-wait", false, "do not wait for a frame")
 	must(cmd.RegisterFlagCompletionFunc("record", a.completeFrom(-1, recordingTargets, nil)))

@@ -236,7 +236,7 @@ func TestCompletionQueriesAgent(t *testing.T) {
 		"node label |":                           "node1",
 		"node drain |":                           "node1",
 		"raft transfer |":                        "node1",
-		"cluster create x --max-memory-policy |": strings.Join(wire.MemoryPolicies, " "),
+		"cluster create x --max-memory-policy |": "noeviction allkeys-lru allkeys-lfu allkeys-random",
 		"cluster create x --node-tag |":          "node-1 node-a gpu",
 		"status -o |":                            "table json",
 		"events --table cl|":                     "nodes clusters instances persistent mappings ingestions",

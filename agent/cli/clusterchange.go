@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -45,18 +46,18 @@ and is removed with it. A name that does not fit is shortened with a hash.`,
 	f.IntVar(&o.quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: a majority)")
 	f.BoolVar(&o.acrossNodes, "across-nodes", false, "put each member on a different node of the tag, so that the cluster survives the loss of one (3 members and --down-after 5s by default)")
 	f.BoolVar(&o.eachNode, "each-node", false, "create one cluster on each live node of the tag, named NAME-NODE")
-	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis (the process driver exports none)")
+	f.BoolVar(&o.metrics, "metrics", false, "export metrics of Redis")
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB (default: a quarter of its node's memory, shared by the members there)")
-	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", ")+" (default noeviction: it refuses writes)")
+	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(allowedMemoryPolicies(), ", ")+" (default noeviction: it refuses writes)")
 	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down (default 1m0s)")
 	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout (default 18s)")
 	f.IntVar(&o.parallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once (default 1)")
 	o.settings.addSet(cmd)
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is ready")
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
-	must(cmd.RegisterFlagCompletionFunc("max-memory-policy", cobra.FixedCompletions(wire.MemoryPolicies, cobra.ShellCompDirectiveNoFileComp)))
+	must(cmd.RegisterFlagCompletionFunc("max-memory-policy", cobra.FixedCompletions(allowedMemoryPolicies(), cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 
@@ -159,4 +160,12 @@ func (a *app) clusterScale() *cobra.Command {
 	cmd.Flags().IntVar(&quorum, "quorum", 0, "Sentinels that must agree that the master is down (default: unchanged)")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is done")
 	return cmd
+}
+
+// allowedMemoryPolicies leaves out the policies that an agent refuses.
+func allowedMemoryPolicies() []string {
+	return slices.DeleteFunc(slices.Clone(wire.MemoryPolicies), func(policy string) bool {
+		spec := wire.ClusterSpec{MaxMemoryPolicy: policy}
+		return spec.CheckNew() != nil
+	})
 }

@@ -106,13 +106,13 @@ parameter: members keep its current value until they restart.`,
 	f.BoolVar(&o.backup, "backup", false, "keep an append-only file on disk")
 	f.BoolVar(&o.tls, "tls", false, "require TLS on the TCP ports of Redis and Sentinel; --tls=false switches it off")
 	f.Var(&o.maxMemory, "max-memory", "memory limit of each member, such as 4GiB; 0 for none")
-	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(wire.MemoryPolicies, ", "))
+	f.StringVar(&o.policy, "max-memory-policy", "", "eviction policy of a full member: "+strings.Join(allowedMemoryPolicies(), ", "))
 	f.DurationVar(&o.downAfter, "down-after", 0, "time without a reply after which a member is considered down")
 	f.DurationVar(&o.failTO, "failover-timeout", 0, "Sentinel's failover-timeout")
 	f.IntVar(&o.parallelSyncs, "parallel-syncs", 0, "replicas that copy from a new master at once")
 	f.StringVar(&o.metadata, "metadata", "", "a JSON object to store with the cluster")
 	f.DurationVar(&o.wait, "wait", defaultWait, "how long to wait until it is done")
-	must(cmd.RegisterFlagCompletionFunc("max-memory-policy", cobra.FixedCompletions(wire.MemoryPolicies, cobra.ShellCompDirectiveNoFileComp)))
+	must(cmd.RegisterFlagCompletionFunc("max-memory-policy", cobra.FixedCompletions(allowedMemoryPolicies(), cobra.ShellCompDirectiveNoFileComp)))
 	return cmd
 }
 

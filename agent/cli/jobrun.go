@@ -45,7 +45,7 @@ at its start are done, with the exit code 1 if some have failed. While the comma
 objects, it pauses and counts none as failed; after --max-outage it stops. Ctrl-C, SIGTERM and
 --timeout end the commands and fail no object; the next run resumes from there.
 
-To report a rate limit, a command exits with 75, or fails with the status 429 or 503 or a line
+To report a rate limit, a command exits with 75, or fails with the status 429, 503 or 529 or a line
 Retry-After on stderr, as curl -fsS does. That does not count as an attempt, and the job slows down.`
 
 // jobRunFlags are the flags of job run.

@@ -27,8 +27,8 @@ func (a *app) recordingGet() *cobra.Command {
 		Long: `Write a period of a recording to an MP4 file, or to stdout (-). Gaps are skipped and printed.
 A FILE that ends in .jpg gets one picture, the first from --from on.
 
-An RTSP camera's video is copied without encoding, from the keyframe before --from. Frames of
-other sources are encoded as H.264. The agent's ffmpeg does the work. After an error, no file is left.`,
+Recorded video is copied without encoding, from the keyframe before --from. Recorded
+frames are encoded as H.264. The agent's ffmpeg does the work. After an error, no file is left.`,
 		Example:           "  framedb recording get gate --from 10:00 --to 10:05 clip.mp4\n  framedb recording get gate --from -1m - | ffplay -",
 		ValidArgsFunction: a.completeSources(completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {

@@ -108,7 +108,7 @@ func (a *app) addSimpleCommand(root *cobra.Command, e simpleCommand) {
 		cmd.Flags().Duration("wait", defaultWait, "how long to wait for each removal")
 	}
 	if e.canKeepData {
-		cmd.Flags().Bool("keep-data", false, "leave its folder, its store and an external database as they are, for bucket adopt; also ends a removal that cannot reach them")
+		cmd.Flags().Bool("keep-data", false, "leave its folder, its store and an external database as they are, for bucket adopt; also ends a removal that cannot reach them. A bucket in a store still loses a database that FrameDB manages")
 	}
 	if e.force != "" {
 		cmd.Flags().Bool("force", false, e.force)
