@@ -9,6 +9,7 @@ import socket
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pandas as pd
 import pytest
@@ -263,6 +264,26 @@ def test_export_spares_the_target_of_a_symlink(local: framedb.FrameDB, source: s
 
     with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
         job.export("x/c.csv")
+
+
+@pytest.mark.parametrize("source", [".", "./*.csv"])
+def test_export_spares_the_target_of_a_new_symlink(local: framedb.FrameDB, source: str) -> None:
+    job = local.job(source, "first", exclude="x")
+    job.run(lambda _: 1)
+    Path("link.csv").symlink_to("x/c.csv")
+
+    with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+        job.export("x/c.csv")
+
+
+def test_export_sends_no_request_for_an_unaffected_symlink(local: framedb.FrameDB) -> None:
+    Path("link.csv").symlink_to("x/c.csv")
+    job = local.job(".", "first", include="a.csv")
+    job.run(lambda _: 1)
+
+    with mock.patch.object(client.Client, "request", autospec=True, side_effect=client.Client.request) as request:
+        assert job.export("x/") == 1
+    assert "link.csv" not in str(request.call_args_list)
 
 
 def test_export_spares_an_input_that_is_a_symlink(local: framedb.FrameDB) -> None:

@@ -84,10 +84,10 @@ class JobExport:
         return export(rows, path, reading, escapes)
 
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
-        behind_symlinks = self._inputs_behind_symlinks(folder) if os.path.lexists(folder) else set()
+        symlinks = self._symlinks_into(folder) if os.path.lexists(folder) else {}
 
         def is_input(file: Path) -> bool:
-            return self._is_input(file) or file.resolve() in behind_symlinks
+            return self._is_input(file) or self._is_behind_symlink(file, symlinks)
 
         return export_files(self._with_relative_paths(results), folder, is_input)
 
@@ -95,7 +95,7 @@ class JobExport:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
-        is_input = self._is_input(file) or bool(self._inputs_behind_symlinks(file))
+        is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
         if not self.directory:
             with _unless_listing_is_refused():
                 is_input = self._is_linked_input(file)
@@ -119,15 +119,20 @@ class JobExport:
         keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
         return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
 
-    def _inputs_behind_symlinks(self, target: Path) -> set[Path]:
-        """Return the real paths at or below `target` to which a symlink among the inputs leads."""
-        found, target = set[Path](), target.resolve()
+    def _is_behind_symlink(self, file: Path, symlinks: dict[str, list[str]]) -> bool:
+        """Report whether an input leads to a file. Each symlink to this file costs a request."""
+        return any(map(self._selects, symlinks.get(os.path.realpath(file), ())))
+
+    def _symlinks_into(self, target: Path) -> dict[str, list[str]]:
+        """Map the real paths at or below `target` to the names of the symlinks that lead there."""
+        found: dict[str, list[str]] = {}
+        root = os.path.realpath(target)
 
         with _unless_listing_is_refused():
             for name in self._symlinks():
-                real = Path(os.path.realpath(f"{self.directory}/{name}"))
-                if real.is_relative_to(target) and self._selects(name):
-                    found.add(real)
+                real = os.path.realpath(f"{self.directory}/{name}")
+                if Path(real).is_relative_to(root):
+                    found.setdefault(real, []).append(name)
         return found
 
     def _symlinks(self) -> Iterator[str]:
@@ -137,7 +142,7 @@ class JobExport:
 
         # A walk costs far less than a listing, unless the job takes a few files of a large tree.
         if "files" in self.selection:
-            names = (listed.item.key for listed in self.list_inputs(Reading.listing("all", scans=False)))
+            names = (listed.item.key for listed in self.list_inputs(Reading.listing("all")))
             yield from (name for name in names if os.path.islink(f"{self.directory}/{name}"))  # noqa: PTH114
         else:
             yield from _symlinks_below(self.directory)
