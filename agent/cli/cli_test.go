@@ -324,3 +324,11 @@ func TestAgesAreFormatted(t *testing.T) {
 		}
 	}
 }
+
+func TestAllowedMemoryPoliciesKeepsSharedList(t *testing.T) {
+	allowedMemoryPolicies()
+
+	if got := strings.Join(wire.MemoryPolicies, " "); !strings.Contains(got, "volatile-lru") {
+		t.Errorf("got the policies %q, want volatile-lru among them", got)
+	}
+}

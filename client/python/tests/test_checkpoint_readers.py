@@ -211,6 +211,7 @@ def test_narrow_token_changes_checkpoints_only_as_a_writer(
         with pytest.raises(framedb.PermissionDeniedError):
             delete()
     assert (reader.table().num_rows, "restores nothing" in caplog.text) == (2, True)
+    assert [reader.export(tmp_path / "out.csv") for _ in range(2)] == [2, 2]
 
     forget(writer)
     with pytest.raises(framedb.PermissionDeniedError):

@@ -286,6 +286,29 @@ def test_export_sends_no_request_for_an_unaffected_symlink(local: framedb.FrameD
     assert "link.csv" not in str(request.call_args_list)
 
 
+def test_export_checks_each_symlink_to_its_target(local: framedb.FrameDB) -> None:
+    Path("y/z").mkdir(parents=True)
+    for link in "first.csv", "y/\udcff.bin", "y/z/last.csv":
+        Path(link).symlink_to(Path("x/c.csv").resolve())
+
+    for name in "first", "last":
+        job = local.job(".", name, include=f"{name}.csv", exclude="*.bin")
+        job.run(lambda _: 1)
+        with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
+            job.export("x/c.csv")
+
+
+@pytest.mark.parametrize(("source", "target", "walks"), [(".", "x/", 1), (".", "x/new/", 0), ("./a.csv", "x/", 0)])
+def test_export_searches_for_symlinks_only_where_needed(
+    local: framedb.FrameDB, source: str, target: str, walks: int
+) -> None:
+    job = local.job(source, "first", include="a.csv")
+    job.run(lambda _: 1)
+
+    with mock.patch("os.scandir", side_effect=PermissionError) as scandir:
+        assert (job.export(target), scandir.call_count) == (1, walks)
+
+
 def test_export_spares_an_input_that_is_a_symlink(local: framedb.FrameDB) -> None:
     Path("link.csv").symlink_to("x/c.csv")
     job = local.job(".", "first", exclude="x")

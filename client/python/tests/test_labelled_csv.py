@@ -161,7 +161,7 @@ def test_export_replaces_no_whole_file_behind_a_symlink(source: str) -> None:
         job = db.job(source, "upper", exclude="skipped.*")
         job.run(lambda item: item.text().upper())
 
-        for target in "far.csv", "out/", "alias/":
+        for target in "far.csv", "in/../far.csv", "out/", "alias/", "~/out/":
             with pytest.raises(framedb.InvalidArgumentError, match="an input of the job"):
                 job.export(target)
         assert [Path(name).read_text() for name in ("far.csv", "out/a.txt.txt")] == ["original"] * 2

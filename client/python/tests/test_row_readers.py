@@ -13,6 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pandas as pd
 import pyarrow as pa
@@ -32,6 +33,7 @@ from framedb._jobs.checkpoints import part_answers
 from framedb._jobs.inputs import records, row_parts, table_shape
 from framedb._jobs.inputs.row_options import NO_OPTIONS
 from framedb._jobs.readers import input_rows, unfinished
+from framedb._jobs.wire import older_agent
 from framedb._jobs.workers import part_counter
 
 # ruff: noqa: F811
@@ -282,6 +284,11 @@ def test_export_replaces_no_linked_input(table: Table, folder: Folder, tmp_path:
     assert job.export(tmp_path / "b.csv") == 1
     with pytest.raises(framedb.InvalidArgumentError, match="would be lost"):
         job.export(tmp_path / "a.csv")
+
+    with mock.patch.object(job, "_list_inputs", side_effect=[older_agent("inputs"), framedb.ConflictError("broken")]):
+        assert job.export(tmp_path / "b.csv") == 1
+        with pytest.raises(framedb.ConflictError, match="broken"):
+            job.export(tmp_path / "a.csv")
 
 
 @pytest.mark.parametrize("name", ["out.csv", "out.jsonl", "out.parquet"])
