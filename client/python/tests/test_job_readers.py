@@ -124,7 +124,7 @@ def test_export_to_a_directory_has_a_file_for_each_result(db: framedb.FrameDB, f
 
 
 def test_export_takes_no_broken_header_for_an_image(tmp_path: Path) -> None:
-    export_files([("a", "application/octet-stream", b"\xff\xd8\xff" + bytes(40))], tmp_path, lambda path: False)
+    export_files([("a", "application/octet-stream", b"\xff\xd8\xff" + bytes(40))], tmp_path, lambda *_: False)
     assert files_in(tmp_path) == ["a.bin"]
 
 
@@ -135,5 +135,5 @@ def test_export_stays_within_its_directory(name: str, tmp_path: Path) -> None:
     (tmp_path / "out/file.txt").symlink_to(tmp_path / "a.txt")
 
     with pytest.raises(framedb.InvalidArgumentError, match="no place within"):
-        export_files([(name, "text/plain", b"")], tmp_path / "out", lambda path: False)
+        export_files([(name, "text/plain", b"")], tmp_path / "out", lambda *_: False)
     assert files_in(tmp_path) == []

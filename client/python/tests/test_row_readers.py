@@ -291,6 +291,33 @@ def test_export_replaces_no_linked_input(table: Table, folder: Folder, tmp_path:
             job.export(tmp_path / "a.csv")
 
 
+def test_export_of_files_changes_no_linked_input(table: Table, folder: Folder, tmp_path: Path) -> None:
+    for name, text in ("a", "one"), ("a.txt", "two"):
+        (tmp_path / name).write_text(text)
+    table.db.create_link(folder.path, tmp_path.resolve())
+
+    job = table.db.job(folder.path, table.job().name)
+    job.run(lambda item: item.text().upper())
+    with pytest.raises(framedb.InvalidArgumentError, match="an input of the job"):
+        job.export(tmp_path)
+    assert (tmp_path / "a.txt").read_text() == "two"
+
+    (tmp_path / "a.txt").write_text("ONE")
+    job.run(lambda item: item.text().upper())
+    (tmp_path / "a.txt.txt").write_text("not an input")
+    assert table.db.job(folder.path, job.name, exclude="*.txt.txt").export(tmp_path) == 2
+    assert (tmp_path / "a.txt.txt").read_text() == "ONE"
+
+
+def test_missing_values_of_pandas_are_stored_as_null(table: Table, folder: Folder, tmp_path: Path) -> None:
+    (tmp_path / "a.csv").write_text("text\na\n")
+    table.db.create_link(folder.path, tmp_path.resolve())
+
+    job = table.job()
+    job.run(lambda row: {"when": pd.NaT, "count": pd.NA})
+    assert [(row["when"], row["count"]) for row in job.table().to_pylist()] == [(None, None)]
+
+
 @pytest.mark.parametrize("name", ["out.csv", "out.jsonl", "out.parquet"])
 def test_export_replaces_an_earlier_one_among_its_inputs(
     table: Table, folder: Folder, tmp_path: Path, name: str

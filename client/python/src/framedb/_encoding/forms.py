@@ -275,6 +275,10 @@ class _Parts:
         return array.tolist() if array.dtype.kind in "biufU" else self.split(array.tolist(), place)
 
     def _split_object(self, value: Any, place: Place) -> Any:
+        pandas = sys.modules.get("pandas")
+        if any(value is getattr(pandas, name, None) for name in ("NA", "NaT")):  # NaT would pass for a date
+            return None
+
         if isinstance(value, (datetime.date, datetime.time)):
             return value.isoformat()
         if isinstance(value, (decimal.Decimal, uuid.UUID, datetime.timedelta)) and not self._is_in_model:

@@ -62,7 +62,7 @@ def names_folder(path: object) -> bool:
 
 
 def export_files(
-    results: Iterable[tuple[str, str, bytes]], folder: str | os.PathLike[str], is_input: Callable[[Path], bool]
+    results: Iterable[tuple[str, str, bytes]], folder: str | os.PathLike[str], is_refused: Callable[[Path, bytes], bool]
 ) -> int:
     """Return the number of files. Each result has its input's relative path, its content type and its bytes."""
     root, count = Path(folder).expanduser().resolve(), 0
@@ -76,7 +76,7 @@ def export_files(
         if {"", ".", ".."} & set(name.split("/")) or not path.resolve().is_relative_to(root):
             remedy = "rename its input, or remove the symlink on its way"
             raise invalid("path", f"the result for {name!r} has no place within {str(root)!r}: {remedy}")
-        if is_input(path):
+        if is_refused(path, data):
             remedy = "give a directory outside the job's, or leave it out with exclude="
             raise invalid("path", f"{str(path)!r} would be an input of the job: {remedy}")
 

@@ -84,21 +84,25 @@ class JobExport:
         return export(rows, path, reading, escapes)
 
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
-        symlinks = self._symlinks_into(folder) if os.path.lexists(folder) else {}
+        symlinks, links = (self._symlinks_into(folder), self._links()) if os.path.lexists(folder) else ({}, [])
 
-        def is_input(file: Path) -> bool:
-            return self._is_input(file) or self._is_behind_symlink(file, symlinks)
+        def is_refused(file: Path, data: bytes) -> bool:
+            if self.directory:
+                return self._is_input(file) or self._is_behind_symlink(file, symlinks)
 
-        return export_files(self._with_relative_paths(results), folder, is_input)
+            # An earlier export below a link may be an input by now. Writing the same bytes again loses nothing.
+            return file.is_file() and self._is_linked_input(file, links) and not _has_content(file, data)
+
+        return export_files(self._with_relative_paths(results), folder, is_refused)
 
     def _refuse_original(self, file: Path, may_be_export: bool = False) -> None:
         if not os.path.isfile(file):  # noqa: PTH113
             return
 
-        is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
-        if not self.directory:
-            with _unless_listing_is_refused():
-                is_input = self._is_linked_input(file)
+        if self.directory:
+            is_input = self._is_input(file) or self._is_behind_symlink(file, self._symlinks_into(file))
+        else:
+            is_input = self._is_linked_input(file, self._links())
 
         if is_input and not (may_be_export and is_earlier_export(file, self._keys_of_results())):
             raise invalid("path", f"{str(file)!r} is an input of the job, and would be lost: {self._remedy(file)}")
@@ -112,12 +116,19 @@ class JobExport:
     def _remedy(self, file: Path) -> str:
         return f"give another path, or if the job should not read it, give the job exclude={file.name!r}"
 
-    def _is_linked_input(self, file: Path) -> bool:
+    def _links(self) -> list[Message]:
+        with _unless_listing_is_refused():
+            buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
+            return [link for bucket in buckets for link in bucket.get("links", ())]
+        return []
+
+    def _is_linked_input(self, file: Path, links: list[Message]) -> bool:
         """Report whether a link of the bucket shows a file as an input."""
-        buckets = self.client.request("GET", route_of("buckets", self.bucket)).json()
-        links = (link for bucket in buckets for link in bucket.get("links", ()))
         keys = [link["folder"] + name for link in links for name in _names_below(link.get("origin", ""), file)]
-        return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
+
+        with _unless_listing_is_refused():
+            return any(list(self.list_inputs(Reading.listing("all", key=key))) for key in keys)
+        return False
 
     def _is_behind_symlink(self, file: Path, symlinks: dict[str, list[str]]) -> bool:
         """Report whether an input leads to a file. Each symlink to this file costs a request."""
@@ -174,6 +185,10 @@ def _unless_listing_is_refused() -> Iterator[None]:
     except Error as e:
         if e.code != "forbidden" and e.field != "inputs":
             raise
+
+
+def _has_content(file: Path, data: bytes) -> bool:
+    return file.stat().st_size == len(data) and file.read_bytes() == data
 
 
 def _symlinks_below(directory: str) -> Iterator[str]:
