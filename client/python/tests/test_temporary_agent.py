@@ -13,12 +13,11 @@ from agents import eventually, program
 pytestmark = pytest.mark.slow
 
 PROGRAM = """
-import glob, os, signal, framedb
+import os, signal, framedb
 
 def signal_agent(number):
-    for children in glob.glob("/proc/self/task/*/children"):
-        for child in open(children).read().split():
-            os.kill(int(child), number)
+    (agent,) = open("/proc/thread-self/children").read().split()
+    os.kill(int(agent), number)
 
 def signal_all(number):
     signal_agent(number)
