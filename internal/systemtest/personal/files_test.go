@@ -21,7 +21,11 @@ func TestCommandsTakeAFileOrAPattern(t *testing.T) {
 	u.run("job run ./d[1]/a[1].txt next --after words -- cat", 0, "next 1 0 0 1")
 	u.run("job status ./d[1]/a[1].txt words", 0, u.path("d[1]/a[1].txt")+" 1 1 0 0")
 
-	bucket := strings.Fields(u.run("job list ./d[1]/b.md", 0))[9]
+	// So soon after the restart, stderr may say that the bucket's database is being opened.
+	table, err := u.command("job list ./d[1]/b.md").Output()
+	agenttest.Must(t, err)
+
+	bucket := strings.Fields(string(table))[9]
 	if got := u.run("object list --addr personal "+bucket+"/d/", 0, "a1.txt"); strings.Contains(got, "b.md") {
 		t.Errorf("got %s, want no file that no job has asked for", got)
 	}
