@@ -35,6 +35,7 @@ from framedb._jobs.inputs.row_options import NO_OPTIONS
 from framedb._jobs.readers import input_rows, unfinished
 from framedb._jobs.wire import older_agent
 from framedb._jobs.workers import part_counter
+from framedb._jobs.workers.part_loop import PartLoop
 
 # ruff: noqa: F811
 
@@ -377,6 +378,20 @@ def test_saved_parts_are_read_and_counted_after_ctrl_c(inputs: Numbered) -> None
         inputs.run(interrupt)
     assert (inputs.answers(), inputs.job.status().parts.done) == (list(range(8)), 8)
     assert [len(lines) for _, lines in inputs.job.results(partial=True)] == [5, 3]
+
+
+@pytest.mark.parametrize("inputs", ["rows", "frames"], indirect=True)
+def test_trial_keeps_its_estimate_despite_a_late_tick(inputs: Numbered, monkeypatch: pytest.MonkeyPatch) -> None:
+    def step_and_tick(loop: PartLoop) -> None:
+        step(loop)
+        loop._on_tick()
+
+    step = PartLoop._step
+    monkeypatch.setattr(PartLoop, "_step", step_and_tick)
+
+    inputs.fill(15, objects=3)
+    inputs.run(answer, limit=6)
+    assert 7 <= inputs.job.status().parts.left <= 10
 
 
 def test_bar_counts_rows_with_the_time_left() -> None:

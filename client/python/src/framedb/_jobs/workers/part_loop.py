@@ -61,7 +61,9 @@ class PartLoop(Loop):
         return 1
 
     def _on_tick(self) -> None:
-        is_ending = self._run.stopping.is_set() or self._connection.has_heard_stop
+        # At a trial's limit, `conclude` saves the answers, after it has estimated the parts that are left.
+        is_interrupted = self._run.stopping.is_set() and not self._run.is_at_limit()
+        is_ending = is_interrupted or self._connection.has_heard_stop
         self._objects.save(0 if is_ending else part_answers.SAVE_INTERVAL)
         self._objects.report()
         super()._on_tick()
