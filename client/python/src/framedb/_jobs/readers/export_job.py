@@ -84,7 +84,9 @@ class JobExport:
         return export(rows, path, reading, escapes)
 
     def _write_files(self, results: Iterator[Result], folder: Path) -> int:
-        symlinks, links = (self._symlinks_into(folder), self._links()) if os.path.lexists(folder) else ({}, [])
+        exists = os.path.lexists(folder)
+        symlinks = self._symlinks_into(folder) if exists else {}
+        links = self._links() if exists and not self.directory else []
 
         def is_refused(file: Path, data: bytes) -> bool:
             if self.directory:
