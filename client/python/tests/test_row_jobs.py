@@ -254,8 +254,12 @@ def test_row_depends_on_the_bytes_of_a_linked_source(
     write("a.jsonl", "1")
     changed = (tmp_path / "a.jsonl").stat().st_ctime_ns
     db.create_link(folder.path, tmp_path.resolve())
-    first = db.job(folder.path, f"{folder.name}-first")  # its result is the same for both files
-    step = db.job(first, f"{folder.name}-next", rows=True)
+
+    # The first step's result is the same for both files. With checkpoints, it has a large file's checksum however
+    # quick its call is. A step that names the folder of those results does not inherit the directory.
+    checkpoints = tmp_path.with_suffix(".checkpoints") if padding else None
+    first = db.job(folder.path, f"{folder.name}-first", checkpoint_dir=checkpoints)
+    step = db.job(f"jobs/results/{folder.name}-first/", f"{folder.name}-next", rows=True)
 
     job.run(function, limit=1)
     job.run(function)
