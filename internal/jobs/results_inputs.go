@@ -152,7 +152,8 @@ func (r *inputReader) add(result *bodies.Entry, input *jobwire.Input) {
 
 func (r *inputReader) flush(ctx context.Context, pages chan<- []*jobwire.Message) error {
 	results := slices.DeleteFunc(slices.Clone(r.page), func(result *bodies.Entry) bool { return result == nil })
-	items, err := r.bucket.itemsOf(ctx, results, len(r.definition.Checkpointed) > 0) // the reader needs their labels
+	needsMeta := len(r.definition.Checkpointed) > 0 || r.definition.ReadsSource // for their labels, or their sources' stamps
+	items, err := r.bucket.itemsOf(ctx, results, needsMeta)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from agents import eventually
 from jobs import Folder, link_texts
 
 import framedb
@@ -124,3 +125,43 @@ def test_steps_on_a_directory_have_the_keys_of_its_files(db: framedb.FrameDB, tm
     third.run(lambda item: [item.key, item.source.key, item.source.text(), str(item.value())])
 
     assert third.table().to_pylist() == [{"key": "a.txt", "value": ["a.txt", "a.txt", "a b", "3"]}]
+
+
+@pytest.mark.parametrize(
+    ("text", "time", "want_calls"),
+    [("old", 1e9, 2), ("old", 2e8, 2), ("new", 1e9, 4)],
+    ids=["a copy", "another time", "other bytes"],
+)
+def test_later_step_follows_a_source_whose_first_result_has_no_checksum(
+    db: framedb.FrameDB, folder: Folder, tmp_path: Path, text: str, time: float, want_calls: int
+) -> None:
+    def function(row: framedb.JobRow) -> dict[str, str]:
+        calls.append(row["n"])
+        return {"answer": row.source.text()}
+
+    def write(text: str, time: float) -> int:
+        (tmp_path / ".new").write_text(text)
+        os.utime(tmp_path / ".new", (time, time))
+        return (tmp_path / ".new").replace(tmp_path / "a.txt").stat().st_ctime_ns
+
+    def run_both() -> None:
+        first.run(lambda _: [{"n": 0}, {"n": 0}])
+
+        # A quick call on a large file leaves such a result.
+        ((info, data),) = folder.objects.items(f"results/{folder.name}/")
+        meta = {name: value for name, value in info.meta.items() if name != "job-input-bytes"}
+        folder.objects.put(info.key, data, content_type=info.content_type, meta=meta)
+        step.run(function)
+
+    calls: list[int] = []
+    changed = write("old", 1e9)
+    db.create_link(folder.path, tmp_path.resolve())
+    first = db.job(folder.path, folder.name)
+    step = db.job(first, f"{folder.name}-next", rows=True)
+    run_both()
+
+    eventually(lambda: write(text, time) != changed, "the ctime stays the same")
+    run_both()
+
+    assert len(calls) == want_calls
+    assert step.table(inputs=True).select(["n", "answer"]).to_pylist() == [{"n": 0, "answer": text}] * 2

@@ -14,7 +14,7 @@ from ..._errors import ConflictError
 from ..checkpoints.disk_table import disk_table
 from ..checkpoints.groups import Label
 from ..checkpoints.part_answers import Answers, Saver
-from ..checkpoints.saved_lines import Found, digest_in, hash_of, parse, with_call
+from ..checkpoints.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
 from ..checkpoints.source_identity import identify_source
 from ..inputs.parts import Part, PartKind
 from ..inputs.row_parts import RowParts
@@ -46,6 +46,11 @@ class _Lookup(Answers):
         )
         self.load(listed.item, where, listed.fields["version"])
 
+        # A later step may have known its source only by the stamp that the result records. Saved
+        # lines are not looked up by that, because they may be for other bytes with the same stamp.
+        self._by_stamp = Earlier(self._lines, lambda: listed.result.get("user", {}).get("job-source", ""))
+        self._by_stamp.identify_input = self._earlier.identify_input
+
     def parts(self, listed: ListedInput) -> Iterator[Part]:
         with contextlib.closing(self._kind.read(listed.item)) as parts:
             for index, part in enumerate(parts):
@@ -58,10 +63,15 @@ class _Lookup(Answers):
 
     def confirms(self, part: Part, head: re.Match[bytes]) -> bool:
         """Take the next part in place of `find`, and report whether a line has its answer."""
-        reads, digest, identity = (head["reads"] or b"").decode(), digest_in(head, "hash"), self._earlier.identity
-        if digest == identity(part.digest, 0, part.place, reads):
+        reads, digest = (head["reads"] or b"").decode(), digest_in(head, "hash")
+        if self._has_hash(part, 0, reads, digest):
             return True
-        return digest == identity(part.digest, 1 + self._equals.increment(part.digest), part.place, reads)
+        return self._has_hash(part, 1 + self._equals.increment(part.digest), reads, digest)
+
+    def _has_hash(self, part: Part, occurrence: int, reads: str, digest: bytes) -> bool:
+        if digest == self._earlier.identity(part.digest, occurrence, part.place, reads):
+            return True
+        return "s" in reads and digest == self._by_stamp.identity(part.digest, occurrence, part.place, reads)
 
 
 def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
