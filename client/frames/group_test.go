@@ -105,3 +105,18 @@ func TestDeprecatedGroupMethodsDeliverAFrame(t *testing.T) {
 	}
 	wantKeys(t, rdb, 0, key(1).Count(), key(1).Data("8x8"))
 }
+
+// The call that loads the library precedes the write, so its lost reply leaves no doubt about the frame.
+func TestAnnouncedFrameIsStoredAfterALostReplyBeforeItsWrite(t *testing.T) {
+	t.Parallel()
+	_, proxy, members := proxied(t)
+	c := open(t, frames.Config{}, members)
+	m := join(t, c, "g", "A", 100)
+	proxy.LoseReplies("FCALL", 1)
+
+	pairs := []frames.Pair{{Key: key(1).Count(), Value: []byte("1")}, {Key: key(1).Data("8x8"), Value: []byte("data")}}
+	err := c.PutAnnounced(t.Context(), pairs, frames.PutOptions{}, frames.Announcement{Frame: key(1), Sizes: []string{"8x8"}})
+	if got := take(t, c, m, 5); err != nil || len(got) != 1 || proxy.Lost() != 1 {
+		t.Errorf("got %+v, %v after %d lost replies, want one frame after one", got, err, proxy.Lost())
+	}
+}

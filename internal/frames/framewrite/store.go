@@ -128,6 +128,8 @@ type call struct {
 	opts         Options
 	announcement *groupstore.Announcement // if not nil, it replaces that of the only frame
 
+	announces bool // any of its frames
+
 	results [][]Stored
 	sent    bool // the transaction of this attempt may have been executed
 	// unannounced holds the arguments of an announcement that failed in the transaction.
@@ -148,7 +150,10 @@ func (c *call) store(ctx context.Context) error {
 	attempt := func(cn *redismaster.Conn) error {
 		end := cn.Within(ctx, timeout)
 		c.sent = false
-		err := run(cn)
+		err := c.prepareLibrary(cn)
+		if err == nil {
+			err = run(cn)
+		}
 		if !end() {
 			cn.Broken = true
 		}
@@ -177,6 +182,7 @@ func (c *call) prepare() (frames, bytes int, err error) {
 		}
 		for j := range l.Frames {
 			total.add(l.Frames[j].Pairs)
+			c.announces = c.announces || l.Frames[j].Announce
 		}
 	}
 	if err = total.err(); err == nil && c.opts.Once {
@@ -235,6 +241,15 @@ func (c *call) announceFunction() redismaster.Function {
 		return groupstore.FnAdopt
 	}
 	return groupstore.FnAnnounce
+}
+
+// prepareLibrary lets the transaction announce its frames on a new master, too. After it, the
+// cluster's owner could announce them first, without their time, format and meta.
+func (c *call) prepareLibrary(cn *redismaster.Conn) error {
+	if !c.announces {
+		return nil
+	}
+	return groupstore.Library.Prepare(cn, c.announceFunction())
 }
 
 // announceLate repeats an announcement that failed because the Lua library was not loaded. It

@@ -281,3 +281,27 @@ func TestShareCommitsEveryOffer(t *testing.T) {
 		}
 	}
 }
+
+// Otherwise the cluster's owner may announce the frame first, without its time, format and meta.
+func TestStoreAnnouncesTheFirstFrameOfANewMasterInItsTransaction(t *testing.T) {
+	t.Parallel()
+	for _, once := range []bool{false, true} {
+		m, rdb := newMaster(t)
+		store := func(n uint64) {
+			write := writeOf(n, "8x8")
+			frame := write.LaneFrame()
+			frame.Announce, frame.WantMark, frame.Token = true, true, FrameToken{byte(n)}
+
+			// Only the transaction reads the mark.
+			stored, err := StoreLanes(t.Context(), m, []Lane{{Frames: []LaneFrame{frame}}}, Options{Once: once})
+			if err != nil || stored[0][0].Mark == 0 {
+				t.Errorf("once %t: got %+v, %v, want a mark", once, stored, err)
+			}
+		}
+
+		store(1)
+		if calls := commandsOf(t, rdb, func() { store(2) }, "fcall"); calls[0] != 1 {
+			t.Errorf("once %t: the next frame takes %d FCALLs, want 1", once, calls[0])
+		}
+	}
+}

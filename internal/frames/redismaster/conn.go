@@ -14,6 +14,8 @@ type Conn struct {
 	*resp.Conn
 	Broken bool   // has unread replies and must not be reused
 	socket string // "" is TCP
+
+	prepared *Library // see Library.Prepare
 }
 
 // WithContext runs op with a timeout and interrupts it when ctx ends.

@@ -86,6 +86,26 @@ func (l *Library) Invoke(cn *Conn, f Function, do func(command, target string) (
 	return answer, l.Refused(err)
 }
 
+// Prepare loads the library if f is missing, before a connection's first transaction that calls f.
+// Without arguments, f must do nothing. It fails only if the connection does: a refusal is left to
+// the transaction, which may succeed without f.
+func (l *Library) Prepare(cn *Conn, f Function) error {
+	if cn.prepared == l {
+		return nil
+	}
+
+	_, err := l.Invoke(cn, f, func(command, target string) (any, error) { return cn.Do(command, target, "0") })
+	cn.ForgetSent()
+
+	switch {
+	case err == nil:
+		cn.prepared = l
+	case resp.CodeOf(err) == "" && !IsFinal(err):
+		return err
+	}
+	return nil
+}
+
 // load loads the library unless the server already has it, with our code.
 func (l *Library) load(cn *Conn) error {
 	code, err := l.loaded(cn)

@@ -152,6 +152,9 @@ func (c *Conn) Flush() error {
 // server may have executed it. Redis never executes a partial command.
 func (c *Conn) Sent() bool { return c.sent }
 
+// ForgetSent makes Sent ignore the commands so far, because they are safe to repeat.
+func (c *Conn) ForgetSent() { c.sent = false }
+
 func (c *Conn) pending() int64 {
 	n := len(c.head)
 	for _, l := range c.large {
