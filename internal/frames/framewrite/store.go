@@ -128,7 +128,7 @@ type call struct {
 	opts         Options
 	announcement *groupstore.Announcement // if not nil, it replaces that of the only frame
 
-	announces bool // any of its frames
+	announces bool // at least one frame has Announce
 
 	results [][]Stored
 	sent    bool // the transaction of this attempt may have been executed
@@ -243,8 +243,8 @@ func (c *call) announceFunction() redismaster.Function {
 	return groupstore.FnAnnounce
 }
 
-// prepareLibrary lets the transaction announce its frames on a new master, too. After it, the
-// cluster's owner could announce them first, without their time, format and meta.
+// prepareLibrary lets the transaction announce its frames on a new master. Otherwise the
+// cluster's owner could announce them before announceLate, without their time, format and meta.
 func (c *call) prepareLibrary(cn *redismaster.Conn) error {
 	if !c.announces {
 		return nil

@@ -87,8 +87,8 @@ func (l *Library) Invoke(cn *Conn, f Function, do func(command, target string) (
 }
 
 // Prepare loads the library if f is missing, before a connection's first transaction that calls f.
-// Without arguments, f must do nothing. It fails only if the connection does: a refusal is left to
-// the transaction, which may succeed without f.
+// It calls f without arguments, which must have no effect. Prepare fails only if the connection
+// fails. It ignores Redis's error replies, because the transaction may succeed without f.
 func (l *Library) Prepare(cn *Conn, f Function) error {
 	if cn.prepared == l {
 		return nil
