@@ -25,6 +25,7 @@ const (
 	Cloud                         // data format 9: ephemeral, cordoned and deleted nodes
 	Checkpoints                   // data format 10: the checkpoints of jobs
 	Tables                        // data format 11: further options and sources of jobs
+	Stamps                        // data format 12: stamps in the data of clusters with backup
 
 	end
 )

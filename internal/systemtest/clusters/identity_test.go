@@ -147,7 +147,7 @@ func TestStableAddressRefusesTheServersOfAnotherCluster(t *testing.T) {
 
 // Until the last agent is upgraded, an agent may go back to a version whose servers would refuse the login.
 func TestLoginWaitsForTheLastAgentOfTheRelease(t *testing.T) {
-	_, release := agenttest.Release(t)
+	_, release := agenttest.Format9Release(t)
 	t.Parallel()
 	d := agenttest.NewDeployment(t, 1)
 	upgraded, last := d.Agents[0], d.Add("n2", "FRAMEDB_NODE_TAG=other")

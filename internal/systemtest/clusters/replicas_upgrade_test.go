@@ -14,7 +14,7 @@ import (
 func TestReplicaWaitWithANarrowTokenThroughAnUpgradeAndALostNode(t *testing.T) {
 	t.Parallel()
 	const token = "the-token-of-the-shop-is-narrow"
-	_, release := agenttest.Release(t)
+	_, release := agenttest.Format9Release(t)
 	tokens := agenttest.File(t, "shop writer "+token+" instances=orders")
 	d := agenttest.NewDeployment(t, 3, "FRAMEDB_NODE_TAG=site", "FRAMEDB_NARROW_TOKENS_FILE="+tokens,
 		"FRAMEDB_API_TOKENS_FILE="+agenttest.File(t, "operator admin the-token-of-the-operator"))

@@ -12,7 +12,8 @@ import (
 
 // The commits whose agents and clients must work with those under test.
 const (
-	latestRelease  = "15408590"
+	latestRelease  = "b23fe76c"
+	format9Release = "15408590" // the last one without checkpoints, and without a login between the servers on one node
 	format7Release = "784e3b9b" // the last one without SQLite, the claims of folders, packs in backups, and row jobs
 	format6Release = "2fc0204c" // the last one without links, and without a bucket's folder and records
 	format5Release = "75797e62" // the last one without buckets
@@ -34,6 +35,12 @@ GOFLAGS=$(<deploy/goflags) CGO_ENABLED=0 go -C "$2" build -ldflags '-s -w' -o fr
 func Release(t testing.TB) (tree, binary string) {
 	t.Helper()
 	return built(t, latestRelease)
+}
+
+// Format9Release is like [Release], for the last release of data format 9.
+func Format9Release(t testing.TB) (tree, binary string) {
+	t.Helper()
+	return built(t, format9Release)
 }
 
 // Format7Release is like [Release], for the last release of data format 7.
