@@ -94,6 +94,7 @@ func MakePlan(in Input) Plan {
 		}
 		p.serveTag()
 		p.serveMaster()
+		p.restartStalledSentinel()
 	}
 	return Plan{Actions: p.actions, Report: p.report(), Handover: decision, Reign: p.reign()}
 }

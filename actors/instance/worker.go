@@ -221,6 +221,8 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 		return w.cfg.Driver.Restart(ctx, a.Member)
 	case SentinelSet:
 		return w.sentinelSet(ctx, a)
+	case stopSentinel:
+		return w.stopSentinel(ctx, a)
 	case SentinelReset:
 		return w.cfg.Sentinels.Reset(ctx, a.Sentinel)
 	case ConfigSet:

@@ -32,6 +32,9 @@ type Report struct {
 	InfoPeriod int64
 	// Failover is the permission for SENTINEL FAILOVER.
 	Failover Permission
+	// InfoAge is the time since the Sentinel last read INFO from the master or a listed replica, by
+	// its own clock. It is negative after that clock was set back.
+	InfoAge time.Duration
 }
 
 // Replica is a replica as a Sentinel knows it.
@@ -191,9 +194,11 @@ func (r *Report) fill(address any, master map[string]string, replicas any) {
 	r.DownAfter, _ = strconv.ParseInt(master["down-after-milliseconds"], 10, 64)
 	r.FailoverTimeout, _ = strconv.ParseInt(master["failover-timeout"], 10, 64)
 	r.ParallelSyncs, _ = strconv.Atoi(master["parallel-syncs"])
+	r.InfoAge = infoAge(master)
 	list, _ := replicas.([]any)
 	for _, item := range list {
 		m := resp.Map(item)
+		r.InfoAge = min(r.InfoAge, infoAge(m))
 		priority, _ := strconv.Atoi(m["slave-priority"])
 		offset, _ := strconv.ParseInt(m["slave-repl-offset"], 10, 64)
 		r.Replicas = append(r.Replicas, Replica{
@@ -204,6 +209,11 @@ func (r *Report) fill(address any, master map[string]string, replicas any) {
 			Offset:   offset,
 		})
 	}
+}
+
+func infoAge(server map[string]string) time.Duration {
+	milliseconds, _ := strconv.ParseInt(server["info-refresh"], 10, 64)
+	return time.Duration(milliseconds) * time.Millisecond
 }
 
 func endpoint(host, port any) wire.Endpoint {
