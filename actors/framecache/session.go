@@ -141,6 +141,7 @@ func (c *cluster) serve(ctx context.Context) error {
 		frames: map[string]*frame{}, forConsumers: map[string]*frame{},
 	}
 	cfg := tracking.Config{Network: "unix", Address: socket, Password: c.store.cfg.Password, Dialer: c.store.cfg.TLS.Dialer(c.name), Changed: s.changed}
+	cfg.Cluster = c.name
 	if socket == "" {
 		cfg.Network, cfg.Address = "tcp", net.JoinHostPort(master.Host, strconv.Itoa(master.Port))
 	}

@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"context"
 	"net"
 	"strconv"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 // queryTimeout bounds one dial and one reply. It is ample for a healthy member, and short
@@ -25,6 +27,7 @@ type Conns struct {
 	mu      sync.Mutex
 	closed  bool
 	dialer  redisdial.Dialer                // guarded by mu
+	cluster wire.ClusterName                // guarded by mu; if empty, any server is accepted
 	clients map[wire.Endpoint]*redis.Client // guarded by mu
 }
 
@@ -42,9 +45,10 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 		return rdb
 	}
 	rdb := redismaster.NewGoRedis(redis.Options{
-		Addr:     net.JoinHostPort(e.Host, strconv.Itoa(e.Port)),
-		Password: c.password,
-		Dialer:   c.dialer.Dial,
+		Addr:      net.JoinHostPort(e.Host, strconv.Itoa(e.Port)),
+		Password:  c.password,
+		Dialer:    c.dialer.Dial,
+		OnConnect: refuseForeign(c.cluster),
 		// The next round retries. A retry here would only prolong this one.
 		MaxRetries:            -1,
 		ReadBufferSize:        4 << 10, // replies are short, and there are many connections
@@ -67,11 +71,23 @@ func (c *Conns) At(e wire.Endpoint) *redis.Client {
 	return rdb
 }
 
-// use sets the dialer, and closes the connections of another one.
-func (c *Conns) use(dialer redisdial.Dialer) {
+// refuseForeign returns the check of a new connection. A refused connection is closed, so that
+// the next command resolves the member's name again.
+func refuseForeign(cluster wire.ClusterName) func(context.Context, *redis.Conn) error {
+	return func(ctx context.Context, cn *redis.Conn) error {
+		info, err := cn.Info(ctx, "server").Result()
+		if err != nil {
+			return err
+		}
+		return serverid.CheckRedis(info, cluster)
+	}
+}
+
+// use sets the cluster and the dialer. If either changes, it closes the connections.
+func (c *Conns) use(cluster wire.ClusterName, dialer redisdial.Dialer) {
 	c.mu.Lock()
-	changed := dialer != c.dialer
-	c.dialer = dialer
+	changed := cluster != c.cluster || dialer != c.dialer
+	c.cluster, c.dialer = cluster, dialer
 	c.mu.Unlock()
 	if changed {
 		c.Keep(nil)

@@ -14,7 +14,6 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/serverid"
 )
 
 // observe queries the driver and then all running servers in parallel. Querying the
@@ -78,9 +77,6 @@ func (w *worker) queryRedis(ctx context.Context, e wire.Endpoint, parameters []s
 		info = p.Info(ctx)
 		return p.Process(ctx, settings)
 	})
-	if err == nil {
-		err = serverid.CheckRedis(info.Val(), w.cfg.Cluster)
-	}
 	if err != nil {
 		return Info{}, fmt.Errorf("ask the Redis at %s: %w", address(e), normalizeError(err))
 	}

@@ -73,7 +73,7 @@ func (w *worker) useTLS(state wire.TLSState) {
 	w.cfg.Sentinels = w.cfg.Sentinels.Using(state).Of(w.cfg.Cluster)
 	dialer := w.cfg.Sentinels.Dialer()
 	dialer.AllowExpired = true
-	w.cfg.Record.conns.use(dialer)
+	w.cfg.Record.conns.use(w.cfg.Cluster, dialer)
 }
 
 // queryMarker returns the redisconf.Marker of a Sentinel, or "" if it uses plaintext.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/frames/resp"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 // stallTimeout is the timeout for reading one value.
@@ -24,7 +25,7 @@ func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []an
 	}
 	r := &reader{resp.NewConn(nc)}
 	end := r.Within(ctx, dialTimeout)
-	replies, err := r.Login(t.cfg.Password, commands...)
+	replies, err := t.login(r, commands)
 	if !end() && err == nil {
 		err = ctx.Err()
 	}
@@ -33,6 +34,20 @@ func (t *Tracker) dial(ctx context.Context, commands ...[]string) (*reader, []an
 		return nil, nil, err
 	}
 	return r, replies, nil
+}
+
+// login checks in the same round trip that the server belongs to the cluster.
+func (t *Tracker) login(r *reader, commands [][]string) ([]any, error) {
+	if t.cfg.Cluster == "" {
+		return r.Login(t.cfg.Password, commands...)
+	}
+
+	replies, err := r.Login(t.cfg.Password, append([][]string{{"INFO", "server"}}, commands...)...)
+	if err != nil {
+		return nil, err
+	}
+	info, _ := replies[0].(string)
+	return replies[1:], serverid.CheckRedis(info, t.cfg.Cluster)
 }
 
 // take returns an idle reading connection, or a new one.

@@ -53,6 +53,8 @@ type Config struct {
 	Address  string // host:port, or the socket's path
 	Password string
 	Dialer   redisdial.Dialer
+	// Cluster is optional. With it, a server of another cluster is refused.
+	Cluster wire.ClusterName
 	// Changed is called with keys that were read through the tracker and have
 	// changed since, in the order of the changes; nil stands for all keys. It must
 	// not block, nor call the tracker.

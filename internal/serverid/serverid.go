@@ -4,7 +4,8 @@
 // But an agent keeps each server's files in a directory with the instance's name, and the server reports
 // that path. This holds for the servers of all releases, so they need no restart and no mark in their data.
 //
-// A server with any other path passes, such as one in a pod of its own, whose host name contains the instance's name.
+// A host name proves nothing either: DNS may still give a deleted pod's address when another pod has it.
+// So pods mount their files at such a path too; see PodDir. A server with any other path passes.
 package serverid
 
 import (
@@ -24,6 +25,10 @@ var (
 	instanceData   = regexp.MustCompile(`/storage/([^/]+)/data/?$`)
 	bucketDatabase = regexp.MustCompile(`/([^/]+)\.([^/.]+)/database/data/?$`)
 )
+
+// PodDir returns the directory from which a cluster's servers read their configuration in a pod.
+// It has the form of deploy/process, so that the clients of earlier releases check it too.
+func PodDir(cluster wire.ClusterName) string { return "/process/" + string(cluster) + "/0" }
 
 // CheckRedis checks the reply of a Redis or a Sentinel to INFO server. An empty name accepts any server.
 //
