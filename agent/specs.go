@@ -1,6 +1,8 @@
 package agent
 
 import (
+	"context"
+
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
@@ -43,6 +45,13 @@ func (s specs) Check(spec *wire.ClusterSpec) error {
 		return err
 	}
 	return kubernetes.CheckSpec(spec)
+}
+
+func (s specs) CheckName(ctx context.Context, name wire.ClusterName, spec *wire.ClusterSpec) error {
+	if driver, ok := s.agent.driver.(*kubernetes.Driver); ok {
+		return driver.CheckName(ctx, name, spec)
+	}
+	return nil
 }
 
 // checkRedis refuses the first cluster of a single agent that has no Redis. Among several agents, another

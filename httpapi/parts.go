@@ -48,7 +48,8 @@ type Synchronizer interface {
 	Degraded() []string
 }
 
-// Specs reports which cluster specs the deployment supports.
+// Specs reports which cluster specs the deployment supports. If it also has the method
+// CheckName(context.Context, wire.ClusterName, *wire.ClusterSpec) error, it can refuse the name of a new cluster.
 type Specs interface {
 	// Versions returns the wire.SpecVersion of each agent that gossip has seen.
 	Versions() map[wire.NodeName]int

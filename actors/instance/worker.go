@@ -80,6 +80,9 @@ func (w *worker) round(ctx context.Context) result {
 		return result{Outcome: round.Outcome{Err: err, Untold: err}} // the observation may be incomplete
 	}
 	res.Ready = res.Ready && plan.Report.Status.Phase == wire.PhaseReady && request == nil
+	if res.Ready {
+		w.releaseVolumes(limited)
+	}
 	w.reportAddress(&plan.Report.Status)
 	w.reportLoss(&plan.Report.Status)
 	res.Untold = w.store(ctx, &in, &plan.Report)

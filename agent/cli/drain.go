@@ -82,7 +82,7 @@ func (s *session) awaitDrained(ctx context.Context, node wire.Node, wait time.Du
 			return drainOutput{}, err
 		}
 
-		drained := drainOutput{Node: node, Voter: memberNamed(&status, node.Name).Voter, Staying: sources.Staying}
+		drained := drainOutput{Node: node, Voter: memberNamed(&status, node.Name).Voter, Staying: sources.Staying, status: status}
 		if err == nil {
 			drained.checked = checkedClusters(&status, node.Name)
 		}
@@ -143,7 +143,10 @@ type drainOutput struct {
 	Stays []wire.Resolved `json:"stays"`
 	// Staying lists the sources that still use the node.
 	Staying []wire.DrainItem `json:"staying,omitempty"`
+	// LosesData lists the clusters that lose their data when Kubernetes evicts the node's pods.
+	LosesData []wire.ClusterName `json:"loses_data,omitempty"`
 
+	status  wire.Status
 	checked map[wire.ClusterName]bool // see checkedClusters
 }
 
@@ -158,6 +161,7 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 			d.Stays = append(d.Stays, i)
 		}
 	}
+	d.LosesData = placement.EmptiedByEviction(&d.status, instances, d.Name)
 
 	var work, stored []wire.DrainItem
 	for _, item := range d.Staying {
@@ -192,6 +196,12 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 			fmt.Fprintln(s.out, "\n"+d.instancesHeading())
 			s.instanceTable(d.Stays)
 		}
+		if len(d.LosesData) > 0 {
+			fmt.Fprintln(s.out, "\nkubectl drain empties these clusters, which have no backup and no member elsewhere:")
+		}
+		for _, name := range d.LosesData {
+			fmt.Fprintf(s.out, "  %s (to keep its data: framedb cluster update %[1]s --backup)\n", name)
+		}
 	})
 }
 
@@ -200,6 +210,9 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 func (d *drainOutput) instancesHeading() string {
 	unchecked := slices.ContainsFunc(d.Stays, func(i wire.Resolved) bool { return !d.checked[i.Cluster] })
 	if unchecked || len(d.Staying) > 0 {
+		if len(d.LosesData) > 0 {
+			return "these instances still run on the node:"
+		}
 		return "these instances keep their data on the node:"
 	}
 	return "no source or group needs these instances; they keep only history and what programs read by key:"

@@ -119,34 +119,35 @@ func awaitReadiness(t *testing.T, n labNode, reason *regexp.Regexp) (match strin
 	return match
 }
 
-func TestUpgradeRestartsNoRedis(t *testing.T) { checkUpgradeKeepsRedis(t) }
+func TestUpgradeLosesNoWrite(t *testing.T) { checkUpgradeKeepsWrites(t) }
 
 // Data format 7 has no record of its deployment. run.sh chooses that release by the test's name.
-func TestUpgradeFromFormat7RecordsTheDeployment(t *testing.T) { checkUpgradeKeepsRedis(t) }
+func TestUpgradeFromFormat7RecordsTheDeployment(t *testing.T) { checkUpgradeKeepsWrites(t) }
 
-func checkUpgradeKeepsRedis(t *testing.T) {
+func checkUpgradeKeepsWrites(t *testing.T) {
 	must(t, "label", "nodes", "--all", "framedb="+tag)
 	createAgentsNamespace(t)
 	rollOut(t, "install", os.Getenv("E2E_RELEASE")+"/deploy/helm/framedb", "--set", "image=localhost/framedb:release,"+labValues)
 	id := awaitDeployment(t, 1, 2, 3)
 
-	newCluster(t, "cameras", 3)
-	must(t, "-n", namespace, "wait", "--for=condition=Ready", "pods", "-l", "release=cameras", "--timeout=120s")
-	// A changed template would restart the pods later, so its revision counts too.
-	redis := func() string {
-		return must(t, "-n", namespace, "get", "pods,statefulsets", "-l", "release=cameras", "-o",
-			`jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[*].containerID} {.status.updateRevision}{"\n"}{end}`)
+	// The pods of these releases do not name their cluster, so the upgrade replaces them.
+	sizes := map[string]int{"cameras": 3, "single": 1}
+	before, checks := map[string]map[string]bool{}, map[string]func(){}
+	for name, members := range sizes {
+		createWith(t, name, sized(members))
+		eventually(t, 3*time.Minute, name+" is ready", ready(name, members))
+		before[name] = podUIDs(t, name)
+		checks[name] = keepWriting(t, name)
 	}
-	before := redis()
 
 	rollOut(t, "upgrade", chart, "--reuse-values", "--set", agentImage)
 	awaitRecord(t)
-	eventually(t, time.Minute, "the cluster is ready", ready("cameras", 3))
+	for name, members := range sizes {
+		awaitNewPods(t, name, members, before[name])
+		checks[name]()
+	}
 
 	if got := awaitDeployment(t, 1, 2, 3); got != id {
 		t.Errorf("got the deployment %s, want %s", got, id)
-	}
-	if after := redis(); after != before || strings.Count(before, "\n") != 3 {
-		t.Errorf("got\n%s\nwant three pods and their StatefulSet as before:\n%s", after, before)
 	}
 }

@@ -132,6 +132,11 @@ func TestSingleMemberFollowsItsSettings(t *testing.T) {
 // The lab's provisioner creates volumes that only root can write to.
 func provideVolume(t *testing.T, name string) {
 	t.Helper()
+	provideVolumeOf(t, "shared", name)
+}
+
+func provideVolumeOf(t *testing.T, class, name string) {
+	t.Helper()
 	dir := "/tmp/hostpath_pv/" + name // private to this lab
 	if err := errors.Join(os.Mkdir(dir, 0o777), os.Chmod(dir, 0o777)); err != nil {
 		t.Fatal(err)
@@ -139,8 +144,8 @@ func provideVolume(t *testing.T, name string) {
 	must(t, "apply", "-f", file(t, fmt.Sprintf(`apiVersion: v1
 kind: PersistentVolume
 metadata: {name: %s}
-spec: {storageClassName: shared, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: %s, type: Directory}}
-`, name, dir)))
+spec: {storageClassName: %s, accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, hostPath: {path: %s, type: Directory}}
+`, name, class, dir)))
 	t.Cleanup(func() {
 		must(t, "delete", "persistentvolume", name, "--wait=false")
 		os.RemoveAll(dir)

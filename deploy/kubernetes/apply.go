@@ -50,7 +50,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	members := d.queryServers(ctx, name, peer, pods)
 	design := Design{
 		Layout: d.cfg.Layout, Name: name, Spec: spec,
-		Passwords: passwords, overrides: parsed,
+		Passwords: passwords, overrides: parsed, scheduling: d.schedulingOf(name, &spec, &s),
 	}
 	design.Passwords.Peer = peer
 	if design.bundle, err = d.bundleOf(name, spec.TLS, s.secret); err != nil {
@@ -67,7 +67,13 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		}
 		members = d.queryServers(ctx, name, peer, pods)
 	}
-	return errors.Join(d.release(ctx, &design, pods, members), d.replaceUnbound(ctx, &design, &s), d.replaceStuck(ctx, name, &s))
+	return errors.Join(
+		d.release(ctx, &design, pods, members),
+		d.replaceUnbound(ctx, &design, &s),
+		d.replaceStuck(ctx, name, &s),
+		d.unblockSet(ctx, &design, &s),
+		d.growClaims(ctx, k, &design),
+	)
 }
 
 // membersToKeep returns the number of members to keep, and the reasons for keeping surplus members.
@@ -102,9 +108,6 @@ func membersToKeep(members []memberState, replicas int, at func(int) wire.Endpoi
 // modified them.
 func (d *Driver) applyObjects(ctx context.Context, k *clusterCache, s *clusterView, design *Design) error {
 	if s.set != nil {
-		if err := d.replaceSet(ctx, design, s.set); err != nil {
-			return err
-		}
 		design.Kept = immutableFieldsOf(s.set)
 	}
 	objects := design.Objects()
@@ -112,20 +115,33 @@ func (d *Driver) applyObjects(ctx context.Context, k *clusterCache, s *clusterVi
 	if err != nil {
 		return err
 	}
+	k.spec, k.scheduling = design.Spec, design.scheduling
 	if k.applied == wanted && s.missing == "" && s.set != nil {
 		return nil
 	}
 	k.applied = ""
+
+	existing, err := d.inventoryOf(ctx, design.Name)
+	if err != nil {
+		return err
+	}
+	if err := existing.refuseForeign(&objects); err != nil {
+		return err
+	}
+	if err := existing.deleteExcept(ctx, objects.All()); err != nil {
+		return err
+	}
+	if existing.set != nil {
+		if err := d.replaceSet(ctx, design, existing.set); err != nil {
+			return err
+		}
+	}
+
 	versions, err := d.apply(ctx, &objects)
 	if err != nil {
 		return apiError("apply cluster "+string(design.Name), err)
 	}
-	if !design.Spec.EnableMetrics {
-		err := d.cfg.Client.Services(d.cfg.Namespace).Delete(ctx, metricsName(design.Name), metav1.DeleteOptions{})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return apiError("delete the metrics Service of cluster "+string(design.Name), err)
-		}
-	}
+	k.claimsGrown, k.claimsReleased = false, false
 	d.mu.Lock()
 	k.applied, k.versions = wanted, versions
 	d.mu.Unlock()
@@ -149,23 +165,12 @@ func (d *Driver) apply(ctx context.Context, o *Objects) (map[objectKey]objectVer
 			return nil, err
 		}
 	}
-	if err := d.applyBudget(ctx, o, versions); err != nil {
-		return nil, err
+	if o.Budget != nil {
+		if err := applyOne(ctx, c.Budgets(ns), o.Budget, versions); err != nil {
+			return nil, err
+		}
 	}
 	return versions, applyOne(ctx, c.StatefulSets(ns), o.Set, versions)
-}
-
-// applyBudget deletes the budget of a cluster that must have none. An earlier version has created it.
-func (d *Driver) applyBudget(ctx context.Context, o *Objects, versions map[objectKey]objectVersion) error {
-	c, ns := d.cfg.Client, d.cfg.Namespace
-	if o.Budget != nil {
-		return applyOne(ctx, c.Budgets(ns), o.Budget, versions)
-	}
-
-	if err := c.Budgets(ns).Delete(ctx, o.Set.Name, metav1.DeleteOptions{}); !apierrors.IsNotFound(err) {
-		return err
-	}
-	return nil
 }
 
 func applyOne[T Object, L any](ctx context.Context, to Resource[T, L], object T, versions map[objectKey]objectVersion) error {

@@ -211,6 +211,8 @@ func startSentinel(id, domain string) string {
 # Starts the Sentinel of this pod.
 set -eu
 file=%[1]s/sentinel.conf
+# The same file, at the path that names the cluster. Pods of earlier versions lack it.
+[ -z "${NAMED_DIR:-}" ] || file=$NAMED_DIR/sentinel.conf
 knows='^sentinel (monitor|config-epoch|leader-epoch|current-epoch|known-replica|known-sentinel|down-after-milliseconds|failover-timeout|parallel-syncs) '
 learnt=$(grep -E "$knows" "$file" 2>/dev/null || true)
 umask 077

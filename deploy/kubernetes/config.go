@@ -74,6 +74,8 @@ type Config struct {
 	Shared bool
 	// Passwords returns further passwords that servers accept if Shared is false.
 	Passwords redisacl.Source
+	// Fleet may be nil. Then each tag counts as having many nodes, and no node as drained.
+	Fleet Fleet
 	// TLS is nil if the agent has no certificates.
 	TLS    *deploy.TLS
 	Logger *slog.Logger // nil is silent

@@ -42,6 +42,11 @@ type clusterCache struct {
 	// their resulting versions.
 	applied  string
 	versions map[objectKey]objectVersion
+	// spec and scheduling are those that were applied last.
+	spec       wire.ClusterSpec
+	scheduling scheduling
+	// claimsGrown and claimsReleased are true once that work is done for the applied objects.
+	claimsGrown, claimsReleased bool
 	// peer is the password of the cluster's internal users.
 	peer string
 	// bundle is the one that was applied last.

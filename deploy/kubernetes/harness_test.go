@@ -375,7 +375,7 @@ func (s *scriptedServers) setLogins(_ context.Context, ip, _ string, port int, h
 	return nil
 }
 
-func (s *scriptedServers) peerPassword(_ context.Context, host, deployment string) (string, error) {
+func (s *scriptedServers) peerPassword(_ context.Context, _ wire.ClusterName, host, deployment string) (string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if deployment != password || !strings.Contains(host, "-redis-headless.") {

@@ -33,6 +33,8 @@ const (
 	isMaster    = "true"
 	// specAnnotation holds the spec that was last applied, as JSON.
 	specAnnotation = "framedb/spec"
+	// avoidsAnnotation lists the drained nodes that a StatefulSet's pods avoid, separated by spaces.
+	avoidsAnnotation = "framedb/avoids"
 	// classAnnotation holds the storage class that a cluster's spec chose for a volume.
 	// The claim's own field does not show that, because Kubernetes fills in a default.
 	classAnnotation = "framedb/storage-class"

@@ -27,6 +27,7 @@ type Design struct {
 	// overrides is parsed from Spec.Kubernetes.
 	overrides overrides
 	bundle    bundle
+	scheduling
 }
 
 // Kept holds the immutable fields of a StatefulSet. It is zero if none exists yet.
@@ -41,7 +42,7 @@ type Objects struct {
 	Secret    *corev1.Secret
 	ConfigMap *corev1.ConfigMap
 	Services  []*corev1.Service
-	Budget    *policyv1.PodDisruptionBudget // nil for a cluster that names its node
+	Budget    *policyv1.PodDisruptionBudget // nil if it would block a drain forever
 	Set       *appsv1.StatefulSet
 }
 
@@ -150,8 +151,9 @@ func port(name string, number int32) corev1.ServicePort {
 
 // budget allows one eviction at a time, and none while a member is still syncing. A cluster that names
 // its node has none: its first evicted member could start nowhere, so the node's drain would never end.
+// scheduling has the other cases.
 func (d *Design) budget() *policyv1.PodDisruptionBudget {
-	if d.Spec.Node != "" {
+	if d.Spec.Node != "" || d.unbudgeted {
 		return nil
 	}
 

@@ -173,3 +173,13 @@ func TestClusterNodeNarrowsEachAffinityTerm(t *testing.T) {
 		}
 	}
 }
+
+func TestContainersAllHaveAMemoryLimitOrNone(t *testing.T) {
+	for maxMemory, want := range map[int64]bool{0: false, 1 << 30: true} {
+		for _, c := range design(t, func(d *Design) { d.Spec.MaxMemory = maxMemory }).pod().Containers {
+			if _, got := c.Resources.Limits[corev1.ResourceMemory]; got != want {
+				t.Errorf("%s with max_memory %d: got a limit: %v, want %v", c.Name, maxMemory, got, want)
+			}
+		}
+	}
+}

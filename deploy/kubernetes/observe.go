@@ -64,6 +64,9 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 			s.missing = late[0].String() + " has outdated passwords"
 		}
 	}
+	if k.applied != "" && s.missing == "" && !k.scheduling.equal(d.schedulingOf(name, &k.spec, &s)) {
+		s.missing = "the nodes of its tag have changed"
+	}
 	tls := d.observeTLS(name, k, &s)
 	out := deploy.Deployment{Exists: true, FilesLost: s.missing != "" || s.set == nil}
 	if s.missing != "" {
@@ -245,5 +248,8 @@ func (d *Driver) markRestart(m *deploy.Member, s *clusterView, p pod) {
 	if s.superseded(p) {
 		m.Redis.NeedsRestart = true
 		m.Redis.Reason = "its pod has an outdated specification"
+		if slices.Contains(avoidedBy(s.set), string(p.node)) {
+			m.Redis.Reason = "it leaves the drained node " + string(p.node)
+		}
 	}
 }

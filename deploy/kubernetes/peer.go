@@ -35,7 +35,7 @@ func (d *Driver) peerOf(ctx context.Context, k *clusterCache, name wire.ClusterN
 			continue
 		}
 		// Connect by host name, because the IP address may belong to another cluster by now.
-		peer, err := d.serversOf(name).peerPassword(ctx, d.cfg.host(name, p.ordinal), d.cfg.Password)
+		peer, err := d.serversOf(name).peerPassword(ctx, name, d.cfg.host(name, p.ordinal), d.cfg.Password)
 		if err != nil {
 			d.log.Debug("could not read the peer password from a member", "member", p.name, "error", err)
 		}

@@ -176,7 +176,7 @@ func TestHeldRedisServesNothingUntilAssignedMaster(t *testing.T) {
 	if got := first.observe("redis", servers.redis); got.redis != serverActive || got.master != at(second) {
 		t.Errorf("a replica: %+v", got)
 	}
-	if got, err := servers.peerPassword(ctx, first.ip, password); err != nil || got != peer {
+	if got, err := servers.peerPassword(ctx, "alpha", first.ip, password); err != nil || got != peer {
 		t.Errorf("it tells the password %q, %v", got, err)
 	}
 	var wrong memberState

@@ -13,46 +13,34 @@ import (
 )
 
 // Remove implements deploy.Driver. It returns when no pod is left. It deletes the
-// StatefulSet first, which would otherwise recreate the pods.
+// StatefulSet first, which would otherwise recreate the pods. It leaves foreign objects.
 func (d *Driver) Remove(ctx context.Context, name wire.ClusterName) error {
 	unlock, err := d.lock(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	ns, api := d.cfg.Namespace, d.cfg.Client
-	background := metav1.DeletePropagationBackground
-	opts := metav1.DeleteOptions{PropagationPolicy: &background}
-	steps := []struct {
-		delete func(context.Context, string, metav1.DeleteOptions) error
-		name   string
-	}{
-		{api.StatefulSets(ns).Delete, setName(name)},
-		{api.Budgets(ns).Delete, setName(name)},
-		{api.Services(ns).Delete, serviceName(name)},
-		{api.Services(ns).Delete, headlessName(name)},
-		{api.Services(ns).Delete, masterName(name)},
-		{api.Services(ns).Delete, metricsName(name)},
-		{api.ConfigMaps(ns).Delete, serviceName(name)},
-		{api.Secrets(ns).Delete, serviceName(name)},
-	}
-	for _, step := range steps {
-		if err := step.delete(ctx, step.name, opts); err != nil && !apierrors.IsNotFound(err) {
-			return apiError("remove cluster "+string(name), err)
-		}
-	}
-	if err := d.pollUntil(ctx, func(ctx context.Context) (bool, error) { return d.isGone(ctx, name) }); err != nil {
+
+	existing, err := d.inventoryOf(ctx, name)
+	if err != nil {
 		return err
+	}
+	if err := existing.deleteExcept(ctx, nil); err != nil {
+		return err
+	}
+	if !existing.hasForeignSet() {
+		if err := d.pollUntil(ctx, func(ctx context.Context) (bool, error) { return d.isGone(ctx, name) }); err != nil {
+			return err
+		}
 	}
 	d.forget(name)
 	return nil
 }
 
 // isGone reports whether the cluster's pods and volumes are gone. Once no pod is left, it
-// deletes the volumes that an earlier StatefulSet left behind.
+// deletes the volumes.
 func (d *Driver) isGone(ctx context.Context, name wire.ClusterName) (bool, error) {
-	own := ofCluster(name)
-	pods, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, own)
+	pods, err := d.cfg.Client.Pods(d.cfg.Namespace).List(ctx, ofCluster(name))
 	if err != nil {
 		return false, apiError("list the pods of cluster "+string(name), err)
 	}
@@ -65,17 +53,16 @@ func (d *Driver) isGone(ctx context.Context, name wire.ClusterName) (bool, error
 	if left > 0 {
 		return false, nil
 	}
-	claims, err := d.cfg.Client.Claims(d.cfg.Namespace).List(ctx, own)
+	claims, err := d.claimsOf(ctx, name)
 	if err != nil {
-		return false, apiError("list the volumes of cluster "+string(name), err)
+		return false, err
 	}
-	for _, c := range claims.Items {
-		err := d.cfg.Client.Claims(d.cfg.Namespace).Delete(ctx, c.Name, metav1.DeleteOptions{})
-		if err != nil && !apierrors.IsNotFound(err) {
-			return false, apiError("delete the volume "+c.Name, err)
+	for _, c := range claims {
+		if err := d.deleteClaim(ctx, c); err != nil {
+			return false, err
 		}
 	}
-	return len(claims.Items) == 0, nil
+	return len(claims) == 0, nil
 }
 
 // Restart implements deploy.Driver. It returns once the pod's deletion is requested.

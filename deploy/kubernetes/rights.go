@@ -36,11 +36,11 @@ func Rights() []Right {
 	manage := []string{"list", "watch", "create", "patch", "delete"}
 	read := append([]string{"get"}, manage...)
 	all := []Right{
-		{OwnNamespace, "", "pods", []string{"list", "watch", "patch", "delete"}, "members are watched and restarted, and the master is labelled"},
+		{OwnNamespace, "", "pods", manage, "members are watched, restarted and moved to volumes, and the master is labelled"},
 		{OwnNamespace, "", "secrets", read, "passwords of the deployment and of each cluster"},
 		{OwnNamespace, "", "configmaps", manage, "configuration of clusters, and the record of the deployment"},
 		{OwnNamespace, "", "services", manage, "names and addresses of clusters"},
-		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "delete"}, "removal of backup volumes"},
+		{OwnNamespace, "", "persistentvolumeclaims", []string{"list", "create", "patch", "delete"}, "backup volumes are added, grown and removed"},
 		{OwnNamespace, "apps", "statefulsets", read, "members of clusters"},
 		{OwnNamespace, "policy", "poddisruptionbudgets", manage, "drains take one member at a time"},
 		{NoNamespace, "", "nodes", []string{"list", "watch", "patch"}, "node tags are a label; /nodes/labelFramedbNode sets it, nodes with buckets are marked, and agents follow cordons and deletions"},

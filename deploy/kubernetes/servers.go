@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 // queryTimeout limits one query to one server. A healthy server needs far less.
@@ -44,7 +45,7 @@ type servers interface {
 	allowWritesAlone(ctx context.Context, ip, peer string) error
 	// peerPassword reads the cluster's peer password from a Redis. It connects by host name
 	// with the deployment's password.
-	peerPassword(ctx context.Context, host, password string) (string, error)
+	peerPassword(ctx context.Context, name wire.ClusterName, host, password string) (string, error)
 }
 
 // realServers implements servers over the network.
@@ -213,8 +214,16 @@ func (r realServers) allowWritesAlone(ctx context.Context, ip, peer string) erro
 	})
 }
 
-func (r realServers) peerPassword(ctx context.Context, host, password string) (peer string, err error) {
+func (r realServers) peerPassword(ctx context.Context, name wire.ClusterName, host, password string) (peer string, err error) {
 	err = r.withClient(ctx, host, redisPort, "", password, func(ctx context.Context, rdb *redis.Client) error {
+		info, err := rdb.Info(ctx, "server").Result()
+		if err != nil {
+			return err
+		}
+		if err := serverid.CheckRedis(info, name); err != nil {
+			return err
+		}
+
 		got, err := rdb.ConfigGet(ctx, "master*").Result()
 		if err == nil && got["masteruser"] == replicaUser {
 			peer = got["masterauth"]

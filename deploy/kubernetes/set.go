@@ -1,7 +1,9 @@
 package kubernetes
 
 import (
+	"maps"
 	"path/filepath"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/serverid"
 )
 
 // Names of containers and volumes.
@@ -58,11 +61,14 @@ func (d *Design) set() *appsv1.StatefulSet {
 		},
 	}
 	set.Annotations = map[string]string{specAnnotation: specJSON(d.Spec)}
+	if len(d.avoided) > 0 {
+		set.Annotations[avoidsAnnotation] = strings.Join(d.avoided, " ")
+	}
 	if d.Spec.Backup {
 		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{d.claim()}
 		set.Spec.PersistentVolumeClaimRetentionPolicy = &appsv1.StatefulSetPersistentVolumeClaimRetentionPolicy{
-			WhenDeleted: appsv1.DeletePersistentVolumeClaimRetentionPolicyType,
-			WhenScaled:  appsv1.DeletePersistentVolumeClaimRetentionPolicyType,
+			WhenDeleted: appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
+			WhenScaled:  appsv1.RetainPersistentVolumeClaimRetentionPolicyType,
 		}
 	}
 	return set
@@ -99,7 +105,10 @@ func (d *Design) pod() corev1.PodSpec {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity}
 	}
 	if d.Spec.Node != "" {
-		pod.Affinity = &corev1.Affinity{NodeAffinity: d.affinityToNode()}
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.narrowedAffinity(corev1.NodeSelectorOpIn, string(d.Spec.Node))}
+	}
+	if len(d.avoided) > 0 {
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.narrowedAffinity(corev1.NodeSelectorOpNotIn, d.avoided...)}
 	}
 	if d.Spec.AcrossNodes {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity, PodAntiAffinity: &corev1.PodAntiAffinity{
@@ -117,10 +126,10 @@ func (d *Design) pod() corev1.PodSpec {
 	return pod
 }
 
-// affinityToNode narrows the user's node affinity to the cluster's node. It matches the node's
+// narrowedAffinity adds to the user's node affinity that it requires or excludes nodes. It matches a node's
 // name, because the hostname label may differ from that, and spec.nodeName would bypass the
 // scheduler, which honors a cordon and binds volumes.
-func (d *Design) affinityToNode() *corev1.NodeAffinity {
+func (d *Design) narrowedAffinity(op corev1.NodeSelectorOperator, nodes ...string) *corev1.NodeAffinity {
 	affinity := new(corev1.NodeAffinity)
 	if d.overrides.affinity != nil {
 		affinity = d.overrides.affinity.DeepCopy()
@@ -129,12 +138,14 @@ func (d *Design) affinityToNode() *corev1.NodeAffinity {
 		affinity.RequiredDuringSchedulingIgnoredDuringExecution = &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{}}}
 	}
 
-	// The terms are alternatives, so each must require the node.
+	// The terms are alternatives, so each must name the nodes.
 	terms := affinity.RequiredDuringSchedulingIgnoredDuringExecution.NodeSelectorTerms
 	for i := range terms {
-		terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{
-			Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpIn, Values: []string{string(d.Spec.Node)},
-		})
+		for _, node := range nodes {
+			terms[i].MatchFields = append(terms[i].MatchFields, corev1.NodeSelectorRequirement{
+				Key: metav1.ObjectNameField, Operator: op, Values: []string{node},
+			})
+		}
 	}
 	return affinity
 }
@@ -176,12 +187,13 @@ func (d *Design) redisContainer() corev1.Container {
 	c := d.container(redisContainer, d.Layout.RedisImage)
 	c.Command = []string{"redis-server"}
 	c.Args = []string{
-		confDir + "/" + redisConfKey,
+		serverid.PodDir(d.Name) + "/" + redisConfKey,
 		"--replica-announce-ip", "$(POD_NAME)." + d.Layout.podDomain(d.Name),
 		"--unixsocket", filepath.Join(socketDir, "$(POD_NAME).sock"),
 	}
 	c.Ports = []corev1.ContainerPort{containerPort("redis", redisPort)}
 	c.VolumeMounts = []corev1.VolumeMount{mount(dataVolume, dataDir, false), mount(confVolume, confDir, true), mount(socketVolume, socketDir, false)}
+	c.VolumeMounts = append(c.VolumeMounts, mount(confVolume, serverid.PodDir(d.Name), true))
 	c.Resources = d.redisResources()
 	// A full sync may take long, so the startup probe allows a day. After that, Redis is
 	// killed only if it stops responding.
@@ -197,7 +209,9 @@ func (d *Design) sentinelContainer() corev1.Container {
 	c.Command = []string{"sh", confDir + "/" + startSentinelKey}
 	c.Ports = []corev1.ContainerPort{containerPort("redis-sentinel", sentinelPort)}
 	c.VolumeMounts = []corev1.VolumeMount{mount(dataVolume, dataDir, false), mount(confVolume, confDir, true)}
-	c.Resources = requests("20m", 32<<20)
+	c.VolumeMounts = append(c.VolumeMounts, mount(dataVolume, serverid.PodDir(d.Name), false))
+	c.Env = append(c.Env, corev1.EnvVar{Name: "NAMED_DIR", Value: serverid.PodDir(d.Name)})
+	c.Resources = d.sidecarResources("20m")
 	c.ReadinessProbe = &corev1.Probe{PeriodSeconds: 10, ProbeHandler: corev1.ProbeHandler{
 		TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(sentinelPort)},
 	}}
@@ -223,7 +237,7 @@ func (d *Design) metricsContainer() corev1.Container {
 		corev1.EnvVar{Name: "REDIS_EXPORTER_CONFIG_COMMAND", Value: "-"})
 	c.Ports = []corev1.ContainerPort{containerPort("metrics", metricsPort)}
 	c.VolumeMounts = []corev1.VolumeMount{mount(socketVolume, socketDir, true)}
-	c.Resources = requests("10m", 32<<20)
+	c.Resources = d.sidecarResources("10m")
 	return c
 }
 
@@ -249,6 +263,23 @@ func (d *Design) redisResources() corev1.ResourceRequirements {
 	}
 	r.Requests = override(r.Requests, d.overrides.resources.Requests)
 	r.Limits = override(r.Limits, d.overrides.resources.Limits)
+	return r
+}
+
+// sidecarResources returns the resources of Sentinel or the exporter. They have a limit wherever Redis
+// has one, because a quota on limits refuses a pod in which any container has none.
+func (d *Design) sidecarResources(cpu string) corev1.ResourceRequirements {
+	limits := corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("500m"),
+		corev1.ResourceMemory: resource.MustParse("256Mi"),
+	}
+	maps.DeleteFunc(limits, func(name corev1.ResourceName, _ resource.Quantity) bool {
+		_, limited := d.redisResources().Limits[name]
+		return !limited
+	})
+
+	r := requests(cpu, 32<<20)
+	r.Limits = limits
 	return r
 }
 

@@ -64,7 +64,7 @@ func TestAdoptedServersGetInternalUsers(t *testing.T) {
 	if got := strange(); got != [2]bool{} {
 		t.Errorf("after: strangers %v", got)
 	}
-	if got, err := servers.peerPassword(ctx, theirs.ip, password); err != nil || got != peer {
+	if got, err := servers.peerPassword(ctx, "alpha", theirs.ip, password); err != nil || got != peer {
 		t.Errorf("it tells the password %q, %v", got, err)
 	}
 	if got := sentinel.observe("sentinel", servers.sentinel); got.sentinel != serverActive || got.claim.Master.Host != theirs.ip {

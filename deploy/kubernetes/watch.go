@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -63,7 +64,11 @@ func slim(obj any) (any, error) {
 	case *corev1.Secret:
 		return &corev1.Secret{ObjectMeta: slimMeta(o.ObjectMeta), Data: map[string][]byte{peerKey: o.Data[peerKey]}}, nil
 	case *corev1.Pod:
-		return &corev1.Pod{ObjectMeta: slimMeta(o.ObjectMeta), Spec: corev1.PodSpec{NodeName: o.Spec.NodeName}, Status: o.Status}, nil
+		spec := corev1.PodSpec{NodeName: o.Spec.NodeName}
+		if i := slices.IndexFunc(o.Spec.Volumes, isDataVolume); i >= 0 {
+			spec.Volumes = []corev1.Volume{o.Spec.Volumes[i]}
+		}
+		return &corev1.Pod{ObjectMeta: slimMeta(o.ObjectMeta), Spec: spec, Status: o.Status}, nil
 	case *appsv1.StatefulSet:
 		set := *o
 		set.ObjectMeta, set.Spec.Template = slimMeta(o.ObjectMeta), corev1.PodTemplateSpec{}

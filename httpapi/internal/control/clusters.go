@@ -33,6 +33,9 @@ func (s *Service) CreateClusters(c *gin.Context, names []wire.ClusterName, spec 
 		if err := web.FirstError(s.checkAlive(v, spec.NodeTag), s.checkNodes(v, &spec), s.checkNode(v, &spec)); err != nil {
 			return nil, err
 		}
+		if err := s.checkNames(c.Request.Context(), names, &spec); err != nil {
+			return nil, err
+		}
 	}
 	request := state.CreateClusters{Names: names, Spec: spec, Metadata: metadata}
 	cmd := request

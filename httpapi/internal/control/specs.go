@@ -1,6 +1,8 @@
 package control
 
 import (
+	"context"
+
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 )
@@ -9,6 +11,26 @@ import (
 type Specs interface {
 	Versions() map[wire.NodeName]int
 	Check(*wire.ClusterSpec) error
+}
+
+// nameChecker is the optional method of Specs.
+type nameChecker interface {
+	CheckName(context.Context, wire.ClusterName, *wire.ClusterSpec) error
+}
+
+// checkNames refuses the names that the driver cannot give to new clusters.
+func (s *Service) checkNames(ctx context.Context, names []wire.ClusterName, spec *wire.ClusterSpec) error {
+	checker, ok := s.cfg.Specs.(nameChecker)
+	if !ok {
+		return nil
+	}
+
+	for _, name := range names {
+		if err := checker.CheckName(ctx, name, spec); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkSupported refuses a change that the driver cannot deploy, or that sets a field that

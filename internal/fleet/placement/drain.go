@@ -38,6 +38,9 @@ func (p *Planner) DrainStatus(ctx context.Context, v *state.View, name wire.Node
 	for _, c := range owned {
 		working[c.Name] = r.alive[name] && r.hasMaster(c)
 	}
+	if !p.nodeBound && r.alive[name] {
+		r.addSingleMembers()
+	}
 	r.alive[name] = false // no source moves to another cluster of this node
 	r.running = p.runsOn(ctx, v, slices.DeleteFunc(slices.Clone(owned), func(c *wire.Cluster) bool { return !v.HasPlaced(c.Name) }), queryTimeout)
 
