@@ -66,6 +66,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 	}
 	storage, err := kubernetes.NewTiDB(kubernetes.TiDBConfig{
 		TiDBLayout: tidbLayout(&a.cfg), Client: client, Dynamic: dynamic, Password: a.password, Former: former, Logger: a.log,
+		Fleet: podFleet{a},
 	})
 	if err != nil {
 		return err

@@ -120,3 +120,15 @@ func TestBucketInAnAgentsPodNeedsFormat7(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestStorageWithThreeTiKVGetsThreePD(t *testing.T) {
+	for replicas, want := range map[string]int{`{"tikv":3}`: 3, `{"tikv":2}`: 1, `{"tikv":3,"pd":1}`: 1} {
+		a := onKubernetes(t)
+		a.registerTags("n1", "site")
+
+		created := a.do("POST", "/v1/storage?wait=0s", `{"framedb_id":"rows","node_tag":"site","replicas":`+replicas+`}`)
+		if p, found := a.store.View().Persistent("rows"); !found || p.Replicas.PD != want {
+			t.Errorf("%s: got %+v after %v, want %d PD", replicas, p, created, want)
+		}
+	}
+}

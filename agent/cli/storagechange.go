@@ -178,6 +178,7 @@ continues and the exit code is 5.`,
 	cmd.Flags().StringVar(&passwordFile, "password-file", "", "a file with its password, - for stdin (default: the deployment's)")
 	o.add(cmd)
 	replicaFlags(cmd, &replicas, "1")
+	cmd.Flag("pd").Usage = "PD servers, which track where data is stored (default: 1, or 3 from --tikv 3 on)"
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 	return cmd
 }

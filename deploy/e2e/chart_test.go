@@ -47,6 +47,7 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 		{namespace, "--component own-disk", "--set dataHostPath=/mnt/framedb/data,minFree=1GiB"},
 		{namespace, "--component origin", `--set-json origins=[{"name":"files","persistentVolumeClaim":{"claimName":"framedb-origin","readOnly":true}}]`},
 		{"elsewhere", "--component apply", "--set apply.file.buckets[0].name=corpus"},
+		{"elsewhere", "--component network-policy", "--set networkPolicy=true"},
 		{namespace, "--component tokens", tokens},
 		{namespace, "--overlay video", video},
 		{namespace, "--overlay production", production},
@@ -72,7 +73,7 @@ func TestChartRendersTheObjectsOfKustomize(t *testing.T) {
 // dropWhatOnlyHelmHas removes the marks of a release, and the ConfigMap that a user of kustomize creates.
 func dropWhatOnlyHelmHas(objects map[string]map[string]any, namespace string) {
 	delete(objects, "ConfigMap "+namespace+"/framedb-apply")
-	for _, name := range []string{"Namespace /framedb-storage", "Job " + namespace + "/framedb-apply"} {
+	for _, name := range []string{"Namespace /framedb-storage", "NetworkPolicy framedb-storage/framedb-tidb", "Job " + namespace + "/framedb-apply"} {
 		delete(mapAt(objects[name], "metadata"), "annotations")
 	}
 

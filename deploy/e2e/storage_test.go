@@ -205,7 +205,7 @@ endpoints: [{addresses: [%[4]s], conditions: {ready: true}}]
 // ofStorage lists the objects of a persistent instance.
 func ofStorage(t *testing.T, id string) []string {
 	t.Helper()
-	return strings.Fields(inStorage(t, "get", "clusters.core.pingcap.com,pdgroups,tikvgroups,tidbgroups,secrets,configmaps,services,persistentvolumeclaims",
+	return strings.Fields(inStorage(t, "get", "clusters.core.pingcap.com,pdgroups,tikvgroups,tidbgroups,secrets,configmaps,services,persistentvolumeclaims,poddisruptionbudgets",
 		"-l", "framedb/storage="+id, "-o", "name"))
 }
 
@@ -267,6 +267,9 @@ func TestPersistentInstanceIsCreatedScaledAndRemoved(t *testing.T) {
 		setOperatorStatusAll(t, id)
 		if s := isReady(t, id); s.Status.Ready.TiKV != 3 {
 			t.Errorf("scaled: %+v", s)
+		}
+		if got := inStorage(t, "get", "poddisruptionbudget", id+"-tikv", "-o", "jsonpath={.spec.minAvailable}"); got != "2" {
+			t.Errorf("got a budget that keeps %s TiKV servers, want 2", got)
 		}
 		got := inStorage(t, "get", "tikvgroup", id, "-o", `jsonpath={.spec.replicas} {.spec.template.spec.volumes[0].storage} {.spec.template.spec.resources.memory} {.spec.template.spec.config}`)
 		if !strings.HasPrefix(got, "3 30Gi 8Gi ") || !strings.Contains(got, `log.level = "warn"`) || !strings.HasSuffix(got, `storage.reserve-space = "3072MiB"`) {

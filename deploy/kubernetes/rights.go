@@ -49,6 +49,10 @@ func Rights() []Right {
 		at := k.resource()
 		all = append(all, Right{StorageNamespace, at.Group, at.Resource, read, "persistent instances"})
 	}
+	all = append(all,
+		Right{StorageNamespace, "", "pods", []string{"list"}, "the status says why a server does not start"},
+		Right{StorageNamespace, "policy", "poddisruptionbudgets", []string{"list", "create", "patch", "delete"}, "drains take one server at a time"},
+	)
 	return append(all, Right{StorageNamespace, "", "persistentvolumeclaims", []string{"list", "patch", "delete"},
 		"removal of the volumes of persistent instances, and a dry run before they grow"})
 }

@@ -48,7 +48,9 @@ type TiDBConfig struct {
 	// Password is the deployment's password, used for databases without their own. Former is
 	// the deployment's previous password, which such databases may still have.
 	Password, Former string
-	Logger           *slog.Logger // nil is silent
+	// Fleet may be nil. Then no instance gets disruption budgets.
+	Fleet  Fleet
+	Logger *slog.Logger // nil is silent
 }
 
 // TiDB runs persistent instances through TiDB Operator v2.
@@ -82,6 +84,8 @@ type tidbCache struct {
 	versions map[kind]objectVersion
 	// growsTo is the size of TiKV's volumes, until all claims were seen to have it.
 	growsTo string
+	// budgets is nil until they have been applied.
+	budgets *tidbBudgets
 	// pdPending says why PD does not have its parameters yet.
 	pdPending error
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -44,6 +45,9 @@ func (t *TiDB) ApplyStorage(ctx context.Context, id wire.FrameDBID, spec wire.St
 	}
 	s, err := t.reconcile(ctx, k, &design)
 	if err != nil {
+		return err
+	}
+	if err := t.applyBudgets(ctx, k, &design); err != nil {
 		return err
 	}
 	settings := storedByPD(&spec)
@@ -103,6 +107,9 @@ func (d *TiDBDesign) build(s *tidbView) (objects []*unstructured.Unstructured, p
 	for _, k := range groupKinds {
 		d.Versions[k] = text(s.objects[k], "spec", "template", "spec", "version")
 	}
+
+	tikv := s.objects[kindTiKV]
+	d.keepsOpenFiles = tikv != nil && !strings.Contains(text(tikv, "spec", "template", "spec", "config"), openFilesName)
 
 	// Existing data keeps its identity, whoever applies a spec to it.
 	if cluster := s.objects[kindCluster]; cluster != nil {

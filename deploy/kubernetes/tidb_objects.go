@@ -22,6 +22,8 @@ type TiDBDesign struct {
 	Versions map[kind]string
 
 	bucket string // the value of bucketAnnotation, if any
+	// keepsOpenFiles is true if TiKV was created without limitOpenFiles. An upgrade must not restart it for that.
+	keepsOpenFiles bool
 }
 
 // pdStorage is the size of each PD volume. It is fixed, because PD stores no frames.
@@ -68,6 +70,9 @@ func (d *TiDBDesign) Objects() ([]*unstructured.Unstructured, error) {
 		return nil, err
 	}
 	fitToVolume(tikv, d.Spec.StorageSize)
+	if !d.keepsOpenFiles {
+		limitOpenFiles(tikv)
+	}
 	return []*unstructured.Unstructured{
 		d.secret(), d.configMap(), d.cluster(),
 		d.group(kindPD, d.Spec.Replicas.PD, pd, pdStorage, &pods),
@@ -75,6 +80,18 @@ func (d *TiDBDesign) Objects() ([]*unstructured.Unstructured, error) {
 		d.group(kindTiDB, d.Spec.Replicas.TiDB, tidb, "", &pods),
 		d.service(),
 	}, nil
+}
+
+const openFilesName = "max-open-files"
+
+// limitOpenFiles lets TiKV start in a container that may open 65,536 files. TiKV exits unless it may
+// open twice the files of rocksdb, those of raftdb, and 1,000 more. Its defaults add up to 123,880.
+func limitOpenFiles(tikv tidbconf.Settings) {
+	for _, name := range []string{"rocksdb." + openFilesName, "raftdb." + openFilesName} {
+		if _, given := tikv[name]; !given {
+			tikv.Set(name, 20_000)
+		}
+	}
 }
 
 // content is an object or part of one.
@@ -126,6 +143,7 @@ func (d *TiDBDesign) group(k kind, replicas int, conf tidbconf.Settings, storage
 	pod := d.placement(k)
 	overlay := content{"pod": content{"metadata": marked, "spec": pod}}
 	template := content{"version": d.version(k), "overlay": overlay}
+	template["updateStrategy"] = content{"config": "Restart"} // a server reads its file only at its start
 	pods.addTo(k, template, pod)
 	d.setImages(k, template)
 	if toml := conf.TOML(); toml != "" {

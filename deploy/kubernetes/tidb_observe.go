@@ -15,7 +15,7 @@ import (
 )
 
 // ObserveStorage implements deploy.StorageDriver. Once the tag is watched, it sends no
-// request to the API server, unless volumes have to grow.
+// request to the API server, unless volumes have to grow or the instance is not ready.
 func (t *TiDB) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.Storage, error) {
 	k, unlock, err := t.lock(ctx, id)
 	if err != nil {
@@ -30,6 +30,12 @@ func (t *TiDB) ObserveStorage(ctx context.Context, id wire.FrameDBID) (deploy.St
 		t.log.Warn("an object has to be applied again", "framedb_id", id, "reason", s.missing)
 	}
 	seen := s.storage(t.cfg.sqlHost(id))
+	if seen.Reason != "" {
+		seen.Reason += t.causeInPods(ctx, id, &s)
+	}
+	if k.budgets != nil && *k.budgets != t.budgetsFor(k.tag, k.budgets.replicas) {
+		seen.NeedsApply = true
+	}
 	if k.pdPending != nil && seen.Running {
 		seen.NeedsApply, seen.Reason = true, cmp.Or(seen.Reason, wire.AsError(k.pdPending).Message)
 	}

@@ -37,6 +37,10 @@ func (t *TiDB) RemoveStorage(ctx context.Context, id wire.FrameDBID) error {
 	if err := t.end(ctx, id, &s, kindCluster, kindTiDB, kindTiKV, kindPD); err != nil {
 		return err
 	}
+	k.budgets = nil
+	if err := t.replaceBudgets(ctx, id, nil); err != nil {
+		return err
+	}
 	if err := t.removeVolumes(ctx, id); err != nil {
 		return err
 	}

@@ -11,6 +11,10 @@ imagePullSecrets: []
 expect: 3
 # The namespace in which TiDB Operator runs persistent instances. The chart creates it, and never deletes it.
 storageNamespace: framedb-storage
+# Let other pods reach only the SQL port of those instances. PD and TiKV ask for no password.
+networkPolicy: false
+# Where TiDB Operator runs, which that policy admits.
+tidbOperatorNamespace: tidb-admin
 
 # Names of Secrets that you create. An empty name switches the feature off.
 tlsSecret: ""       # tls.crt, tls.key and ca.crt for the REST API, S3 and Raft

@@ -27,6 +27,14 @@ func (s *Service) chooseEngine(spec *wire.StorageSpec) {
 	spec.Bodies = &bodies
 }
 
+// choosePD gives a new TiDB cluster with three TiKV servers three PD servers, because it stops
+// without a majority of PD. The spec must not have its defaults yet.
+func (s *Service) choosePD(spec *wire.StorageSpec) {
+	if s.onKubernetes() && spec.External == nil && !spec.InAgentPod() && spec.Replicas.TiKV >= 3 {
+		spec.Replicas.PD = cmp.Or(spec.Replicas.PD, 3)
+	}
+}
+
 // inheritEngine gives the new members of a set the engine of the existing ones.
 func (s *Service) inheritEngine(v *state.View, in *wire.CreateBucket) {
 	members := v.BucketsOf(in.Name)

@@ -38,6 +38,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	}
 	namesDatabase := in.External != nil && in.External.Database != ""
 	s.chooseEngine(&in.StorageSpec)
+	s.choosePD(&in.StorageSpec)
 	in.ApplyDefaults()
 	normalizeBucket(&in.StorageSpec)
 	in.StorageSize = units.Quantity(in.StorageSize)

@@ -38,6 +38,7 @@ func (p *planner) planBuckets() {
 				continue
 			}
 
+			s.Replicas.PD = cmp.Or(b.Replicas.PD, p.defaultPD(&s))
 			if old, exists := live[s.ID]; exists && old.Bodies != nil {
 				p.updateBucket(e, b, normalizeStorage(old.StorageSpec), s)
 			} else if p.check(e, p.checkNewBucket(b)) {

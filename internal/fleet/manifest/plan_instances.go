@@ -114,6 +114,7 @@ func (p *planner) planStorage() {
 	live := indexBy(p.live.storage, func(s wire.PersistentInstance) wire.FrameDBID { return s.ID })
 	for i, s := range p.file.Storage {
 		e := entry{entryID{KindStorage, string(s.ID)}, "storage", i}
+		s.Replicas.PD = cmp.Or(s.Replicas.PD, p.defaultPD(&s))
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
 		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate(), p.checkFallbacks(s.External)) {
@@ -125,6 +126,20 @@ func (p *planner) planStorage() {
 			p.createStorage(e, s)
 		}
 	}
+}
+
+// defaultPD returns the number of PD servers of an entry that names none. A new instance gets what
+// the agent would choose, and an existing one never grows.
+func (p *planner) defaultPD(s *storage) int {
+	if p.live.driver != "kubernetes" || s.External != nil || s.InAgentPod() || s.Replicas.TiKV < 3 {
+		return 1
+	}
+
+	hasFewer := func(old wire.PersistentInstance) bool { return old.ID == s.ID && old.Replicas.PD < 3 }
+	if slices.ContainsFunc(p.live.storage, hasFewer) {
+		return 1
+	}
+	return 3
 }
 
 func checkNoBucket(s storage) error {

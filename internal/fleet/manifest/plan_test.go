@@ -192,3 +192,16 @@ func TestPlanGrowsLinearly(t *testing.T) {
 		t.Errorf("1,000 entries take %v allocations, and 10,000 take %v", small, large)
 	}
 }
+
+func TestPlanKeepsThePDServersOfThreeTiKV(t *testing.T) {
+	for _, pd := range []int{1, 3} {
+		d := running()
+		d.driver = "kubernetes"
+		d.storage[0].Replicas = wire.StorageReplicas{PD: pd, TiKV: 3, TiDB: 1}
+
+		plan, err := planOf(t, "storage: [{framedb_id: db, node_tag: t, replicas: {tikv: 3}}]", d, false)
+		if err != nil || len(plan.Changes) > 0 {
+			t.Errorf("with %d PD: got %v and %v, want no change", pd, plan, err)
+		}
+	}
+}

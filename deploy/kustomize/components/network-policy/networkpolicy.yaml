@@ -1,0 +1,26 @@
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: framedb-tidb
+  namespace: framedb-storage
+  labels:
+    app.kubernetes.io/name: framedb
+spec:
+  podSelector:
+    matchExpressions:
+    - {key: framedb/storage, operator: Exists}
+  policyTypes: [Ingress]
+  ingress:
+  - ports:
+    - port: 4000
+      protocol: TCP
+  - from:
+    - podSelector:
+        matchExpressions:
+        - {key: framedb/storage, operator: Exists}
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: tidb-admin
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/component: tidb-operator
