@@ -25,9 +25,9 @@ type Design struct {
 	// Kept holds the immutable fields of the existing StatefulSet.
 	Kept Kept
 	// overrides is parsed from Spec.Kubernetes.
-	overrides overrides
-	bundle    bundle
-	scheduling
+	overrides  overrides
+	bundle     bundle
+	scheduling scheduling
 }
 
 // Kept holds the immutable fields of a StatefulSet. It is zero if none exists yet.
@@ -153,7 +153,7 @@ func port(name string, number int32) corev1.ServicePort {
 // its node has none: its first evicted member could start nowhere, so the node's drain would never end.
 // scheduling has the other cases.
 func (d *Design) budget() *policyv1.PodDisruptionBudget {
-	if d.Spec.Node != "" || d.unbudgeted {
+	if d.Spec.Node != "" || d.scheduling.unbudgeted {
 		return nil
 	}
 

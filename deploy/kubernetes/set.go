@@ -61,8 +61,8 @@ func (d *Design) set() *appsv1.StatefulSet {
 		},
 	}
 	set.Annotations = map[string]string{specAnnotation: specJSON(d.Spec)}
-	if len(d.avoided) > 0 {
-		set.Annotations[avoidsAnnotation] = strings.Join(d.avoided, " ")
+	if len(d.scheduling.avoided) > 0 {
+		set.Annotations[avoidsAnnotation] = strings.Join(d.scheduling.avoided, " ")
 	}
 	if d.Spec.Backup {
 		set.Spec.VolumeClaimTemplates = []corev1.PersistentVolumeClaim{d.claim()}
@@ -107,8 +107,8 @@ func (d *Design) pod() corev1.PodSpec {
 	if d.Spec.Node != "" {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.narrowedAffinity(corev1.NodeSelectorOpIn, string(d.Spec.Node))}
 	}
-	if len(d.avoided) > 0 {
-		pod.Affinity = &corev1.Affinity{NodeAffinity: d.narrowedAffinity(corev1.NodeSelectorOpNotIn, d.avoided...)}
+	if len(d.scheduling.avoided) > 0 {
+		pod.Affinity = &corev1.Affinity{NodeAffinity: d.narrowedAffinity(corev1.NodeSelectorOpNotIn, d.scheduling.avoided...)}
 	}
 	if d.Spec.AcrossNodes {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: d.overrides.affinity, PodAntiAffinity: &corev1.PodAntiAffinity{

@@ -56,7 +56,7 @@ func basicsAnd(folders ...string) []string { return slices.Concat(basics, folder
 var layers = []layer{
 	{"client/wire", nil, "everyone imports it"},
 	{"client", carried, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/appendonly", "internal/atomicfile", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
+	{"deploy", []string{"client", "internal/appendonly", "internal/atomicfile", "internal/serverid", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
 		"drivers know nothing of who decides"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
@@ -86,7 +86,7 @@ var layers = []layer{
 	{"internal/testkit/runtest",
 		[]string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames", "internal/testkit", "raftstore/state"},
 		"it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/storage", "raftstore"},
+	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/serverid", "internal/storage", "raftstore"},
 		"only tests import it"},
 	{"internal/bench",
 		[]string{"client", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",
