@@ -1541,6 +1541,7 @@ paths:
         disconnected.
       parameters:
       - *nodeTagQuery
+      - &previousCluster {name: cluster, in: query, description: "another cluster of the mapping's node tag, for frames that stayed behind when the source moved", schema: {type: string}}
       - {name: local, in: query, description: "the ID in the descriptor of a local source's frame, for a caller that has read it; others need not give it", schema: {type: string}}
       - &jpegFormat {name: format, in: query, description: 'send raw pixels as `image/jpeg`, as an `Accept` that names images or a `User-Agent` of ffmpeg does; other data that is no JPEG gets 409', schema: {enum: [jpeg]}}
       - {name: holder, in: query, description: "with local: the descriptor's node; default: this one", schema: {type: string}}
@@ -1586,6 +1587,7 @@ paths:
         the first result. A different batch with the same key is applied separately.
       parameters:
       - {$ref: '#/components/parameters/key'}
+      - *previousCluster
       - &replicaAck
         name: ack
         in: query

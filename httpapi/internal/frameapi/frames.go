@@ -82,6 +82,9 @@ func (s *Service) GetFrame(c *gin.Context) (web.Reply, error) {
 	if err != nil {
 		return web.Reply{}, err
 	}
+	if to, err = s.withNamedCluster(c, to); err != nil {
+		return web.Reply{}, err
+	}
 	value, done, err := s.readValue(c.Request.Context(), to, key)
 	if err != nil {
 		return web.Reply{}, err
@@ -213,6 +216,9 @@ func (s *Service) Decrement(c *gin.Context, in *wire.DecrementFrames) (web.Reply
 	}
 	to, token, err := s.destinationFor(c, "decr", in.NodeTag)
 	if err != nil {
+		return web.Reply{}, err
+	}
+	if to, err = s.withNamedCluster(c, to); err != nil {
 		return web.Reply{}, err
 	}
 	wait, err := web.ReplicaWait(c, s.cfg.Store.View, wire.FrameDBID(to.mapping.Cluster))

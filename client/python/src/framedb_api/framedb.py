@@ -14,16 +14,16 @@ from typing import Any, TypeAlias
 
 import framedb
 from framedb._frames.data import Data
-from framedb._frames.frame import split_key
-from framedb._transport.client import path
+from framedb._frames.decrements import Decrementer, checked, split
+from framedb._frames.delete_channel import DeleteChannel
+from framedb._frames.frame import count_key, split_key
 
 from .env import Env
 
 FramesCallback: TypeAlias = Callable[..., Any]
 """Called with (is_not_error, frame_data, frame_keys, **k); frame_data is the error's text after a failure."""
 
-_WAITING = 1024  # capacity of a channel; further calls block
-_EXIT_WAIT = 5.0  # seconds to wait for pending decrements at exit
+_WAITING = 1024  # capacity of a frames channel; further calls block
 
 
 class RedisConn:
@@ -52,7 +52,7 @@ class FrameDB:
         self._sizes: list[str] = []
         self._serializer: Callable[[dict[str, Any]], tuple[bool, Any]] | None = None
         self._readers: dict[str, tuple[FramesCallback, queue.Queue[Any]]] = {}
-        self._deleters: dict[str, queue.Queue[Any]] = {}
+        self._deleters: dict[str, DeleteChannel] = {}
 
     def set_required_sizes(self, sizes: list[str]) -> None:
         """Set the sizes that this program handles: a key without a size is read in these."""
@@ -68,7 +68,7 @@ class FrameDB:
 
     def _with_sizes(self, key: str) -> Sequence[str]:
         try:
-            is_whole = not split_key(key)[2]
+            is_whole = not split_key(key)[2] and not key.startswith(count_key(""))
         except framedb.InvalidArgumentError:  # a key of the program's own
             is_whole = False
         return [f"{key}__{size}" for size in self._sizes] if is_whole and self._sizes else [key]
@@ -99,7 +99,11 @@ class FrameDB:
     def _read_all(self, source: str, waiting: queue.Queue[Any]) -> None:
         while True:
             keys, extra, call = waiting.get()
-            success, result = self.get_frames_from(source, keys)
+            try:
+                success, result = self.get_frames_from(source, keys)
+            except Exception as e:  # such as a key that is not a string; later reads need this thread
+                success, result = self._failed("get_frames_async", source, e)
+
             try:
                 call(success, result, keys, **extra)
             except Exception as e:  # a failing callback must not stop later reads
@@ -135,42 +139,34 @@ class FrameDB:
         """Make `decr_batch_keys` asynchronous for the source."""
         if sourceID in self._deleters:
             return False, f"source {sourceID} has a delete channel"
-        self._deleters[sourceID] = queue.Queue(_WAITING)
+
+        def report(failure: str) -> None:
+            self._logger.error(f"decr_batch_keys of {sourceID} failed: {failure}")
+
+        channel = DeleteChannel(self._decrementer(sourceID).apply, report)
+        self._deleters[sourceID] = channel
+        atexit.register(channel.flush, self._db._client.settings.retry_for)
         return True, "registered"
 
     def decr_batch_keys(self, sourceID: str, keys: dict[str, tuple[int, list[str]]]) -> tuple[bool, str]:  # noqa: N803
         """Decrement frames: `{"ref__<frame>": (by, sizes)}`. At zero, the count and these sizes are deleted.
 
-        With a delete channel that is done in the background, and before the program ends.
+        With a delete channel that is done in the background, with retries, and before the program ends.
+        A batch above 10,000 keys or 1 MiB is applied in several steps.
         """
-        batch = [{"key": key, "by": by, "sizes": list(sizes or self._sizes)} for key, (by, sizes) in keys.items()]
-        waiting = self._deleters.get(sourceID)
-        if waiting is None:
-            return self._decrement(sourceID, batch)
-        if not hasattr(waiting, "worker"):
-            worker = threading.Thread(target=self._delete_all, args=(sourceID, waiting), daemon=True)
-            waiting.worker = worker  # type: ignore[attr-defined]
-            worker.start()
-            atexit.register(_finish, waiting, worker)
-        waiting.put(batch)
-        return True, "queued"
-
-    def _delete_all(self, source: str, waiting: queue.Queue[Any]) -> None:
-        while batch := waiting.get():
-            self._decrement(source, batch)
-
-    def _decrement(self, source: str, batch: list[dict[str, Any]]) -> tuple[bool, str]:
+        channel = self._deleters.get(sourceID)
+        submit = channel.put if channel else self._decrementer(sourceID).apply
         try:
-            self._db._client.request("POST", path("frames", source, "decr"), json_body={"decrements": batch})
+            decrements = [checked(sourceID, key, by, list(sizes or self._sizes)) for key, (by, sizes) in keys.items()]
+            for batch in split(decrements):
+                submit(batch)
         except framedb.Error as e:
-            return self._failed("decr_batch_keys", source, e)
-        return True, f"counted {len(batch)} down"
+            return self._failed("decr_batch_keys", sourceID, e)
+        return True, "queued" if channel else f"counted {len(decrements)} down"
 
-    def _failed(self, what: str, source: str, error: framedb.Error) -> tuple[bool, str]:
+    def _decrementer(self, source: str) -> Decrementer:
+        return Decrementer(self._db._client, self._data, source)
+
+    def _failed(self, what: str, source: str, error: Exception) -> tuple[bool, str]:
         self._logger.error(f"{what} of {source} failed: {error}")
         return False, str(error)
-
-
-def _finish(waiting: queue.Queue[Any], worker: threading.Thread) -> None:
-    waiting.put(None)
-    worker.join(_EXIT_WAIT)

@@ -27,8 +27,9 @@ from .._values import Announcement
 from . import relay
 from .frame import count_key
 from .memory import Master, Memory
-from .metadata import parse
+from .moves import Moves
 from .plan import plan
+from .route import Route
 from .share import FOR_CONSUMERS, FOR_LOCAL_SOURCE, FOR_READERS, Offer, Sharer, Write
 
 T = TypeVar("T")
@@ -37,6 +38,7 @@ _log = logging.getLogger("framedb")
 
 _ROUTE_TTL = 1.0  # seconds for which routes are cached
 _ROUTE_TIMEOUT = 0.5  # seconds after which the last known routes are used, if no agent answers
+_PREVIOUS_RETRY_FOR = 1.0  # seconds for which a read waits for a cluster that its source has left
 _MEMORY_RETRY_AFTER = 5.0  # the agent is not asked again after a failure
 _SIZES_REFRESH = 3600.0  # seconds after which a source's sizes are recorded again
 # The next three are as in the Go package internal/frames/framewrite.
@@ -49,17 +51,6 @@ _PROBE_KEY = "?0?0__0__1x1"  # after a source's name, a key that need not exist
 _PROBE_TIMEOUT = 5.0
 
 
-class Route:
-    """One mapping of a source, with its cluster's connections."""
-
-    def __init__(self, fields: Mapping[str, Any], cluster: Cluster) -> None:
-        self.tag = str(fields["node_tag"])
-        self.metadata = metadata = parse(fields.get("metadata"))
-        self.groups, self.ref_count, self.sizes = metadata.groups, metadata.ref_count, metadata.sizes
-        self.local = metadata.local
-        self.cluster = cluster
-
-
 class Data:
     """The routes, cluster connections and password of one `FrameDB`."""
 
@@ -68,6 +59,7 @@ class Data:
         self._lock = threading.Lock()
         self._password: str | None = None  # "" when the agent does not give it
         self._routes: dict[str, tuple[float, list[Route]]] = {}
+        self.moves = Moves()
         self._overdue: threading.Thread | None = None  # a refresh of routes that did not end in time
         self._rechecking: threading.Thread | None = None
         self._agent: Agent | None = None  # the one that gave the last routes
@@ -97,13 +89,14 @@ class Data:
                     _log.info("the Redis password is unavailable, so frames go through the agent: %s", e)
         return self._password or ""
 
-    def routes(self, source: str) -> list[Route]:
-        """Return where the source writes to. Raises NotFoundError if it is not mapped."""
+    def routes(self, source: str, fresh: bool = False) -> list[Route]:
+        """Return where the source writes to; `fresh` bypasses the cache. Raises NotFoundError if it is not mapped."""
         with self._lock:
             cached_at, routes = self._routes.get(source, (0.0, []))
         if not cached_at:
             return self._look_up(source)
-        if time.monotonic() - cached_at < _ROUTE_TTL or (self._overdue and self._overdue.is_alive()):
+        is_recent = not fresh and time.monotonic() - cached_at < _ROUTE_TTL
+        if is_recent or (self._overdue and self._overdue.is_alive()):
             return routes
         refresh = threading.Thread(target=self._refresh, args=(source,), daemon=True, name="framedb routes")
         try:
@@ -133,16 +126,24 @@ class Data:
             e.remedy = f"db.map({source!r}), or framedb source map {source} --groups{self._client.settings.addr_flag}"
             raise
         routes = [Route(r, self._cluster(r, password)) for r in response["routes"]]
-        self._agent, self._tags = self._client.current(), self.tags()
+        self._agent = self._client.current()
+        self._tags = self.tags() or self._tags  # the machine keeps its tags while another machine's agent serves
         with self._lock:
+            _, before = self._routes.get(source, (0.0, []))
+            self.moves.record(source, before, routes)
+            self._masters.pop(source, None)  # shared memory must follow a move at once
             self._routes[source] = time.monotonic(), routes
         return routes
 
-    def route(self, source: str) -> Route:
+    def route(self, source: str, fresh: bool = False) -> Route:
         """Return the mapping on a tag of this node, else the first one."""
-        routes = self.routes(source)
+        routes = self.routes(source, fresh)
         tags = self._tags
         return min(routes, key=lambda r: tags.index(r.tag) if r.tag in tags else len(tags))
+
+    def reading_tag(self, route: Route) -> str:
+        """Return the node tag on which `get` reads the route's source, or "" if the agent chooses it."""
+        return route.tag if self.is_direct else ""
 
     def master(self, source: str) -> Master | None:
         """Return the server from which this machine reads the source's frames, as far as is known."""
@@ -432,7 +433,30 @@ class Data:
         return relay.get(self._client, source, key) if size in self._local_sizes(source, frame) else None
 
     def get(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
-        """Return the values of keys in the source's cluster for this node, with None for missing keys."""
+        """Return the values of keys in the source's current or previous clusters, with None for missing keys."""
+        cached = self.route(source)
+        values = self._get_current(source, keys)
+        if all(value is not None for value in values):
+            return values
+
+        route = self.route(source, fresh=True)
+        if route.cluster is not cached.cluster:
+            _fill_missing(keys, values, partial(self._get_current, source))
+
+        for previous in self.moves.previous(source, self.reading_tag(route)):
+            try:
+                _fill_missing(keys, values, partial(self._get_previous, source, previous))
+            except Error as e:
+                self.moves.suspend(previous.cluster.name, e)
+        return values
+
+    def _get_previous(self, source: str, route: Route, keys: list[str]) -> list[bytes | memoryview | None]:
+        if self.is_direct and not route.local:
+            with contextlib.suppress(NoRouteError):
+                return route.cluster.run(partial(_get_values, keys), retry_for=_PREVIOUS_RETRY_FOR)
+        return self._get_by_agent(source, keys, route.cluster.name)
+
+    def _get_current(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         if not self.is_direct:
             return self._get_by_agent(source, keys)
         try:
@@ -442,18 +466,14 @@ class Data:
                 return self._get_by_agent(source, keys)
             raise
 
-    def _get_by_agent(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
-        return [found[0] if (found := relay.get(self._client, source, key)) else None for key in keys]
+    def _get_by_agent(self, source: str, keys: list[str], cluster: str = "") -> list[bytes | memoryview | None]:
+        return [found[0] if (found := relay.get(self._client, source, key, cluster)) else None for key in keys]
 
     def _get_directly(self, source: str, keys: list[str]) -> list[bytes | memoryview | None]:
         shared = self._read_shared(source, lambda memory, master: memory.get(master, keys)) or {}
         missing = [key for key in keys if key not in shared]
         route = self.route(source)
-
-        def read(connection: Connection) -> list[bytes | memoryview | None]:
-            replies = connection.get(missing)
-            _raise_first_error(replies)
-            return replies
+        read = partial(_get_values, missing)
 
         values = {**shared, **dict(zip(missing, route.cluster.run(read) if missing else (), strict=True))}
         for key in keys:
@@ -506,6 +526,19 @@ class Data:
         self._memory = None
         for cluster in self._clusters.values():
             cluster.after_fork()
+
+
+def _get_values(keys: list[str], connection: Connection) -> list[bytes | memoryview | None]:
+    replies = connection.get(keys)
+    _raise_first_error(replies)
+    return replies
+
+
+def _fill_missing(keys: list[str], values: list[T | None], read: Callable[[list[str]], list[T | None]]) -> None:
+    """Replace each None in `values` by what `read` returns for its key."""
+    if missing := [i for i, value in enumerate(values) if value is None]:
+        for i, value in zip(missing, read([keys[i] for i in missing]), strict=True):
+            values[i] = value
 
 
 def _raise_first_error(replies: Sequence[Any]) -> None:

@@ -59,10 +59,10 @@ def _time(announcement: Announcement) -> str:
     return "" if announcement.time is None else (epoch + timedelta(milliseconds=announcement.time)).isoformat()
 
 
-def get(client: Client, source: str, key: str) -> tuple[bytes, str] | None:
-    """Return the value of a key with its recorded format, or None if it is missing."""
+def get(client: Client, source: str, key: str, cluster: str = "") -> tuple[bytes, str] | None:
+    """Return the value of a key with its recorded format, or None if it is missing. `cluster` is a previous one."""
     try:
-        response = client.request("GET", path("frames", source, key))
+        response = client.request("GET", path("frames", source, key), query={"cluster": cluster})
     except NotFoundError as e:
         if e.field:
             raise

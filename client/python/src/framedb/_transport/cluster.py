@@ -57,13 +57,13 @@ class Cluster:
         if any(m.get("socket") not in known for m in members):
             self._seek_socket_at = 0.0
 
-    def run(self, call: Callable[[Connection], T], repeatable: bool = True) -> T:
-        """Call `call` with a connection to the master, and retry transient errors.
+    def run(self, call: Callable[[Connection], T], repeatable: bool = True, retry_for: float = math.inf) -> T:
+        """Call `call` with a connection to the master, and retry transient errors for at most `retry_for` seconds.
 
         Raises UnavailableError, and OutcomeUnknownError when `call` is not repeatable and its answer was
         lost; refusals have the codes that agents give them. Raises NoRouteError if only the agent reaches the master.
         """
-        backoff = Backoff(self._retry_for)
+        backoff = Backoff(min(retry_for, self._retry_for))
         while True:
             connection: Connection | None = None
             try:
