@@ -256,6 +256,10 @@ func (n *commitNotifier) run(stop <-chan struct{}) {
 type ReadIndexReply struct {
 	Index   uint64
 	Failure *wire.Error
+	// Cluster and Superseded come from the leader's record if it was declared lost. Older agents leave
+	// them empty.
+	Cluster    string
+	Superseded string
 }
 
 // ReadIndex returns the read index if this node is the leader.
@@ -264,5 +268,8 @@ func (r *rpcService) ReadIndex(_ struct{}, reply *ReadIndexReply) error {
 	defer cancel()
 	index, err := r.s.readIndexHere(ctx)
 	reply.Index, reply.Failure = index, wire.AsError(err)
+	if record := r.s.logs.record(); record.Superseded != "" {
+		reply.Cluster, reply.Superseded = record.Cluster, record.Superseded
+	}
 	return nil
 }

@@ -46,6 +46,7 @@ func (s *Store) readIndex(ctx context.Context) (uint64, error) {
 	if err := s.callLeader(ctx, "ReadIndex", struct{}{}, &reply); err != nil {
 		return 0, err
 	}
+	s.membership.learnFromLeader(&reply)
 	return reply.Index, replyError(reply.Failure)
 }
 

@@ -138,6 +138,17 @@ func (m *membership) resolveConflict(p Peer, reported StatusReply) {
 	}
 }
 
+// learnFromLeader records that this node was declared lost if its leader was. A follower's own checks
+// are rare, and may ask only agents that were lost too.
+func (m *membership) learnFromLeader(reply *ReadIndexReply) {
+	if reply.Superseded == "" || reply.Cluster != m.currentRecord().Cluster {
+		return
+	}
+
+	name, addr := m.s.currentLeader()
+	m.resolveConflict(Peer{Name: name, Addr: addr}, StatusReply{Cluster: reply.Superseded, Former: []string{reply.Cluster}})
+}
+
 // compare checks whether two addresses that gossip saw under one name are different
 // agents. An agent that has moved answers at one address only, or with the same DataID.
 func (m *membership) compare(p Peer) {

@@ -162,3 +162,25 @@ func TestDuplicateAgentNameIsRefused(t *testing.T) {
 		f.write(name, "c-"+wire.ClusterName(name))
 	}
 }
+
+// Only the leader of the lost agents has met a recovered one.
+func TestSupersededLeaderTellsItsFollowers(t *testing.T) {
+	t.Parallel()
+	f := founded(t, 3)
+	f.waitFor("a leader learns it", func() bool {
+		for _, name := range names(3) {
+			if s := f.store(name); s.isLeader() {
+				s.membership.resolveConflict(Peer{Name: "n4"}, StatusReply{Cluster: "recovered", Former: []string{s.logs.record().Cluster}})
+				return true
+			}
+		}
+		return false
+	})
+
+	for _, name := range names(3) {
+		s := f.store(name)
+		f.waitFor("each agent says that it was declared lost", func() bool {
+			return s.tryReady(f.ctx) != nil && s.Problem() != nil && strings.Contains(s.Problem().Error(), "declared lost")
+		})
+	}
+}
