@@ -83,7 +83,7 @@ func runChain(ctx context.Context, cfg aws.Config, sts *stsSettings) (aws.Creden
 // SecretPaths returns the files and directories in which the chain may find secrets. Some are empty.
 func SecretPaths() []string {
 	return []string{
-		filepath.Dir(config.DefaultSharedCredentialsFilename()), os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), os.Getenv("AWS_CONFIG_FILE"),
+		filepath.Dir(config.DefaultSharedCredentialsFilename()), pathIn("AWS_SHARED_CREDENTIALS_FILE"), pathIn("AWS_CONFIG_FILE"),
 		os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
 	}
 }
@@ -95,6 +95,8 @@ func load(ctx context.Context, credentials aws.CredentialsProvider, sts *stsSett
 	}
 
 	cfg, err := config.LoadDefaultConfig(ctx,
+		config.WithSharedConfigFiles([]string{configFile()}),
+		config.WithSharedCredentialsFiles([]string{credentialsFile()}),
 		config.WithCredentialsProvider(credentials),
 		config.WithAssumeRoleCredentialOptions(sts.forRole),
 		config.WithWebIdentityRoleCredentialOptions(sts.forWebIdentity),

@@ -19,6 +19,10 @@ type Server struct {
 	Region   string `json:"region"`
 	CAFile   string `json:"ca_file,omitempty"`
 	Insecure bool   `json:"insecure,omitempty"`
+
+	VirtualHost bool `json:"virtual_host,omitempty"`
+	// DualStack selects AWS's hosts that also have IPv6. Target lacks it.
+	DualStack bool `json:"dual_stack,omitempty"`
 }
 
 // FindServer needs no credentials, and sends no request.
@@ -37,12 +41,22 @@ func FindServer(ctx context.Context) (Server, error) {
 	}
 
 	endpoint, err := url.Parse(cmp.Or(configuredEndpoint(ctx, env, profile), amazonEndpoint(cfg.Region)))
+	if err == nil && endpoint.Host != "" && strings.Trim(endpoint.Path, "/") != "" {
+		return Server{}, wire.InField("endpoint", wire.Errorf(wire.CodeInvalidArgument,
+			"AWS_ENDPOINT_URL or the profile's endpoint_url has a path, and FrameDB cannot reach S3 below a path: "+
+				"give https://HOST or http://HOST:PORT of the server itself"))
+	}
 	if err != nil || !isOnlyServer(endpoint) { // the error does not repeat it, because it may have a password
 		return Server{}, wire.InField("endpoint", wire.Errorf(wire.CodeInvalidArgument,
 			"AWS_ENDPOINT_URL or the profile's endpoint_url is not usable: give https://HOST or http://HOST:PORT, without a path"))
 	}
 
 	server := Server{Endpoint: endpoint.Host, Region: cfg.Region, Insecure: endpoint.Scheme == "http"}
+	nested := s3Settings(cmp.Or(env.SharedConfigProfile, config.DefaultSharedConfigProfile))
+	dualStack := cmp.Or(env.UseDualStackEndpoint, profile.UseDualStackEndpoint)
+	server.VirtualHost = nested["addressing_style"] == "virtual"
+	server.DualStack = nested["use_dualstack_endpoint"] == "true" || dualStack == aws.DualStackEndpointStateEnabled
+
 	if bundle := cmp.Or(env.CustomCABundle, profile.CustomCABundle); bundle != "" && !server.Insecure {
 		server.CAFile, err = filepath.Abs(bundle)
 	}
@@ -86,5 +100,5 @@ func amazonEndpoint(region string) string {
 
 func isOnlyServer(u *url.URL) bool {
 	isHTTP := u.Scheme == "http" || u.Scheme == "https"
-	return isHTTP && u.Host != "" && u.User == nil && strings.Trim(u.Path, "/") == "" && u.RawQuery == ""
+	return isHTTP && u.Host != "" && u.User == nil && u.RawQuery == ""
 }

@@ -46,15 +46,15 @@ func New(t Target, tries int) (*Client, error) {
 
 func newClient(t Target, tries int) (*Client, error) {
 	if t.Credentials == "" {
-		return newClientWith(t, &keyFiles{target: t}, tries)
+		return newClientWith(t, &keyFiles{target: t}, t.agentWantsDualStack(), tries)
 	}
 
 	t.Region = cmp.Or(t.Region, os.Getenv("AWS_REGION")) // EKS and ECS set it
-	return newClientWith(t, &renewedKeys{source: awschain.Retrieve}, tries)
+	return newClientWith(t, &renewedKeys{source: awschain.Retrieve}, t.agentWantsDualStack(), tries)
 }
 
 // newClientWith ignores the keys if the target is anonymous.
-func newClientWith(t Target, keys credentials.Provider, tries int) (*Client, error) {
+func newClientWith(t Target, keys credentials.Provider, dualStack bool, tries int) (*Client, error) {
 	t.Region = cmp.Or(t.Region, defaultRegion)
 	if err := t.Validate(); err != nil {
 		return nil, err
@@ -71,6 +71,10 @@ func newClientWith(t Target, keys credentials.Provider, tries int) (*Client, err
 	if c.Core, err = t.client(c.versions, keys, tries); err != nil {
 		return nil, err
 	}
+
+	// The library's default is dual stack, whose hosts bypass a VPC's private endpoints.
+	c.Core.SetS3EnableDualstack(dualStack || strings.Contains(t.Endpoint, ".dualstack."))
+
 	if t.Prefix != "" {
 		c.Root = strings.TrimSuffix(t.Prefix, "/") + "/"
 	}

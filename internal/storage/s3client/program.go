@@ -29,16 +29,11 @@ func (p Program) OpenReader(ctx context.Context, prefix string, tries int) (*Rea
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 
-	t := Target{Name: "url", Endpoint: p.Server.Endpoint, Bucket: p.Bucket, Region: p.Server.Region, CAFile: p.Server.CAFile, Insecure: p.Server.Insecure}
-	if p.Keys == nil {
-		t.Anonymous = true
-	} else {
-		t.Credentials = awsCredentials
-	}
+	t := p.target()
 	keys := &renewedKeys{source: p.Keys}
 
 	for mayFollow := true; ; mayFollow = false {
-		c, err := newClientWith(t, keys, tries)
+		c, err := newClientWith(t, keys, p.Server.DualStack, tries)
 		if err != nil {
 			return nil, err
 		}
@@ -58,6 +53,19 @@ func (p Program) OpenReader(ctx context.Context, prefix string, tries int) (*Rea
 			return nil, c.Fail(ctx, prefix, err)
 		}
 	}
+}
+
+func (p Program) target() Target {
+	t := Target{
+		Name: "url", Endpoint: p.Server.Endpoint, Bucket: p.Bucket, Region: p.Server.Region,
+		CAFile: p.Server.CAFile, Insecure: p.Server.Insecure, VirtualHost: p.Server.VirtualHost,
+	}
+	if p.Keys == nil {
+		t.Anonymous = true
+	} else {
+		t.Credentials = awsCredentials
+	}
+	return t
 }
 
 // ProbedKey returns the first key that the prefix of OpenReader had then, or "".

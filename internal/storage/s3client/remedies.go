@@ -26,7 +26,8 @@ func (c *Client) withRemedy(f fault) fault {
 	case f == faults["AccessDenied"] && c.isAnonymous:
 		return fault{f.code, "anonymous", "S3 refuses this without keys: give access_key_file and secret_key_file in place of anonymous"}
 	case f == faults["AccessDenied"]:
-		f.message += "; it needs " + c.rights
+		// AWS gives both causes the same answer.
+		f.message += "; it needs " + c.rights + ". Or the bucket is set to requester pays, which FrameDB does not support"
 	}
 
 	if c.hasChain {

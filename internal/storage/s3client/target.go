@@ -52,6 +52,8 @@ type Target struct {
 	// Insecure selects plain HTTP. An attacker on the network can then read all data, and
 	// change whatever request signatures do not cover.
 	Insecure bool `json:"insecure,omitempty"`
+	// VirtualHost sends requests to BUCKET.ENDPOINT, for a server that refuses the bucket in the path.
+	VirtualHost bool `json:"virtual_host,omitempty"`
 }
 
 const (
@@ -98,7 +100,9 @@ func (t Target) Validate() error {
 	case t.CAFile != "" && t.Insecure:
 		return invalid("ca_file", "plain HTTP uses no CA: remove either ca_file or insecure")
 	}
-	if err := s3utils.CheckValidBucketNameStrict(t.Bucket); err != nil {
+
+	// AWS gives no new bucket an underscore, but other servers do.
+	if err := s3utils.CheckValidBucketNameStrict(strings.ReplaceAll(t.Bucket, "_", "-")); err != nil {
 		return invalid("bucket", "%q is not a valid bucket name: %v", t.Bucket, err)
 	}
 	return checkPrefix(t.Prefix)
@@ -174,6 +178,7 @@ func (t Target) client(transport http.RoundTripper, provider credentials.Provide
 
 	core, err := minio.NewCore(t.Endpoint, &minio.Options{
 		Creds: keys, Secure: !t.Insecure, Region: t.Region, Transport: transport, MaxRetries: tries,
+		BucketLookup: t.bucketLookup(),
 	})
 	if err != nil {
 		return nil, invalid("endpoint", "%v", err)

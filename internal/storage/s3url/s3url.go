@@ -21,7 +21,7 @@ const (
 )
 
 var (
-	bucketName = regexp.MustCompile(`^[a-z0-9][-.a-z0-9]{1,61}[a-z0-9]$`)
+	bucketName = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{1,61}[a-z0-9]$`)
 	serverName = regexp.MustCompile(`^([-_.a-z0-9]{0,252}[a-z0-9]|\[[:.a-f0-9]{2,45}\])(:[0-9]{1,5})?$`)
 
 	// The name of an origin has only letters, digits and "-_.". Links are stored, so these escapes never change.

@@ -78,3 +78,10 @@ func FuzzParse(f *testing.F) {
 	f.Add("s3://data@[::1]:9000/photos")
 	f.Fuzz(func(t *testing.T, text string) { checkRoundTrip(t, text) })
 }
+
+func TestBucketMayHaveAnUnderscore(t *testing.T) {
+	url, err := Parse("s3://my_photos@s3.test/2026/")
+	if got, _ := FromOrigin(url.Origin()); err != nil || got != url || got.Bucket != "my_photos" {
+		t.Errorf("got %+v and %v, want the bucket my_photos", got, err)
+	}
+}

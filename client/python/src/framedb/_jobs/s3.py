@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _log = logging.getLogger("framedb")
 
-_URL = re.compile(r"s3://(?P<bucket>[-.a-z0-9]{3,63})(@[^/@]+)?(/(?P<prefix>[^\0-\x1f\ud800-\udfff]*))?")
+_URL = re.compile(r"s3://(?P<bucket>[-_.a-z0-9]{3,63})(@[^/@]+)?(/(?P<prefix>[^\0-\x1f\ud800-\udfff]*))?")
 _RECENT = 10.0  # seconds for which credentials that have worked are not tried again before a run
 _WATCH_INTERVAL = 3.0  # seconds after which a run replaces a child that has ended
 
