@@ -83,7 +83,7 @@ func TestBucketSpecThatIsWrongChangesNothing(t *testing.T) {
 func TestBucketSharesNoDatabaseWithAnotherInstance(t *testing.T) {
 	a := newAPI(t)
 	a.post("/v1/storage", bucketRequest("plain", `"external": {"address": "db:1"}`)).want(t, 201)
-	a.post("/v1/storage", bucketRequest("twin", `"external": {"address": "db:1"}`)).want(t, 201)
+	a.post("/v1/storage", bucketRequest("twin", `"external": {"address": "db:1", "database": "framedb"}`)).want(t, 201)
 	a.post("/v1/storage", bucketRequest("own", `"bodies": {}, "external": {"address": "db:1", "database": "mine"}`)).want(t, 201)
 	a.do("PATCH", "/v1/storage/own", `{"external": {"address": "db:1", "fallbacks": "db:2"}}`).want(t, 200)
 	before := a.store.tables(t)

@@ -312,3 +312,19 @@ func TestClusterSettingsAndMetadataAreUpdated(t *testing.T) {
 		{`PUT /v1/frames/cam-1/cam-1%3F0%3F0__7/` + strings.Repeat("8", 65) + ` x`, bad, "size"},
 	})
 }
+
+func TestStorageSharesADatabaseOnlyByName(t *testing.T) {
+	a := newAPI(t)
+	const unnamed = `"external": {"address": "db:1"}`
+	a.post("/v1/storage", bucketRequest("production", unnamed)).want(t, 201)
+	a.post("/v1/storage", bucketRequest("own", `"external": {"address": "db:1", "database": "own"}`)).want(t, 201)
+
+	for _, external := range []string{unnamed, `"external": {"address": "db:2", "fallbacks": "DB:1"}`} {
+		a.post("/v1/storage", bucketRequest("staging", external)).refused(t, wire.CodeConflict, "external.database")
+		a.do("PATCH", "/v1/storage/own", "{"+external+"}").refused(t, wire.CodeConflict, "external.database")
+	}
+
+	a.post("/v1/storage", bucketRequest("bucket", `"bodies": {}, `+unnamed)).want(t, 201)
+	a.post("/v1/storage", bucketRequest("twin", `"external": {"address": "db:1", "database": "framedb"}`)).want(t, 201)
+	a.do("PATCH", "/v1/storage/twin", `{"external": {"address": "db:1", "user": "app"}}`).want(t, 200)
+}

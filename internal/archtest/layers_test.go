@@ -17,7 +17,7 @@ var (
 	// basics belong to no subject.
 	basics = []string{
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
-		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/serverid",
+		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/samedb", "internal/serverid",
 		"internal/glob", "internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
 		"internal/appendonly", "internal/replicawait", "internal/yamlfile",
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/samedb"
 	"github.com/framedb/framedb/internal/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
@@ -80,7 +81,7 @@ func (s *Service) completeBucket(ctx context.Context, v *state.View, cmd *state.
 func checkOwnDatabase(v *state.View, id wire.FrameDBID, spec *wire.StorageSpec) error {
 	for _, other := range v.PersistentInstances() {
 		hasBucket := spec.Bodies != nil || other.Bodies != nil
-		if other.ID != id && hasBucket && isSameDatabase(spec.External, other.External) {
+		if other.ID != id && hasBucket && samedb.Is(spec.External, other.External) {
 			return wire.InField("external.database", wire.Errorf(wire.CodeConflict,
 				"%q uses the database %q on that server, and a bucket needs one of its own: give another", other.ID, other.External.Database))
 		}
@@ -88,12 +89,15 @@ func checkOwnDatabase(v *state.View, id wire.FrameDBID, spec *wire.StorageSpec) 
 	return nil
 }
 
-// isSameDatabase knows a server only by the spelling of its addresses.
-func isSameDatabase(a, b *wire.ExternalStorage) bool {
-	if a == nil || b == nil || cmp.Or(a.Database, wire.DefaultDatabase) != cmp.Or(b.Database, wire.DefaultDatabase) {
-		return false
+// checkDefaultDatabase refuses a request that would share another instance's database without naming it.
+// old is nil for a new instance.
+func checkDefaultDatabase(v *state.View, old, requested *wire.ExternalStorage) error {
+	for _, other := range v.PersistentInstances() {
+		if samedb.ByDefault(old, requested, other.External) {
+			return samedb.Refusal(other.ID)
+		}
 	}
-	return slices.ContainsFunc(a.Addresses(), func(address string) bool { return slices.Contains(b.Addresses(), address) })
+	return nil
 }
 
 // checkStore refuses a store that this agent does not know, or cannot use.

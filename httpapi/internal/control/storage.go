@@ -36,6 +36,7 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	if err := s.checkExternal(in.External); err != nil {
 		return requested, cmd, err
 	}
+	external := in.External // without the defaults
 	namesDatabase := in.External != nil && in.External.Database != ""
 	s.chooseEngine(&in.StorageSpec)
 	s.choosePD(&in.StorageSpec)
@@ -57,7 +58,12 @@ func (s *Service) planStorage(ctx context.Context, in wire.CreateStorage) (reque
 	if err := s.completeBucket(ctx, v, &cmd, namesDatabase); err != nil {
 		return requested, cmd, err
 	}
-	return requested, cmd, checkOwnDatabase(v, cmd.ID, &cmd.Spec)
+
+	err = checkOwnDatabase(v, cmd.ID, &cmd.Spec)
+	if err == nil && in.Bodies == nil && !isNameTaken(v, in.ID) {
+		err = checkDefaultDatabase(v, nil, external)
+	}
+	return requested, cmd, err
 }
 
 // UpdateStorage changes a spec or the password, and waits like CreateStorage.
@@ -98,7 +104,8 @@ func (s *Service) planStorageUpdate(id wire.FrameDBID, in wire.UpdateStorage) (c
 		in.ApplyTo(&spec)
 		err = s.checkDeployable(&old.StorageSpec, &spec)
 		if err == nil && in.External != nil {
-			err = checkOwnDatabase(s.cfg.Store.View(), id, &spec)
+			v := s.cfg.Store.View()
+			err = web.FirstError(checkOwnDatabase(v, id, &spec), checkDefaultDatabase(v, old.External, in.External))
 		}
 	} else if in.Kubernetes != nil {
 		err = s.checkDeployable(nil, &wire.StorageSpec{Kubernetes: *in.Kubernetes})

@@ -11,6 +11,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
+	"github.com/framedb/framedb/internal/samedb"
 	"github.com/framedb/framedb/internal/storage/backup"
 )
 
@@ -115,6 +116,7 @@ func (p *planner) planStorage() {
 	for i, s := range p.file.Storage {
 		e := entry{entryID{KindStorage, string(s.ID)}, "storage", i}
 		s.Replicas.PD = cmp.Or(s.Replicas.PD, p.defaultPD(&s))
+		p.check(e, p.checkDefaultDatabase(i, live))
 		s.StorageSpec = normalizeStorage(s.StorageSpec)
 		p.storage[s.ID] = true
 		if !p.check(e, inField("framedb_id", s.ID.Validate()), p.declare(e), checkNoBucket(s), s.Validate(), p.checkFallbacks(s.External)) {
@@ -140,6 +142,27 @@ func (p *planner) defaultPD(s *storage) int {
 		return 1
 	}
 	return 3
+}
+
+// checkDefaultDatabase refuses the file's instance i if it would share a database without naming it.
+// The agent cannot tell, because the request has the defaults.
+func (p *planner) checkDefaultDatabase(i int, live map[wire.FrameDBID]wire.PersistentInstance) error {
+	s := p.file.Storage[i]
+	old := live[s.ID].External
+	for _, other := range p.live.storage {
+		if samedb.ByDefault(old, s.External, other.External) {
+			return samedb.Refusal(other.ID)
+		}
+	}
+
+	for j, other := range p.file.Storage {
+		// An entry that names the database has chosen to share it, and a pair may move together.
+		isAccident := j != i && samedb.ByDefault(old, s.External, other.External) && other.External.Database == ""
+		if isAccident && !samedb.Is(old, live[other.ID].External) {
+			return samedb.Refusal(other.ID)
+		}
+	}
+	return nil
 }
 
 func checkNoBucket(s storage) error {

@@ -59,3 +59,22 @@ func TestPlanKeepsToMaxCameras(t *testing.T) {
 	wantRefusal(t, cameras(3, placed)+secondCluster, d, false, `ingestion "c2"`)
 	wantRefusal(t, cameras(3, "cluster: a"), d, false, "")
 }
+
+func TestPlanSharesADatabaseOnlyByName(t *testing.T) {
+	const (
+		production = "\n- {framedb_id: production, node_tag: t, external: {address: 'db:1'}}"
+		staging    = "\n- {framedb_id: staging, node_tag: t, external: {address: 'db:1'}}"
+		named      = "\n- {framedb_id: staging, node_tag: t, external: {address: 'db:1', database: framedb}}"
+		refusal    = `"production" uses the default database`
+	)
+	d := running()
+	wantRefusal(t, "storage:"+production+staging, d, false, refusal)
+	wantRefusal(t, "storage:"+production+named, d, false, "")
+
+	spec := normalizeStorage(wire.StorageSpec{NodeTag: "t", External: &wire.ExternalStorage{Address: "db:1"}})
+	d.storage = append(d.storage, wire.PersistentInstance{ID: "production", StorageSpec: spec})
+	wantRefusal(t, "storage:"+staging, d, false, refusal)
+
+	d.storage = append(d.storage, wire.PersistentInstance{ID: "staging", StorageSpec: spec})
+	wantRefusal(t, "storage:"+production+staging, d, false, "")
+}
