@@ -47,6 +47,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.unsaved.findings()...)
 	list = append(list, a.disks.findings()...)
 	list = append(list, maxMemoryFindings(a.store.View(), a.node)...)
+	list = append(list, a.overcommitFindings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	inputs := a.ingest.intake.Inputs()

@@ -67,5 +67,22 @@ func (s specs) checkRedis() error {
 }
 
 func (s specs) checkStorage(old, spec *wire.StorageSpec) error {
-	return kubernetes.CheckStorageSpec(s.agent.driver.Name(), old, spec)
+	if err := kubernetes.CheckStorageSpec(s.agent.driver.Name(), old, spec); err != nil || old != nil {
+		return err
+	}
+	return s.checkDatabase(spec)
+}
+
+// checkDatabase is like checkRedis, for a new persistent instance.
+func (s specs) checkDatabase(spec *wire.StorageSpec) error {
+	a := s.agent
+	if a.cfg.Driver != config.ProcessDriver || len(a.store.View().Nodes()) > 1 || spec.External != nil {
+		return nil
+	}
+
+	mayUseSQLite := spec.Bodies != nil && len(spec.Parameters.TiDB) == 0
+	if mayUseSQLite && config.PrefersSQLite(&a.cfg, a.sqlite.HasMariaDB()) {
+		return nil
+	}
+	return a.sqlite.CheckDatabase(spec.Parameters)
 }

@@ -94,6 +94,13 @@ func tiupServerPath() (newest string) {
 // mariadbPaths are the paths that distributions use. They are often not in PATH.
 var mariadbPaths = [...]string{"/usr/sbin/mariadbd", "/usr/libexec/mariadbd", "/usr/local/sbin/mariadbd"}
 
+// CheckDatabase returns ErrUnavailable, with the remedy, if the driver finds no program for a new
+// persistent instance.
+func (d *Driver) CheckDatabase(parameters wire.StorageParameters) error {
+	_, err := d.cfg.database("", parameters)
+	return err
+}
+
 // HasMariaDB reports whether the driver finds the program of MariaDB.
 func (d *Driver) HasMariaDB() bool {
 	_, err := d.cfg.mariadb()
