@@ -48,6 +48,7 @@ func (a *agent) findings() []wire.Finding {
 	list = append(list, a.disks.findings()...)
 	list = append(list, maxMemoryFindings(a.store.View(), a.node)...)
 	list = append(list, a.overcommitFindings()...)
+	list = append(list, a.deadLetterFindings()...)
 	list = append(list, skippedSettingFindings(a.actors.SkippedSettings())...)
 	list = append(list, crashFindings(a.node, a.crashes.Recent())...)
 	inputs := a.ingest.intake.Inputs()
@@ -62,6 +63,18 @@ func (a *agent) findings() []wire.Finding {
 			Remedy: "Remove the cause. The agent retries by itself.", Command: "framedb ingest status"})
 	}
 	return list
+}
+
+func (a *agent) deadLetterFindings() []wire.Finding {
+	dir, frames := a.ingest.DeadLetters()
+	if frames == 0 {
+		return nil
+	}
+	return []wire.Finding{{Grade: wire.GradeWrong, Check: findings.Ingest, Node: a.node,
+		What: fmt.Sprintf("node %s could not store %s: each is too large for its cluster's max_memory, or its key is taken in the new target",
+			a.node, findings.Count(frames, "acknowledged frame")),
+		Remedy:  "The dead-letter directory has their data. Send again what is still needed, and delete that directory.",
+		Command: shell.Join("ls", "-R", dir)}}
 }
 
 // diskSpace returns the available and total bytes of the data directory's file system.

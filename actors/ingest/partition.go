@@ -37,6 +37,11 @@ type partition struct {
 	written   frames.LaneSeq
 	writtenTo Destination
 
+	// Used only by the writer, for frames that may not fit their cluster.
+	refused       frames.LaneSeq // the last large frame that failed
+	emptyRefusals int            // how often in a row an empty cluster has refused it
+	deadLetter    frames.LaneSeq // the last frame that never fits
+
 	opening sync.Mutex // held while the spool is opened or closed
 
 	mu          sync.Mutex

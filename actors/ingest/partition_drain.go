@@ -129,7 +129,7 @@ func (d *drainer) run(ctx context.Context, batches int) error {
 				read = func() drainBatch { return next }
 			})
 		}
-		err := d.write(ctx, now.entries)
+		err := d.writeFitting(ctx, now.entries)
 		if readAhead.Wait(); err != nil {
 			return err
 		}
@@ -167,6 +167,46 @@ func (d *drainer) read(buf []byte) drainBatch {
 	return r
 }
 
+// writeFitting stores entries in requests that fit the target's memory. A frame that never fits
+// goes to the dead-letter directory.
+func (d *drainer) writeFitting(ctx context.Context, entries []*entry) error {
+	for len(entries) > 0 {
+		target, err := d.partition.current()
+		if err != nil {
+			return err
+		}
+
+		n := target.fittingEntries(entries)
+		if err := d.writeOrSave(ctx, &target, entries[:n]); err != nil {
+			return err
+		}
+		entries = entries[n:]
+	}
+	return nil
+}
+
+// writeOrSave stores one request of writeFitting, in which a large frame is alone.
+func (d *drainer) writeOrSave(ctx context.Context, t *Target, entries []*entry) error {
+	p, first := d.partition, entries[0]
+	if len(entries) == 1 && !first.seq.After(p.deadLetter) {
+		return nil // a later frame of the batch has failed, and the drain has begun again
+	}
+
+	err := t.checkFits(first.Sizes)
+	if err == nil {
+		err = d.write(ctx, entries)
+		if !p.neverFits(ctx, t, first, err) {
+			return err
+		}
+	}
+
+	if err := p.saveDeadLetter(first, err); err != nil {
+		return err
+	}
+	p.deadLetter = first.seq
+	return nil
+}
+
 // write stores entries. If the batch is permanently refused, it stores them one by one.
 func (d *drainer) write(ctx context.Context, entries []*entry) error {
 	if entries = d.partition.withoutWritten(entries); len(entries) == 0 {
@@ -184,6 +224,8 @@ func (d *drainer) write(ctx context.Context, entries []*entry) error {
 	case !isPermanent(err):
 		d.partition.service.metrics.retries.Inc()
 		return err
+	case len(entries) == 1 && wire.CodeOf(err) == wire.CodePrecondition:
+		return d.partition.saveDeadLetter(entries[0], err)
 	case len(entries) == 1:
 		d.partition.reject(entries[0].seq.N, entries[0].Key.String(), err)
 		return nil

@@ -252,7 +252,7 @@ func (p *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored,
 		opts.Replicas = 0
 	}
 	start := time.Now()
-	stored, err := p.storeShared(ctx, &target, lane, opts, batch[0].noSpool)
+	stored, err := p.storeAt(ctx, &target, lane, opts, batch[0].noSpool)
 	p.service.metrics.wrote(len(batch), bytes, time.Since(start), err)
 	if err == nil {
 		p.frames.Add(int64(len(batch)))
@@ -265,16 +265,16 @@ func (p *partition) store(ctx context.Context, batch []*entry) ([]frames.Stored,
 // current returns the target from the latest route.
 func (p *partition) current() (Target, error) {
 	route, err := p.service.cfg.Router.Route(p.key.source)
-	if err != nil {
+	if err != nil && wire.CodeOf(err) != wire.CodeNotFound {
 		return Target{}, err
 	}
-	for _, t := range route.Targets {
-		if t.Name == p.key.target {
-			p.mu.Lock()
-			p.target = t
-			p.mu.Unlock()
-			return t, nil
-		}
+	target, found := p.targetIn(&route)
+	if !found {
+		return Target{}, p.strandedError()
 	}
-	return Target{}, wire.Errorf(wire.CodeNotFound, "source %q does not write to %s any more", p.key.source, p.key.target)
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.target = target
+	return target, nil
 }

@@ -61,6 +61,8 @@ type Target struct {
 	// acknowledged as durable.
 	Replicas    int
 	Destination Destination
+	// MaxMemory is the max_memory of a cluster in bytes, or 0 if there is no limit.
+	MaxMemory int64
 }
 
 // Destination stores frames. Safe for concurrent use.

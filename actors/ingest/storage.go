@@ -23,11 +23,21 @@ func NewStorage(s *objects.Store) *Storage { return &Storage{s} }
 // frame become visible one by one, in order. A frame that exists with the same bytes is a
 // duplicate; a deleted frame is stored again.
 func (s *Storage) Store(ctx context.Context, batch frames.Lane, _ frames.PutOptions) ([]frames.Stored, error) {
+	return s.storeFrames(ctx, batch, true)
+}
+
+// StoreAbsent is like Store, but replaces no object. It returns ErrPrecondition at the first key
+// that has other bytes.
+func (s *Storage) StoreAbsent(ctx context.Context, batch frames.Lane) ([]frames.Stored, error) {
+	return s.storeFrames(ctx, batch, false)
+}
+
+func (s *Storage) storeFrames(ctx context.Context, batch frames.Lane, overwrite bool) ([]frames.Stored, error) {
 	stored := make([]frames.Stored, len(batch.Frames))
 	for i, f := range batch.Frames {
 		stored[i] = frames.Stored{Frame: f.Frame, Duplicate: true}
 		for _, p := range f.Pairs {
-			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, objects.PutOptions{TTL: f.TTL, User: userMetadata(&f)})
+			fresh, err := s.put(ctx, objects.Key(p.Key), p.Value, objects.PutOptions{TTL: f.TTL, User: userMetadata(&f)}, overwrite)
 			if err != nil {
 				return stored, err
 			}
@@ -55,7 +65,7 @@ func userMetadata(f *frames.LaneFrame) map[string]string {
 }
 
 // put stores an object unless it is there with the same bytes.
-func (s *Storage) put(ctx context.Context, key objects.Key, data []byte, opts objects.PutOptions) (fresh bool, err error) {
+func (s *Storage) put(ctx context.Context, key objects.Key, data []byte, opts objects.PutOptions, overwrite bool) (fresh bool, err error) {
 	size, sum := int64(len(data)), objects.SumOf(data)
 	opts.Size, opts.Checksum = &size, &sum
 	opts.IfAbsent = true
@@ -67,6 +77,13 @@ func (s *Storage) put(ctx context.Context, key objects.Key, data []byte, opts ob
 	if err == nil && info.Sum == sum {
 		return false, nil
 	}
+	if !overwrite {
+		if err == nil {
+			err = wire.Errorf(wire.CodePrecondition, "the source's new target has other bytes under the key %s", key)
+		}
+		return false, err
+	}
+
 	opts.IfAbsent = false
 	_, err = s.store.Put(ctx, key, bytes.NewReader(data), opts)
 	return err == nil, err

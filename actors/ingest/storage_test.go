@@ -26,9 +26,8 @@ func object(s *objects.Store, key string) (string, error) {
 	return string(data), err
 }
 
-func TestFramesGoToStorage(t *testing.T) {
-	tiertest.Slow(t)
-	t.Parallel()
+func startStore(t *testing.T) (*mysqltest.Server, *objects.Store) {
+	t.Helper()
 	db := mysqltest.Start(t)
 	c, err := sqlstore.Connector(db.SocketDSN())
 	if err != nil {
@@ -40,6 +39,13 @@ func TestFramesGoToStorage(t *testing.T) {
 	}
 	store := objects.New(backend)
 	t.Cleanup(func() { store.Close() })
+	return db, store
+}
+
+func TestFramesGoToStorage(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	db, store := startStore(t)
 	fx := newFixture(t, nil)
 	archive := Target{Name: OfFrameDB("archive"), Storage: true, Destination: NewStorage(store)}
 	fx.routes.set(source, Settings{Target: "archive"}, archive)
@@ -93,4 +99,26 @@ func TestFramesGoToStorage(t *testing.T) {
 		}
 	}
 	fx.nothingDropped()
+}
+
+func TestStorageRecognizesARetryAfterARestartOnlyByItsKey(t *testing.T) {
+	tiertest.Slow(t)
+	t.Parallel()
+	_, store := startStore(t)
+	fx := newFixture(t, nil)
+	fx.routes.set(source, Settings{}, Target{Name: OfFrameDB("archive"), Storage: true, Destination: NewStorage(store)})
+	withKey := frame(source, 1)
+	withID := ingest.Frame{ID: "image-2", Sizes: withKey.Sizes}
+
+	first := fx.take(durable, withKey, withID)
+	fx.stop()
+	fx.start()
+	second := fx.take(durable, withKey, withID)
+
+	if !second[0].Duplicate || second[0].Frame != first[0].Frame {
+		t.Errorf("with a key: got %+v, want a duplicate of %s", second[0], first[0].Frame)
+	}
+	if second[1].Duplicate || second[1].Frame == first[1].Frame {
+		t.Errorf("with an ID: got %+v, want a second object, as guarantees.md says", second[1])
+	}
 }

@@ -195,6 +195,12 @@ func (c *call) entries(i int) ([]*entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	for t, w := range writes {
+		if err := c.route.Targets[t].checkFits(w.Sizes); err != nil && !w.Skipped() {
+			return nil, err
+		}
+	}
+
 	arrived := c.start
 	if c.opts.arrivals != nil {
 		arrived = (*c.opts.arrivals)[i]

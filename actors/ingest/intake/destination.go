@@ -2,6 +2,7 @@ package intake
 
 import (
 	"context"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
 	"github.com/framedb/framedb/internal/frames/groupstore"
+	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
@@ -48,6 +50,19 @@ func (d *destination) Store(ctx context.Context, batch frames.Lane, opts frames.
 	}
 	err = d.contain(func() (err error) {
 		stored, err = (*writer).Store(ctx, batch, opts)
+		return err
+	})
+	return stored, err
+}
+
+// StoreAbsent calls [ingest.Storage.StoreAbsent]. The destination must be a persistent instance.
+func (d *destination) StoreAbsent(ctx context.Context, batch frames.Lane) (stored []frames.Stored, err error) {
+	writer := d.writer.Load()
+	if writer == nil {
+		return nil, restarting()
+	}
+	err = d.contain(func() (err error) {
+		stored, err = (*writer).(*ingest.Storage).StoreAbsent(ctx, batch)
 		return err
 	})
 	return stored, err
@@ -104,6 +119,24 @@ func (d *clusterDestination) Offer(f *frames.LaneFrame) (commit func(mark int64)
 // RunBacklog tells ingestion whether a run should wait for shared memory.
 func (d *clusterDestination) RunBacklog(ctx context.Context, source wire.SourceID) (int64, bool, error) {
 	return clusterpool.Groups(d.cluster).RunBacklog(ctx, source)
+}
+
+// IsNearlyEmpty tells ingestion whether a refused frame should wait for room.
+func (d *clusterDestination) IsNearlyEmpty(ctx context.Context, maxMemory int64) bool {
+	const emptyShare = 16 // a divisor of maxMemory
+
+	rdb, err := d.cluster.Redis(ctx)
+	if err != nil {
+		return false
+	}
+	info := rdb.Info(ctx, "memory").Val() // empty after an error
+	if redismaster.InfoField(info, "maxmemory") != strconv.FormatInt(maxMemory, 10) {
+		return false
+	}
+
+	// Redis subtracts an estimate of its overhead, so the unsigned number may wrap around.
+	data, err := strconv.ParseUint(redismaster.InfoField(info, "used_memory_dataset"), 10, 64)
+	return err == nil && int64(data) < maxMemory/emptyShare
 }
 
 // Skip counts the frames of a camera that no consumer has waited for.

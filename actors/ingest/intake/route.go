@@ -74,6 +74,7 @@ func (ds *destinations) targetLocked(v *state.View, m *wire.Mapping) (ingest.Tar
 	}
 	if c, found := v.Cluster(m.Cluster); found {
 		t.Replicas = int(c.Replicas) - 1
+		t.MaxMemory = c.MaxMemory
 	}
 	return t, err
 }
