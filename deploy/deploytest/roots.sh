@@ -77,7 +77,7 @@ make_python() {
 
 make_wheels() {
   python3 -m pip download --quiet --disable-pip-version-check --python-version 3.13 --only-binary :all: --dest "$1" \
-    hatchling numpy opencv-python-headless pillow pi-heif
+    hatchling numpy opencv-python-headless pillow pillow-heif
 }
 
 # The packages that the images and the .deb ask for, of this version and of the release before it.

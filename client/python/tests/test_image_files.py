@@ -6,22 +6,25 @@ import base64
 import io
 import random
 import sys
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
+import pillow_heif
 import pytest
 import tifffile
 from PIL import Image
 
 import framedb
 from framedb._encoding.imagefiles import REMEDIES, kind_of
+from framedb._jobs.caveats import forget_caveats
 from framedb._jobs.frames import read_frames
 
 # Red and green above blue and white. A camera that is held upright stores its pixels so, and notes a quarter turn.
 STORED = np.uint8([[(255, 0, 0), (0, 255, 0)], [(0, 0, 255), (255, 255, 255)]]).repeat(32, 0).repeat(64, 1)
 UPRIGHT = np.rot90(STORED, -1)
 
-# STORED with the box `irot` and the EXIF orientation 6, as an iPhone writes both. The decoder's package has no encoder.
+# STORED with the box `irot` and the EXIF orientation 6, as an iPhone writes both.
 HEIC = base64.b64decode(
     "AAAAHGZ0eXBoZWljAAAAAG1pZjFoZWljbWlhZgAAAaFtZXRhAAAAAAAAACFoZGxyAAAAAAAAAABwaWN0AAAAAAAAAAAAAAAAAAAAADRpbG9jAAAA"
     "AERAAAIAAQAAAAABxQABAAAAAAAAAK8AAgAAAAACdAABAAAAAAAAACQAAAA4aWluZgAAAAAAAgAAABVpbmZlAgAAAAABAABodmMxAAAAABVpbmZl"
@@ -67,6 +70,28 @@ def test_photos_of_phones_are_upright(data: bytes) -> None:
 
     with pytest.raises(framedb.InvalidArgumentError, match="cut off or broken"):
         item_of(data[:-40]).numpy()
+
+
+@pytest.mark.parametrize(
+    ("package", "version", "warnings"),
+    [("pi_heif", "1.23.0", 1), ("pillow_heif", "1.9.9", 1), ("pillow_heif", "1.23.3", 0)],
+)
+@pytest.mark.parametrize("read", [framedb.JobItem.image, lambda item: next(read_frames(item, 1, "")).numpy()])
+def test_heic_warns_once_before_an_unsafe_decoder_gets_it(
+    package: str, version: str, warnings: int, read: Any, monkeypatch: pytest.MonkeyPatch, caplog: Any
+) -> None:
+    def open_heif(file: io.BytesIO) -> Any:
+        logged.append(caplog.text.count("pillow-heif>=1.7"))
+        return pillow_heif.open_heif(file)
+
+    logged: list[int] = []
+    monkeypatch.setitem(sys.modules, "pillow_heif", None)
+    monkeypatch.setitem(sys.modules, package, SimpleNamespace(open_heif=open_heif, libheif_version=lambda: version))
+    forget_caveats()
+
+    for _ in range(2):
+        read(item_of(HEIC))
+    assert logged == [warnings] * 2
 
 
 def test_heic_without_its_decoder_names_the_package(monkeypatch: pytest.MonkeyPatch) -> None:

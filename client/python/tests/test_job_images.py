@@ -64,7 +64,16 @@ def test_image_with_transparency_is_put_on_white(name: str) -> None:
     item = item_of(TRANSPARENT[name])
     for pixels in (item.numpy(), np.asarray(item.image())):
         assert np.allclose(pixels[0, [0, -1]], [[0] * 3, [255] * 3], atol=3)
-    assert (item.numpy(native=True)[0, [0, -1], 3] > 127).tolist() == [True, False]
+    if name != "color key":
+        assert (item.numpy(native=True)[0, [0, -1], 3] > 127).tolist() == [True, False]
+
+
+@pytest.mark.usefixtures("decoders")
+@pytest.mark.parametrize("depth", [np.uint8, np.uint16])
+def test_gray_mask_with_a_transparent_class_keeps_its_classes(depth: Any) -> None:
+    mask = np.arange(64, dtype=depth).reshape(8, 8)
+    item = item_of(saved(Image.fromarray(mask), "PNG", transparency=0))
+    assert np.array_equal(item.numpy(native=True), mask)
 
 
 @pytest.mark.usefixtures("decoders")

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import runpy
-import sys
 
 import pytest
 from agents import ROOT
@@ -24,12 +22,10 @@ def test_row_that_json_refuses_is_shown_as_a_dict(value: object, is_row: bool) -
     assert ["json.dumps(dict(row))" in text for text in cause_of(caught.value).values()] == [is_row] * 2
 
 
-@pytest.mark.parametrize(("minor", "package"), [(14, "pi-heif"), (15, "pillow-heif")])
-def test_heic_names_a_package_for_this_python(minor: int, package: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    with monkeypatch.context() as patch:
-        patch.setattr(sys, "version_info", (3, minor, 0))
-        remedies = runpy.run_path(imagefiles.__file__)["REMEDIES"]
-    assert f"pip install {package}" in remedies[imagefiles.HEIC]
+def test_heic_names_the_package_that_the_extra_installs() -> None:
+    (package,) = re.findall(r'"(\w+-heif)>=', (ROOT / "client/python/pyproject.toml").read_text())
+    assert package == "pillow-heif"
+    assert f"pip install {package}" in imagefiles.REMEDIES[imagefiles.HEIC]
 
 
 @pytest.mark.parametrize(

@@ -109,9 +109,14 @@ def _unreadable(data: memoryview, kind: str, reason: str) -> InvalidArgumentErro
     return error
 
 
+def heif_decoder() -> Any:
+    """Return None without one. Earlier releases of framedb[images] have installed pi-heif."""
+    return installed("pillow_heif") or installed("pi_heif")
+
+
 def _heic(data: memoryview) -> Any:
     """Return None without a decoder. libheif turns the picture upright, and Pillow gets no plugin."""
-    heif = installed("pillow_heif") or installed("pi_heif")
+    heif = heif_decoder()
     if heif is None:
         return None
     try:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import struct
-import sys
 from typing import NamedTuple
 
 HEIC, AVIF, RAW, THUMBNAIL = "HEIC", "AVIF", "a camera's RAW file", "a TIFF whose first page is a thumbnail"
@@ -24,9 +23,8 @@ _STARTS = (
     ("SVG", rb"(?:\xef\xbb\xbf)?\s*(?:<[?!].*)?<svg[\s>]"),
     ("TIFF", rb"II[*+]\0|MM\0[*+]"),
 )
-_HAS_PI_HEIF = sys.version_info < (3, 15)  # it has no later wheels
 REMEDIES = {
-    HEIC: "pip install pi-heif, which framedb[images] has" if _HAS_PI_HEIF else "pip install pillow-heif",
+    HEIC: "pip install pillow-heif, which framedb[images] has",
     AVIF: "pip install 'pillow>=11.3', which framedb[images] has",
     RAW: 'read it with the package rawpy, or leave it out of the job with kind="image"',
     THUMBNAIL: "read it with the package tifffile",

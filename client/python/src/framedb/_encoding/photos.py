@@ -9,7 +9,7 @@ from typing import Any
 
 from .._errors import InvalidArgumentError
 from .._optional import installed, required
-from .decode import decode
+from .decode import decode, heif_decoder
 from .headers import Header, is_whole, probe
 from .imagefiles import AVIF, HEIC, kind_of
 from .pixels import from_pillow, on_white, to_bgr, upright
@@ -21,7 +21,9 @@ _PAGES = "has several pages, and only the first is read: PIL.ImageSequence or ti
 _ANIMATED = "is animated, and only its first frame is read: PIL.ImageSequence reads all from item.open()"
 _HDR = "is HDR, and is read with wrong colors: convert item.path to SDR, as with ffmpeg's filters zscale and tonemap"
 _SCALE = "read them with item.numpy(native=True) in a job without fps, and scale them yourself"
+_UNSAFE = "is HEIC, and a crafted file can attack its decoder, libheif {}: pip install --upgrade 'pillow-heif>=1.7'"
 
+_SAFE_LIBHEIF = (1, 23, 3)
 _DIM_BELOW = 1 << 14  # sensors have up to 14 bits
 _HEAD = 64 << 10  # bytes in which a file describes its colors
 # The transfer function PQ or HLG: in a box of HEIC or AVIF, a chunk of PNG, or an ICC profile.
@@ -44,6 +46,9 @@ Warn = Callable[[str], None]
 
 def decode_photo(data: memoryview, format: str, width: int, height: int, native: bool, warn: Warn) -> Any:
     """Return the array of `JobItem.numpy`. Raises InvalidArgumentError."""
+    if format == "unknown" and kind_of(data) == HEIC:
+        _warn_of_unsafe_decoder(warn)
+
     is_plain = format in ("npy", "jpeg")
     picture = decode(data, format, width, height, True, native or not is_plain)
     if format == "npy":
@@ -60,7 +65,9 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
         if native:
             return picture
         raise InvalidArgumentError(f"its samples are {picture.dtype}, which have no fixed range", remedy=_SCALE)
-    if picture.shape[2:] != (4,) and _may_hide_alpha(data, header):
+
+    is_mask = native and format == "png" and picture.ndim == 2  # its transparent gray is one of its classes
+    if picture.shape[2:] != (4,) and not is_mask and _may_hide_alpha(data, header):
         picture = _with_hidden_alpha(picture, data, header)
 
     if not native:
@@ -70,6 +77,13 @@ def decode_photo(data: memoryview, format: str, width: int, height: int, native:
             warn(_DIM)
         picture = to_bgr(picture, maximum)
     return required("numpy").require(picture, requirements=["C", "W"])
+
+
+def _warn_of_unsafe_decoder(warn: Warn) -> None:
+    if heif := heif_decoder():
+        version = heif.libheif_version()
+        if tuple(map(int, re.findall(r"\d+", version))) < _SAFE_LIBHEIF:
+            warn(_UNSAFE.format(version))
 
 
 def _may_hide_alpha(data: memoryview, header: Header | None) -> bool:
