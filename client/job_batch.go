@@ -2,6 +2,8 @@ package client
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"sync"
 )
 
@@ -18,20 +20,54 @@ type batchSize struct {
 	size, limit int
 	good        int // full batches since the size has changed
 	hasWarned   bool
+	// wrongCounts has how many results the function has returned for another number of items.
+	wrongCounts []int
 }
 
-// failedBatch is a batch whose halves are tried. It may itself lie within a half of another.
+// failedBatch is a batch whose pieces are tried. It may itself lie within a piece of another.
 type failedBatch struct {
 	size   int
 	cause  error
-	within batchHalf
+	within batchPiece
 	open   int // the items that have not succeeded yet
 }
 
-// batchHalf is the zero value for an item whose batch has not failed.
-type batchHalf struct {
-	of       *failedBatch
-	isSecond bool
+// batchPiece is the zero value for an item whose batch has not failed.
+type batchPiece struct {
+	of     *failedBatch
+	number int
+}
+
+// pieceAt returns an item's piece. A failed piece goes singly, so a good item is in three calls at most.
+func (f *failedBatch) pieceAt(position int) batchPiece {
+	count := max(int(math.Sqrt(float64(f.size))), 2)
+	if f.within.of != nil {
+		count = f.size
+	}
+	return batchPiece{of: f, number: ((position+1)*count - 1) / f.size}
+}
+
+// wrongCountError is returned for a call with another number of results than of items.
+type wrongCountError struct{ results, items int }
+
+func (e wrongCountError) Error() string {
+	return fmt.Sprintf("the function has returned %d results for %d items: return one for each", e.results, e.items)
+}
+
+func (b *batchSize) noteWrongCount(results int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+
+	if !slices.Contains(b.wrongCounts, results) {
+		b.wrongCounts = append(b.wrongCounts, results)
+	}
+}
+
+// mayFitByChance reports whether so many items must go singly, because the function may always return that many results.
+func (b *batchSize) mayFitByChance(items int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return items > 1 && slices.Contains(b.wrongCounts, items)
 }
 
 func (b *batchSize) get() int {
@@ -45,14 +81,14 @@ func (b *batchSize) noteSuccess(call *jobCall) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	for failed := call.half.of; failed != nil; failed = failed.within.of {
+	for failed := call.piece.of; failed != nil; failed = failed.within.of {
 		failed.open -= len(call.items)
 		if failed.open == 0 {
 			b.halveLocked(failed)
 		}
 	}
 
-	if call.half.of == nil && len(call.items) >= b.size {
+	if call.piece.of == nil && len(call.items) >= b.size {
 		b.good++
 	}
 	if b.good >= goodBatches {

@@ -59,6 +59,8 @@ func (c batchCall) run(t *testing.T, items []*JobItem) (results []JobResult, err
 		err = errors.New("out of memory")
 	case "omit":
 		results = results[:len(results)-1]
+	case "return two":
+		results = make([]JobResult, 2)
 	case "clear":
 		clear(items)
 	case "reverse":

@@ -47,6 +47,10 @@ func (jc *jobConn) process(call *jobCall) {
 		jc.giveUpAll(call, err)
 		return
 	}
+	if jc.run.size.mayFitByChance(len(call.items)) {
+		jc.putBackSingly(call)
+		return
+	}
 
 	start := &jobwire.Message{Op: jobwire.OpStart}
 	for _, item := range call.items {
@@ -107,24 +111,37 @@ func (jc *jobConn) process(call *jobCall) {
 	}
 }
 
-// splitOrGiveUp follows a call that has failed. A batch is tried again in two halves.
+// putBackSingly takes the place of a call.
+func (jc *jobConn) putBackSingly(call *jobCall) {
+	defer call.cancel(nil)
+
+	for _, item := range slices.Backward(call.items) {
+		if !jc.items.putBack(queuedItem{JobItem: item, isAlone: true, piece: call.piece}) {
+			jc.giveUp(call, item, errJobRevoked)
+		}
+	}
+}
+
+// splitOrGiveUp follows a call that has failed. A batch is tried again in pieces, or singly after a wrong count.
 func (jc *jobConn) splitOrGiveUp(call *jobCall, err error) {
-	size := len(call.items)
-	var first, second batchHalf
+	var wrongCount wrongCountError
+	hasWrongCount := errors.As(err, &wrongCount)
+	if hasWrongCount {
+		jc.run.size.noteWrongCount(wrongCount.results)
+	}
 	if err == errReordered {
 		jc.run.size.endBatches()
-	} else {
-		failed := &failedBatch{size: size, cause: err, within: call.half, open: size}
-		first, second = batchHalf{of: failed}, batchHalf{of: failed, isSecond: true}
 	}
 
+	size := len(call.items)
+	failed := &failedBatch{size: size, cause: err, within: call.piece, open: size}
 	for i, item := range slices.Backward(call.items) {
-		half := first
-		if i >= size/2 {
-			half = second
+		queued := queuedItem{JobItem: item, isAlone: hasWrongCount}
+		if err != errReordered {
+			queued.piece = failed.pieceAt(i)
 		}
 
-		if size == 1 || item.excuse() != nil || !jc.items.putBack(item, half) {
+		if size == 1 || item.excuse() != nil || !jc.items.putBack(queued) {
 			jc.giveUp(call, item, err)
 		}
 	}
@@ -159,7 +176,7 @@ func (jc *jobConn) call(call *jobCall) (results []JobResult, err error) {
 		err = errReordered
 	}
 	if err == nil && len(results) != len(call.items) {
-		err = fmt.Errorf("the function has returned %d results for %d items: return one for each", len(results), len(call.items))
+		err = wrongCountError{results: len(results), items: len(call.items)}
 	}
 	return results, err
 }

@@ -22,7 +22,7 @@ type jobQueue struct {
 type queuedItem struct {
 	*JobItem
 	isAlone bool
-	half    batchHalf
+	piece   batchPiece
 }
 
 // jobCall is one call of a job's function.
@@ -31,7 +31,7 @@ type jobCall struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	items  []*JobItem
-	half   batchHalf
+	piece  batchPiece
 	// held has the IDs that are not revoked. It is guarded by jobQueue.mu.
 	held map[uint64]bool
 
@@ -88,14 +88,14 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 		size = 1
 	}
 
-	call := &jobCall{half: q.waiting[0].half, held: map[uint64]bool{}}
+	call := &jobCall{piece: q.waiting[0].piece, held: map[uint64]bool{}}
 	call.ctx, call.cancel = context.WithCancelCause(ctx)
 	q.current = call
 
 	// A quick worker's queue is long, so only its head is touched.
 	var skipped []queuedItem
 	seen := 0
-	for ; seen < len(q.waiting) && len(call.items) < size && q.waiting[seen].half == call.half; seen++ {
+	for ; seen < len(q.waiting) && len(call.items) < size && q.waiting[seen].piece == call.piece; seen++ {
 		if w := q.waiting[seen]; w.isAlone && len(call.items) > 0 {
 			skipped = append(skipped, w)
 		} else {
@@ -111,7 +111,7 @@ func (q *jobQueue) take(ctx context.Context, size int) *jobCall {
 
 // hasFullCallLocked reports whether further items would leave the next call as it is. The queue must not be empty.
 func (q *jobQueue) hasFullCallLocked(size int) bool {
-	if q.waiting[0].isAlone || q.waiting[0].half.of != nil {
+	if q.waiting[0].isAlone || q.waiting[0].piece.of != nil {
 		return true
 	}
 
@@ -162,13 +162,13 @@ func (q *jobQueue) holds(item *JobItem) bool {
 }
 
 // putBack puts an item of the current call first. It returns false if that is revoked.
-func (q *jobQueue) putBack(item *JobItem, half batchHalf) bool {
+func (q *jobQueue) putBack(item queuedItem) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	if !q.current.held[item.id] {
 		return false
 	}
-	q.waiting = slices.Insert(q.waiting, 0, queuedItem{JobItem: item, half: half})
+	q.waiting = slices.Insert(q.waiting, 0, item)
 	return true
 }

@@ -132,8 +132,9 @@ func (j *Job) Run(ctx context.Context, opts JobOptions, f func(context.Context, 
 }
 
 // RunBatches is like [Job.Run], but f gets up to size items, at most 1,024, and returns a result for each.
-// If it fails for a batch, it gets those items again in halves. If all of them succeed then, the next 20
-// batches have half the size. If f reorders the slice, its results are dropped, and batches have one item.
+// If it fails for a batch, it gets those items again in pieces, and the items of a failed piece singly.
+// If all of them succeed then, the next 20 batches have half the size.
+// If f reorders the slice, its results are dropped, and batches have one item.
 func (j *Job) RunBatches(ctx context.Context, opts JobOptions, size int, f func(context.Context, []*JobItem) ([]JobResult, error)) (JobSummary, error) {
 	return j.run(ctx, opts, size, fingerprintOf(opts.Fingerprint, f), f)
 }

@@ -65,7 +65,7 @@ def test_rows_are_read_ahead_only_while_reading_is_quick(inputs: Numbered, readi
     assert (counts[0], inputs.answers()) == (read, list(range(40)))
 
 
-def test_failed_batch_is_halved_down_to_its_bad_input(inputs: Numbered) -> None:
+def test_failed_batch_is_split_down_to_its_bad_input(inputs: Numbered) -> None:
     inputs.fill(16)
     sizes = []
 
@@ -75,7 +75,14 @@ def test_failed_batch_is_halved_down_to_its_bad_input(inputs: Numbered) -> None:
 
     with pytest.raises(framedb.JobFailedError, match=re.escape(inputs.name(5) + ": ZeroDivisionError")):
         inputs.run(function, batch=16, limit=16)
-    assert (sizes, inputs.answers()) == ([16, 8, 4, 4, 2, 1, 1, 2, 8], [n for n in range(16) if n != 5])
+    assert (sizes, inputs.answers()) == ([16, 4, 4, 1, 1, 1, 1, 4, 4], [n for n in range(16) if n != 5])
+
+
+def test_batch_that_returns_two_columns_stores_nothing(inputs: Numbered) -> None:
+    inputs.fill(10)
+    with pytest.raises(framedb.JobFailedError, match="has returned 2 results for 1"):
+        inputs.run(lambda batch: ({"n": len(batch)}, {"n": -1}), batch=8, limit=10)
+    assert inputs.answers() == []
 
 
 @only("files", "rows")

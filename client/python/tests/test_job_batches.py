@@ -29,6 +29,8 @@ def act(action: str, items: list[JobItem]) -> list[bytes]:
         items.reverse()
     if action.endswith("fail"):
         raise MemoryError
+    if action == "return two":
+        return [b"labels", b"scores"]
 
     results = [item.key.encode() for item in items]
     if action == "clear":

@@ -162,13 +162,21 @@ def known_meta(meta: Any) -> dict[str, Any] | None:
     return None
 
 
-def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
+def batch_values(returned: Any, noun: str) -> list[Any]:
     """Return the values that a function has returned for a batch. Raises InvalidArgumentError."""
-    remedy = f"with batch=, return a list or a table with one result for each {noun}, in their order"
-    values = list(_batch_values(returned, remedy))
+    return list(_batch_values(returned, _batch_remedy(noun)))
+
+
+def _batch_remedy(noun: str) -> str:
+    return f"with batch=, return a list or a table with one result for each {noun}, in their order"
+
+
+def check_batch(returned: Any, count: int, noun: str = "frame") -> list[Any]:
+    """Do as `batch_values`, and also refuse a wrong number of values."""
+    values = batch_values(returned, noun)
     if len(values) != count:
         raise InvalidArgumentError(
-            f"the function has returned {len(values)} results for {count} {noun}s", remedy=remedy
+            f"the function has returned {len(values)} results for {count} {noun}s", remedy=_batch_remedy(noun)
         )
     return values
 

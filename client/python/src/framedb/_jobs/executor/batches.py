@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from typing import Any, TypeAlias
 
@@ -14,15 +15,21 @@ _GOOD_BATCHES = 20  # after which a halved batch is doubled
 
 
 class FailedBatch:
-    """A batch whose halves are tried. It may itself be `within` a half of another."""
+    """A batch whose pieces are tried. It may itself be `within` a piece of another."""
 
-    def __init__(self, size: int, cause: str, within: Half | None) -> None:
+    def __init__(self, size: int, cause: str, within: Piece | None) -> None:
         self.size, self.cause, self.within = size, cause, within
         self.open = size  # the items that have not succeeded yet
 
 
-Half: TypeAlias = tuple[FailedBatch, bool]
-"""True stands for the second half."""
+Piece: TypeAlias = tuple[FailedBatch, int]
+"""A failed batch, and the number of one of its pieces."""
+
+
+def split(failed: FailedBatch) -> list[Piece]:
+    """Return each item's piece. A failed piece goes singly, so a good item is in three calls at most."""
+    count = failed.size if failed.within else max(math.isqrt(failed.size), 2)
+    return [(failed, ((position + 1) * count - 1) // failed.size) for position in range(failed.size)]
 
 
 class BatchSize:
@@ -33,18 +40,24 @@ class BatchSize:
         self._lock = threading.Lock()
         self._good = 0  # full batches since the size has changed
         self._has_warned = False
+        self.wrong_counts: set[int] = set()
+        """How many results the function has returned for another number of items."""
 
-    def note_success(self, count: int, half: Half | None) -> None:
-        """Follow a batch that has succeeded. It may come from a half of one that has failed."""
-        if not half:
+    def may_fit_by_chance(self, count: int) -> bool:
+        """Report whether so many items must go singly, as two must after `return labels, scores`."""
+        return count > 1 and count in self.wrong_counts
+
+    def note_success(self, count: int, piece: Piece | None) -> None:
+        """Follow a batch that has succeeded. It may come from a piece of one that has failed."""
+        if not piece:
             self._note_good(count)
 
-        while half:
-            failed = half[0]
+        while piece:
+            failed = piece[0]
             failed.open -= count
             if not failed.open:
                 self._halve(failed.size, failed.cause)
-            half = failed.within
+            piece = failed.within
 
     def _note_good(self, count: int) -> None:
         with self._lock:

@@ -7,7 +7,7 @@ import time
 from types import GeneratorType
 from typing import Any, Protocol
 
-from ..._encoding.forms import check_batch
+from ..._encoding.forms import batch_values, check_batch
 from ..inputs.parts import Part
 from ..run import Run
 from .batches import check_order
@@ -63,6 +63,7 @@ class Call(Task):
         super().__init__()
         self._run, self._feed, self._signals, self.parts = run, feed, signals, parts
         self.answers: list[Any] | None = None
+        self.has_wrong_count = False
         self.began = 0.0  # when the function got its inputs
         self.began_at = 0  # by `Health.clock`
 
@@ -113,6 +114,11 @@ class Call(Task):
             returned = resolve(run.function(given), self.is_revoked)
             if type(returned) is GeneratorType:  # each value may use the generator's variables
                 returned = list(map(feed.collect, returned))
+
+            returned = batch_values(returned, feed.noun)
+            if len(returned) != len(arguments):
+                self.has_wrong_count = True
+                run.batch.wrong_counts.add(len(returned))
             values = list(map(feed.collect, check_batch(returned, len(arguments), feed.noun)))
         finally:
             self.deadline = math.inf

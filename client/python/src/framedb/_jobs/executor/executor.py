@@ -2,7 +2,7 @@
 
 add ─► queue ─► prepared ─► batch ─► limit, slot, limiter ─► function ─► the feed's answer or failure
          ▲                                                      │
-         └──────────── refused, or halves of a batch ───────────┘
+         └──────────── refused, or pieces of a batch ───────────┘
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from collections import deque
 from ..causes import cause_of
 from ..inputs.parts import Part
 from ..run import Run
-from .batches import FailedBatch, ReorderedError
+from .batches import FailedBatch, ReorderedError, split
 from .calls import Call, Feed
 from .pool import CallTimeoutError, Pool
 from .signals import Signals
@@ -53,7 +53,7 @@ class Executor:
             return 0
 
         if not run.preparer:
-            has_batch = self.queue and (self.queue[0].is_alone or self.queue[0].half)
+            has_batch = self.queue and (self.queue[0].is_alone or self.queue[0].piece)
             if has_batch or (run.slots and not run.slots.has_free()):
                 return 0
 
@@ -161,11 +161,11 @@ class Executor:
         parts: list[Part] = []
         for part in self.queue:
             is_foreign = part.owner is not first.owner and not self._run.batches_span_objects
-            if len(parts) == size or part.is_alone or part.half != first.half or is_foreign:
+            if len(parts) == size or part.is_alone or part.piece != first.piece or is_foreign:
                 return parts
             parts.append(part)
 
-        may_grow = expects_more and len(parts) < size and not first.half and self.room()
+        may_grow = expects_more and len(parts) < size and not first.piece and self.room()
         return [] if may_grow else parts
 
     def _drop_lost(self, parts: list[Part]) -> bool:
@@ -218,6 +218,11 @@ class Executor:
             return False
         if run.trial:
             del parts[run.trial.take(len(parts)) :]
+        if run.batch.may_fit_by_chance(len(parts)):
+            for part in parts:
+                part.is_alone = True
+            self._release(call)
+            return True
         if not parts or not self._feed.admit(call):
             self._release(call)
             return False
@@ -262,7 +267,7 @@ class Executor:
         if call.answers and not call.is_abandoned:
             self._take_answers(call, call.answers)
         else:
-            self._take_error(call.parts, CallTimeoutError() if call.is_abandoned else call.error)
+            self._take_error(call, CallTimeoutError() if call.is_abandoned else call.error)
             call.error = None  # its traceback has the call, and that cycle would keep the function's tensors
         self._release(call)
 
@@ -270,20 +275,21 @@ class Executor:
         parts = call.parts
         self._next_order = parts[-1].order + 1
         if self._run.has_batches:
-            self._run.batch.note_success(len(parts), parts[0].half)
+            self._run.batch.note_success(len(parts), parts[0].piece)
 
         for part, answer in zip(parts, answers, strict=True):
             self._feed.take_answer(call, part, answer)
         for part in parts:  # only now, because an answer may be the file of another item
             part.end_attempt()
 
-    def _take_error(self, parts: list[Part], error: BaseException | None) -> None:
+    def _take_error(self, call: Call, error: BaseException | None) -> None:
+        parts = call.parts
         if error is not None:
             self._signals.raise_if_deliberate(error)
             parts[0].follows, self._next_order = False, None  # nobody knows the function's state
 
         if error is not None and len(parts) == 1:
-            parts[0].is_alone, parts[0].half = True, None
+            parts[0].is_alone, parts[0].piece = True, None
             self._feed.take_failure(parts[0], error)
             parts[0].end_attempt()
             return
@@ -292,7 +298,7 @@ class Executor:
         if isinstance(error, ReorderedError):
             self._run.batch.end_batches()
         elif error is not None and len(kept) == len(parts):  # otherwise a part that has left explains the error
-            self._split(parts, error)
+            self._split(call, error)
 
         self.queue.extendleft(reversed(kept))
         for part in parts:
@@ -300,10 +306,11 @@ class Executor:
         for part in kept:
             self._prepare_afresh(part)
 
-    def _split(self, parts: list[Part], error: BaseException) -> None:
+    def _split(self, call: Call, error: BaseException) -> None:
         _log.info("a batch has failed, so its %ss are tried in smaller ones: %r", self._feed.noun, error)
-        failed = FailedBatch(len(parts), cause_of(error)["message"], parts[0].half)
+        failed = FailedBatch(len(call.parts), cause_of(error)["message"], call.parts[0].piece)
 
-        for position, part in enumerate(parts):
-            part.half = failed, position >= len(parts) // 2
-            part.is_alone = isinstance(error, CallTimeoutError)  # each half that hangs would cost a thread
+        # A piece may have the wrong count by chance, and each one that hangs would cost a thread.
+        goes_singly = call.has_wrong_count or isinstance(error, CallTimeoutError)
+        for part, piece in zip(call.parts, split(failed), strict=True):
+            part.piece, part.is_alone = piece, goes_singly

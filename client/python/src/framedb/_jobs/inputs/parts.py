@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol
 
 from ..checkpoints.calls import Calls
-from ..executor.batches import Half
+from ..executor.batches import Piece
 from ..executor.preparation import Preparation
 from ..item import JobItem
 from ..wire import Message
@@ -44,7 +44,7 @@ class Part:
     release: Callable[[], None] | None = None
     preparation: Preparation | None = None
     is_alone: bool = False
-    half: Half | None = None
+    piece: Piece | None = None
 
     # The attempts that have failed.
     attempts: int = 0
