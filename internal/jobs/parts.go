@@ -122,7 +122,8 @@ func (d *definition) isPartialOfRecording(entry *bodies.Entry) bool {
 }
 
 // pruneParts deletes the parts that the present work does not need: those of inputs that are gone or done, and those of other
-// versions. Without force, it keeps those of linked files.
+// versions. Without force, it keeps those of linked files. The saved rows of a table that is done stay, because
+// only they say which row has which answer after a change of its columns.
 func (s selection) pruneParts(ctx context.Context, force bool, isOwn func(*bodies.Entry) bool) error {
 	d := s.definition
 	if !d.Parts {
@@ -141,7 +142,8 @@ func (s selection) pruneParts(ctx context.Context, force bool, isOwn func(*bodie
 		case !isKnown || !isOwn(entry):
 			return false
 		case owner.input != nil:
-			return d.isCurrent(owner.result, owner.input) || entry.User[metaVersion] != d.Version
+			hasRows := d.Rows && strings.HasPrefix(string(entry.Key), jobwire.SavedFolder(d.Name))
+			return (d.isCurrent(owner.result, owner.input) && !hasRows) || entry.User[metaVersion] != d.Version
 		}
 		return !d.isPartialOfRecording(entry) && (force || entry.User[metaLinked] == "")
 	})

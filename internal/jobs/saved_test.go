@@ -76,8 +76,9 @@ func testSavedOfVersions(fx *fixture) {
 
 func testRescuedResult(fx *fixture) {
 	fx.putDocs("a")
-	fx.answerRows("1", "one\ntwo\n")
-	fx.postToAsk("prune", "")
+	unsaved := fx.connect("corpus/ask", rowsOf("1"))
+	unsaved.Answer(unsaved.take().ID, "one\ntwo\n")
+	unsaved.finish(1, 0)
 	fx.wantParts()
 
 	for range 2 {

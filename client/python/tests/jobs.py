@@ -41,6 +41,11 @@ class Folder:
     def results(self) -> dict[str, Any]:
         return {key.removeprefix(f"{self.name}/"): value for key, value in self.job.results()}
 
+    def delete_saved_answers(self) -> None:
+        """Leave only the results, as `prune` did up to data format 11."""
+        for info in list(self.objects.list(f"results/{self.name}.saved/")):
+            self.objects.delete(info.key)
+
     def start(self, code: str, **options: Any) -> subprocess.Popen[str]:
         """Start a program in which `job` is this folder's job. It is killed after the test."""
         head = f"import os, signal, sys, time, framedb\njob = framedb.job({self.path!r}, {self.name!r})\n"

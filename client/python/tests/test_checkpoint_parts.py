@@ -121,7 +121,7 @@ def test_limit_counts_only_the_calls_for_parts(any_parts: Project, first: Any) -
 def test_parts_of_an_existing_job_are_saved_once(any_parts: Project, before: str) -> None:
     answers = any_parts.run(checkpoint_dir=any_parts.root.with_name("lost") if before == "lost directory" else None)
     if before == "pruned":
-        any_parts.job().prune()
+        any_parts.folder.delete_saved_answers()
 
     assert any_parts.run() == any_parts.run() == answers
     assert len(list(any_parts.root.rglob("*" + segments.ANSWERS))) == 1
@@ -133,7 +133,7 @@ def test_imported_row_depends_on_its_key_unless_it_denies_that(project: Project,
     project.tables(a="xy")
     project.run(checkpoint_dir=None)
     if is_pruned:
-        project.job().prune()
+        project.folder.delete_saved_answers()
     project.run()
 
     project.tables(b="xy")

@@ -54,7 +54,7 @@ def table(db: framedb.FrameDB, folder: Folder) -> Table:
     return Table(db, folder)
 
 
-# A pruned job has only its results, as one of data format 9 does.
+# A job that data format 11 has pruned has only its results, as one of data format 9 does.
 pruned = pytest.mark.parametrize("is_pruned", [False, True])
 
 
@@ -63,7 +63,7 @@ def test_table_that_is_cut_and_put_back_repeats_no_call(table: Table, is_pruned:
     table.put("abca")
     table.run()
     if is_pruned:
-        table.job().prune()
+        table.folder.delete_saved_answers()
 
     for texts in "a", "abca", "ab", "abca":
         table.put(texts)
@@ -76,7 +76,7 @@ def test_partial_result_is_no_third_copy(table: Table, is_pruned: bool) -> None:
     table.put("abc")
     table.run()
     if is_pruned:
-        table.job().prune()
+        table.folder.delete_saved_answers()
 
     table.put("axy")
     table.job().run(table.ask, limit=1)
@@ -105,7 +105,7 @@ def test_version_that_returns_repeats_no_row(table: Table, is_pruned: bool) -> N
     table.put("ab")
     table.run()
     if is_pruned:
-        table.job().prune()
+        table.folder.delete_saved_answers()
     assert table.run(version=2) == [3, 4]
 
     for version, calls in (1, [1, 2]), (2, [3, 4]), (1, [1, 2]):
@@ -147,13 +147,25 @@ def test_fields_alone_reach_the_function_and_count(table: Table, is_pruned: bool
     assert [dict(row) for row in table.job(fields="text").sample(1)] == [{"text": "a"}]
     assert (table.run(fields=["text"]), table.calls) == ([1, 2, 3], [["text"]] * 3)
     if is_pruned:
-        table.job().prune()
+        table.folder.delete_saved_answers()
 
     table.put("aaXb", other="4567")
     assert table.run(fields=["text"]) == [1, 2, 4, 3]
 
     table.put("b", other="7")
     assert table.run(fields=["text", "other"]) == [5]
+
+
+def test_prune_keeps_the_rows_whose_other_columns_have_changed(table: Table) -> None:
+    table.put("abc", id="123")
+    table.run()
+    table.put("abc", id="456")
+    table.run(fields=["text"])
+
+    table.job(fields=["text"]).prune()
+    assert table.job(fields=["text"]).table(inputs=True)["call"].to_pylist() == [1, 2, 3]
+    table.put("abcd", id="4567")
+    assert table.run(fields=["text"]) == [1, 2, 3, 4]
 
 
 def test_fields_give_wholly_equal_rows_their_answers_first(table: Table) -> None:
@@ -176,7 +188,7 @@ def test_fields_that_are_added_after_the_warning_repeat_no_call(
     table.put("aab", id="123")
     assert (table.run(), caplog.text) == ([1, 2, 3], "")
     if is_pruned:
-        table.job().prune()
+        table.folder.delete_saved_answers()
 
     table.put("baa", id="321", new="xyz")
     with pytest.raises(KeyboardInterrupt):

@@ -454,7 +454,7 @@ def test_redo_of_rows_repeats_only_those(table: Table, fields: str | None, is_pr
     table.put("abaca", id="12131")
     table.run(fields=fields)
     if is_pruned:
-        job.prune()
+        table.folder.delete_saved_answers()
 
     for unknown in (key, 5), (key[:-1], 0), key[:-1]:
         with pytest.raises(framedb.NotFoundError, match="nothing was changed"):
