@@ -254,12 +254,8 @@ def test_row_depends_on_the_bytes_of_a_linked_source(
     write("a.jsonl", "1")
     changed = (tmp_path / "a.jsonl").stat().st_ctime_ns
     db.create_link(folder.path, tmp_path.resolve())
-
-    # The first step's result is the same for both files. With checkpoints, it has a large file's checksum however
-    # quick its call is. A step that names the folder of those results does not inherit the directory.
-    checkpoints = tmp_path.with_suffix(".checkpoints") if padding else None
-    first = db.job(folder.path, f"{folder.name}-first", checkpoint_dir=checkpoints)
-    step = db.job(f"jobs/results/{folder.name}-first/", f"{folder.name}-next", rows=True)
+    first = db.job(folder.path, f"{folder.name}-first")  # its result is the same for both files
+    step = db.job(first, f"{folder.name}-next", rows=True)
 
     job.run(function, limit=1)
     job.run(function)
@@ -274,6 +270,33 @@ def test_row_depends_on_the_bytes_of_a_linked_source(
     first.run(lambda _: {"n": 0})
     step.run(function)
     assert answers(step) == ["2"]
+    agent.run("bucket", "unlink", folder.path)
+
+
+@pytest.mark.parametrize("limit", [1, None])
+def test_later_step_hashes_a_source_that_has_no_checksum(
+    agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path, limit: int | None
+) -> None:
+    def write(letter: str) -> int:
+        file.write_text(letter)
+        os.truncate(file, 200 << 20)  # reading it takes far longer than the first step's call
+        os.utime(file, (1e9, 1e9))
+        return file.stat().st_ctime_ns
+
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        return {"answer": row.source.open().read(1).decode()}
+
+    file = tmp_path / "a"
+    changed = write("1")
+    db.create_link(folder.path, tmp_path.resolve())
+    step = db.job(folder.job, f"{folder.name}-next", rows=True)
+    folder.job.run(lambda _: ({"n": n} for n in range(2)))
+    step.run(function, limit=limit)
+
+    eventually(lambda: write("2") != changed, "the ctime stays the same")
+    folder.job.run(lambda _: ({"n": n} for n in range(2)))
+    step.run(function)
+    assert answers(step) == ["2", "2"]
     agent.run("bucket", "unlink", folder.path)
 
 

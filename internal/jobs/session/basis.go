@@ -211,6 +211,11 @@ func (se *session) contentOfSource(source *schedule.Task, took time.Duration) (o
 		return source.Content, nil
 	}
 
+	// A worker on rows has just hashed the source itself, so the result records it however quick the calls were.
+	if se.hello.Rows {
+		took = max(took, time.Duration(source.Size/checksumRate+1)*time.Second)
+	}
+
 	content, after, err := se.readChecksum(source, took)
 	if after.Changed != source.Changed { // nobody knows which bytes the call has got
 		return objects.Sum{}, err

@@ -16,7 +16,7 @@ from .groups import Group
 from .hashtable import HashTable
 from .part_answers import Answers, Saver
 from .saved_lines import digest_in
-from .source_identity import hash_file, identify_source
+from .source_identity import alias_of_source, identify_source
 from .spare_answers import SpareAnswers
 
 
@@ -63,7 +63,8 @@ class DryRun:
         with contextlib.ExitStack() as stack, contextlib.suppress(InvalidArgumentError):  # no run gets further
             stack.callback(item._release)
             stack.callback(answers.close)
-            answers.add_checkpoints(lines, None if "source" in fields else lambda: hash_file(item))
+            answers.know_source_as(alias_of_source(item, fields, True))
+            answers.add_checkpoints(lines)
             answers.load(item, {}, "")
 
             for index, part in enumerate(stack.enter_context(contextlib.closing(self._kind.read(item)))):

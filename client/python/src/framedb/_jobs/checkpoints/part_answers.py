@@ -139,18 +139,19 @@ class Answers:
         self.whole_video: list[bytes] | None = None
         """The result, if the directory has it in one piece."""
 
-    def add_checkpoints(self, lines: Iterable[Line], other_source: Callable[[], str] | None) -> None:
-        """Take the first line of each hash, before `load`. Some may know the source by `other_source`'s checksum."""
+    def know_source_as(self, alias: Callable[[], str] | None) -> None:
+        """Also find the lines that know the source by this checksum."""
+        self._earlier.alias = Earlier(self._lines, functools.cache(alias)) if alias else None
+
+    def add_checkpoints(self, lines: Iterable[Line]) -> None:
+        """Take the first line of each hash, before `load`."""
         for line in lines:
             if not line.head or not self._earlier.get(digest_in(line.head, "hash")):
                 self._keep_line(line.text, line.head, b"")
 
-        if other_source:
-            self._earlier.alias = Earlier(self._lines, functools.cache(other_source))
-
-    def restore(self, directory: ObjectCheckpoints, other_source: Callable[[], str] | None) -> None:
+    def restore(self, directory: ObjectCheckpoints) -> None:
         """Do as `add_checkpoints`, and let the directory decide about all other answers."""
-        self.add_checkpoints(directory.lines(), other_source)
+        self.add_checkpoints(directory.lines())
         self._directory, self._restored_below = directory, self._lines.size()
         self._may_have_spares = not directory.has_frames
 
@@ -166,6 +167,8 @@ class Answers:
         objects = Objects(item._client, item.bucket)
         self._key, self._saver.is_kept = item.key, where.get("kept", False)
         self._earlier.identify_input = item._identify_input
+        if self._earlier.alias:
+            self._earlier.alias.identify_input = item._identify_input
 
         for load in self._load_saved, self._load_previous:
             try:

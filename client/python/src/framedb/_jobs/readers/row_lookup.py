@@ -15,7 +15,7 @@ from ..checkpoints.disk_table import disk_table
 from ..checkpoints.groups import Label
 from ..checkpoints.part_answers import Answers, Saver
 from ..checkpoints.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
-from ..checkpoints.source_identity import identify_source
+from ..checkpoints.source_identity import alias_of_source, identify_source
 from ..inputs.parts import Part, PartKind
 from ..inputs.row_parts import RowParts
 from ..places import split_place
@@ -44,10 +44,10 @@ class _Lookup(Answers):
         super().__init__(
             kind, functools.partial(identify_source, listed.item, listed.fields), Saver(lambda lines: None)
         )
+        self.know_source_as(alias_of_source(listed.item, listed.fields))
         self.load(listed.item, where, listed.fields["version"])
 
-        # A later step may have known its source only by the stamp that the result records. Saved
-        # lines are not looked up by that, because they may be for other bytes with the same stamp.
+        # A later step may have known its source only by the stamp that the result records.
         self._by_stamp = Earlier(self._lines, lambda: listed.result.get("user", {}).get("job-source", ""))
         self._by_stamp.identify_input = self._earlier.identify_input
 
@@ -71,7 +71,9 @@ class _Lookup(Answers):
     def _has_hash(self, part: Part, occurrence: int, reads: str, digest: bytes) -> bool:
         if digest == self._earlier.identity(part.digest, occurrence, part.place, reads):
             return True
-        return "s" in reads and digest == self._by_stamp.identity(part.digest, occurrence, part.place, reads)
+
+        others = filter(None, (self._by_stamp, self._earlier.alias)) if "s" in reads else ()
+        return any(digest == other.identity(part.digest, occurrence, part.place, reads) for other in others)
 
 
 def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:

@@ -12,7 +12,7 @@ from ..._video.losses import DamagedVideoError
 from ..causes import cause_of
 from ..checkpoints.part_answers import Answers, Saver
 from ..checkpoints.part_checkpoints import ObjectCheckpoints, PartCheckpoints
-from ..checkpoints.source_identity import hash_file, identify_source
+from ..checkpoints.source_identity import alias_of_source, identify_source
 from ..executor.signals import Signals
 from ..inputs.parts import Part, PartKind
 from ..inputs.read_ahead import ReadAhead
@@ -45,6 +45,7 @@ class PartWorker:
         self._directory: ObjectCheckpoints | None = None
         self.saver = Saver(self._send_saved)
         self.answers = Answers(kind, self._identify_source, self.saver)
+        self.answers.know_source_as(alias_of_source(self.item, lease.fields, run.checkpoints is not None))
         self.counter = PartCounter(connection, lease, self.answers)
         self.failures = Failures(kind.noun)
         self.marks = CrashMarks(connection, lease, self.answers) if lease.is_alone and kind.resumes else None
@@ -78,7 +79,7 @@ class PartWorker:
         fields = self._lease.fields
         self._directory = checkpoints.open(fields, self._kind.calls)
         if self._directory:
-            self.answers.restore(self._directory, None if "source" in fields else self._hash_file)
+            self.answers.restore(self._directory)
 
     def rewind(self) -> None:
         """Begin a pass. The parts of the previous one must have left the executor."""
@@ -166,9 +167,6 @@ class PartWorker:
 
     def _identify_source(self) -> str:
         return identify_source(self.item, self._lease.fields, has_checkpoints=self._directory is not None)
-
-    def _hash_file(self) -> str:
-        return hash_file(self.item)
 
     def is_lost(self) -> bool:
         return (
