@@ -49,9 +49,9 @@ def test_export_names_the_option_for_its_apostrophes(
     folder: Folder, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     folder.fill(2)
-    folder.job.run(lambda item: "-3.5")
+    folder.job.run(lambda item: "-3+5")
 
-    for options, want in (({}, "'-3.5"), ({"escape_formulas": False}, "-3.5")):
+    for options, want in (({}, "'-3+5"), ({"escape_formulas": False}, "-3+5")):
         folder.job.export(tmp_path / "out.csv", **options)
         assert [row["value"] for row in read(tmp_path / "out.csv")] == [want] * 2
         assert caplog.text.count("escape_formulas=False") == 1

@@ -29,7 +29,8 @@ const byteOrderMark = "\uFEFF"
 var (
 	earlierJobs = regexp.MustCompile(`^(?:results/[^/]+/)+`)
 	// A spreadsheet computes a text that begins so. Some skip spaces and NULs first, and some take the wide forms too.
-	formula = regexp.MustCompile(`^(?:[\t\r\n]|[ \x00]*[=+\-@＝＋－＠])`)
+	formula     = regexp.MustCompile(`^(?:[\t\r\n]|[ \x00]*[=+\-@＝＋－＠])`)
+	plainNumber = regexp.MustCompile(`^[-+](?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)?$`)
 )
 
 // Result is a result of a job.
@@ -193,7 +194,7 @@ func (t *Table) cellOf(value json.RawMessage) string {
 func (t *Table) Escaped() int { return t.escaped }
 
 func (t *Table) textCell(text string) string {
-	if !t.KeepFormulas && formula.MatchString(text) {
+	if !t.KeepFormulas && formula.MatchString(text) && !plainNumber.MatchString(text) {
 		t.escaped++
 		text = "'" + text
 	}

@@ -114,7 +114,7 @@ func FuzzCSV(f *testing.F) {
 		}
 		for _, cells := range rows {
 			for _, cell := range cells {
-				if strings.IndexAny(cell, "=+-@") == 0 && !json.Valid([]byte(cell)) {
+				if strings.IndexAny(cell, "=+-@") == 0 && !plainNumber.MatchString(cell) {
 					t.Errorf("got the formula %q", cell)
 				}
 			}

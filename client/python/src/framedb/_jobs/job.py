@@ -624,7 +624,7 @@ class Job:
         """
         from .readers.table import join, table_of
 
-        if inputs:
+        if _wants_inputs(inputs):
             return table_of(self._input_rows(Reading(missing_inputs=missing_inputs), columns))
 
         results = self._read_results(Reading(partial, missing_inputs))
@@ -673,7 +673,7 @@ class Job:
         )
 
         reading = Reading(partial, missing_inputs)
-        if inputs:
+        if _wants_inputs(inputs):
             return export.write_inputs(path, self._input_rows(reading, columns, flatten), reading, escape_formulas)
         return export.write(path, columns, reading, flatten, escape_formulas)
 
@@ -805,7 +805,9 @@ class Job:
         warn_of_earlier_steps(self.name, counts, self._status_command_for_any())
         if missing := counts["left"] + counts["failed"]:
             note = "the table of job %s lacks objects that are left or have failed (%d): see %s"
-            if self._has_parts:
+            if reading.inputs == "all":
+                note = "the table of job %s has rows without an answer, in unfinished or failed objects (%d): see %s"
+            elif self._has_parts:
                 note += "; it has their good parts" if reading.partial else "; partial=True adds their good parts"
             _log.warning(note, self.name, missing, self._status_command())
 
@@ -870,6 +872,12 @@ def _check_folder(folder: Any) -> None:
     if (scheme := folder.partition("/")[0]).endswith(":"):  # the rest may have a secret key
         remedy = "give s3://BUCKET/PREFIX/, and set AWS_ENDPOINT_URL for any S3-compatible server but Amazon's"
         raise invalid("folder", f"{scheme + '//...'!r:.100} is a URL: {remedy}")
+
+
+def _wants_inputs(given: object) -> bool:
+    if given and isinstance(given, Iterable):
+        _log.warning("inputs=%.100r counts as True, and gives all columns: choose some with columns=", given)
+    return bool(given)
 
 
 def _patterns(field: str, given: Any) -> tuple[str, ...]:

@@ -63,15 +63,15 @@ def _estimate_arrow(item: JobItem, head: bytes) -> int:
         return int(len(reader.read_next_batch()) * item.size / file.tell())
 
 
-def declared_types(item: JobItem) -> dict[str, Any]:
-    """Return the type of each column of Parquet or Arrow, and nothing for any other table."""
-    head, schema = _head_of(item), list[Any]()
+def declared_schema(item: JobItem) -> Any:
+    """Return the schema of Parquet or Arrow, and None for any other table."""
+    head = _head_of(item)
     if head.startswith(_PARQUET):
-        schema = required("pyarrow.parquet").read_schema(item.unguarded_path)
-    elif head.startswith((ARROW_FILE, ARROW_STREAM)):
+        return required("pyarrow.parquet").read_schema(item.unguarded_path)
+    if head.startswith((ARROW_FILE, ARROW_STREAM)):
         with _arrow_reader(item, head) as (_, reader):
-            schema = reader.schema
-    return {field.name: field.type for field in schema}
+            return reader.schema
+    return None
 
 
 @contextlib.contextmanager

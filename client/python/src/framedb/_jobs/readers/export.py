@@ -29,6 +29,7 @@ _BATCH = 256 << 10  # characters of CSV that are in memory together
 
 # A spreadsheet computes a text that begins so. Some skip spaces first, and some take the wide forms too.
 _FORMULA = re.compile("[\t\r\n]|[ \0]*[-=+@\uff1d\uff0b\uff0d\uff20]")
+_PLAIN_NUMBER = re.compile(r"[-+](?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)?")
 # Spreadsheets may also begin another cell at a semicolon or a tab.
 _NEEDS_QUOTES = re.compile('[",;\t\r\n]')
 
@@ -159,7 +160,7 @@ class _Cells:
     def of(self, value: Any) -> str:
         kind = type(value)
         if kind is str:
-            if self._escape_formulas and _FORMULA.match(value):
+            if self._escape_formulas and _FORMULA.match(value) and not _PLAIN_NUMBER.fullmatch(value):
                 self.escaped += 1
                 value = "'" + value
             return _quoted(value)

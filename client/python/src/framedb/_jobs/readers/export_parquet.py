@@ -19,7 +19,8 @@ def write_parquet(rows: ResultRows, spool: IO[bytes], out: IO[bytes]) -> int:
     builder.collect(explode=True)
 
     types = builder.types()
-    schema = required("pyarrow").schema([(name, builder.stored_type(name, kind)) for name, kind in types.items()])
+    fields = [(name, builder.stored_type(name, kind)) for name, kind in types.items()]
+    schema = required("pyarrow").schema(fields, rows.metadata(types))
     tables = (builder.join([piece], types).cast(schema) for piece in builder.spooled())
 
     # The numbers of vectors never repeat, so their dictionary would only cost memory and time.

@@ -13,11 +13,12 @@ from ..._encoding.lines import Record
 from ..._errors import Error
 from ..._optional import required
 from ..inputs.row_parts import RowParts
-from ..inputs.table_shape import declared_types
+from ..inputs.table_shape import declared_schema
 from ..places import split_place
 from ..rows import Rows
 from .export import json_text
 from .flatten import FlatRows
+from .input_schema import InputSchema
 from .result_rows import Origin, ResultRows, Row
 from .results import ListedInput
 from .row_lookup import Outcome, outcomes
@@ -70,7 +71,7 @@ class InputRows(ResultRows):
         self._answer_fields: Row = {}
         self._own_fields: Row = {}
 
-        self._declared: dict[str, Any] | None = None  # the types on which all inputs agree
+        self._schema = InputSchema()
         self._mixed: set[str] = set()  # the inputs' columns that have both texts and other values
 
     def read(self, explode: bool = False, text_times: bool = False) -> Iterator[tuple[Origin, Any, int]]:
@@ -126,7 +127,7 @@ class InputRows(ResultRows):
         try:
             for outcome in outcomes(listed, self._kind):
                 if outcome.part.index == 0:
-                    self._note_types(declared_types(item))
+                    self._schema.add(declared_schema(item))
                 yield from skipped.before(outcome.part.place)
                 yield from self._of_outcome(origin, outcome)
             yield from skipped.before(skipped.end)
@@ -146,18 +147,17 @@ class InputRows(ResultRows):
             own = {"row": number, "part": part, "error": outcome.cause["message"] if outcome.cause else None}
             yield fields, {}, origin | {name: value for name, value in own.items() if value is not None}
 
-    def _note_types(self, types: dict[str, Any]) -> None:
-        known = types if self._declared is None else self._declared
-        self._declared = {name: kind for name, kind in known.items() if types.get(name) == kind}
+    def metadata(self, columns: Collection[str]) -> dict[bytes, bytes] | None:
+        return self._schema.metadata(columns) or None
 
     def typed_column(self, name: str, cells: list[Any]) -> Any:
         pa = required("pyarrow")
         if name in self._mixed:  # as with "N/A" among a workbook's numbers
             return pa.array([cell if cell is None else _text_of(cell) for cell in cells], pa.string())
 
-        if self._declared and name in self._declared:
+        if name in self._schema.types:
             with contextlib.suppress(pa.ArrowException):  # pyarrow cannot build each type from Python's values
-                return pa.array(cells, self._declared[name])
+                return pa.array(cells, self._schema.types[name])
         return None
 
 

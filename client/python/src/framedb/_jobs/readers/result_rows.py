@@ -94,6 +94,10 @@ class ResultRows:
         """Return an array of pyarrow if the column's type does not follow from its cells, and otherwise None."""
         return None
 
+    def metadata(self, columns: Collection[str]) -> dict[bytes, bytes] | None:
+        """Return the metadata for a schema with these columns."""
+        return None
+
     def check_columns(self, found: Collection[str]) -> None:
         """Refuse a chosen column that is not among those of the rows. Without any field, all of them are empty."""
         unknown = [name for name in self.columns or () if name not in found]

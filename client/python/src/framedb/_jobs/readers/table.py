@@ -26,7 +26,8 @@ def join(results: Iterable[Result], job_bucket: str, columns: Sequence[str] | No
 def table_of(rows: ResultRows) -> Any:
     builder = TableBuilder(rows)
     builder.collect(explode=False)
-    return builder.join(builder.pieces, builder.types())
+    types = builder.types()
+    return builder.join(builder.pieces, types).replace_schema_metadata(rows.metadata(types))
 
 
 class TableBuilder:
