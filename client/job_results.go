@@ -22,7 +22,7 @@ type JobResultsOptions struct {
 	MissingInputs bool
 	// OnEnd, if not nil, gets Left, MissingInputs and ScanError after the last result. If the connection broke, they count from
 	// there. Without it, a failed scan and results whose files are gone cause a warning in the client's
-	// Logger, or else in slog's default logger.
+	// Logger, or else in slog's default logger. Results of several functions cause a warning there in any case.
 	OnEnd func(wire.JobProgress)
 }
 
@@ -86,6 +86,7 @@ func (j *Job) readResults(ctx context.Context, opts JobResultsOptions, after str
 		case err != nil:
 			return errResultsCut
 		case m.Op == jobwire.OpEnd:
+			j.warnOfMixture(m.Mixture)
 			j.endResults(opts, m.Progress)
 			return nil
 		case m.Op == jobwire.OpError && m.Error != nil:
@@ -160,6 +161,20 @@ func (j *Job) openResults(ctx context.Context, opts JobResultsOptions, after str
 	return res.Body, nil
 }
 
+func (j *Job) readerLog() *slog.Logger {
+	if j.client.log.Handler() == slog.DiscardHandler {
+		return slog.Default()
+	}
+	return j.client.log
+}
+
+func (j *Job) warnOfMixture(mixture *jobwire.Mixture) {
+	if mixture != nil {
+		j.readerLog().Warn("the results come from several functions: to compute all with one, give a new version or redo all",
+			"job", j.name, "differences", mixture.Differences)
+	}
+}
+
 func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
 	if progress == nil { // an older agent
 		return
@@ -169,11 +184,7 @@ func (j *Job) endResults(opts JobResultsOptions, progress *wire.JobProgress) {
 		return
 	}
 
-	log := j.client.log
-	if log.Handler() == slog.DiscardHandler {
-		log = slog.Default()
-	}
-
+	log := j.readerLog()
 	if progress.ScanError != "" {
 		log.Warn("the scan has failed, so the results are for the files as last seen", "job", j.name, "reason", progress.ScanError)
 	}

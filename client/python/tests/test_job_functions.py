@@ -15,7 +15,7 @@ import framedb
 from framedb._jobs.checkpoints.fingerprint import fingerprint
 from framedb._jobs.checkpoints.function import describe_function
 
-HEAD = "import argparse, contextlib, dataclasses, functools, re, typing\n"
+HEAD = "import argparse, contextlib, dataclasses, enum, functools, pathlib, re, typing\n"
 WRAPS = "def d(g):\n @functools.wraps(g)\n def w(*a, **k): return g(*a, **k)\n return w\n"
 
 
@@ -45,6 +45,12 @@ def differences(before: Any, after: Any) -> list[str]:
         ("class C(typing.NamedTuple):\n p: int\nc = C($)\ndef f(x): return c.p", "c.p"),
         ("@dataclasses.dataclass\nclass C:\n p: int\nc = C($)\ndef f(x): return str(c)", "c"),
         ("class Schema:\n field$: int\ndef f(x): return Schema", "Schema"),
+        ("C = {'model': '$', 'out': pathlib.Path()}\ndef f(x): return C", "the values in C"),
+        ("C = {'model': 'a', 'out': pathlib.Path('$')}\ndef f(x): return C", ""),
+        ("C = argparse.Namespace(model=$, log=object())\ndef f(x): return str(C)", "the values in C"),
+        ("class S:\n a: typing.Literal['$']\ndef f(x): return S", "class S"),
+        ("class B:\n a$: int\nclass S(B): pass\ndef f(x): return S", "class B"),
+        ("class S:\n a$: int\nC = {'format': S}\ndef f(x): return C", "class S"),
         ("P = $\nf = eval('lambda x: P')", "P"),
         ("P = $\ndef f(x):\n P = 0\n return P", ""),
         ("n = $\ndef count():\n global n\n n += 1\ndef f(x): return count(), n", ""),
@@ -57,7 +63,7 @@ def differences(before: Any, after: Any) -> list[str]:
         ("H = {'Authorization': '$', 'a': 1}\ndef f(x): return H", ""),
         (WRAPS + "f = functools.partial(d(lambda password, x: password), '$')", ""),
         ("class C:\n @property\n def p(s): raise SystemExit\nc = C()\ndef f(x): return c.p, __file__", ""),
-        ("L = [$]\nL.append(L)\nO = [$, object()]\nB = [$] * 200_000\ndef f(x): return L, O, B", ""),
+        ("L = [$]\nL.append(L)\nO = object()\nB = [$] * 200_000\ndef f(x): return L, O, B", ""),
     ],
 )
 def test_function_differs_in_what_it_reads(tmp_path: Path, source: str, name: str) -> None:
@@ -68,6 +74,33 @@ def test_function_differs_in_what_it_reads(tmp_path: Path, source: str, name: st
 
     assert differences(*found) == ([name] if name else [])
     assert (found[0]["fingerprint"] != found[1]["fingerprint"]) == bool(name)
+
+
+SCHEMA = """
+import enum, typing, pydantic
+Tone = typing.Literal["calm"]
+class Color(str, enum.Enum):
+    RED = "red"
+class Thing(pydantic.BaseModel):
+    color: typing.Optional[Color] = pydantic.Field(description="main")
+    parts: list["Thing"]
+class Scene(pydantic.BaseModel):
+    things: list[Thing] | None
+    tone: Tone
+def f(x): return Scene
+"""
+
+
+@pytest.mark.parametrize("head", ["", "from __future__ import annotations"])
+@pytest.mark.parametrize(("word", "name"), [("red", "class Color"), ("main", "class Thing"), ("calm", "class Scene")])
+def test_function_differs_in_a_nested_schema(tmp_path: Path, head: str, word: str, name: str) -> None:
+    found: list[Any] = []
+    for value in word, "edited":
+        (file := tmp_path / f"{value}.py").write_text(head + SCHEMA.replace(word, value) + "found = describe(f)")
+        found.append(runpy.run_path(str(file), {"describe": describe_function}, "program")["found"])
+
+    assert differences(*found) == [name]
+    assert found[0]["fingerprint"] != found[1]["fingerprint"]
 
 
 def test_function_includes_prepare_and_fields() -> None:
@@ -102,7 +135,7 @@ def test_function_that_is_edited_after_a_trial_warns(
     job.run(functools.partial(function, "new"))
     assert all(words in logged[1] for words in ("differs in prompt", "kept (1)", "version=", "redo"))
 
-    for read in job.table, functools.partial(job.export, tmp_path / "a.csv"):
+    for read in job.table, lambda: list(job.results()), functools.partial(job.export, tmp_path / "a.csv"):
         caplog.clear()
         read()
         assert "several functions, which differ in prompt" in caplog.text

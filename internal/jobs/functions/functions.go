@@ -73,7 +73,7 @@ func Compare(a, b Function) (names []string, differ bool) {
 		return nil, HasChanged(a.Code, b.Code)
 	}
 	if len(a.Parts) == 0 || len(b.Parts) == 0 {
-		return nil, a.Fingerprint != b.Fingerprint
+		return nil, a.Fingerprint != b.Fingerprint && !a.extends(b) && !b.extends(a)
 	}
 
 	for name, hash := range a.Parts {
@@ -83,6 +83,11 @@ func Compare(a, b Function) (names []string, differ bool) {
 	}
 	slices.Sort(names)
 	return names, len(names) > 0
+}
+
+// extends reports whether f has the other's fingerprint, and after it a hash of facts that an older client has not known.
+func (f Function) extends(other Function) bool {
+	return strings.HasPrefix(f.Fingerprint, other.Fingerprint+"_")
 }
 
 // Union returns the sorted names of two lists, each once.

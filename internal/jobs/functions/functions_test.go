@@ -25,6 +25,17 @@ func TestCompareLeavesOutPartsThatOneLacks(t *testing.T) {
 	}
 }
 
+func TestCompareTakesAnExtendedFingerprintForTheSame(t *testing.T) {
+	extended := withParts("m:a_1", nil)
+	for fingerprint, want := range map[string]bool{"m:a": false, "m:a_2": true, "m:b": true} {
+		_, forward := Compare(extended, withParts(fingerprint, nil))
+		_, backward := Compare(withParts(fingerprint, nil), extended)
+		if forward != want || backward != want {
+			t.Errorf("%s: got the differences %v and %v, want %v", fingerprint, forward, backward, want)
+		}
+	}
+}
+
 func TestHistoryForgetsPartsBeforeFunctions(t *testing.T) {
 	var h History
 	parts := map[string]string{strings.Repeat("n", maxHistoryBytes/3): "1"}

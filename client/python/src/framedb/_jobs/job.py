@@ -791,14 +791,14 @@ class Job:
         if reason := counts.get("scan_error"):
             note = "job %s: the scan has failed, so the results are for the files as last seen: %s"
             _log.warning(note, self.name, printable(reason))
-        if (gone := counts.get("missing_inputs")) and not reading.missing_inputs and reading.names_gone:
+        if (gone := counts.get("missing_inputs")) and not reading.missing_inputs and reading.is_for_user:
             reading.is_incomplete = True
             note = "job %s: results whose files are gone are left out (%d): missing_inputs=True includes them"
             _log.warning(note, self.name, gone)
+        if "mixture" in counts and reading.is_for_user:
+            warn_of_mixture(self.name, counts["mixture"])
         if not reading.warns:
             return
-        if "mixture" in counts:
-            warn_of_mixture(self.name, counts["mixture"])
 
         counts = counts if "left" in counts else self._request("GET", "")
         reading.is_incomplete |= any(map(counts.get, ("left", "failed", "earlier_left", "earlier_failed")))

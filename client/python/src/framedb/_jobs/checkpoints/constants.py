@@ -6,7 +6,7 @@ import dataclasses
 import enum
 import re
 import string
-from collections.abc import Container
+from collections.abc import Callable, Container
 from types import SimpleNamespace
 from typing import Any
 
@@ -36,10 +36,13 @@ def is_record(value: Any) -> bool:
 
 
 class Constant:
-    """Finds the form of one value. `changed` has the `id` of each container that the function changes."""
+    """Finds the form of one value. `changed` has the `id` of each container that the function changes.
 
-    def __init__(self, changed: Container[int]) -> None:
-        self._changed = changed
+    `placeholder` gives the form of an element that is not plain. Without it, the whole value is not plain.
+    """
+
+    def __init__(self, changed: Container[int], placeholder: Callable[[Any], Any] | None = None) -> None:
+        self._changed, self._placeholder = changed, placeholder
         self._left = _MAX_ELEMENTS
 
     def form(self, value: Any) -> Any:
@@ -75,4 +78,6 @@ class Constant:
             return sorted(ascii(self.form(pair)) for pair in public)
         if is_record(value) and hasattr(value, "__dict__"):
             return self.form(vars(value))
+        if self._placeholder:
+            return self._placeholder(value)
         raise NotPlainError

@@ -16,13 +16,14 @@ from types import FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any
 
 from ..wire import Message
-from .constants import Constant, is_record, is_secret
+from .constants import Constant, NotPlainError, is_record, is_secret
 from .fingerprint import Sources, body_of, short_hash
 from .mentions import Mention, instructions, mentions_in_bytecode, mentions_in_source
+from .schemas import Schemas
 
 _METHOD = "python2"
 _CODE = "its code"
-_MAX_PARTS, _MAX_NAME = 60, 50  # within the agent's limits
+_MAX_PARTS, _MAX_ALL_PARTS, _MAX_NAME = 60, 63, 50  # within the agent's limits
 _MAX_FUNCTIONS = 200
 _MISSING = object()
 
@@ -42,13 +43,23 @@ def describe_function(function: Any, prepare: Any = None, fields: Sequence[str] 
     if fields is not None:
         forms["fields="] = sorted(fields)
 
-    hashes = [(name, short_hash(form)[:8]) for name, form in forms.items()]
-    parts = dict(hashes[:_MAX_PARTS])
-    if others := hashes[_MAX_PARTS:]:
-        parts["other values"] = short_hash(others)[:8]
-
     method = _METHOD if survey.has_sources else f"{_METHOD}-{sys.implementation.cache_tag}"
-    return {"fingerprint": f"{method}:{short_hash(sorted(hashes))}", "parts": parts}
+    digest, parts = _hash_forms(forms, _MAX_PARTS, "other values")
+
+    # Stored jobs have the hashes above, so further facts get parts of their own, and extend the fingerprint.
+    if further := survey.further_forms():
+        extension, more = _hash_forms(further, _MAX_ALL_PARTS - len(parts), "other classes")
+        digest, parts = f"{digest}_{extension[:8]}", more | parts
+    return {"fingerprint": f"{method}:{digest}", "parts": parts}
+
+
+def _hash_forms(forms: dict[str, list[Any]], limit: int, name_of_rest: str) -> tuple[str, dict[str, str]]:
+    """Return the hash of all forms, and a part for each. Those beyond the limit share one part."""
+    hashes = [(name, short_hash(form)[:8]) for name, form in forms.items()]
+    parts = dict(hashes[:limit])
+    if others := hashes[limit:]:
+        parts[name_of_rest] = short_hash(others)[:8]
+    return short_hash(sorted(hashes)), parts
 
 
 class _Survey:
@@ -59,6 +70,8 @@ class _Survey:
         self._sources = Sources()
         self._code: defaultdict[str, list[Any]] = defaultdict(list)  # by the name in a warning
         self._visited: set[tuple[int, ...]] = set()
+        self._classes: list[type] = []
+        self._not_plain: list[tuple[str, Any]] = []
 
         # A variable is the `id` of what holds it, with its name there.
         self._values: dict[tuple[int, str], tuple[str, Any]] = {}
@@ -77,9 +90,27 @@ class _Survey:
             if is_state or (type(value) in (list, dict, set) and not value):  # somebody will fill it
                 continue
 
-            with contextlib.suppress(Exception):  # it is not plain, or another thread is changing it
-                form = ascii(Constant(self._changed).form(value))
-                forms.setdefault(name[:_MAX_NAME], []).append(form)
+            with contextlib.suppress(Exception):  # it has a cycle, or another thread is changing it
+                try:
+                    form = ascii(Constant(self._changed).form(value))
+                    forms.setdefault(name[:_MAX_NAME], []).append(form)
+                except NotPlainError:
+                    self._not_plain.append((name, value))
+        return forms
+
+    def further_forms(self) -> dict[str, list[Any]]:
+        """Return the forms of annotations, and of containers with an unknown element. It must follow `forms`."""
+        forms: dict[str, list[Any]] = {}
+        schemas = Schemas(self._classes, self._is_own_class, self._sources)
+
+        for name, value in self._not_plain:
+            with contextlib.suppress(Exception):
+                form = Constant(self._changed, schemas.placeholder).form(value)
+                if type(form) is list:  # and not just a placeholder
+                    forms.setdefault(f"the values in {name}"[:_MAX_NAME], []).append(form)
+
+        for name, form in schemas.forms():
+            forms.setdefault(name[:_MAX_NAME], []).append(form)
         return forms
 
     def add_callable(self, name: str, value: Any, is_main: bool = False, given: Any = None) -> None:
@@ -108,6 +139,7 @@ class _Survey:
         if not self._is_own_class(kind) or not self._is_new(kind):
             return
 
+        self._classes.append(kind)
         self._code[name[:_MAX_NAME]].append(
             [list(getattr(kind, "__annotations__", ())), self._sources.class_form(kind)]
         )

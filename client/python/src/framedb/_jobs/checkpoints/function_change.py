@@ -22,7 +22,8 @@ def other_functions(
 
         theirs = parts.get(fingerprint, {})
         names = {name for name, own in function["parts"].items() if theirs.get(name, own) != own}
-        if names or not theirs:
+        is_extended = function["fingerprint"].startswith(fingerprint + "_")  # an older package has hashed fewer facts
+        if names or not (theirs or is_extended):
             others[fingerprint] = names
     return others
 

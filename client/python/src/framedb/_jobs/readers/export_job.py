@@ -111,7 +111,7 @@ class JobExport:
 
     def _keys_of_results(self) -> Iterator[str]:
         for missing_inputs in False, True:  # an older agent refuses the latter
-            reading = Reading(partial=True, missing_inputs=missing_inputs, warns=False, names_gone=False, scans=False)
+            reading = Reading(partial=True, missing_inputs=missing_inputs, warns=False, is_for_user=False, scans=False)
             with contextlib.suppress(ConflictError), contextlib.closing(self.read(reading)) as results:
                 yield from (key for _, key, _, _ in results)
 

@@ -25,13 +25,13 @@ class Reading:
     """With `inputs`, the stored key of the only object that is wanted."""
     scans: bool = True
     """Whether a directory is scanned first."""
-    names_gone: bool = True
-    """Log the results whose files are gone."""
+    is_for_user: bool = True
+    """Log the results whose files are gone, and a mixture of functions."""
 
     @classmethod
     def listing(cls, inputs: str, key: str = "", scans: bool = True) -> Reading:
         """Return a pass that only looks at inputs, and logs nothing."""
-        return cls(warns=False, names_gone=False, inputs=inputs, key=key, scans=scans)
+        return cls(warns=False, is_for_user=False, inputs=inputs, key=key, scans=scans)
 
     def query(self) -> Message:
         query = {} if self.scans else {"scan": "false"}
