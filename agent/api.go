@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/agent/internal/config"
+	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
 	"github.com/framedb/framedb/internal/agentparts"
@@ -19,6 +20,7 @@ func (a *agent) serve(ctx context.Context) error {
 	parts.ThumbnailTimeout = agentparts.ThumbnailTimeoutOf(ctx)
 	if a.cfg.Personal {
 		parts.IsPersonal, parts.Connected = true, a.idleness.Connected
+		parts.JobWarning = launcher.HomeWarning(a.cfg.DataDir)
 	}
 
 	server, err := httpapi.New(httpapi.Config{

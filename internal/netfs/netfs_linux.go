@@ -12,7 +12,22 @@ var remoteSystems = map[int64]bool{
 	0x47504653: true, // GPFS
 }
 
-func isRemote(path string) bool {
+const beeGFS, weka, panFS = 0x19830326, 0x18031977, 0xaad7aaea
+
+func kindOf(path string) Kind {
 	var s unix.Statfs_t
-	return unix.Statfs(path, &s) != nil || remoteSystems[int64(uint32(s.Type))]
+	if unix.Statfs(path, &s) != nil {
+		return Remote
+	}
+	return kindOfMagic(int64(uint32(s.Type)))
+}
+
+func kindOfMagic(magic int64) Kind {
+	switch {
+	case magic == beeGFS || magic == weka || magic == panFS:
+		return Parallel
+	case remoteSystems[magic]:
+		return Remote
+	}
+	return Local
 }

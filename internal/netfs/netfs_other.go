@@ -2,4 +2,4 @@
 
 package netfs
 
-func isRemote(string) bool { return true }
+func kindOf(string) Kind { return Remote }

@@ -11,9 +11,24 @@ import (
 	"github.com/framedb/framedb/internal/personal"
 )
 
+// mayLieOn lets an agent stay on a file system on which an earlier version has started it.
+func mayLieOn(home personal.Home, kind netfs.Kind) bool {
+	_, err := os.Stat(home.TokensFile())
+	return kind == netfs.Local || (kind == netfs.Parallel && err == nil)
+}
+
+// HomeWarning returns what to tell the user of a personal agent with its data in dir, or "".
+func HomeWarning(dir string) string {
+	if netfs.KindOf(dir) != netfs.Parallel {
+		return ""
+	}
+	return "the personal agent's data is on a network file system, where a database is not safe: " +
+		"stop the agent, move its directory to a local disk, and set XDG_DATA_HOME"
+}
+
 // prepare makes the agent's directories, which only their user may enter.
 func prepare(home personal.Home) error {
-	if netfs.IsRemote(nearestExisting(string(home))) {
+	if !mayLieOn(home, netfs.KindOf(nearestExisting(string(home)))) {
 		return fmt.Errorf("%s is on a network or FUSE file system, where a database is not safe: %s", home, personal.RemedyForHome)
 	}
 	if err := os.MkdirAll(string(home), 0o700); err != nil {

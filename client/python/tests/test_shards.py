@@ -48,6 +48,14 @@ def test_shard_may_be_empty_but_not_its_folder(db: framedb.FrameDB, folder: Fold
     assert folder.job.run(repr, shard=empty) == step.run(repr, shard=empty) == framedb.JobCounts()
 
 
+def test_shard_without_a_table_warns(db: framedb.FrameDB, folder: Folder, caplog: pytest.LogCaptureFixture) -> None:
+    folder.put({"a.csv": b"n\n1\n2\n"})
+    for index in range(3):
+        caplog.clear()
+        db.job(folder.path, folder.name, rows=True).run(dict, shard=(index, 3))
+        assert caplog.text.count("has no file") == (index != shard_of("a.csv", 3))
+
+
 @pytest.mark.parametrize("shard", [1, (3, 3), (-1, 3), (0, 0), ("1", 3), (0, 1, 2)])
 def test_shard_must_be_an_index_and_a_count(folder: Folder, shard: Any) -> None:
     with pytest.raises(framedb.InvalidArgumentError, match="shard"):

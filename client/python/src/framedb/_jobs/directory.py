@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import logging
 import os
 import stat
 from collections.abc import Iterable, Iterator
@@ -85,7 +86,11 @@ def checkpoint_root(given: Any) -> str:
     text = os.fsdecode(given) if isinstance(given, (str, os.PathLike)) else ""
     if not text or "\0" in text or "://" in text:
         raise invalid("checkpoint_dir", f'{given!r:.200} is not a path: give a directory, such as "./checkpoints"')
-    return os.path.realpath(os.path.expanduser(text))
+
+    root = os.path.expanduser(text)
+    if os.path.islink(root.rstrip("/")) and not os.path.exists(root):
+        logging.getLogger("framedb").warning("checkpoint_dir %r is a dangling symlink: check its mount", text)
+    return os.path.realpath(root)
 
 
 def existing_bucket(client: Client, directory: str, files: str = "", checkpoint_dir: str = "") -> str:

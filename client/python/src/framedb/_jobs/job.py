@@ -464,6 +464,9 @@ class Job:
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
+        if shard and self._has_parts and "progress" in end and counts == JobCounts():
+            note = "job %s: the shard %s has no file: a table or a video falls into one shard, so split a large one"
+            _log.warning(note, self.name, shard)
         self._note_last_scan(end.get("progress") or {})
         if end.get("message") or (counts.failed and errors == "raise"):
             raise self._failed(counts, end)

@@ -15,7 +15,7 @@ from .blocks import Block, Line, name_of
 from .cancellations import Cancellations
 from .hash_list import HashList
 from .hashtable import HashTable
-from .segments import ANSWERS, DamageError, Record, Segment
+from .segments import ANSWERS, PIECE, DamageError, Record, Segment, stale_as_missing
 from .version_folder import VersionFolder
 
 
@@ -115,22 +115,35 @@ class BlockIndex:
         for number in self._groups.find(bytes.fromhex(group)):
             path = self._paths[self._segments[number]]
             try:
-                with path.open("rb") as file:
+                with stale_as_missing(), path.open("rb") as file:
                     found = Located.of(path, Segment(path, file, with_torn=True).record_at(self._offsets[number]))
                 if found and found.block.group == group:
                     yield found
             except DamageError:
                 self.folder.warn_of_damage(path)
 
-    def read(self, found: Located, offset: int = 0, size: int = 0) -> bytes:
-        """Return a block's data or a part of it, unverified. It is empty if the block has been deleted."""
+    def read(self, found: Located, offset: int, size: int) -> bytes:
+        """Return a part of a block's data, unverified. It is empty if the block has been deleted."""
         try:
-            with found.path.open("rb") as file:
+            with stale_as_missing(), found.path.open("rb") as file:
                 file.seek(found.start + offset)
-                return file.read(size or found.size)
+                return file.read(size)
         except FileNotFoundError:
             moved = [other for other in self.blocks(found.block.group) if other.block == found.block]
             return self.read(moved[0], offset, size) if moved else b""
+
+    def stored_lines(self, found: Located) -> Iterator[bytes]:
+        """Yield a block's data line by line, unverified."""
+        begun: list[bytes] = []
+        for offset in range(0, found.size, PIECE):
+            lines, end, rest = self.read(found, offset, min(PIECE, found.size - offset)).rpartition(b"\n")
+            if end:
+                yield from io.BytesIO(b"".join([*begun, lines, end]))
+                begun.clear()
+            begun.append(rest)
+
+        if any(begun):
+            yield b"".join(begun)
 
     def verify(self, found: Located, stored: bytes) -> Line | None:
         if not (line := Line.of(found.block, stored)):
@@ -140,7 +153,7 @@ class BlockIndex:
     def lines(self, blocks: Iterable[Located]) -> Iterator[Line]:
         """Yield the lines that are whole, also the cancelled ones."""
         for found in blocks:
-            for stored in io.BytesIO(self.read(found)):
+            for stored in self.stored_lines(found):
                 if line := self.verify(found, stored):
                     yield line
 

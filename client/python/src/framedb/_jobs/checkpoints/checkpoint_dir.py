@@ -22,7 +22,7 @@ from .file_sync import FileSync
 from .part_checkpoints import PartCheckpoints
 from .part_sync import PartSync
 from .segments import ANSWERS, CANCELLED, list_segments
-from .version_folder import VersionFolder, explaining, saved_versions, version_folders
+from .version_folder import KEEPER, VersionFolder, explaining, saved_versions, version_folders
 
 
 @dataclass(frozen=True)
@@ -40,6 +40,7 @@ class CheckpointDir:
         with explaining():
             sync = self._sync(run.version)
             sync.folder.prepare()
+            sync.folder.warn_of_lost_segments()
             if self._has_other_version(run.version):  # the agent hides what it still has of the run's version
                 take_over(run)
             sync.reconcile()
@@ -63,7 +64,9 @@ class CheckpointDir:
     def open(self, version: str, function: Message | None) -> FileCheckpoints | PartCheckpoints:
         """Return the checkpoints for a run, and write nothing."""
         with explaining():
-            return self._sync(version).checkpoints(function)
+            sync = self._sync(version)
+            sync.folder.warn_of_lost_segments()
+            return sync.checkpoints(function)
 
     def before_reading(self) -> None:
         with explaining():
@@ -106,7 +109,7 @@ class CheckpointDir:
 
             folders = version_folders(self.root, self.job)
             for folder in folders:
-                for segment in (*list_segments(folder, ANSWERS), *list_segments(folder, CANCELLED)):
+                for segment in (*list_segments(folder, ANSWERS), *list_segments(folder, CANCELLED), folder / KEEPER):
                     segment.unlink(missing_ok=True)
 
         for folder in (*folders, Path(self.root, self.job)):

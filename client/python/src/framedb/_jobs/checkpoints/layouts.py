@@ -7,7 +7,6 @@ of the result's lines follows, up to its hash.
 from __future__ import annotations
 
 import contextlib
-import io
 import json
 import re
 import time
@@ -20,7 +19,7 @@ from ..wire import Message
 from .block_index import BlockIndex, Located
 from .blocks import Block, name_of
 from .groups import Group
-from .saved_lines import HASH_SIZE, Earlier, digest_in, hash_of, new_hash
+from .saved_lines import HASH_SIZE, Earlier, digest_in, new_hash
 from .segments import PIECE
 from .whole_videos import WHOLE_VIDEO, split_video
 
@@ -69,13 +68,15 @@ def newest_results(index: BlockIndex, is_wanted: Callable[[str], bool]) -> Itera
 
 
 def _rebuild(index: BlockIndex, layout: Located) -> Rows | None:
-    data = index.read(layout)
-    if hash_of(data).hex() != layout.block.block:
+    checksum = new_hash()
+    for stored in index.stored_lines(layout):
+        checksum.update(stored)
+    if checksum.hexdigest() != layout.block.block:
         index.folder.warn_of_damage(layout.path)
         return None
 
-    beginnings = io.BytesIO(data)
-    first = json.loads(beginnings.readline())
+    beginnings = index.stored_lines(layout)
+    first = json.loads(next(beginnings))
     group, result = Group(index, first["group"], layout.block.key), Rows(first["content_type"])
 
     with contextlib.closing(Rows()) as lines:

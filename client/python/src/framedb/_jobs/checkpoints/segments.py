@@ -7,6 +7,7 @@ name. So a reader finds the next record after damage, and never takes a part of 
 from __future__ import annotations
 
 import contextlib
+import errno
 import json
 import os
 import re
@@ -65,6 +66,17 @@ def list_segments(folder: Path, ending: str) -> list[Path]:
         return sorted(path for path in folder.iterdir() if _NAME.match(path.name) and path.name.endswith(ending))
     except FileNotFoundError:
         return []
+
+
+@contextlib.contextmanager
+def stale_as_missing() -> Iterator[None]:
+    """Raise FileNotFoundError where NFS says that another machine has deleted a segment."""
+    try:
+        yield
+    except OSError as e:
+        if e.errno == errno.ESTALE:
+            raise FileNotFoundError(errno.ENOENT, e.strerror, e.filename) from e
+        raise
 
 
 def write_segment(folder: Path, ending: str, records: Iterable[NewRecord]) -> Path:

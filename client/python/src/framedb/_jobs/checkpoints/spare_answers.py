@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import io
 import itertools
 from array import array
 from collections.abc import Callable, Iterator
@@ -63,21 +62,23 @@ class SpareAnswers:
         if not (found := self._locate(number)):
             return
 
-        data = self._index.read(found)
-        offset = len(data)
-        for stored in reversed(io.BytesIO(data).readlines()):
-            offset -= len(stored)
+        entries: list[tuple[bytes, int, int]] = []
+        end = 0
+        for stored in self._index.stored_lines(found):
+            end += len(stored)
             line = self._index.verify(found, stored)
             if not line or not line.head or line.depends_on_key():
                 continue
 
             if (reads := (line.head["reads"] or b"").decode()) not in self.reads:
                 self.reads = sorted([*self.reads, reads])
-            for digest in self._hashes_of(line):
-                self._next.append(self._first.set(digest, len(self._next)) or _END)
-                self._blocks.append(number)
-                self._offsets.append(offset)
-                self._sizes.append(len(stored))
+            entries += [(digest, end - len(stored), len(stored)) for digest in self._hashes_of(line)]
+
+        for digest, offset, size in reversed(entries):
+            self._next.append(self._first.set(digest, len(self._next)) or _END)
+            self._blocks.append(number)
+            self._offsets.append(offset)
+            self._sizes.append(size)
 
     def _hashes_of(self, line: Line) -> list[bytes]:
         if not (head := line.head):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import logging
+import os
 import threading
 import time
 from array import array
@@ -26,12 +27,17 @@ from .segments import (
     Record,
     Segment,
     list_segments,
+    stale_as_missing,
     sync_folder,
     write_segment,
 )
 
 _log = logging.getLogger("framedb")
 
+KEEPER = "keep.framedb-checkpoints"  # in a mounted bucket, a folder ends with its last file
+
+_MAX_LISTINGS = 8  # a record escapes a listing only by a merge, and no record is merged that often
+_FIRST_WRITE = 1.0  # seconds for which a new segment may be empty
 _GONE = -1  # in place of a segment's size
 _LOOK_INTERVAL = 10  # seconds between two listings of a folder whose time stays the same, as on some drives
 
@@ -72,6 +78,8 @@ class VersionFolder:
 
     def __init__(self, root: str, job: str, version: str) -> None:
         self.path = Path(root, job, "version-" + quote(version, safe=""))
+        self._job = job
+        self._warnings: dict[str, object] = {}
         self._damaged: set[Path] = set()
         self.cancelled: set[str] = set()
         self._seen_cancellations: dict[Path, int] = {}
@@ -102,6 +110,9 @@ class VersionFolder:
         for parent in self.path.parents[:3]:
             sync_folder(parent)
 
+        with contextlib.suppress(FileExistsError):
+            (self.path / KEEPER).open("xb").close()
+
         empty = write_segment(self.path, ANSWERS, ())
         with contextlib.suppress(OSError):  # some drives allow no deletion
             empty.unlink()
@@ -118,15 +129,23 @@ class VersionFolder:
         A merge may hide a segment from one listing, so there are two. If a segment has gone, another follows.
         """
         seen = {} if seen is None else seen
-        listings = 2
-        while listings:
-            listings -= 1
+        visited: set[Path] = set()
+
+        for listing in range(_MAX_LISTINGS):
+            is_complete = listing > 0
             for path in list_segments(self.path, ending):
+                if path in visited and seen[path] > 0 and path not in self._damaged:  # or it may have been in progress
+                    continue
+
+                visited.add(path)
                 try:
-                    yield from self._records_of(path, seen, with_torn)
+                    with stale_as_missing():
+                        yield from self._records_of(path, seen, with_torn)
                 except FileNotFoundError:
-                    if seen.get(path) != _GONE:
-                        seen[path], listings = _GONE, 1
+                    is_complete &= seen.get(path) == _GONE
+                    seen[path] = _GONE
+            if is_complete:
+                return
 
     def _records_of(self, path: Path, seen: dict[Path, int], with_torn: bool) -> Iterator[tuple[Path, Record]]:
         size = path.stat().st_size
@@ -141,6 +160,21 @@ class VersionFolder:
         if new := sorted(set(ids) - self.cancelled):
             write_segment(self.path, CANCELLED, (NewRecord({"cancel": one}) for one in new + new))
 
+    def warn_once(self, note: str, *values: object) -> None:
+        """Log a note about the job, with the first values that it gets. Any thread may call this."""
+        claim = object()
+        if self._warnings.setdefault(note, claim) is claim:
+            _log.warning("job %s: " + note, self._job, *values)
+
+    def warn_of_lost_segments(self) -> None:
+        """Name what an interrupted copy or a clone of git-annex leaves in place of the segments."""
+        segments = list_segments(self.path, ANSWERS) + list_segments(self.path, CANCELLED)
+        deadline = time.monotonic() + _FIRST_WRITE
+
+        if lost := next((path for path in segments if _is_lost(path, deadline)), None):
+            note = "%r is empty or a dangling symlink, so its calls may be repeated: restore or delete such files"
+            self.warn_once(note, str(lost))
+
     def warn_of_damage(self, path: Path) -> None:
         if path not in self._damaged:
             self._damaged.add(path)
@@ -148,6 +182,18 @@ class VersionFolder:
                 "%r has a torn or damaged checkpoint, whose call may be repeated: restore the file if you have a copy"
             )
             _log.warning(note, str(path))
+
+
+def _is_lost(segment: Path, deadline: float) -> bool:
+    """Wait until the deadline for the first bytes of a segment, which another process may be writing."""
+    try:
+        while not segment.stat().st_size:
+            if time.monotonic() >= deadline:
+                return True
+            time.sleep(_FIRST_WRITE / 20)
+    except OSError:
+        return os.path.islink(segment)  # noqa: PTH114
+    return False
 
 
 class Index:
@@ -175,16 +221,6 @@ class Index:
 
     def refresh(self) -> None:
         """Add the segments that have been written meanwhile."""
-        try:
-            self._add_segments()
-        except FileNotFoundError:
-            self._follow_merge()
-
-    def _follow_merge(self) -> None:
-        self.folder.check_exists()
-        self._reload()
-
-    def _add_segments(self) -> None:
         for path, record in self.folder.records(ANSWERS, self._seen):
             if (found := Checkpoint.of(record.head)) and found.id not in self.folder.cancelled:
                 self._add(path, record.offset, found)
@@ -196,12 +232,16 @@ class Index:
             self._paths.append(path)
 
         call = bytes.fromhex(checkpoint.call)
-        rival = self._read(self._by_call.last(call))
+        earlier = self._by_call.last(call)
+        try:
+            rival = self._read(earlier)
+        except FileNotFoundError:  # it has been merged, and the listing finds its copy
+            rival = None
         is_oldest = not rival or (checkpoint.time, checkpoint.id) < (rival.time, rival.id)
 
         if checkpoint.used not in self.uses:
             self.uses |= {checkpoint.used}
-        self.functions[checkpoint.function] += not (rival and self.has(checkpoint.id))
+        self.functions[checkpoint.function] += not (earlier >= 0 and self.has(checkpoint.id))
 
         self._segments.append(len(self._paths) - 1)
         self._offsets.append(offset)
@@ -222,7 +262,8 @@ class Index:
                 try:
                     return self._find(calls, key)
                 except FileNotFoundError:
-                    self._follow_merge()
+                    self.folder.check_exists()
+                    self._reload()
 
     def _find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         candidates = []
@@ -252,7 +293,7 @@ class Index:
     def _read_head(self, number: int, data: Rows | None = None) -> Message:
         path = self._paths[self._segments[number]]
         try:
-            with path.open("rb") as file:
+            with stale_as_missing(), path.open("rb") as file:
                 segment = Segment(path, file)
                 record = segment.record_at(self._offsets[number])
                 if data is not None:
