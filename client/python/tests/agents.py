@@ -63,6 +63,20 @@ def reserve_port() -> socket.socket:
     return reserved
 
 
+class Machine:
+    """A personal agent whose data goes with it."""
+
+    def __init__(self) -> None:
+        pipe = subprocess.PIPE
+        self._process = subprocess.Popen([program(), "agent", "temporary"], stdin=pipe, stdout=pipe, text=True)
+        self.addr = "unix://" + self._process.stdout.readline().strip()
+        self.db = framedb.connect(self.addr, retry_for=120)
+
+    def close(self) -> None:
+        self.db.close()
+        self._process.communicate(timeout=120)
+
+
 class Agent:
     """One agent process and its data."""
 

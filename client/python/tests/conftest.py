@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 import time_limits
-from agents import ROOT, Agent
+from agents import ROOT, Agent, Machine
 from jobs import BUCKET, Folder, new_folder
 from numbered import KINDS, Numbered
 
@@ -104,6 +104,13 @@ def remote(agent: Agent) -> Iterator[framedb.FrameDB]:
     with framedb.connect(agent.tcp, retry_for=120) as db:
         db._client._discover = lambda _: None
         yield db
+
+
+@pytest.fixture(scope="module")
+def laptop() -> Iterator[framedb.FrameDB]:
+    """A client of a personal agent, for jobs on directories."""
+    with contextlib.closing(Machine()) as machine:
+        yield machine.db
 
 
 @pytest.fixture

@@ -23,7 +23,7 @@ from typing import Any
 
 import checkpoint_model
 import pytest
-from agents import eventually, program
+from agents import Machine, eventually
 from checkpoint_model import (
     CHAINS,
     STEPS,
@@ -43,20 +43,6 @@ import framedb
 NAMES = ("a", "b", "c", "sub/a", "sub/é d")
 WORDS = ("ant", "bee", "cat", "dog", "eel", "fox", "gnu", "large")
 PADDING = " " * (1 << 20)  # such a file does not come with its item
-
-
-class Machine:
-    """A personal agent whose data goes with it."""
-
-    def __init__(self) -> None:
-        pipe = subprocess.PIPE
-        self._process = subprocess.Popen([program(), "agent", "temporary"], stdin=pipe, stdout=pipe, text=True)
-        self.addr = "unix://" + self._process.stdout.readline().strip()
-        self.db = framedb.connect(self.addr, retry_for=120)
-
-    def close(self) -> None:
-        self.db.close()
-        self._process.communicate(timeout=120)
 
 
 class Model:

@@ -761,11 +761,12 @@ class Job:
     def remove(self) -> int:
         """Delete the job with all its results and checkpoints, and return the number of results. The inputs stay.
 
-        A job on a file or a pattern deletes only what belongs to its files.
+        A job on a file or a pattern deletes only what belongs to its files. The checkpoints of another folder stay.
         """
         if checkpoints := self._checkpoints():
-            if self._files:  # only the agent knows which files those are
+            if checkpoints.is_shared():  # only the agent knows which files are the handle's
                 self._restore(missing_inputs=True, only_new_job=True)
+                return int(checkpoints.remove_own()["results"])
             return int(checkpoints.remove()["results"])
         return int(self._request("DELETE", "")["results"])
 

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import json
 import os
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
 from ..._errors import ConflictError, Error, NotFoundError
+from ..._storage.objects import Objects
 from ..._transport.client import Client
+from ..._values import parse_time
 from ..item import JobItem
 from ..readers.results import SCAN_WAIT, read_items
 from ..rows import Rows
@@ -111,6 +114,21 @@ class AgentJob:
                 data.add(piece)
             return data
         return None
+
+    def is_older(self, result: Message, milliseconds: float) -> bool:
+        """Report whether a result was stored before a time."""
+        with skipping_lost():
+            return 1000 * parse_time(Objects(self.client, result["bucket"]).stat(result["key"]).modified) < milliseconds
+        return False
+
+    def has_never_had(self, job: str, version: str) -> bool:
+        """Report whether the job's stored definition lacks a version. False if it cannot be read."""
+        query = {**self._query(), "of": "sources"}  # any of them names one bucket of a set
+        with contextlib.suppress(Error):
+            for item, _ in read_items(self.client, f"{self.route}/results", query):
+                stored = json.loads(Objects(self.client, item["bucket"]).get(f"results/{job}.json"))
+                return version not in (stored["version"], *stored.get("former", ()), *stored.get("checkpointed", ()))
+        return False
 
     def drop(self, keys: list[str]) -> None:
         """Delete the agent's answers for these inputs."""

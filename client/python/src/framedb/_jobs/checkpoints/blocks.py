@@ -38,12 +38,14 @@ class Block(NamedTuple):
     copies: bool
     """True if its answers were taken from absent files."""
     size: int
+    folder: str = ""
+    """The path of its `InputFolder`, if that is known."""
 
     @classmethod
     def of(cls, head: Message) -> Block | None:
         """Return None for any other kind of record."""
-        values: list[Any] = [head.get(name) for name in cls._fields]
-        if list(map(type, values)) != [int, str, str, str, str, bool, int]:
+        values: list[Any] = [head.get(name, cls._field_defaults.get(name)) for name in cls._fields]
+        if list(map(type, values)) != [int, str, str, str, str, bool, int, str]:
             return None
 
         found = cls(*values)

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-from ..._errors import NotFoundError
+from ..._errors import NotFoundError, UnavailableError
 from ..inputs.parts import PartKind
 from ..run import Run
 from ..wire import Message
@@ -72,6 +72,19 @@ class CheckpointDir:
         with explaining():
             self._sync(self.agent.version()).drop_cancelled()
 
+    def drop_superseded(self, version: str) -> None:
+        with explaining(), contextlib.suppress(UnavailableError):  # results stay readable without their files
+            self._sync(version).drop_superseded()
+
+    def is_shared(self) -> bool:
+        """Report whether the job's segments may have answers for other files than the handle's."""
+        if "files" in self.agent.scope:
+            return True
+
+        with explaining():
+            folders = [self._sync(version).folder for version in saved_versions(self.root, self.job)]
+            return any(one.is_of_other_inputs(record.head) for one in folders for _, record in one.records(ANSWERS))
+
     def redo(self, body: Message) -> Any:
         """Do the work of `Job.redo`. It cancels first, or a running worker would restore the answers at once."""
         with explaining():
@@ -95,9 +108,6 @@ class CheckpointDir:
 
     def remove(self) -> Any:
         """Do the work of `Job.remove`. It deletes only segments, and the folders that are empty then."""
-        if "files" in self.agent.scope:
-            return self._remove_files()
-
         with explaining():
             try:
                 self._prepare_to_delete(needs_room=False)
@@ -117,12 +127,12 @@ class CheckpointDir:
                 folder.rmdir()
         return changed
 
-    def _remove_files(self) -> Any:
-        """Cancel their answers in each version, because the segments also have those of other files."""
+    def remove_own(self) -> Any:
+        """Take the place of `remove` if the segments are shared: cancel the handle's answers in each version."""
         with explaining():
             self._prepare_to_delete()
-            folders = version_folders(self.root, self.job)
-            plans = [self._sync(unquote(folder.name.removeprefix("version-"))).plan_redo(None) for folder in folders]
+            versions = [unquote(one.name.removeprefix("version-")) for one in version_folders(self.root, self.job)]
+            plans = [self._sync(version).plan_redo(None, "files" not in self.agent.scope) for version in versions]
 
             changed = self.agent.request("DELETE", "")
             for cancel in plans:
@@ -141,7 +151,7 @@ class CheckpointDir:
         return sync
 
     def _sync(self, version: str) -> FileSync | PartSync:
-        folder = VersionFolder(self.root, self.job, version)
+        folder = VersionFolder(self.root, self.job, version, self.agent.directory)
         calls = FileCalls(self.job, version, self.agent.first_folder)
         if self.kind:
             return PartSync(self.agent, folder, calls, self.kind, self.frames)

@@ -15,7 +15,7 @@ from .blocks import Line
 from .groups import Group
 from .hashtable import HashTable
 from .part_answers import Answers, Saver
-from .saved_lines import digest_in
+from .saved_lines import digest_in, hash_of
 from .source_identity import alias_of_source, identify_source
 from .spare_answers import SpareAnswers
 
@@ -35,10 +35,23 @@ class DryRun:
     def own(self, group: Group) -> Iterator[Line]:
         """Yield the rows' answers, and those for the same `fields` that no other row has.
 
-        Once they are cancelled, a row may find a further one, such as from before the job had `fields`.
+        Also yield the answers that a row would take next, such as from before the job had `fields`.
         """
+        doomed = HashTable("B")  # by the hash of a line
+
+        def remaining() -> Iterator[Line]:
+            return (line for line in group.lines() if not doomed.get(hash_of(line.text)))
+
+        count = -1
+        while count < len(doomed):
+            count = len(doomed)
+            for line in self._taken(remaining(), group):
+                doomed.set(hash_of(line.text), 1)
+                yield line
+
+    def _taken(self, lines: Iterable[Line], group: Group) -> Iterator[Line]:
         chosen, others = HashTable("B"), HashTable("B")
-        for answers, part in self._rows(group.lines()):
+        for answers, part in self._rows(lines):
             if not (found := answers.earlier_answer(part)):
                 continue
 

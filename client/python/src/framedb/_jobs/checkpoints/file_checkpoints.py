@@ -28,7 +28,7 @@ class FileCheckpoints:
     def __init__(self, index: Index, calls: FileCalls, function: Message | None) -> None:
         self.index, self.calls = index, calls
         self._function = function or {"fingerprint": "unknown", "parts": {}}
-        self.writer, self.usage = Writer(index.folder.path, function), Usage()
+        self.writer, self.usage = Writer(index.folder.path, function, index.folder.inputs.path), Usage()
 
         self._lock = threading.Lock()  # guards all below
         self._unconfirmed: dict[tuple[str, str], _Unconfirmed] = {}  # by the bucket and the key

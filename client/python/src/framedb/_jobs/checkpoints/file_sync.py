@@ -6,11 +6,13 @@ import functools
 from collections.abc import Callable, Iterator
 
 from ..._errors import ConflictError
+from ..rows import Rows
 from ..wire import Message
 from .agent_job import AgentJob
 from .checkpoint import Checkpoint, FileCalls
 from .file_checkpoints import FileCheckpoints
-from .segments import ANSWERS
+from .saved_lines import hash_of_pieces
+from .segments import ANSWERS, PIECE
 from .version_folder import Index, VersionFolder
 from .writer import Writer
 
@@ -38,17 +40,51 @@ class FileSync:
         self._index.refresh()
         self.drop_cancelled()
 
-        with Writer(self.folder.path, None) as writer:
-            for item, inline in self._agent.inputs() if self.folder.cancelled else self._agent.inputs_after_scan():
-                found = self._calls.of_result(item)
-                if found and not self._index.has(found.id) and (data := self._agent.read(item["result"], inline)):
-                    writer.add_or_fail((found._asdict() if found.time else found.taken_by(found.key), data))
+        with Writer(self.folder.path, None, self.folder.inputs.path) as writer:
+            self._compare(self._agent.inputs() if self.folder.cancelled else self._agent.inputs_after_scan(), writer)
         self._index.refresh()
 
-    def plan_redo(self, keys: list[str] | None) -> Callable[[], None]:
-        """Return a function that cancels each answer that these inputs have had or could take. None stands for all."""
+    def drop_superseded(self) -> None:
+        """Do a reader's part of `reconcile`, which writes nothing to the directory."""
+        self._compare(self._agent.inputs(), None)
+
+    def _compare(self, inputs: Iterator[tuple[Message, bytes]], writer: Writer | None) -> None:
+        superseded = []
+        for item, inline in inputs:
+            found = self._calls.of_result(item)
+            if not found or self._index.has(found.id):
+                continue
+
+            rival = self._rival(item, found)
+            if not (rival or writer) or not (data := self._agent.read(item["result"], inline)):
+                continue
+
+            if rival and hash_of_pieces(rival[1].pieces(PIECE)) != hash_of_pieces(data.pieces(PIECE)):
+                is_older = 0 < found.time < rival[0].time  # only a result from checkpoints has a time
+                self.folder.warn_of_difference(found.key, is_older)
+                if is_older:
+                    superseded.append(item["key"])
+            elif writer:
+                self.folder.announce_import()
+                writer.add_or_fail((found._asdict() if found.time else found.taken_by(found.key), data))
+        self._agent.drop(superseded)
+
+    def _rival(self, item: Message, result: Checkpoint) -> tuple[Checkpoint, Rows] | None:
+        """Return the directory's answer for the same file. Equal files may each have an answer of their own."""
+        calls = {result.call}
+        if self._calls.call(item, result.used) == result.call:  # or the result is outdated
+            calls.update(self._calls.call(item, used) for used in self._index.uses)
+
+        found = self._index.find(calls - {""}, result.key)
+        return found if found and found[0].key == result.key else None
+
+    def plan_redo(self, keys: list[str] | None, with_absent: bool = False) -> Callable[[], None]:
+        """Return a function that cancels each answer that these inputs have had or could take. None stands for all.
+
+        It cancels the answer for a file of another folder only if a present input could take it.
+        """
         try:
-            takes_all = keys is None and self._agent.awaits_earlier_steps()
+            takes_all = with_absent or (keys is None and self._agent.awaits_earlier_steps())
             doomed = set(self._answers_for(self._agent.chosen_inputs(keys), keys, takes_all))
         except ConflictError as e:
             if keys is not None or e.field != "checkpoint_dir":
@@ -67,7 +103,15 @@ class FileSync:
                 yield found.id
 
         covers = self._agent.coverage()
+        former, spared = set[str](), set[str]()  # a copy has the ID of its original
         for _, record in self.folder.records(ANSWERS):
-            found = Checkpoint.of(record.head)
-            if found and ((takes_all and covers(found.key)) or found.key in own or found.call in matching):
+            if not (found := Checkpoint.of(record.head)):
+                continue
+
+            if found.call in matching:
                 yield found.id
+            elif self.folder.is_of_other_inputs(record.head):
+                spared.add(found.id)
+            elif found.key in own or (takes_all and covers(found.key)):
+                former.add(found.id)
+        yield from former - spared

@@ -72,6 +72,12 @@ class Group:
             elif line.block.key == self.key or not line.depends_on_key():
                 yield line
 
+    def is_of_other_inputs(self, line: Line) -> bool:
+        return self._index.folder.inputs.is_other(line.block.folder)
+
+    def has_other_inputs(self) -> bool:
+        return any(self._index.folder.inputs.is_other(found.block.folder) for found in self._found)
+
     def digest(self, text: bytes) -> bytes:
         return digest_of(self.name, self.key, text)
 

@@ -19,7 +19,7 @@ from ..wire import Message
 from .block_index import BlockIndex, Located
 from .blocks import Block, name_of
 from .groups import Group
-from .saved_lines import HASH_SIZE, Earlier, digest_in, new_hash
+from .saved_lines import HASH_SIZE, Earlier, digest_in, hash_of_pieces
 from .segments import PIECE
 from .whole_videos import WHOLE_VIDEO, split_video
 
@@ -39,15 +39,13 @@ class Layout:
 
     def records(self, index: BlockIndex, is_import: bool = False) -> list[tuple[Message, Rows]]:
         """Return none if the key's newest layout is the same. Raises OSError."""
-        digest, group = new_hash(), name_of("layout", self._key)
-        for piece in self._data.pieces(PIECE):
-            digest.update(piece)
+        digest, group = hash_of_pieces(self._data.pieces(PIECE)).hex(), name_of("layout", self._key)
 
         known = [found.block.block for found in index.blocks(group) if found.size == found.block.size]
-        if digest.hexdigest() in (known if is_import else known[-1:]):
+        if digest in (known if is_import else known[-1:]):
             return []
 
-        block = Block(time.time_ns() // 10**6, digest.hexdigest(), group, self._key, "", False, self._data.size())
+        block = Block(time.time_ns() // 10**6, digest, group, self._key, "", False, self._data.size())
         return [(block._asdict(), self._data)]
 
 
@@ -68,10 +66,7 @@ def newest_results(index: BlockIndex, is_wanted: Callable[[str], bool]) -> Itera
 
 
 def _rebuild(index: BlockIndex, layout: Located) -> Rows | None:
-    checksum = new_hash()
-    for stored in index.stored_lines(layout):
-        checksum.update(stored)
-    if checksum.hexdigest() != layout.block.block:
+    if hash_of_pieces(index.stored_lines(layout)).hex() != layout.block.block:
         index.folder.warn_of_damage(layout.path)
         return None
 

@@ -286,7 +286,9 @@ class Answers:
             self._states[part.index] = _SUSPECT
         elif self._admit(part, with_call(found.head, b""), found.reads, found.head["function"] or UNKNOWN):
             self._states[part.index] = found.offset
-            self.restored += found.offset < self._restored_below
+            if self._directory and found.offset < self._restored_below:
+                self.restored += 1
+                self._directory.note_restored(found.head)
 
     def _take_spare(self, part: Part) -> Found | None:
         """Give a row the answer of an absent table, under the hash that its own answer would have."""

@@ -16,7 +16,7 @@ from .function_change import describe_change, other_functions
 from .groups import Group, group_of
 from .hashtable import HashTable
 from .layouts import Layout
-from .saved_lines import FAILED, parse
+from .saved_lines import FAILED, digest_in, parse
 from .spare_answers import SpareAnswers
 from .version_folder import explaining
 from .whole_videos import join_video
@@ -37,7 +37,7 @@ class PartCheckpoints:
         find_spares: Callable[[], SpareAnswers],
     ) -> None:
         self.index, self.calls, self.frames, self._function = index, calls, frames, function
-        self.writer, self.spares = Writer(index.folder.path, function), functools.cache(find_spares)
+        self.writer, self.spares = Writer(index.folder.path, function, index.folder.inputs.path), functools.cache(find_spares)
         self.has_skipped = False
         """The agent has got or had an answer that the directory lacks."""
 
@@ -94,13 +94,28 @@ class ObjectCheckpoints:
         self._run, self._group, self._item, self._calls, self._is_first = run, group, item, calls, is_first
         self.has_frames = run.frames is not None
         self._has_all = True
+        self._other_folder, self._of_other_folder = "", HashTable("B")  # the latter has the hashes of its answers
         self._copies: list[bytes] = []
         self._size = 0  # of those
         self._lock = threading.Lock()  # guards the group's new blocks
 
     def lines(self) -> Iterator[Line]:
         with explaining():
-            yield from self._group.lines()
+            for line in self._group.lines():
+                if line.head and not self.has_frames and self._group.is_of_other_inputs(line):
+                    self._other_folder = line.block.folder
+                    self._of_other_folder.set(digest_in(line.head, "hash"), 1)
+                yield line
+
+    def note_restored(self, head: re.Match[bytes]) -> None:
+        """Follow a part that has taken one of the `lines`."""
+        if self._other_folder and self._of_other_folder.get(digest_in(head, "hash")):
+            self._warn_of_other_folder(self._other_folder)
+
+    def _warn_of_other_folder(self, path: str) -> None:
+        note = "rows of %r take the answers of equal rows in the folder %r: %s"
+        remedy = "unless that is a copy, give this job another name, because a row may name a file beside its table"
+        self._run.index.folder.warn_once(note, self._group.key, path, remedy)
 
     def admits(self, text: bytes) -> bool:
         """Report whether an answer counts that only the agent has. It must follow `lines`."""
@@ -119,6 +134,8 @@ class ObjectCheckpoints:
         """Save that a row takes the answer of an absent table. Return False if it was cancelled for that row."""
         if self._group.is_cancelled_copy(spare, text):
             return False
+        if self._group.is_of_other_inputs(spare):
+            self._warn_of_other_folder(spare.block.folder)
 
         self._copies.append(spare.origin().before(text))
         self._size += len(text)

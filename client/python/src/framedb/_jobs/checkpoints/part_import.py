@@ -3,30 +3,43 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Iterator
+import json
+import math
+import re
+from collections.abc import Callable, Iterator
 
 from ..._storage.objects import Objects
 from ..rows import Rows
 from ..wire import Message
 from .agent_job import AgentJob, skipping_lost
-from .blocks import MAX_BLOCK
+from .blocks import MAX_BLOCK, Line
 from .checkpoint import content_of
 from .groups import Group, Label
 from .hashtable import HashTable
-from .saved_lines import FAILED, call_of, digest_in, parse, with_call
+from .saved_lines import FAILED, call_of, digest_in, hash_of, parse, with_call
 from .whole_videos import WHOLE_VIDEO, join_video
-from .writer import Writer
 
+_MAX_TIME = 1 << 62  # which fits a table
 _MAX_FUNCTIONS = 100  # of a block, whose head names them
 
 
 class PartImport:
-    """The agent's lines have no IDs. One is known if the directory has an equal line for its file."""
+    """The agent's lines have no IDs. One is known if the directory has an equal line for its file.
 
-    def __init__(self, group: Group, item: Message, has_frames: bool, writer: Writer) -> None:
-        self._group, self._item, self._has_frames, self._writer = group, item, has_frames, writer
+    `save` gets the records of each new block.
+    """
+
+    def __init__(self, group: Group, item: Message, has_frames: bool, save: Callable[..., None] | None) -> None:
+        self._group, self._item, self._has_frames, self._save = group, item, has_frames, save
         self.has_cancelled = False
         """The agent has an answer that is cancelled."""
+        self.has_unsaved = False
+        """Without `save`, the agent has an answer that the directory lacks."""
+        self.differing = bytearray()
+        """The digests of the agent's answers for which the directory has another one, their *rival*."""
+        self.oldest_rival = math.inf
+        """In milliseconds since 1970."""
+        self._times, self._values = HashTable("Q"), HashTable("B")  # of the file's own answers; each time plus 1
         self._known, self._frames = HashTable("B"), HashTable("B")
         self._missing: list[bytes] = []
         self._size = 0  # of those
@@ -36,6 +49,27 @@ class PartImport:
             self._known.set(group.digest(line.text), 1)
             if line.head and has_frames:
                 self._frames.set(digest_in(line.head, "hash"), 1)
+            if line.head and line.block.key == group.key:
+                self._note_own(line, line.head)
+
+    def _note_own(self, line: Line, head: re.Match[bytes]) -> None:
+        # An equal row of another folder may name another file, so its answer never counts as newer.
+        is_doubtful = not self._has_frames and self._group.is_of_other_inputs(line)
+        part = digest_in(head, "hash")
+
+        self._values.set(hash_of(part + line.text[head.end() :]), 1)
+        if not self._times.get(part):
+            self._times.set(part, 1 if is_doubtful else 1 + min((line.copied or line.block).time, _MAX_TIME))
+
+    def _has_rival(self, part: bytes, value: bytes) -> bool:
+        if not (time := self._times.get(part)) or self._values.get(hash_of(part + value)):
+            return False
+
+        self.oldest_rival = min(self.oldest_rival, time - 1)
+        return True
+
+    def differs(self) -> bool:
+        return self.oldest_rival < math.inf
 
     def take_saved(self, agent: AgentJob, version: str) -> None:
         """Only a result proves that the source of a row was unchanged during its call."""
@@ -56,8 +90,12 @@ class PartImport:
             self._take(text, call, trusts_source=not source or bool(content_of(source)))
 
     def take_video(self, result: Message, data: Rows) -> None:
+        for line in lines_of(data) if len(self._times) else ():
+            frame = hash_of(b"%d" % round(1000 * json.loads(line)["position"]))
+            self._has_rival(frame, b'"value":%s}\n' % line[:-1])
+
         has_all = self._frames.get(WHOLE_VIDEO) or 0 < Label.of(result).answers <= len(self._frames)
-        if not has_all:
+        if self._times.get(WHOLE_VIDEO) or not (has_all or self.differs()):
             self._take(join_video(call_of(result["user"].get("job-function")), lines_of(data)), b"", trusts_source=True)
 
     def _take(self, text: bytes, default_call: bytes, trusts_source: bool) -> None:
@@ -73,6 +111,10 @@ class PartImport:
 
         if self._group.is_cancelled(text):
             self.has_cancelled = True
+        elif head and self._has_rival(digest_in(head, "hash"), head.string[head.end() :]):
+            self.differing += digest
+        elif not self._save:
+            self.has_unsaved |= head is not None
         elif trusts_source or not head or b"s" not in (head["reads"] or b""):
             self._known.set(digest, 1)
             self._add(text)
@@ -89,9 +131,9 @@ class PartImport:
             self.flush()
 
     def flush(self) -> None:
-        if self._missing:
+        if self._missing and self._save:
             functions = b",".join(sorted(self._functions)).decode()
-            self._writer.add_or_fail(*self._group.new_block(self._missing, functions, is_import=True))
+            self._save(*self._group.new_block(self._missing, functions, is_import=True))
             self._missing, self._size, self._functions = [], 0, set()
 
 

@@ -18,9 +18,9 @@ from .groups import Group, Label, group_of
 from .layouts import Layout, is_layout
 from .part_checkpoints import PartCheckpoints
 from .part_import import PartImport, lines_of
-from .spare_answers import SpareAnswers
+from .spare_answers import SpareAnswers, group_of_table
 from .version_folder import VersionFolder
-from .writer import Writer
+from .writer import Entry, Writer
 
 
 class PartSync:
@@ -30,6 +30,7 @@ class PartSync:
         self, agent: AgentJob, folder: VersionFolder, calls: FileCalls, kind: PartKind, frames: Message | None
     ) -> None:
         self._agent, self.folder, self._calls, self._kind, self._frames = agent, folder, calls, kind, frames
+        self._differing: dict[str, bytearray] = {}  # that of `PartImport`, by the group
 
     @functools.cached_property
     def _index(self) -> BlockIndex:
@@ -49,6 +50,17 @@ class PartSync:
         """Save the answers that the directory lacks, and drop the agent's results that have a cancelled one."""
         self._reconcile(self._agent.inputs_after_scan())
 
+    def drop_superseded(self) -> None:
+        """Do a reader's part of `reconcile`, which writes nothing to the directory."""
+        superseded = []
+        for item, inline in self._agent.inputs():
+            group, result = self._group(item), item.get("result", {})
+            if group and result and not self._is_in_step(group, result):
+                answers, _ = self._import(group, item, inline, None)
+                if self._is_superseded(group, result, answers):
+                    superseded.append(item["key"])
+        self._agent.drop(superseded)
+
     def _reconcile(
         self, inputs: Iterator[tuple[Message, bytes]], is_reader: bool = False, trusts_labels: bool = True
     ) -> None:
@@ -56,7 +68,7 @@ class PartSync:
         self._index.refresh()
         doomed: dict[str, None] = {}
 
-        with Writer(self.folder.path, None) as writer:
+        with Writer(self.folder.path, None, self.folder.inputs.path) as writer:
             for item, inline in inputs:
                 group, result = self._group(item), item.get("result", {})
                 is_stale = self._is_cancelled_video(group, result)
@@ -99,8 +111,30 @@ class PartSync:
         return label == group.label(label.answers) or self._index.has_compared(_comparison(group, result))
 
     def _compare(self, group: Group, item: Message, inline: bytes, writer: Writer, is_reader: bool) -> bool:
-        """Save what the directory lacks, and report whether the agent has a cancelled answer."""
-        answers, result = PartImport(group, item, self._frames is not None, writer), item.get("result", {})
+        """Save what the directory lacks, and report whether the agent has a cancelled or superseded answer."""
+
+        def save(*records: Entry) -> None:
+            self.folder.announce_import()
+            writer.add_or_fail(*records)
+
+        result = item.get("result", {})
+        answers, data = self._import(group, item, inline, save)
+        if is_reader:  # its directory may be read-only, and `drop_superseded` follows
+            return answers.has_cancelled
+        if answers.differs():
+            self._differing.setdefault(group.name, bytearray()).extend(answers.differing)
+            return self._is_superseded(group, result, answers) or answers.has_cancelled
+
+        if data and not answers.has_cancelled:
+            if item["parts"].get("done"):
+                self._save_layout(group, result, data, writer)
+            writer.add_or_fail(({"compared": _comparison(group, result)}, b""))
+        return answers.has_cancelled
+
+    def _import(
+        self, group: Group, item: Message, inline: bytes, save: Callable[..., None] | None
+    ) -> tuple[PartImport, Rows | None]:
+        answers, result = PartImport(group, item, self._frames is not None, save), item.get("result", {})
         answers.take_saved(self._agent, self._calls.version)
 
         is_done = item["parts"].get("done", False)
@@ -110,12 +144,17 @@ class PartSync:
         elif data and is_done:
             answers.take_video(result, data)
         answers.flush()
+        return answers, data
 
-        if data and not answers.has_cancelled and not is_reader:  # a reader's directory may be read-only
-            if is_done:
-                self._save_layout(group, result, data, writer)
-            writer.add_or_fail(({"compared": _comparison(group, result)}, b""))
-        return answers.has_cancelled
+    def _is_superseded(self, group: Group, result: Message, answers: PartImport) -> bool:
+        """Warn of a difference, and report whether the result came from checkpoints that are older."""
+        if not answers.differs():
+            return False
+
+        may_go = bool(Label.of(result).group) and not answers.has_unsaved
+        is_older = may_go and self._agent.is_older(result, answers.oldest_rival)
+        self.folder.warn_of_difference(group.key, is_older)
+        return is_older
 
     def _save_layout(self, group: Group, result: Message, data: Rows, writer: Writer) -> None:
         layout = Layout(group, result.get("content_type", ""), Label.of(result).answers)
@@ -123,25 +162,34 @@ class PartSync:
             layout.add(line)
         writer.add_or_fail(*layout.records(self._index, is_import=True))
 
-    def plan_redo(self, keys: list[str] | None) -> Callable[[], None]:
-        """Return a function that cancels each answer that these inputs have had or could take. None stands for all."""
+    def plan_redo(self, keys: list[str] | None, with_absent: bool = False) -> Callable[[], None]:
+        """Do as `FileSync.plan_redo`."""
         self._reconcile(self._agent.chosen_inputs(keys), trusts_labels=False)
         cancellations = self._index.cancellations
-        return functools.partial(cancellations.write, cancellations.collect(self._answers_for(keys)))
 
-    def _answers_for(self, keys: list[str] | None) -> Iterator[Line]:
+        ids = cancellations.collect(self._answers_for(keys, with_absent))
+        for group, digests in self._differing.items():
+            ids[group] += digests
+        return functools.partial(cancellations.write, ids)
+
+    def _answers_for(self, keys: list[str] | None, with_absent: bool) -> Iterator[Line]:
         own = set(map(self._calls.relative, keys or ()))  # an outdated input is not listed
         spares = None if self._frames else self._find_spares()
         for item, _ in self._agent.chosen_inputs(keys):
-            own.add(self._calls.relative(item["key"]))
+            key = self._calls.relative(item["key"])
+            own.add(key)
             if spares:
-                yield from DryRun(self._agent.client, item, self._kind, None).spares(spares)
+                dry_run = DryRun(self._agent.client, item, self._kind, None)
+                yield from dry_run.spares(spares)
+                if (table := Group(self._index, group_of_table(key), key)).has_other_inputs():
+                    yield from dry_run.own(table)
             elif group := self._group(item):
-                yield from (line for line in group.lines() if line.block.key != group.key)
+                yield from (line for line in group.lines() if line.block.key != key or group.is_of_other_inputs(line))
 
-        takes_all = keys is None and self._agent.awaits_earlier_steps()
+        takes_all = with_absent or (keys is None and self._agent.awaits_earlier_steps())
         takes = self._agent.coverage() if takes_all else own.__contains__
         blocks = (found for found in self._index.all_blocks() if takes(found.block.key))
+        blocks = (found for found in blocks if not self.folder.inputs.is_other(found.block.folder))
         yield from self._index.lines(found for found in blocks if not is_layout(found.block))
 
     def redo_rows(self, rows: dict[str, set[int]]) -> None:
@@ -156,16 +204,13 @@ class PartSync:
                 pending.append((DryRun(self._agent.client, item, self._kind, numbers[group.key]), group))
 
         self._cancel(line for dry_run, _ in pending for line in dry_run.spares(spares))
-        while self._cancel(line for dry_run, group in pending for line in dry_run.own(group)):
-            pass
+        self._cancel(line for dry_run, group in pending for line in dry_run.own(group))
         self._agent.drop(list(rows))
 
-    def _cancel(self, lines: Iterator[Line]) -> bool:
-        """Report whether there were any."""
+    def _cancel(self, lines: Iterator[Line]) -> None:
         before = self._index.cancellations
         before.write(before.collect(lines))
         self._index.cancellations = Cancellations(self.folder)
-        return self._index.cancellations.state != before.state
 
 
 def _comparison(group: Group, result: Message) -> str:

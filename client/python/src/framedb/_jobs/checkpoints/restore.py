@@ -41,9 +41,18 @@ class Restorer:
             return
 
         if not only_new_job:
+            self._check_version(version, saved)
             self.directory.before_reading()
             if version in saved and not self._has_only_trials(version):
                 self._complete(version)
+
+    def _check_version(self, present: str, saved: list[str]) -> None:
+        """Refuse to give the agent's version to a reader that has brought the checkpoints of another."""
+        job, wanted = self.directory.job, self.hello["version"]
+        is_brought = self.has_version and wanted != present and wanted in saved
+        if is_brought and self.directory.agent.has_never_had(job, wanted):
+            message = f"job {job} has the version {present} here, and only its checkpoints have the version {wanted}"
+            raise ConflictError(message, field="version", remedy="run the job with that version, which restores them")
 
     def _has_only_trials(self, version: str) -> bool:
         """Report whether the agent has a result for each key. To look at a trial must not hash all other files."""
@@ -63,6 +72,7 @@ class Restorer:
         """Add to the results that exist, which an older agent or a reader's token still gives."""
         try:
             self._check_kind(version)
+            self.directory.drop_superseded(version)
             self._work(version)
         except (ConflictError, NotFoundError, PermissionDeniedError) as e:
             _log.warning("job %s restores nothing from its checkpoints: %s", self.directory.job, e)

@@ -41,9 +41,11 @@ def hash_of(data: bytes) -> bytes:
     return blake2b(data, digest_size=HASH_SIZE).digest()
 
 
-def new_hash() -> blake2b:
-    """Return what computes `hash_of` piece by piece."""
-    return blake2b(digest_size=HASH_SIZE)
+def hash_of_pieces(pieces: Iterable[bytes]) -> bytes:
+    digest = blake2b(digest_size=HASH_SIZE)
+    for piece in pieces:
+        digest.update(piece)
+    return digest.digest()
 
 
 def hash_field(name: bytes, digest: bytes) -> bytes:

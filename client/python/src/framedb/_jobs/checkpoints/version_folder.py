@@ -18,6 +18,7 @@ from ..rows import Rows
 from ..wire import Message
 from .checkpoint import Checkpoint, recency
 from .hash_list import HashList
+from .input_folder import InputFolder
 from .saved_lines import hash_of
 from .segments import (
     ANSWERS,
@@ -74,11 +75,12 @@ def saved_versions(root: str, job: str) -> list[str]:
 
 
 class VersionFolder:
-    """Its methods raise OSError."""
+    """`inputs` is the path of an `InputFolder`. Its methods raise OSError."""
 
-    def __init__(self, root: str, job: str, version: str) -> None:
+    def __init__(self, root: str, job: str, version: str, inputs: str = "") -> None:
         self.path = Path(root, job, "version-" + quote(version, safe=""))
-        self._job = job
+        self._job, self.inputs = job, InputFolder(inputs)
+        self._is_new = False
         self._warnings: dict[str, object] = {}
         self._damaged: set[Path] = set()
         self.cancelled: set[str] = set()
@@ -106,6 +108,7 @@ class VersionFolder:
 
     def prepare(self) -> None:
         """Create the folder, and make sure that it can be written."""
+        self._is_new = not self.path.exists()
         self.path.mkdir(parents=True, exist_ok=True)
         for parent in self.path.parents[:3]:
             sync_folder(parent)
@@ -165,6 +168,24 @@ class VersionFolder:
         claim = object()
         if self._warnings.setdefault(note, claim) is claim:
             _log.warning("job %s: " + note, self._job, *values)
+
+    def announce_import(self) -> None:
+        """Precede each copy of an agent's answer. A folder that exists lacks some after any kill, so it is silent."""
+        if self._is_new:
+            note = "%r is new, and gets the answers that the agent already has, without calls: %s"
+            self.warn_once(note, str(self.path), "for another model, give a new version= or another job name")
+
+    def warn_of_difference(self, key: str, is_replaced: bool) -> None:
+        note = "the agent and checkpoint_dir have different answers, as for %r. "
+        if is_replaced:
+            note += "The directory's replace the agent's older ones"
+        else:
+            note += "Each keeps its own: to take the directory's, first call job.remove() with an empty checkpoint_dir"
+        self.warn_once(note, key)
+
+    def is_of_other_inputs(self, head: Message) -> bool:
+        """Report whether a record was saved for another folder that exists."""
+        return self.inputs.is_other(str(head.get("folder", "")))
 
     def warn_of_lost_segments(self) -> None:
         """Name what an interrupted copy or a clone of git-annex leaves in place of the segments."""

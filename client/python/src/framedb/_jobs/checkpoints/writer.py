@@ -25,10 +25,13 @@ _OVERHEAD = 1024  # bytes of memory for an answer, beside its data
 
 
 class Writer:
-    """Each segment begins with the description of `function`. Any thread may use it."""
+    """Each segment begins with the description of `function`, and each answer names the folder `inputs`.
 
-    def __init__(self, folder: Path, function: Message | None) -> None:
-        self._folder, self._function = folder, function
+    Any thread may use it.
+    """
+
+    def __init__(self, folder: Path, function: Message | None, inputs: str = "") -> None:
+        self._folder, self._function, self._inputs = folder, function, inputs
         self._thread = threading.Thread(target=self._serve, name="framedb-checkpoints", daemon=True)
         self.is_optional = False
         """If true, it drops in silence what it cannot write."""
@@ -107,7 +110,7 @@ class Writer:
 
         records = [NewRecord(self._function)] if self._function else []
         try:
-            self._merger.add(write_segment(self._folder, ANSWERS, itertools.chain(records, map(_record, answers))))
+            self._merger.add(write_segment(self._folder, ANSWERS, itertools.chain(records, map(self._record, answers))))
         except OSError as e:
             if not self.is_optional:
                 self._pause(e)
@@ -123,9 +126,11 @@ class Writer:
         if is_news:
             _log.warning("the job pauses until checkpoint_dir can be written: check its mount and its room (%s)", error)
 
+    def _record(self, entry: Entry) -> NewRecord:
+        head, data = entry
+        if self._inputs and "key" in head:
+            head = {**head, "folder": self._inputs}
 
-def _record(entry: Entry) -> NewRecord:
-    head, data = entry
-    if isinstance(data, bytes):
-        return NewRecord(head, len(data), [data])
-    return NewRecord(head, data.size(), data.pieces(PIECE))
+        if isinstance(data, bytes):
+            return NewRecord(head, len(data), [data])
+        return NewRecord(head, data.size(), data.pieces(PIECE))
