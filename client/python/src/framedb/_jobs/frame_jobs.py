@@ -72,7 +72,10 @@ class FrameJob(Job):
 
         job = copy.copy(self)
         job._is_ordered = bool(ordered)
-        counts: JobCounts = Job.run(job, function, **options)
+        try:
+            counts: JobCounts = Job.run(job, function, **options)
+        finally:
+            self._last_run = job._last_run
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]

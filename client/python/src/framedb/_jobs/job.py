@@ -23,6 +23,7 @@ from .chain import first_key, warn_of_earlier_steps
 from .checkpoints.fingerprint import fingerprint
 from .directory import Directory, check_exists, checkpoint_root, existing_bucket, names_directory, suggesting_directory
 from .item import JobItem
+from .readers.last_run import LastRun, before_scan
 from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, ListedInput, read_results, read_sample, warn_of_mixture
 from .s3 import S3Source
@@ -194,6 +195,7 @@ class Job:
     _selected_fields: tuple[str, ...] | None = None
     _earlier_step: Job | None = None
     _done_after_trial = 0
+    _last_run: LastRun | None = None
     _has_version = _has_parts = False
     _s3: S3Source | None = None
     _first_step: Job | None = None  # of a later step
@@ -461,6 +463,11 @@ class Job:
             JobCounts, end.get("progress") or {}, stored=end.get("stored", 0), restored=end.get("restored", 0)
         )
         self._done_after_trial = counts.done if limit else 0
+        if self.directory and not self._s3:
+            self._last_run = LastRun(
+                self._client, f"{self._path}/results", self._selection(), self.directory, counts.done
+            )
+
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
             _log.warning("job %s left out: %s", printable(self.name), printable(left_out))
@@ -773,7 +780,24 @@ class Job:
     def _read_results(self, reading: Reading) -> Generator[tuple[str, str, str, bytes], None, None]:
         has_saves = self._has_parts and self.folder.rstrip("/") != "recordings"
         reading.inputs = "begun" if reading.partial and has_saves else ""
-        return self._read(reading)
+        return self._read_after_run(reading, self._last_run) if self._last_run else self._read(reading)
+
+    def _read_after_run(self, reading: Reading, last_run: LastRun) -> Generator[Result, None, None]:
+        """Give the results of the run if there are no others, and all its inputs have vanished."""
+        before_scan(self.directory)
+        keys = set() if reading.missing_inputs else last_run.vanished()
+
+        with contextlib.closing(self._read(dataclasses.replace(reading, warns=False, is_for_user=False))) as present:
+            is_needed = bool(keys) and next(present, None) is None
+        if not is_needed:
+            yield from self._read(reading)
+            return
+
+        if reading.is_for_user:
+            note = "job %s: all files of its last run are gone (%d), so these are their results: %s"
+            _log.warning(note, self.name, len(keys), "another program needs missing_inputs=True for them")
+        reading.missing_inputs = True
+        yield from (result for result in self._read(reading) if result[1] in keys)
 
     def _list_inputs(self, reading: Reading) -> Iterator[ListedInput]:
         return self._read(reading)
@@ -782,6 +806,7 @@ class Job:
         """Yield results, or a `ListedInput` for each object if only inputs are wanted."""
         query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
+            before_scan(self.directory)
             self._restore(reading.missing_inputs)
             self._check_version()
             target = f"{self._path}/results"
