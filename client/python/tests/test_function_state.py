@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import pickle
 import threading
+from collections.abc import Container
 from pathlib import Path
 from typing import Any
 
 import pytest
 from jobs import Folder
 from numbered import Numbered, RefusedError, answer
+from test_checkpoint_dir import forget
 from test_executor import only
 
 import framedb
@@ -51,8 +54,55 @@ def test_video_restarts_where_resume_says(
         job.run(counter)
     job.run(counter)
 
-    assert inputs.answers() == ([*range(1, 20), *range(1, 12)] if resume else list(range(1, 31)))
-    assert caplog.text.count("resume=False") == resume
+    resumes = resume and error is KeyboardInterrupt
+    assert inputs.answers() == ([*range(1, 20), *range(1, 12)] if resumes else list(range(1, 31)))
+    assert caplog.text.count("resume=False") == resumes
+
+
+@only("frames")
+@pytest.mark.parametrize("options", [{}, {"batch": 4}, {"prepare": lambda x: x}, {"workers": 2, "timeout": 600}])
+@pytest.mark.parametrize("failing", [[19], [29], range(10, 28)], ids=["once", "last", "outage"])
+def test_video_begins_again_after_an_error(
+    db: framedb.FrameDB, inputs: Numbered, tmp_path: Path, options: dict[str, Any], failing: Container[int]
+) -> None:
+    def function(given: Any) -> Any:
+        if isinstance(given, list):
+            return list(map(function, given))
+        return 1 / 0 if next(calls) in failing else counter(given)
+
+    counter, calls = FrameCounter(), itertools.count()
+    inputs.fill(30)
+    inputs.job = db.job(inputs.folder.path, inputs.folder.name, fps=0, checkpoint_dir=tmp_path / "checkpoints")
+    inputs.run(function, **options)
+    assert inputs.answers() == list(range(1, 31))
+
+    forget(inputs.job)
+    assert inputs.answers() == list(range(1, 31))
+
+
+@only("frames")
+def test_video_begins_again_once_and_keeps_its_frames_meanwhile(inputs: Numbered) -> None:
+    def function(frame: framedb.JobFrame) -> dict[str, Any]:
+        calls.append(frame.number)
+        return 1 / 0 if len(calls) in (3, *range(6, 12), 13) else {"n": len(calls), "restarted": frame.restarted}
+
+    calls: list[int] = []
+    inputs.fill(4)
+    inputs.run(function)
+    assert (calls, inputs.answers()) == ([0, 1, 2, 2, 0, *[1] * 6, 2, 3, 3], [5, 2, 12, 14])
+
+
+@only("frames")
+def test_frame_that_has_failed_in_an_earlier_run_restarts_nothing(inputs: Numbered) -> None:
+    def function(frame: framedb.JobFrame) -> dict[str, Any]:
+        calls.append(frame.number)
+        return 1 / 0 if frame.number == 1 and calls.count(1) < 5 else {"restarted": frame.restarted}
+
+    calls: list[int] = []
+    inputs.fill(3)
+    for _ in range(2):
+        inputs.run(function, errors="warn")
+    assert calls == [0, 1, 1, 1, 2, 1, 1]
 
 
 @only("frames")

@@ -63,6 +63,7 @@ class Run:
         self.is_patient = "max_outage_ms" in hello  # also at the start
         self.version: str = hello.get("version", "")
         self.is_on_recordings = hello.get("folder") == "recordings/"
+        self.replayed: set[object] = set()  # the names of the videos that have begun again
         self.broken: Message = {}  # what the end of the run says if this process has stopped itself
         self._pause = threading.Lock()  # is taken once
         self._changed_function = threading.Lock()  # is taken once

@@ -40,12 +40,14 @@ class Block(NamedTuple):
     size: int
     folder: str = ""
     """The path of its `InputFolder`, if that is known."""
+    replay: bool = False
+    """True if its frames replace those of older blocks."""
 
     @classmethod
     def of(cls, head: Message) -> Block | None:
         """Return None for any other kind of record."""
         values: list[Any] = [head.get(name, cls._field_defaults.get(name)) for name in cls._fields]
-        if list(map(type, values)) != [int, str, str, str, str, bool, int, str]:
+        if list(map(type, values)) != [int, str, str, str, str, bool, int, str, bool]:
             return None
 
         found = cls(*values)

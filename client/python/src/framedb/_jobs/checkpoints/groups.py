@@ -50,7 +50,9 @@ class Group:
 
     def __init__(self, index: BlockIndex, name: str, key: str) -> None:
         self._index, self.name, self.key = index, name, key
-        self._found = sorted(index.blocks(name), key=lambda found: found.block.key != key)
+        blocks = index.blocks(name)
+        blocks = [one for one in reversed(blocks) if one.block.replay] + [one for one in blocks if not one.block.replay]
+        self._found = sorted(blocks, key=lambda found: found.block.key != key)
         self._sizes = {found.block.block: found.size for found in self._found}
         self._has_copies = any(found.block.copies for found in self._found)
         self._cancelled = HashTable("B")  # by the digests of the lines that `lines` has left out
@@ -65,7 +67,7 @@ class Group:
         return Label(self.name, self.cancellations(), name_of(*sorted(self._sizes.items())), answers)
 
     def lines(self) -> Iterator[Line]:
-        """Yield the lines that hold for the file: its own first, and the oldest first."""
+        """Yield the lines that hold for the file: its own first, and the oldest first except after a replay."""
         for line in self._index.lines(self._found):
             if line.head and self._index.cancellations.has(line):
                 self._cancelled.set(self.digest(line.text), 1)
@@ -91,7 +93,7 @@ class Group:
         return self._index.cancellations.has_equal(self.name, self.digest(text), spare.origin().time)
 
     def new_block(
-        self, lines: Iterable[bytes], function: str, *, copies: bool = False, is_import: bool = False
+        self, lines: Iterable[bytes], function: str, *, copies: bool = False, is_import: bool = False, replay: bool = False
     ) -> list[tuple[Message, bytes]]:
         """Return the records of a further block. Its ID begins with a count, which orders blocks of the same time."""
         data = encode_lines(lines)
@@ -100,4 +102,4 @@ class Group:
 
         self._sizes[name] = len(data)
         self._has_copies |= copies
-        return Block(now, name, self.name, self.key, function, copies, len(data)).records(data)
+        return Block(now, name, self.name, self.key, function, copies, len(data), replay=replay).records(data)

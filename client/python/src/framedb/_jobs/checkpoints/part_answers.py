@@ -124,6 +124,7 @@ class Answers:
         self._selected = SelectedRows(names, self._earlier, self._columns, save) if names else None
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
+        self._replaceable: set[int] = set()  # the indexes of the answered parts that get another call
         self._functions: set[bytes] = set()
         self._size = 0  # of the result
         self._failed = 0
@@ -246,7 +247,8 @@ class Answers:
         A part whose answer would not fit the result gets a fault.
         """
         is_new = part.index == len(self._states)
-        if not is_new and self._states[part.index] not in (_OPEN, _SUSPECT):
+        is_replaced = part.index in self._replaceable
+        if not is_new and not is_replaced and self._states[part.index] not in (_OPEN, _SUSPECT):
             return False
 
         part.digest = hash_of(self._kind.content(part))
@@ -255,7 +257,7 @@ class Answers:
             self._states.append(_OPEN)
             self._take_earlier(part)
         if self._states[part.index] >= 0:
-            return False
+            return is_replaced
 
         if self._crashes:
             part.crashes = self._crashes.get(self._identity(part, ""), 0)
@@ -363,6 +365,13 @@ class Answers:
         """Return what `is_open` has found."""
         return self._earlier.at(self._states[part.index])
 
+    def has_answer(self, part: Part) -> bool:
+        return self._states[part.index] >= 0
+
+    def replace_all(self) -> None:
+        """Open the answered parts again. Each keeps its answer until it gets another."""
+        self._replaceable = {index for index, state in enumerate(self._states) if state >= 0}
+
     def is_suspect(self, part: Part) -> bool:
         """Report whether a part has failed for an earlier worker, so that its failure says nothing about this one."""
         return self._states[part.index] == _SUSPECT
@@ -378,6 +387,10 @@ class Answers:
 
         line = b"%s%s}\n" % (head, fields)
         if self._admit(part, line, reads, self._calls.function):
+            if part.index in self._replaceable:
+                self._replaceable.remove(part.index)
+                self._size -= len(self._kind.result_line(part.place, self._lines.line_at(self._states[part.index])))
+                self.count -= 1
             self._failed -= self._states[part.index] == _FAILED_FOR_GOOD  # a probe may have repeated it
             self._states[part.index] = self._lines.add(line)
 

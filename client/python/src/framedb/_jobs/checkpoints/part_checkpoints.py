@@ -93,6 +93,7 @@ class ObjectCheckpoints:
     def __init__(self, run: PartCheckpoints, group: Group, item: Message, calls: Calls, is_first: bool) -> None:
         self._run, self._group, self._item, self._calls, self._is_first = run, group, item, calls, is_first
         self.has_frames = run.frames is not None
+        self.is_replay = False
         self._has_all = True
         self._other_folder, self._of_other_folder = "", HashTable("B")  # the latter has the hashes of its answers
         self._copies: list[bytes] = []
@@ -150,8 +151,9 @@ class ObjectCheckpoints:
             self._copies, self._size = [], 0
 
     def _new_block(self, lines: list[bytes], copies: bool = False) -> Sequence[Entry]:
+        function = "" if copies else self._calls.function.decode()
         with self._lock:
-            return self._group.new_block(lines, "" if copies else self._calls.function.decode(), copies=copies)
+            return self._group.new_block(lines, function, copies=copies, replay=self.is_replay)
 
     def save(self, lines: list[bytes]) -> Iterator[tuple[bytes, Message]]:
         """Take new lines, and yield the data and the fields of each `save` that the agent gets for them.

@@ -86,7 +86,7 @@ class FrameParts:
         pass
 
     def encode(self, part: Part, value: Any) -> tuple[str, bytes]:
-        if part.index and not part.follows and part.given._has_read_restarted:
+        if part.index and not part.follows and part.given._has_read_restarted and not part.owner.may_replay():
             self._warn_of_restart(part)
         return "", _VALUE + (b"null" if value is None else self._line(part.argument, value))
 

@@ -88,7 +88,12 @@ class PartLoop(Loop):
         executor.settle_ended()
         expects_more = self._fill()
 
-        if objects.done:
+        if self._kind.is_ordered and (video := self._due_replay()):
+            executor.clear()
+            self._parked.clear()
+            video.begin_replay()
+            objects.forgive_and_rewind()
+        elif objects.done:
             objects.conclude_done()
         elif self._health.is_doubted and (self._has_untried() or not self._health.tolerate()):
             self._probe()
@@ -98,6 +103,9 @@ class PartLoop(Loop):
         elif (self._parked and self._kind.is_ordered) or not executor.step(expects_more):
             self._connection.flush()
             executor.wait()
+
+    def _due_replay(self) -> PartWorker | None:
+        return next((owner for owner in self._objects.all if owner.replay.is_due and owner.may_replay()), None)
 
     def _fill(self) -> bool:
         """Give the executor the parts that it can use. Report whether further ones are on their way."""
@@ -204,6 +212,8 @@ class PartLoop(Loop):
             self._health.note_success(call.began_at, part.error)
             self._run.has_succeeded = True
             self._work.answered += 1
+            if self._kind.is_ordered:
+                owner.replay.note_answer(part)
 
         if self._run.trial and owner.error is None:
             self._run.trial.spend(owner.item.key, None)
@@ -251,6 +261,8 @@ class PartLoop(Loop):
         if owner.is_lost():
             self.drop(part)
             return False
+        if error is not None and not owner.answers.is_suspect(part):
+            owner.replay.note_error(part)
         if owner.marks:
             owner.marks.end(part)
         return True

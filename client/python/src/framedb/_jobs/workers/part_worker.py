@@ -24,6 +24,7 @@ from .loop import answer_unread
 from .part_counter import PartCounter
 from .part_crashes import CrashMarks
 from .part_failures import Failures
+from .replay import Replay
 
 # Answers that have taken this many seconds are saved before their result. That is dropped if its file has changed.
 WORTH_SAVING = 0.25
@@ -48,6 +49,7 @@ class PartWorker:
         self.answers.know_source_as(alias_of_source(self.item, lease.fields, run.checkpoints is not None))
         self.counter = PartCounter(connection, lease, self.answers)
         self.failures = Failures(kind.noun)
+        self.replay = Replay(kind.is_ordered and not run.trial and self.name not in run.replayed)
         self.marks = CrashMarks(connection, lease, self.answers) if lease.is_alone and kind.resumes else None
 
         self.error: BaseException | None = None
@@ -93,6 +95,22 @@ class PartWorker:
         """The function gets the part before the one that is read next."""
         self.is_read = False
         self._read_error: Exception | None = None
+
+    def may_replay(self) -> bool:
+        """Report whether a replay could give the function an unbroken video."""
+        return self.replay.is_expected() and not self.answers.failed()
+
+    def begin_replay(self) -> None:
+        """Let the next pass call the function for the answered frames too."""
+        note = f"{self.item.key} begins again after an error, because the function reads `restarted`"
+        self._kind.calls.warn_once("replay", note)
+        self._run.replayed.add(self.name)
+        self.replay.end()
+
+        self.saver.save()
+        self.answers.replace_all()
+        if self._directory:
+            self._directory.is_replay = True
 
     def is_ready(self, read_ahead: Callable[[Generator[Part, None, None]], ReadAhead]) -> bool:
         """Read in a thread, and report whether `read` would return without waiting."""
@@ -151,6 +169,9 @@ class PartWorker:
 
     def fail_part(self, part: Part, cause: Message, good_start: int) -> None:
         """Give a part no further call. `good_start` is that of `Health`."""
+        if self.answers.has_answer(part):  # from before a replay
+            return
+
         self.answers.fail(part)
         self.failures.add(part, self._kind.describe(part), cause, good_start)
 
