@@ -6,6 +6,7 @@ import json
 import os
 import pickle
 import random
+import re
 from collections import Counter
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -166,6 +167,27 @@ def test_prune_keeps_the_rows_whose_other_columns_have_changed(table: Table) -> 
     assert table.job(fields=["text"]).table(inputs=True)["call"].to_pylist() == [1, 2, 3]
     table.put("abcd", id="4567")
     assert table.run(fields=["text"]) == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("ask", [lambda row: row.get("title", ""), lambda row: "title" in row])
+def test_fields_warn_once_of_a_hidden_column_that_the_function_asks_for(table: Table, ask: Any, caplog: Any) -> None:
+    table.put("ab", title="xy", id="12")
+    table.job(fields=["text"]).run(lambda row: [ask(row), row.get("absent")])
+    assert caplog.text.count("asks for the columns ['title']") == 1
+
+
+@pytest.mark.parametrize("rows", [2, 3], ids=["unchanged", "edited"])
+@pytest.mark.parametrize(
+    ("read", "named"),
+    [(["text"], []), (["text", "title"], ["['title']"]), (["text", "title", "id", "url"], ["['id', 'title']"])],
+)
+def test_fields_warn_once_of_kept_answers_that_have_seen_a_hidden_column(
+    table: Table, rows: int, read: list[str], named: list[str], caplog: Any
+) -> None:
+    for count, fields in (2, None), (rows, ["text", "url"]):
+        table.put(range(count), title=range(count), id=range(count), url=range(count))
+        table.job(fields=fields).run(lambda row: [row.get(name) for name in read])
+    assert re.findall(r"have read the columns (\[.*\])", caplog.text) == named
 
 
 def test_fields_give_wholly_equal_rows_their_answers_first(table: Table) -> None:

@@ -14,6 +14,7 @@ from .._transport.client import Client
 from .inputs.row_options import NO_OPTIONS, RowOptions
 from .job import Job, JobCounts
 from .readers.reading import Reading
+from .readers.results import ListedInput, read_results
 from .row import JobRow
 from .s3 import S3Source
 from .wire import Message
@@ -64,12 +65,20 @@ class RowJob(Job):
         return counts
 
     def _check_fields(self) -> None:
-        """Name misspelled fields although a run has read no row. The smallest table of a sample shows them."""
-        faults = []
+        """Name misspelled and hidden fields although a run has read no row. A sample's smallest table shows them."""
+        from .readers.row_lookup import check_hidden_columns
+
+        faults, kind = [], self._part_kind()
         with contextlib.suppress(Error):  # the results do not need their files
             item = min(self._sample(_CHECKED_TABLES, {}), key=lambda item: item.size)
-            with contextlib.closing(self._part_kind().read(item)) as parts:
-                faults = [part.fault for part in itertools.islice(parts, _CHECKED_ROWS) if part.row]
+            with contextlib.closing(kind.read(item)) as parts:
+                first = [part for part in itertools.islice(parts, _CHECKED_ROWS) if part.row]
+            faults = [part.fault for part in first]
+
+            query = self._selection() | Reading.listing("all", key=self._prefix + item.key, scans=False).query()
+            for listed in read_results(self._client, f"{self._path}/results", query, lambda: None, self._prefix, True):
+                if isinstance(listed, ListedInput):
+                    check_hidden_columns(listed, kind, first)
 
         if faults and all(faults):
             raise invalid("fields", f"{item.key!r}: {faults[0]}")

@@ -120,8 +120,7 @@ class Answers:
         self._equals = self._new_table("I")  # how many parts have had a content
         self._crashes: dict[bytes, int] = {}  # by the hash of a line
         self._columns = ColumnSets(self._earlier, save)
-        names = self._calls.fields
-        self._selected = SelectedRows(names, self._earlier, self._columns, save) if names else None
+        self._selected = SelectedRows(self._calls, self._earlier, self._columns, save) if self._calls.fields else None
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
         self._replaceable: set[int] = set()  # the indexes of the answered parts that get another call

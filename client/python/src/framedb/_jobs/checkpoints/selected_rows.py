@@ -9,14 +9,18 @@ A row that takes another row's answer saves both again, without the value:
 
 from __future__ import annotations
 
+import functools
 import math
 import re
 from array import array
 from collections.abc import Callable, Iterable, Iterator
+from typing import Any
 
 from ..inputs.parts import Part
+from .calls import Calls
 from .column_sets import ColumnSets
 from .hashtable import HashTable
+from .hidden_columns import HiddenColumns
 from .row_content import hash_of_selection, row_content, select
 from .saved_lines import HASH_SIZE, Earlier, Found, digest_in, hash_field, hash_of
 
@@ -95,10 +99,9 @@ class Bindings:
 class SelectedRows:
     """For one object. `save` gets each new line."""
 
-    def __init__(
-        self, names: tuple[str, ...], earlier: Earlier, columns: ColumnSets, save: Callable[[bytes], None]
-    ) -> None:
-        self._names, self._earlier, self._columns, self._save = names, earlier, columns, save
+    def __init__(self, calls: Calls, earlier: Earlier, columns: ColumnSets, save: Callable[[bytes], None]) -> None:
+        self._names, self._earlier, self._columns, self._save = calls.fields or (), earlier, columns, save
+        self._hidden = HiddenColumns(calls)
         self.bindings = Bindings()
         self._taken = HashTable("I")  # by the hash of an answer
         self._sharers = HashTable("I")  # how many rows have a selection
@@ -116,11 +119,18 @@ class SelectedRows:
             whole, found = self._identify(part, equals), None
             if whole:
                 self._sharers.increment(hash_of_selection(part.row, self._names))
-                former = self._with_further_fields(part, former_equals)
-                found = self._take_first([*self._of_whole(whole, part), *former])
+                former = list(self._with_further_fields(part, former_equals))
+                found = self._take_first([*self._of_whole(whole, part), *(answer for answer, _ in former)])
+                self._check_columns(part, found, former)
 
             self._reserved.append(found.offset if found else -1)
             self._reserved_for.append(hash_of(b"%s%d" % (whole, part.place)))
+
+    def _check_columns(self, part: Part, taken: Found | None, former: list[tuple[Found, dict[str, Any]]]) -> None:
+        for found, given in former:
+            if taken and found.offset == taken.offset:
+                identity = functools.partial(self._earlier.identity, occurrence=0, place=part.place, reads=found.reads)
+                self._hidden.check(given, found.head, identity)
 
     def _identify(self, part: Part, equals: HashTable) -> bytes:
         """Return what tells a row from all others of its object, or nothing if it has a fault."""
@@ -135,16 +145,18 @@ class SelectedRows:
             if answer := self.bindings.of_whole(self._earlier.identity(whole, 0, part.place, reads)):
                 yield self._earlier.get(answer)
 
-    def _with_further_fields(self, part: Part, equals: HashTable) -> Iterator[Found | None]:
-        """Yield the answers of calls that have got more of this row, as before the job had `fields`."""
+    def _with_further_fields(self, part: Part, equals: HashTable) -> Iterator[tuple[Found, dict[str, Any]]]:
+        """Yield each answer whose call has got more of this row, as before the job had `fields`, with those fields."""
         self._columns.guess(part.row, part.place)
         present = frozenset(part.row)
         selected = present.intersection(self._names)
 
         for names in dict.fromkeys([present, *reversed(self._columns.former)]):
             if selected < names <= present:
-                content = hash_of(row_content(select(part.row, names)))
-                yield self._earlier.find(content, equals.increment(content), part.place)
+                given = select(part.row, names)
+                content = hash_of(row_content(given))
+                if found := self._earlier.find(content, equals.increment(content), part.place):
+                    yield found, given
 
     def _take_first(self, candidates: Iterable[Found | None]) -> Found | None:
         for found in candidates:

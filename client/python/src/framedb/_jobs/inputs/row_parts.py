@@ -117,6 +117,10 @@ class RowParts:
 
         fields = value.fields() if type(value) is Yielded else encode_answer(*split_result(value))
         row = part.given
+        if self.calls.fields and (hidden := row._read_names.difference(self.calls.fields) & part.row.keys()):
+            note = f"the function asks for the columns {sorted(hidden)!r:.200}, which fields= hides"
+            self.calls.warn_once("hidden", f"{note}: add them there, or it takes them for missing")
+
         has_read_source = row._has_read_source or row._item._rows_know_source
         reads = "n" * row._has_read_number + "s" * has_read_source
         return reads + "i" if row._has_read_input else reads, fields

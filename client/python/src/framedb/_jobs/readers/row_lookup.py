@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import io
+import itertools
 import json
 import re
 from collections.abc import Generator, Iterator
@@ -11,9 +13,12 @@ from typing import NamedTuple
 
 from ..._encoding.answers import renumber
 from ..._errors import ConflictError
+from ..._storage.objects import Objects
 from ..checkpoints.disk_table import disk_table
 from ..checkpoints.groups import Label
+from ..checkpoints.hidden_columns import HiddenColumns
 from ..checkpoints.part_answers import Answers, Saver
+from ..checkpoints.row_content import row_content
 from ..checkpoints.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
 from ..checkpoints.source_identity import alias_of_source, identify_source
 from ..inputs.parts import Part, PartKind
@@ -91,6 +96,19 @@ def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
             yield Outcome(part, next(numbered))
         else:
             yield Outcome(part, cause=_cause(part, found))
+
+
+def check_hidden_columns(listed: ListedInput, kind: PartKind, parts: list[Part]) -> None:
+    """Warn as a worker would for a table's first rows, from the first of its saved answers."""
+    rows, hidden = {hash_of(row_content(part.row)): part.row for part in parts}, HiddenColumns(kind.calls)
+    prefix = listed.fields["parts"].get("saved")
+
+    for info, data in Objects(listed.item._client, listed.item.bucket).items(prefix) if prefix else ():
+        if info.meta.get("job-version") == listed.fields["version"]:
+            for head in filter(None, map(parse, itertools.islice(io.BytesIO(data), len(parts) + 1))):
+                if row := rows.get(digest_in(head, "hash")):
+                    hidden.check(row, head, bytes)
+            return
 
 
 def _is_from_checkpoints(listed: ListedInput, kind: PartKind) -> bool:
