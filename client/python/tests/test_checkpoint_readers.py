@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 from agents import Agent
 from jobs import Folder
-from numbered import Numbered, answer
+from numbered import Numbered, answer, number
 from test_checkpoint_dir import calls_of, forget, text
 
 import framedb
@@ -217,3 +217,32 @@ def test_narrow_token_changes_checkpoints_only_as_a_writer(
     with pytest.raises(framedb.PermissionDeniedError):
         reader.table()
     assert (writer.table().num_rows, writer.redo([("docs/a.csv", 0)]), calls_of(writer, dict)) == (2, 1, 1)
+
+
+@pytest.mark.parametrize("inputs", ["files", "rows", "frames"], indirect=True)
+@pytest.mark.slow
+def test_bad_inputs_break_no_worker_on_a_new_machine(inputs: Numbered, handle: Handle) -> None:
+    inputs.fill(120)
+    inputs.job = handle(**inputs._job_options)
+    for _ in range(2):
+        inputs.run(lambda given: 1 / 0 if number(given) % 4 == 1 else answer(given), errors="warn")
+        assert len(inputs.answers()) == 90
+        forget(inputs.job)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("inputs", ["files", "rows"], indirect=True)
+@pytest.mark.parametrize("is_new_machine", [False, True])
+def test_second_run_names_many_bad_files_at_the_end(inputs: Numbered, handle: Handle, is_new_machine: bool) -> None:
+    def run() -> framedb.JobCounts:
+        return inputs.run(lambda given: 1 / (number(given) < 35), max_outage=0.001, errors="warn")
+
+    inputs.fill(60, objects=60)
+    inputs.job = handle(**inputs._job_options)
+    with pytest.raises(framedb.WorkerBroken):
+        run()
+
+    if is_new_machine:
+        forget(inputs.job)
+    counts = run()
+    assert (counts.done, counts.failed) == (35, 25)

@@ -32,7 +32,8 @@ class FileCheckpoints:
 
         self._lock = threading.Lock()  # guards all below
         self._unconfirmed: dict[tuple[str, str], _Unconfirmed] = {}  # by the bucket and the key
-        self._has_skipped = False
+        self._has_skipped = self._has_restored = False
+        self._rejected: set[str] = set()
         self.restored = 0
 
     def change(self) -> Message | None:
@@ -74,6 +75,21 @@ class FileCheckpoints:
     def _expect(self, item: Message, answer: _Unconfirmed) -> None:
         with self._lock:
             self._unconfirmed[item["bucket"], item["key"]] = answer
+            self._has_restored |= answer.is_restored
+
+    def note_failure(self, item: Message, has_worked: bool) -> bool:
+        """Report whether the file has failed before, which an agent that needs restored results does not know.
+
+        A function that has never worked leaves no record.
+        """
+        call = self.calls.call(item, "k")
+        if call in self.index.rejected:
+            return self._has_restored and call not in self._rejected
+
+        if call and call not in self._rejected and (has_worked or self._has_restored):
+            self._rejected.add(call)
+            self.writer.add(({"rejected": call}, b""))
+        return False
 
     def confirm(self, stored: Message) -> None:
         """Follow the agent's message `stored`. It does not wait."""

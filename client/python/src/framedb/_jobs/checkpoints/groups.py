@@ -93,7 +93,13 @@ class Group:
         return self._index.cancellations.has_equal(self.name, self.digest(text), spare.origin().time)
 
     def new_block(
-        self, lines: Iterable[bytes], function: str, *, copies: bool = False, is_import: bool = False, replay: bool = False
+        self,
+        lines: Iterable[bytes],
+        function: str,
+        *,
+        copies: bool = False,
+        is_import: bool = False,
+        replay: bool = False,
     ) -> list[tuple[Message, bytes]]:
         """Return the records of a further block. Its ID begins with a count, which orders blocks of the same time."""
         data = encode_lines(lines)

@@ -282,6 +282,8 @@ class Answers:
         if self._may_have_spares and not part.fault and not (found and found.is_answer):
             found = self._take_spare(part) or found
         if not found:
+            if self._directory and self._directory.rejected and self._directory.rejected.get(self._identity(part, "")):
+                self._states[part.index] = _SUSPECT
             return
         if not found.is_answer:
             self._states[part.index] = _SUSPECT

@@ -23,6 +23,7 @@ from .whole_videos import join_video
 from .writer import Entry, Writer
 
 _MAYBE_SPECIAL = re.compile(rb'",(?:"reads":"[a-z]*s|' + FAILED + b")")
+_REJECTED = re.compile(rb'\{"rejected":"(?P<hash>[0-9a-f]{32})"\}\n')  # older readers take any `hash` for an answer
 
 
 class PartCheckpoints:
@@ -37,7 +38,9 @@ class PartCheckpoints:
         find_spares: Callable[[], SpareAnswers],
     ) -> None:
         self.index, self.calls, self.frames, self._function = index, calls, frames, function
-        self.writer, self.spares = Writer(index.folder.path, function, index.folder.inputs.path), functools.cache(find_spares)
+        self.writer = Writer(index.folder.path, function, index.folder.inputs.path)
+        self.spares = functools.cache(find_spares)
+        self.has_blocks = bool(index.fingerprints)
         self.has_skipped = False
         """The agent has got or had an answer that the directory lacks."""
 
@@ -94,6 +97,8 @@ class ObjectCheckpoints:
         self._run, self._group, self._item, self._calls, self._is_first = run, group, item, calls, is_first
         self.has_frames = run.frames is not None
         self.is_replay = False
+        self.rejected = HashTable("B")
+        """The hashes of the parts that have failed on some machine. `lines` fills it."""
         self._has_all = True
         self._other_folder, self._of_other_folder = "", HashTable("B")  # the latter has the hashes of its answers
         self._copies: list[bytes] = []
@@ -106,6 +111,8 @@ class ObjectCheckpoints:
                 if line.head and not self.has_frames and self._group.is_of_other_inputs(line):
                     self._other_folder = line.block.folder
                     self._of_other_folder.set(digest_in(line.head, "hash"), 1)
+                elif not line.head and (mark := _REJECTED.match(line.text)):
+                    self.rejected.set(digest_in(mark, "hash"), 1)
                 yield line
 
     def note_restored(self, head: re.Match[bytes]) -> None:
@@ -151,6 +158,7 @@ class ObjectCheckpoints:
             self._copies, self._size = [], 0
 
     def _new_block(self, lines: list[bytes], copies: bool = False) -> Sequence[Entry]:
+        self._run.has_blocks = True
         function = "" if copies else self._calls.function.decode()
         with self._lock:
             return self._group.new_block(lines, function, copies=copies, replay=self.is_replay)
@@ -174,6 +182,16 @@ class ObjectCheckpoints:
             yield b"".join(free + marks), {}
         if bound:
             yield b"".join(bound), self._await_confirmation(bound)
+        self._save_rejected(marks)
+
+    def _save_rejected(self, marks: list[bytes]) -> None:
+        """Let the next machine tell bad parts from a broken function. A function that never worked leaves nothing."""
+        heads = filter(None, map(parse, marks))
+        lines = [
+            b'{"rejected":"%s"}\n' % head["hash"] for head in heads if not self.rejected.get(digest_in(head, "hash"))
+        ]
+        if lines and self._run.has_blocks:
+            self._run.writer.add(*self._new_block(lines))
 
     def _sort(self, lines: list[bytes]) -> tuple[list[bytes], list[bytes], list[bytes]]:
         """Return the marks of failures, the answers that depend on a file's bytes, and the other lines."""

@@ -234,6 +234,8 @@ class Index:
         self._ids, self._by_call, self._by_key = HashList(), HashList(), HashList()
         self._segments, self._offsets = array("I"), array("Q")
 
+        self.rejected: set[str] = set()
+        """The calls that have failed on some machine."""
         self.functions: Counter[str] = Counter()
         """How many answers each fingerprint has."""
         self.parts: dict[str, Message] = {}
@@ -245,6 +247,8 @@ class Index:
         for path, record in self.folder.records(ANSWERS, self._seen):
             if (found := Checkpoint.of(record.head)) and found.id not in self.folder.cancelled:
                 self._add(path, record.offset, found)
+            elif "rejected" in record.head:
+                self.rejected.add(str(record.head["rejected"]))
             elif isinstance(record.head.get("parts"), dict):
                 self.parts[str(record.head.get("fingerprint"))] = record.head["parts"]
 

@@ -92,7 +92,8 @@ class FileWorker:
         self._signals.call(self.item._read_error, True)
         if not self.answer_unread():
             cause = cause_of(error)
-            if is_bad_input(self.item, error):
+            is_known = self.checkpoints and self.checkpoints.note_failure(self.lease.fields, self._run.has_succeeded)
+            if is_known or is_bad_input(self.item, error):
                 cause["bad_input"] = is_final = True
             answer = {"op": "fail", "id": self.lease.id, "final": is_final, "read_source": self.item._has_read_source}
             self._connection.answer({**answer, **cause, "outage_ms": round(1000 * self._run.limiter.outage())})
