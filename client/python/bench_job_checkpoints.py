@@ -15,14 +15,14 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parent / "src"))
 
 import framedb
-import framedb._jobs.checkpoints.checkpoint_dir  # so that a run's time has no imports
+import framedb._jobs.sync.checkpoint_dir  # so that a run's time has no imports
 import framedb._jobs.workers.threads
-from framedb._jobs.checkpoints.block_index import BlockIndex
-from framedb._jobs.checkpoints.blocks import Block, encode_lines
-from framedb._jobs.checkpoints.checkpoint import Checkpoint
-from framedb._jobs.checkpoints.segments import ANSWERS, NewRecord, write_segment
-from framedb._jobs.checkpoints.spare_answers import SpareAnswers, group_of_table
-from framedb._jobs.checkpoints.version_folder import Index, VersionFolder
+from framedb._jobs.segments.block_index import BlockIndex
+from framedb._jobs.segments.blocks import Block, encode_lines
+from framedb._jobs.segments.checkpoint import Checkpoint
+from framedb._jobs.segments.segments import ANSWERS, NewRecord, write_segment
+from framedb._jobs.segments.spare_answers import SpareAnswers, group_of_table
+from framedb._jobs.segments.version_folder import Index, VersionFolder
 
 FUNCTION = "python2:" + "0" * 32
 TABLE = 1000  # rows

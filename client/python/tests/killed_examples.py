@@ -19,7 +19,7 @@ import framedb
 # Runs a program, and prints a line for each input of a call. It hangs once the calls have had so many inputs.
 _WATCHER = """
 import runpy, sys, threading
-from framedb._jobs.checkpoints import part_answers
+from framedb._jobs.answers import part_answers
 from framedb._jobs.executor.calls import Call
 
 def watched(call, apply=Call._apply):

@@ -19,7 +19,8 @@ from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
-from framedb._jobs.checkpoints import file_checkpoints, segments, writer
+from framedb._jobs.answers import file_checkpoints
+from framedb._jobs.segments import segments, writer
 
 SEED, ROUNDS = (int(os.environ.get(f"FRAMEDB_TEST_{name}", "1")) for name in ("SEED", "ROUNDS"))
 

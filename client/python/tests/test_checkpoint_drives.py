@@ -14,12 +14,12 @@ from numbered import Numbered, answer
 from test_checkpoint_dir import calls_of, forget
 
 import framedb
-from framedb._jobs.checkpoints import version_folder
-from framedb._jobs.checkpoints.block_index import BlockIndex
-from framedb._jobs.checkpoints.checkpoint import Checkpoint
-from framedb._jobs.checkpoints.groups import Group
-from framedb._jobs.checkpoints.segments import ANSWERS, NewRecord, list_segments, write_segment
-from framedb._jobs.checkpoints.version_folder import Index, VersionFolder
+from framedb._jobs.segments import version_folder
+from framedb._jobs.segments.block_index import BlockIndex
+from framedb._jobs.segments.checkpoint import Checkpoint
+from framedb._jobs.segments.groups import Group
+from framedb._jobs.segments.segments import ANSWERS, NewRecord, list_segments, write_segment
+from framedb._jobs.segments.version_folder import Index, VersionFolder
 
 NAME = "a" * 32
 

@@ -19,9 +19,11 @@ from test_checkpoint_dir import calls_of, forget
 from videos import make
 
 import framedb
-from framedb._jobs.checkpoints import layouts, part_answers, part_sync, segments, writer
-from framedb._jobs.checkpoints.block_index import BlockIndex
-from framedb._jobs.checkpoints.version_folder import VersionFolder
+from framedb._jobs.answers import part_answers
+from framedb._jobs.segments import layouts, segments, writer
+from framedb._jobs.segments.block_index import BlockIndex
+from framedb._jobs.segments.version_folder import VersionFolder
+from framedb._jobs.sync import part_sync
 
 
 class Project:

@@ -14,7 +14,7 @@ from numbered import Numbered, answer
 from test_checkpoint_dir import calls_of, forget
 
 import framedb
-from framedb._jobs.checkpoints import segments
+from framedb._jobs.segments import segments
 
 Handle = Callable[..., framedb.Job]
 

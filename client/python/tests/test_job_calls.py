@@ -20,7 +20,7 @@ from jobs import Folder
 
 import framedb
 from framedb import JobCounts, JobItem
-from framedb._jobs.checkpoints.fingerprint import fingerprint
+from framedb._jobs.function.fingerprint import fingerprint
 from framedb._jobs.workers.connection import Lease
 from framedb._jobs.workers.turns import Turns
 

@@ -12,8 +12,8 @@ import pytest
 from jobs import Folder
 
 import framedb
-from framedb._jobs.checkpoints.fingerprint import fingerprint
-from framedb._jobs.checkpoints.function import describe_function
+from framedb._jobs.function.fingerprint import fingerprint
+from framedb._jobs.function.function import describe_function
 
 HEAD = "import argparse, contextlib, dataclasses, enum, functools, pathlib, re, typing\n"
 WRAPS = "def d(g):\n @functools.wraps(g)\n def w(*a, **k): return g(*a, **k)\n return w\n"

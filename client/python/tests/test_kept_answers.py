@@ -17,7 +17,8 @@ from jobs import Folder
 from videos import make
 
 import framedb
-from framedb._jobs.checkpoints import part_answers, saved_lines
+from framedb._jobs.answers import part_answers
+from framedb._jobs.lines import saved_lines
 from framedb._jobs.workers.connection import Connection
 
 

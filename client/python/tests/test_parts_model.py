@@ -30,7 +30,7 @@ WORKERS, FRAMES = 3, 60
 WORKER = """
 import itertools, os, random, sys, threading, time, framedb
 from framedb._jobs.executor import limiter
-from framedb._jobs.checkpoints import part_answers
+from framedb._jobs.answers import part_answers
 from framedb._jobs.workers import part_health
 from framedb._jobs.workers import threads
 

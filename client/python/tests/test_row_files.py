@@ -18,9 +18,9 @@ import pytest
 
 import framedb
 from framedb._encoding import lines
-from framedb._jobs.checkpoints.hashtable import HashTable
 from framedb._jobs.inputs.records import read_records
 from framedb._jobs.inputs.row_options import RowOptions
+from framedb._jobs.lines.hashtable import HashTable
 
 ROWS = [{"id": "1", "prompt": "Grüße, du"}, {"id": "2", "prompt": 'say "hi"\ntwice'}, {"id": "3", "prompt": ""}]
 CSV = 'id,prompt\n1,"Grüße, du"\n2,"say ""hi""\ntwice"\n3,\n'

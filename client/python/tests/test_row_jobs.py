@@ -453,7 +453,7 @@ def test_saved_parts_are_discarded(db: framedb.FrameDB, folder: Folder, job: fra
 def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, workers: int) -> None:
     put(folder, range(1000))
     worker = folder.start(f"""
-        from framedb._jobs.checkpoints import part_answers
+        from framedb._jobs.answers import part_answers
         from framedb._jobs.workers import threads
         part_answers.SAVE_INTERVAL = threads.TERM_GRACE = 3600
 
@@ -475,7 +475,7 @@ def test_sigterm_repeats_no_finished_row(folder: Folder, job: framedb.RowJob, wo
 def test_rows_are_saved_while_a_call_lasts(folder: Folder, job: framedb.RowJob) -> None:
     put(folder, range(3))
     worker = folder.start(f"""
-        from framedb._jobs.checkpoints import part_answers
+        from framedb._jobs.answers import part_answers
 
         def function(row):
             if row["prompt"] == 2:

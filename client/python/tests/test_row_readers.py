@@ -29,7 +29,7 @@ from test_row_jobs import short_pauses  # noqa: F401
 import framedb
 from framedb._encoding import forms
 from framedb._jobs import bar
-from framedb._jobs.checkpoints import part_answers
+from framedb._jobs.answers import part_answers
 from framedb._jobs.inputs import records, row_parts, table_shape
 from framedb._jobs.inputs.row_options import NO_OPTIONS
 from framedb._jobs.readers import input_rows, unfinished

@@ -11,17 +11,17 @@ from typing import Any
 import pytest
 
 import framedb
-from framedb._jobs.checkpoints import merger, segments
-from framedb._jobs.checkpoints.block_index import BlockIndex
-from framedb._jobs.checkpoints.blocks import name_of
-from framedb._jobs.checkpoints.checkpoint import Checkpoint
-from framedb._jobs.checkpoints.groups import Group
-from framedb._jobs.checkpoints.hash_list import HashList
-from framedb._jobs.checkpoints.layouts import newest_results
-from framedb._jobs.checkpoints.segments import ANSWERS, CANCELLED, NewRecord, list_segments, write_segment
-from framedb._jobs.checkpoints.spare_answers import SpareAnswers, group_of_table
-from framedb._jobs.checkpoints.version_folder import Index, VersionFolder
-from framedb._jobs.checkpoints.writer import Writer
+from framedb._jobs.lines.hash_list import HashList
+from framedb._jobs.segments import merger, segments
+from framedb._jobs.segments.block_index import BlockIndex
+from framedb._jobs.segments.blocks import name_of
+from framedb._jobs.segments.checkpoint import Checkpoint
+from framedb._jobs.segments.groups import Group
+from framedb._jobs.segments.layouts import newest_results
+from framedb._jobs.segments.segments import ANSWERS, CANCELLED, NewRecord, list_segments, write_segment
+from framedb._jobs.segments.spare_answers import SpareAnswers, group_of_table
+from framedb._jobs.segments.version_folder import Index, VersionFolder
+from framedb._jobs.segments.writer import Writer
 
 SEED, ROUNDS = (int(os.environ.get(f"FRAMEDB_TEST_{name}", "1")) for name in ("SEED", "ROUNDS"))
 

@@ -24,8 +24,8 @@ from .readers.reading import Reading
 from .wire import Message, older_agent
 
 if TYPE_CHECKING:
+    from .executor.parts import PartKind
     from .frames import JobFrame
-    from .inputs.parts import PartKind
 
 T = TypeVar("T")
 

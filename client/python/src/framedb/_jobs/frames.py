@@ -28,8 +28,8 @@ from .._video.losses import DamagedVideoError, Loss
 from .._video.packets import Packets, SegmentPackets, open_video, ticks_after
 from .._video.pixels import Converter
 from .bad_input import Decoding
-from .checkpoints.calls import KEY, Usage, watched
 from .item import JobItem
+from .lines.calls import KEY, Usage, watched
 
 if TYPE_CHECKING:
     from numpy.typing import NDArray

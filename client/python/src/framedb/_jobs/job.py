@@ -20,8 +20,8 @@ from .._values import whole_number
 from .bar import printable
 from .caveats import forget_caveats
 from .chain import first_key, warn_of_earlier_steps
-from .checkpoints.fingerprint import fingerprint
 from .directory import Directory, check_exists, checkpoint_root, existing_bucket, names_directory, suggesting_directory
+from .function.fingerprint import fingerprint
 from .item import JobItem
 from .readers.last_run import LastRun, before_scan
 from .readers.reading import Reading
@@ -32,9 +32,9 @@ from .starter import BROKEN, tell_starter
 from .wire import MAX_BATCH, Message, older_agent
 
 if TYPE_CHECKING:
-    from .checkpoints.checkpoint_dir import CheckpointDir
-    from .inputs.parts import PartKind
+    from .executor.parts import PartKind
     from .readers.result_rows import Result, ResultRows
+    from .sync.checkpoint_dir import CheckpointDir
 
 T = TypeVar("T")
 Kind = Literal["image", "video", "audio", "table"]
@@ -242,8 +242,8 @@ class Job:
         if not self._checkpoint_root:
             return None
 
-        from .checkpoints.agent_job import AgentJob
-        from .checkpoints.checkpoint_dir import CheckpointDir
+        from .sync.agent_job import AgentJob
+        from .sync.checkpoint_dir import CheckpointDir
 
         first_folder = first_key((self._first_step or self).folder.rstrip("/") + "/")
         kind = self._part_kind()
@@ -255,7 +255,7 @@ class Job:
         if not self._checkpoint_root:
             return False
 
-        from .checkpoints.version_folder import saved_versions
+        from .segments.version_folder import saved_versions
 
         return bool(saved_versions(self._checkpoint_root, self.name))
 
@@ -264,7 +264,7 @@ class Job:
         if not (checkpoints := self._checkpoints()):
             return
 
-        from .checkpoints.restore import Restorer
+        from .sync.restore import Restorer
 
         if self._earlier_step:
             with contextlib.suppress(NotFoundError):  # this step then has no inputs
@@ -411,8 +411,8 @@ class Job:
         NotFoundError (there is no such bucket or folder), ConflictError (the name is in use, or the version is
         superseded) and UnavailableError. With `errors="warn"`, it logs failed objects instead, and returns the counts.
         """
-        from .checkpoints.function import describe_function
         from .executor.preparation import Preparer
+        from .function.function import describe_function
         from .run import Run
         from .workers.threads import work
 
@@ -844,7 +844,7 @@ class Job:
         if not (checkpoints := self._checkpoints()):
             return results
 
-        from .checkpoints.gone_results import GoneResults
+        from .sync.gone_results import GoneResults
 
         gone = GoneResults(checkpoints, self._selection(), self.bucket, self._folder_of_inputs(), self._prefix)
         return gone.merge(results)

@@ -6,8 +6,8 @@ import json
 from collections.abc import Callable, Iterator
 
 from .._errors import InvalidArgumentError, NotFoundError
+from .executor.parts import PartKind
 from .inputs.numbering import Numbering
-from .inputs.parts import PartKind
 from .places import split_place
 from .readers.reading import Reading
 from .readers.results import ListedInput

@@ -6,8 +6,8 @@ import pickle
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .checkpoints.calls import KEY, NUMBER, SOURCE, Usage
 from .item import JobItem
+from .lines.calls import KEY, NUMBER, SOURCE, Usage
 from .places import split_place
 
 _IMMUTABLE = frozenset((str, int, float, bool, bytes, type(None)))

@@ -16,15 +16,15 @@ from .._transport.http import Agent
 from .bar import printable
 from .executor.batches import BatchSize
 from .executor.limiter import MAX_OUTAGE, Limiter
+from .executor.parts import PartKind
 from .executor.preparation import Preparer
 from .executor.slots import Slots
 from .executor.trial import Trial
-from .inputs.parts import PartKind
 from .wire import MAX_BATCH, Message
 
 if TYPE_CHECKING:
-    from .checkpoints.file_checkpoints import FileCheckpoints
-    from .checkpoints.part_checkpoints import PartCheckpoints
+    from .answers.file_checkpoints import FileCheckpoints
+    from .answers.part_checkpoints import PartCheckpoints
 
 _log = logging.getLogger("framedb")
 

@@ -8,9 +8,9 @@ from types import GeneratorType
 from typing import Any, Protocol
 
 from ..._encoding.forms import batch_values, check_batch
-from ..inputs.parts import Part
 from ..run import Run
 from .batches import check_order
+from .parts import Part
 from .pool import CallTimeoutError, Task
 from .signals import Signals, TimedOut
 from .values import resolve

@@ -14,10 +14,10 @@ import time
 from collections import deque
 
 from ..causes import cause_of
-from ..inputs.parts import Part
 from ..run import Run
 from .batches import FailedBatch, ReorderedError, split
 from .calls import Call, Feed
+from .parts import Part
 from .pool import CallTimeoutError, Pool
 from .signals import Signals
 

@@ -16,10 +16,10 @@ from ..._encoding.lines import Record
 from ..._errors import ConflictError
 from ..._storage.objects import Objects
 from ..chain import earlier_steps
-from ..checkpoints.hashtable import HashTable
-from ..checkpoints.row_content import row_content
-from ..checkpoints.saved_lines import hash_of
 from ..item import JobItem
+from ..lines.hashtable import HashTable
+from ..lines.row_content import row_content
+from ..lines.saved_lines import hash_of
 from ..places import split_place
 from ..rows import Rows
 from .numbering import Numbering

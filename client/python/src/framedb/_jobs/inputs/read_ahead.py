@@ -7,7 +7,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Generator
 
-from .parts import Part
+from ..executor.parts import Part
 
 
 class ReadAhead:

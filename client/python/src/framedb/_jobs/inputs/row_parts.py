@@ -13,13 +13,13 @@ from ..._encoding.forms import ANSWERS, OF_ROWS, form_of, split_result
 from ..._encoding.lines import Record
 from ..bar import printable
 from ..chain import earlier_steps
-from ..checkpoints.calls import Calls
-from ..checkpoints.row_content import row_content, select
+from ..executor.parts import Part
 from ..item import JobItem
+from ..lines.calls import Calls
+from ..lines.row_content import row_content, select
 from ..places import MAX_NUMBER, split_place
 from ..row import JobRow
 from .first_table import Chain, FirstTable
-from .parts import Part
 from .records import read_records
 from .row_options import NO_OPTIONS, RowOptions
 from .table_shape import estimate_rows

@@ -22,10 +22,10 @@ from ..._values import meta_text, parse_time
 from ..._video.packets import open_video
 from ..._video.period import period_query
 from ..bar import printable
-from ..checkpoints.calls import Calls
+from ..executor.parts import Part
 from ..frames import JobFrame, Segment, read_frames
 from ..item import JobItem
-from .parts import Part
+from ..lines.calls import Calls
 
 _log = logging.getLogger("framedb")
 

@@ -14,16 +14,16 @@ from typing import NamedTuple
 from ..._encoding.answers import renumber
 from ..._errors import ConflictError
 from ..._storage.objects import Objects
-from ..checkpoints.disk_table import disk_table
-from ..checkpoints.groups import Label
-from ..checkpoints.hidden_columns import HiddenColumns
-from ..checkpoints.part_answers import Answers, Saver
-from ..checkpoints.row_content import row_content
-from ..checkpoints.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
-from ..checkpoints.source_identity import alias_of_source, identify_source
-from ..inputs.parts import Part, PartKind
+from ..answers.hidden_columns import HiddenColumns
+from ..answers.part_answers import Answers, Saver
+from ..answers.source_identity import alias_of_source, identify_source
+from ..executor.parts import Part, PartKind
 from ..inputs.row_parts import RowParts
+from ..lines.disk_table import disk_table
+from ..lines.row_content import row_content
+from ..lines.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
 from ..places import split_place
+from ..segments.groups import Label
 from ..wire import Message
 from ..workers.part_crashes import KILLER, MAX_MARKS
 from .results import ListedInput

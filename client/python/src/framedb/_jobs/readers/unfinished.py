@@ -13,8 +13,8 @@ from ..._encoding.forms import PARTS
 from ..._errors import Error, InvalidArgumentError
 from ..._storage.objects import Objects
 from ..bar import printable
-from ..checkpoints.saved_lines import Found, parse
-from ..inputs.parts import PartKind
+from ..executor.parts import PartKind
+from ..lines.saved_lines import Found, parse
 from ..places import split_place
 from ..rows import Rows
 from ..wire import Message

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from ..answers.watched_item import WatchedItem
 from ..bad_input import is_bad_input
 from ..causes import TIMED_OUT
-from ..checkpoints.watched_item import WatchedItem
 from ..executor.calls import Call
 from ..executor.executor import TICK
-from ..inputs.parts import Part
+from ..executor.parts import Part
 from ..item import JobItem
 from ..rows import collect
 from .connection import Lease

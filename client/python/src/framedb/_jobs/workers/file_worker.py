@@ -8,9 +8,9 @@ from typing import Any
 
 from ..._encoding.forms import BYTES, encode, is_file
 from ..._errors import InvalidArgumentError
+from ..answers.file_checkpoints import FileCheckpoints
 from ..bad_input import is_bad_input
 from ..causes import cause_of
-from ..checkpoints.file_checkpoints import FileCheckpoints
 from ..executor.signals import Signals, TimedOut
 from ..item import JobItem
 from ..rows import Rows

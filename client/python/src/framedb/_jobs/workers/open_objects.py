@@ -7,9 +7,9 @@ import itertools
 from collections.abc import Generator, Iterator
 
 from ..executor.executor import Executor
+from ..executor.parts import Part, PartKind
 from ..executor.preparation import usable_cores
 from ..executor.signals import Signals
-from ..inputs.parts import Part, PartKind
 from ..inputs.read_ahead import ReadAhead
 from ..run import Run
 from .connection import Connection, Lease

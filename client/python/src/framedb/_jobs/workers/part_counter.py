@@ -6,8 +6,8 @@ import contextlib
 import threading
 import time
 
-from ..checkpoints.part_answers import Answers
-from ..inputs.parts import PartKind
+from ..answers.part_answers import Answers
+from ..executor.parts import PartKind
 from ..item import JobItem
 from ..wire import Message
 from .connection import Connection, Lease

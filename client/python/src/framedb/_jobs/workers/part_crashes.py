@@ -12,8 +12,8 @@ import itertools
 import math
 import time
 
-from ..checkpoints.part_answers import Answers
-from ..inputs.parts import Part
+from ..answers.part_answers import Answers
+from ..executor.parts import Part
 from .connection import Connection, Lease
 
 MAX_MARKS = 2

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..inputs.parts import Part
+from ..executor.parts import Part
 from ..wire import Message
 from .part_crashes import KILLER
 

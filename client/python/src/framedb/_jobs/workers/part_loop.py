@@ -11,12 +11,12 @@ from types import GeneratorType
 from typing import Any
 
 from ..._errors import InvalidArgumentError
+from ..answers import part_answers
 from ..bar import Bar
 from ..causes import cause_of
-from ..checkpoints import part_answers
 from ..executor.calls import Call
+from ..executor.parts import Part, PartKind
 from ..executor.signals import Signals
-from ..inputs.parts import Part, PartKind
 from ..run import Run
 from ..wire import Message
 from .connection import Connection, Lease

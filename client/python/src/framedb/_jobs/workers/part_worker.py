@@ -9,12 +9,12 @@ from collections.abc import Callable, Generator, Iterable
 from ..._encoding.forms import SKIPPED
 from ..._errors import Error
 from ..._video.losses import DamagedVideoError
+from ..answers.part_answers import Answers, Saver
+from ..answers.part_checkpoints import ObjectCheckpoints, PartCheckpoints
+from ..answers.source_identity import alias_of_source, identify_source
 from ..causes import cause_of
-from ..checkpoints.part_answers import Answers, Saver
-from ..checkpoints.part_checkpoints import ObjectCheckpoints, PartCheckpoints
-from ..checkpoints.source_identity import alias_of_source, identify_source
+from ..executor.parts import Part, PartKind
 from ..executor.signals import Signals
-from ..inputs.parts import Part, PartKind
 from ..inputs.read_ahead import ReadAhead
 from ..item import JobItem
 from ..run import Run

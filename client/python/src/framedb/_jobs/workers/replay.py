@@ -5,7 +5,7 @@ It waits until the frames of the failed call have succeeded. Otherwise an outage
 
 from __future__ import annotations
 
-from ..inputs.parts import Part
+from ..executor.parts import Part
 
 
 class Replay:

@@ -6,11 +6,11 @@ import contextlib
 from collections.abc import Callable
 from functools import partial
 
-from ..checkpoints.file_checkpoints import FileCheckpoints
-from ..checkpoints.part_checkpoints import PartCheckpoints
+from ..answers.file_checkpoints import FileCheckpoints
+from ..answers.part_checkpoints import PartCheckpoints
+from ..executor.parts import PartKind
 from ..executor.signals import Signals
 from ..executor.trial import Trial
-from ..inputs.parts import PartKind
 from ..run import Run
 from .connection import Bell, Connection, Lease
 from .file_loop import FileLoop

@@ -7,13 +7,13 @@ import threading
 import time
 from typing import NamedTuple
 
+from ..function.function_change import describe_change, other_functions
+from ..lines.calls import Usage
 from ..rows import Rows
+from ..segments.checkpoint import Checkpoint, FileCalls
+from ..segments.version_folder import Index, explaining
+from ..segments.writer import Entry, Writer
 from ..wire import Message
-from .calls import Usage
-from .checkpoint import Checkpoint, FileCalls
-from .function_change import describe_change, other_functions
-from .version_folder import Index, explaining
-from .writer import Entry, Writer
 
 
 class _Unconfirmed(NamedTuple):

@@ -8,8 +8,8 @@ import time
 from typing import Any, NamedTuple
 
 from ..chain import first_key
+from ..lines.saved_lines import hash_of
 from ..wire import Message
-from .saved_lines import hash_of
 
 _LABEL = re.compile(r"([0-9a-f]{32}):([0-9a-f]{32}):(k?m?n?s?):([0-9]{1,18})")
 _to_json = json.JSONEncoder(separators=(",", ":"), sort_keys=True).encode

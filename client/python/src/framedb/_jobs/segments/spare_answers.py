@@ -7,10 +7,10 @@ import itertools
 from array import array
 from collections.abc import Callable, Iterator
 
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import digest_in
 from .block_index import BlockIndex, Located
 from .blocks import Line, name_of
-from .hashtable import HashTable
-from .saved_lines import digest_in
 
 _END = 1  # of a list; a table gives 0 for an unknown hash
 _CACHED_GROUPS = 256

@@ -5,22 +5,22 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Iterator
 
-from ..inputs.parts import PartKind
+from ..answers.dry_run import DryRun
+from ..answers.part_checkpoints import PartCheckpoints
+from ..executor.parts import PartKind
 from ..rows import Rows
+from ..segments.block_index import BlockIndex
+from ..segments.blocks import Line, name_of
+from ..segments.cancellations import Cancellations
+from ..segments.checkpoint import FileCalls
+from ..segments.groups import Group, Label, group_of
+from ..segments.layouts import Layout, is_layout
+from ..segments.spare_answers import SpareAnswers, group_of_table
+from ..segments.version_folder import VersionFolder
+from ..segments.writer import Entry, Writer
 from ..wire import Message
 from .agent_job import AgentJob
-from .block_index import BlockIndex
-from .blocks import Line, name_of
-from .cancellations import Cancellations
-from .checkpoint import FileCalls
-from .dry_run import DryRun
-from .groups import Group, Label, group_of
-from .layouts import Layout, is_layout
-from .part_checkpoints import PartCheckpoints
 from .part_import import PartImport, lines_of
-from .spare_answers import SpareAnswers, group_of_table
-from .version_folder import VersionFolder
-from .writer import Entry, Writer
 
 
 class PartSync:

@@ -19,17 +19,11 @@ from ..._encoding.forms import PARTS
 from ..._errors import Error, InvalidArgumentError
 from ..._storage.objects import Objects
 from ..causes import clip
-from ..inputs.parts import Part, PartKind
+from ..executor.parts import Part, PartKind
 from ..item import JobItem
-from ..places import MAX_NUMBER
-from ..rows import Rows
-from ..wire import Message
-from .blocks import Line
-from .column_sets import ColumnSets
-from .hashtable import HashTable
-from .part_checkpoints import ObjectCheckpoints
-from .row_content import hash_of_selection, row_content
-from .saved_lines import (
+from ..lines.hashtable import HashTable
+from ..lines.row_content import hash_of_selection, row_content
+from ..lines.saved_lines import (
     FAILED,
     HASH_SIZE,
     UNKNOWN,
@@ -44,10 +38,16 @@ from .saved_lines import (
     with_call,
     without_call,
 )
+from ..lines.whole_videos import WHOLE_VIDEO, split_video
+from ..places import MAX_NUMBER
+from ..rows import Rows
+from ..segments.blocks import Line
+from ..segments.spare_answers import SpareAnswers
+from ..segments.version_folder import explaining
+from ..wire import Message
+from .column_sets import ColumnSets
+from .part_checkpoints import ObjectCheckpoints
 from .selected_rows import SelectedRows
-from .spare_answers import SpareAnswers
-from .version_folder import explaining
-from .whole_videos import WHOLE_VIDEO, split_video
 
 SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
 MAX_RESULT = 10 << 30  # bytes, as for any object

@@ -12,8 +12,8 @@ import json
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from .row_content import row_content, select
-from .saved_lines import Earlier, hash_of
+from ..lines.row_content import row_content, select
+from ..lines.saved_lines import Earlier, hash_of
 
 _START = b'{"columns":'
 _MAX_SETS = 32  # each row of JSONL may have other fields

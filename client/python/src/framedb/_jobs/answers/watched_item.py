@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ..item import JobItem
-from .calls import KEY, META, SOURCE, Usage
+from ..lines.calls import KEY, META, SOURCE, Usage
 
 _USES: dict[str, tuple[int, ...]] = {
     **dict.fromkeys(("size", "read", "text", "numpy", "image", "__class__"), ()),

@@ -7,17 +7,17 @@ from collections.abc import Iterable, Iterator
 
 from ..._errors import InvalidArgumentError
 from ..._transport.client import Client
-from ..inputs.parts import Part, PartKind
+from ..executor.parts import Part, PartKind
 from ..item import JobItem
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import digest_in, hash_of
 from ..places import split_place
+from ..segments.blocks import Line
+from ..segments.groups import Group
+from ..segments.spare_answers import SpareAnswers
 from ..wire import Message
-from .blocks import Line
-from .groups import Group
-from .hashtable import HashTable
 from .part_answers import Answers, Saver
-from .saved_lines import digest_in, hash_of
 from .source_identity import alias_of_source, identify_source
-from .spare_answers import SpareAnswers
 
 
 class DryRun:

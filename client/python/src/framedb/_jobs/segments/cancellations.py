@@ -11,10 +11,10 @@ import time
 from collections import defaultdict
 from collections.abc import Iterable
 
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import HASH_SIZE, hash_of
 from ..wire import Message
 from .blocks import Line, name_of
-from .hashtable import HashTable
-from .saved_lines import HASH_SIZE, hash_of
 from .segments import CANCELLED, DamageError, NewRecord, Segment, write_segment
 from .version_folder import VersionFolder
 

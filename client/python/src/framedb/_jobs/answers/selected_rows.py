@@ -16,13 +16,13 @@ from array import array
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from ..inputs.parts import Part
-from .calls import Calls
+from ..executor.parts import Part
+from ..lines.calls import Calls
+from ..lines.hashtable import HashTable
+from ..lines.row_content import hash_of_selection, row_content, select
+from ..lines.saved_lines import HASH_SIZE, Earlier, Found, digest_in, hash_field, hash_of
 from .column_sets import ColumnSets
-from .hashtable import HashTable
 from .hidden_columns import HiddenColumns
-from .row_content import hash_of_selection, row_content, select
-from .saved_lines import HASH_SIZE, Earlier, Found, digest_in, hash_field, hash_of
 
 _BINDING = re.compile(
     rb'\{"same":"(?P<hash>[0-9a-f]{32})","fields":"(?P<fields>[0-9a-f]{32})","whole":"(?P<whole>[0-9a-f]{32})"\}\n'

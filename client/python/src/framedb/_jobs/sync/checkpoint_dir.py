@@ -11,18 +11,18 @@ from typing import Any
 from urllib.parse import unquote
 
 from ..._errors import NotFoundError, UnavailableError
-from ..inputs.parts import PartKind
+from ..answers.file_checkpoints import FileCheckpoints
+from ..answers.part_checkpoints import PartCheckpoints
+from ..executor.parts import PartKind
 from ..run import Run
+from ..segments.checkpoint import FileCalls
+from ..segments.segments import ANSWERS, CANCELLED, list_segments
+from ..segments.version_folder import KEEPER, VersionFolder, explaining, saved_versions, version_folders
 from ..wire import Message
 from ..workers.take_over import take_over
 from .agent_job import AgentJob
-from .checkpoint import FileCalls
-from .file_checkpoints import FileCheckpoints
 from .file_sync import FileSync
-from .part_checkpoints import PartCheckpoints
 from .part_sync import PartSync
-from .segments import ANSWERS, CANCELLED, list_segments
-from .version_folder import KEEPER, VersionFolder, explaining, saved_versions, version_folders
 
 
 @dataclass(frozen=True)

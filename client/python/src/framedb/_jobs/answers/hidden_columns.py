@@ -7,9 +7,9 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
-from .calls import Calls
-from .row_content import hash_of_selection
-from .saved_lines import digest_in
+from ..lines.calls import Calls
+from ..lines.row_content import hash_of_selection
+from ..lines.saved_lines import digest_in
 
 _MAX_GUESSES = 5000  # for one table
 

@@ -7,12 +7,12 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import hash_of
 from ..wire import Message
 from .block_index import BlockIndex
 from .blocks import Block, Line, digest_of, encode_lines, name_of
 from .checkpoint import content_of
-from .hashtable import HashTable
-from .saved_lines import hash_of
 from .spare_answers import group_of_table
 
 _LABEL = re.compile(r"parts:([0-9a-f]{32}):([0-9a-f]*):([0-9a-f]*):([0-9]{1,18})")

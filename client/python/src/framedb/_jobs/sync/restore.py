@@ -7,15 +7,15 @@ from dataclasses import dataclass
 
 from ..._errors import ConflictError, NotFoundError, PermissionDeniedError
 from ..run import Run
+from ..segments.blocks import Block
+from ..segments.checkpoint import Checkpoint
+from ..segments.layouts import is_layout
+from ..segments.segments import ANSWERS
+from ..segments.spare_answers import group_of_table
+from ..segments.version_folder import VersionFolder, explaining, saved_versions
 from ..wire import Message
 from ..workers.restore_loop import work_without_calls
-from .blocks import Block
-from .checkpoint import Checkpoint
 from .checkpoint_dir import CheckpointDir
-from .layouts import is_layout
-from .segments import ANSWERS
-from .spare_answers import group_of_table
-from .version_folder import VersionFolder, explaining, saved_versions
 
 _log = logging.getLogger("framedb")
 

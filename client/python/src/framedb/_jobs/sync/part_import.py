@@ -9,15 +9,15 @@ import re
 from collections.abc import Callable, Iterator
 
 from ..._storage.objects import Objects
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import FAILED, call_of, digest_in, hash_of, parse, with_call
+from ..lines.whole_videos import WHOLE_VIDEO, join_video
 from ..rows import Rows
+from ..segments.blocks import MAX_BLOCK, Line
+from ..segments.checkpoint import content_of
+from ..segments.groups import Group, Label
 from ..wire import Message
 from .agent_job import AgentJob, skipping_lost
-from .blocks import MAX_BLOCK, Line
-from .checkpoint import content_of
-from .groups import Group, Label
-from .hashtable import HashTable
-from .saved_lines import FAILED, call_of, digest_in, hash_of, parse, with_call
-from .whole_videos import WHOLE_VIDEO, join_video
 
 _MAX_TIME = 1 << 62  # which fits a table
 _MAX_FUNCTIONS = 100  # of a block, whose head names them

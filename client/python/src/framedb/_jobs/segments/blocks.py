@@ -10,8 +10,8 @@ from collections.abc import Iterable
 from typing import Any, NamedTuple
 from zlib import crc32
 
+from ..lines.saved_lines import hash_of, parse, without_call
 from ..wire import Message
-from .saved_lines import hash_of, parse, without_call
 
 MAX_BLOCK = 4 << 20  # bytes of lines after which a new block begins
 

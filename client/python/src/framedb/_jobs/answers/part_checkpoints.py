@@ -7,20 +7,20 @@ import re
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
+from ..function.function_change import describe_change, other_functions
+from ..lines.calls import Calls
+from ..lines.hashtable import HashTable
+from ..lines.saved_lines import FAILED, digest_in, parse
+from ..lines.whole_videos import join_video
+from ..segments.block_index import BlockIndex
+from ..segments.blocks import MAX_BLOCK, Line, name_of
+from ..segments.checkpoint import FileCalls, content_of
+from ..segments.groups import Group, group_of
+from ..segments.layouts import Layout
+from ..segments.spare_answers import SpareAnswers
+from ..segments.version_folder import explaining
+from ..segments.writer import Entry, Writer
 from ..wire import Message
-from .block_index import BlockIndex
-from .blocks import MAX_BLOCK, Line, name_of
-from .calls import Calls
-from .checkpoint import FileCalls, content_of
-from .function_change import describe_change, other_functions
-from .groups import Group, group_of
-from .hashtable import HashTable
-from .layouts import Layout
-from .saved_lines import FAILED, digest_in, parse
-from .spare_answers import SpareAnswers
-from .version_folder import explaining
-from .whole_videos import join_video
-from .writer import Entry, Writer
 
 _MAYBE_SPECIAL = re.compile(rb'",(?:"reads":"[a-z]*s|' + FAILED + b")")
 _REJECTED = re.compile(rb'\{"rejected":"(?P<hash>[0-9a-f]{32})"\}\n')  # older readers take any `hash` for an answer

@@ -14,14 +14,14 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._encoding.forms import FRAMES
+from ..lines.saved_lines import HASH_SIZE, Earlier, digest_in, hash_of_pieces
+from ..lines.whole_videos import WHOLE_VIDEO, split_video
 from ..rows import Rows
 from ..wire import Message
 from .block_index import BlockIndex, Located
 from .blocks import Block, name_of
 from .groups import Group
-from .saved_lines import HASH_SIZE, Earlier, digest_in, hash_of_pieces
 from .segments import PIECE
-from .whole_videos import WHOLE_VIDEO, split_video
 
 _BEGINNING = re.compile(rb'\n(\{"row":[^h]*hash":"[0-9a-f]{32})')
 

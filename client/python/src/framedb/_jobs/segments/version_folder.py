@@ -14,12 +14,12 @@ from pathlib import Path
 from urllib.parse import quote, unquote
 
 from ..._errors import Error
+from ..lines.hash_list import HashList
+from ..lines.saved_lines import hash_of
 from ..rows import Rows
 from ..wire import Message
 from .checkpoint import Checkpoint, recency
-from .hash_list import HashList
 from .input_folder import InputFolder
-from .saved_lines import hash_of
 from .segments import (
     ANSWERS,
     CANCELLED,

@@ -6,11 +6,11 @@ from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from ..checkpoints.calls import Calls
-from ..executor.batches import Piece
-from ..executor.preparation import Preparation
 from ..item import JobItem
+from ..lines.calls import Calls
 from ..wire import Message
+from .batches import Piece
+from .preparation import Preparation
 
 
 @dataclass(slots=True, eq=False)

@@ -6,15 +6,15 @@ import functools
 from collections.abc import Callable, Iterator
 
 from ..._errors import ConflictError
+from ..answers.file_checkpoints import FileCheckpoints
+from ..lines.saved_lines import hash_of_pieces
 from ..rows import Rows
+from ..segments.checkpoint import Checkpoint, FileCalls
+from ..segments.segments import ANSWERS, PIECE
+from ..segments.version_folder import Index, VersionFolder
+from ..segments.writer import Writer
 from ..wire import Message
 from .agent_job import AgentJob
-from .checkpoint import Checkpoint, FileCalls
-from .file_checkpoints import FileCheckpoints
-from .saved_lines import hash_of_pieces
-from .segments import ANSWERS, PIECE
-from .version_folder import Index, VersionFolder
-from .writer import Writer
 
 
 class FileSync:

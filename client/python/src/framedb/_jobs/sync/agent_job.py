@@ -15,12 +15,12 @@ from ..._storage.objects import Objects
 from ..._transport.client import Client
 from ..._values import parse_time
 from ..item import JobItem
+from ..lines.hashtable import HashTable
 from ..readers.results import SCAN_WAIT, read_items
 from ..rows import Rows
+from ..segments.blocks import name_of
+from ..segments.segments import PIECE
 from ..wire import Message
-from .blocks import name_of
-from .hashtable import HashTable
-from .segments import PIECE
 
 _KEYS_AT_ONCE = 500  # of one request
 

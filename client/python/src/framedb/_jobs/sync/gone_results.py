@@ -12,13 +12,13 @@ from urllib.parse import quote
 
 from ..readers.result_rows import Result
 from ..rows import Rows
+from ..segments.block_index import BlockIndex
+from ..segments.checkpoint import Checkpoint, recency
+from ..segments.layouts import is_layout, newest_results
+from ..segments.segments import ANSWERS, PIECE
+from ..segments.version_folder import Index, VersionFolder, explaining
 from ..wire import Message
-from .block_index import BlockIndex
-from .checkpoint import Checkpoint, recency
 from .checkpoint_dir import CheckpointDir
-from .layouts import is_layout, newest_results
-from .segments import ANSWERS, PIECE
-from .version_folder import Index, VersionFolder, explaining
 
 _QUERY_BYTES = 32 << 10  # for the keys of one request
 

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from ..lines.hash_list import HashList
+from ..lines.hashtable import HashTable
 from ..wire import Message
 from .blocks import Block, Line, name_of
 from .cancellations import Cancellations
-from .hash_list import HashList
-from .hashtable import HashTable
 from .segments import ANSWERS, PIECE, DamageError, Record, Segment, stale_as_missing
 from .version_folder import VersionFolder
 

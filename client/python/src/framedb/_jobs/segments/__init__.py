@@ -1,0 +1,1 @@
+"""Reads and writes the files of a checkpoint directory. It knows no agent."""
