@@ -25,6 +25,9 @@ MAY_IMPORT = {
     "_jobs": {"_transport", "_encoding", "_frames", "_storage", "_video"},
 }
 
+# Each folder of `_jobs` may import only the folders before it.
+JOB_FOLDERS = ["function", "lines", "segments", "executor", "inputs", "answers", "workers", "readers", "sync"]
+
 
 @functools.cache
 def import_graph() -> dict[str, set[str]]:
@@ -58,6 +61,18 @@ def test_imports_between_subpackages_point_one_way() -> None:
         if part in MAY_IMPORT or part in BASICS:
             allowed = {part, *BASICS, *MAY_IMPORT.get(part, ())}
             wrong += [f"{module} imports {other}" for other in imported if other.partition(".")[0] not in allowed]
+    assert not wrong
+
+
+def test_imports_between_the_folders_of_jobs_point_one_way() -> None:
+    assert {path.parent.name for path in PACKAGE.glob("_jobs/*/__init__.py")} == set(JOB_FOLDERS)
+
+    wrong = []
+    for position, folder in enumerate(JOB_FOLDERS):
+        later = tuple(f"_jobs.{name}." for name in JOB_FOLDERS[position + 1 :])
+        for module, imported in import_graph().items():
+            if module.startswith(f"_jobs.{folder}."):
+                wrong += [f"{module} imports {other}" for other in imported if other.startswith(later)]
     assert not wrong
 
 
