@@ -117,3 +117,19 @@ func TestJobRunOutlastsItsAgent(t *testing.T) {
 	a.Framedb("job results corpus copy", 0, `"object":"corpus/results/copy/docs/a","size":24000`)
 	agenttest.Must(t, agenttest.ContainsAll(a.Metrics(), `framedb_job_attempts_total{bucket="corpus",job_name="copy",outcome="done"} 1`))
 }
+
+func TestJobResultsWarnOfSeveralFunctions(t *testing.T) {
+	t.Parallel()
+	d := agenttest.NewDeployment(t, 1, "FRAMEDB_NODE_TAG=site")
+	a := d.Agents[0]
+	d.StartReady()
+
+	a.AwaitOutput("bucket create corpus --node n1", 0, "ready")
+	for _, name := range []string{"a", "b"} {
+		a.Framedb("object put corpus/files/"+name+" "+agenttest.File(t, name), 0)
+	}
+
+	a.Framedb("job run corpus/files/ mixed --limit 1 -- cat", 0)
+	a.Framedb("job run corpus/files/ mixed -- wc", 0)
+	wantOutput(a, agenttest.Binary(), "job results corpus mixed", "several functions")
+}

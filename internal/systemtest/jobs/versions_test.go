@@ -42,11 +42,18 @@ func startBeside(t *testing.T, released string) (old, upgraded *agenttest.Agent)
 func TestJobRunWorksBesideTheRelease(t *testing.T) {
 	t.Parallel()
 	_, released := agenttest.Release(t)
+	checkJobsAcrossUpgrade(t, released, checkTrialAtRelease)
+}
 
-	checkJobsAcrossUpgrade(t, released, func(old *agenttest.Agent) {
-		wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --limit 1 -- cat", "trial 1 1 0 1")
-		wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --max-outage 1h -- cat", "trial 2 0 0 1")
-	})
+func TestJobRunWorksBesideFormat9(t *testing.T) {
+	t.Parallel()
+	_, released := agenttest.Format9Release(t)
+	checkJobsAcrossUpgrade(t, released, checkTrialAtRelease)
+}
+
+func checkTrialAtRelease(old *agenttest.Agent) {
+	wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --limit 1 -- cat", "trial 1 1 0 1")
+	wantOutput(old, agenttest.Binary(), "job run corpus/docs/ trial --max-outage 1h -- cat", "trial 2 0 0 1")
 }
 
 func TestJobRunWorksBesideFormat7(t *testing.T) {
