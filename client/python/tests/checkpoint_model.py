@@ -21,10 +21,13 @@ Place = tuple[str, int]
 """A relative key, and a row's number or 0."""
 
 
-def open_jobs(db: framedb.FrameDB, project: str, root: str, versions: dict[str, str]) -> dict[str, framedb.Job]:
+def open_jobs(
+    db: framedb.FrameDB, project: str, root: str, versions: dict[str, str], has_fields: bool
+) -> dict[str, framedb.Job]:
     jobs: dict[str, framedb.Job] = {}
     for (first, later), include, rows in zip(CHAINS, ("*.txt", "*.jsonl"), (False, True), strict=True):
-        jobs[first] = db.job(project, first, version=versions[first], include=include, rows=rows, checkpoint_dir=root)
+        options = {"include": include, "rows": rows, "fields": ["text"] if rows and has_fields else None}
+        jobs[first] = db.job(project, first, version=versions[first], checkpoint_dir=root, **options)
         jobs[later] = db.job(jobs[first], later, version=versions[later], rows=rows)
     return jobs
 
@@ -67,6 +70,8 @@ class Input(NamedTuple):
     content: str
     occurrence: int
     source: str
+    tag: int
+    """A column of the first table that no function reads."""
 
     @property
     def is_row(self) -> bool:
@@ -91,10 +96,12 @@ class Redo(NamedTuple):
 
 
 def describe(step: str, version: str, contents: dict[Place, str], files: dict[str, str]) -> dict[Place, Input]:
-    inputs, seen = {}, Counter[tuple[str, str]]()
+    inputs, seen = {}, Counter[tuple[str, str, int]]()
     for (key, number), content in sorted(contents.items()):
-        seen[key, content] += 1
-        inputs[key, number] = Input(step, version, key, number, content, seen[key, content], files[key].strip())
+        tag = json.loads(files[key].splitlines()[number]).get("tag", 0) if step == "rows" else 0
+        seen[key, content, tag] += 1
+        occurrence = seen[key, content, tag]
+        inputs[key, number] = Input(step, version, key, number, content, occurrence, files[key].strip(), tag)
     return inputs
 
 
@@ -137,13 +144,15 @@ class Ledger:
         may_be_imported = given.is_row and json.loads(answer)["run"] < first_run_of_directory
         return given._replace(source="") in redone if may_be_imported else bool(redone)
 
-    def answers_for(self, wanted: Input, is_spare: Callable[[Input], bool]) -> Iterator[str]:
+    def answers_for(self, wanted: Input, is_spare: Callable[[Input], bool], has_fields: bool) -> Iterator[str]:
         """Yield the answers that save an input's call. `is_spare` says whether another table may take a row's."""
         for had, answer in self.saved:
             about = json.loads(answer)
             names = ["step", "version", "content", "occurrence", *about["uses"]]
             if wanted.is_row and ("source" in names or answer in self.keyed or not is_spare(had)):
                 names.append("key")
+            if not has_fields or answer in self.keyed:
+                names.append("tag")
 
             is_doubtful = any(redo.may_cancel(had, about["run"]) for redo in self.redos)
             if not is_doubtful and all(getattr(had, name) == getattr(wanted, name) for name in names):

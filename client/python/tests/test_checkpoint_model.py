@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import checkpoint_model
 import pytest
@@ -39,6 +40,7 @@ from checkpoint_model import (
 )
 
 import framedb
+from framedb._jobs.segments.version_folder import VersionFolder
 
 NAMES = ("a", "b", "c", "sub/a", "sub/é d")
 WORDS = ("ant", "bee", "cat", "dog", "eel", "fox", "gnu", "large")
@@ -50,6 +52,8 @@ class Model:
 
     def __init__(self, seed: int, home: Path) -> None:
         self.random, self.project = random.Random(seed), home / "project"
+        self.other_project, self.has_fields = home / "staged", False
+        self.has_run: set[tuple[Machine, Path, str, str]] = set()  # with the step and the version
         self.machines = [Machine(), Machine()]
         self.directories = [(home / name, Ledger()) for name in ("ours", "theirs")]
         self.versions = dict.fromkeys(STEPS, "1")
@@ -118,6 +122,12 @@ class Model:
         lines = self.files[key].splitlines(keepends=True)
         self.write(key, "".join(self.random.sample(lines, self.random.randint(1, len(lines)))))
 
+    def do_change_column(self) -> None:
+        self.chain = CHAINS[1]
+        key, tag = self.some_key(), self.random.randint(1, 3)
+        rows = map(json.loads, self.files[key].splitlines())
+        self.write(key, "".join(json.dumps({**row, "tag": tag}) + "\n" for row in rows))
+
     def do_put_back(self) -> None:
         self.write(*self.random.choice(self.history))
 
@@ -151,6 +161,18 @@ class Model:
     def do_change_function(self) -> None:
         self.uses[self.random.choice(self.chain)] = self.some_uses()
 
+    def do_add_fields(self) -> None:
+        self.has_fields = True
+
+    def do_switch_folder(self) -> None:
+        """Go on with a copy of the files, which has a bucket of its own. The former folder stays."""
+        for file in [*self.other_project.rglob("*.txt"), *self.other_project.rglob("*.jsonl")]:
+            file.unlink()
+        shutil.copytree(self.project, self.other_project, dirs_exist_ok=True)
+
+        self.project, self.other_project = self.other_project, self.project
+        self.first_run_of_agent = self.last_run + 1
+
     def do_switch_agent(self) -> None:
         self.machines.reverse()
         self.first_run_of_agent = self.last_run + 1
@@ -175,7 +197,7 @@ class Model:
         return self.directories[0][1]
 
     def place(self) -> list[Any]:
-        return [str(self.project), str(self.directories[0][0]), self.versions]
+        return [str(self.project), str(self.directories[0][0]), self.versions, self.has_fields]
 
     def job(self, step: str) -> framedb.Job:
         return open_jobs(self.machines[0].db, *self.place())[step]
@@ -185,10 +207,14 @@ class Model:
     def next_function(self, step: str) -> list[Any]:
         self.last_run = next(self.runs)
         self.ledger.runs.add(self.last_run)
+        self.has_run.add(self.version_here(step))
 
         arguments = [step, self.versions[step], self.last_run, self.uses[step]]
         self.log.append(f"  run {arguments}")
         return arguments
+
+    def version_here(self, step: str) -> tuple[Machine, Path, str, str]:
+        return self.machines[0], self.project, step, self.versions[step]
 
     def run_step(self, step: str, before_call: Callable[[int], None] = lambda _: None, **options: Any) -> None:
         self.job(step).run(Function(*self.next_function(step), before_call), **options)
@@ -198,7 +224,9 @@ class Model:
         for step in self.chain:
             arguments = self.next_function(step)
             function = Function(*arguments, lambda _: None)
-            self.job(step).run(function, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}]))
+            with mock.patch.object(VersionFolder, "warn_of_difference") as warn:
+                self.job(step).run(function, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}]))
+            differing = {key for (key, is_replaced), _ in warn.call_args_list if not is_replaced}
 
             inputs, contents = self.read(step, contents)
             assert contents.keys() == inputs.keys(), "a run has left an input"
@@ -208,7 +236,8 @@ class Model:
             for place in called:
                 self.check_unsaved(inputs[place], contents, "has had another call")
             for place, answer in contents.items():
-                self.ledger.add(inputs[place], answer, self.first_run_of_agent)
+                if place in called or place[0] not in differing:  # or the directory keeps another answer
+                    self.ledger.add(inputs[place], answer, self.first_run_of_agent)
 
     def do_run_a_part(self) -> None:
         self.run_step(self.chain[0], **self.random.choice([{"limit": 1}, {"shard": (0, 2)}, {"shard": (1, 2)}]))
@@ -248,6 +277,10 @@ class Model:
             self.run_step(self.chain[0])
         return step, key
 
+    def do_prune(self) -> None:
+        self.run_chain()
+        self.job(self.random.choice(self.chain)).prune()
+
     def do_redo(self) -> None:
         self.run_chain()
         self.redo(self.random.choice(self.chain), None if self.random.random() < 0.3 else [self.some_key()])
@@ -269,9 +302,27 @@ class Model:
     def do_read(self) -> None:
         contents = self.first_contents()
         for step in self.chain:
-            inputs, contents = self.read(step, contents)
+            try:
+                inputs, contents = self.read(step, contents)
+            except framedb.ConflictError as e:
+                if e.field != "version" or self.version_here(step) in self.has_run:
+                    raise
+                return
+
             for place in inputs.keys() - contents.keys():
                 self.check_unsaved(inputs[place], contents, "was not restored")
+
+    def do_read_with_inputs(self) -> None:
+        self.chain = CHAINS[1]
+        self.run_chain()
+
+        contents = self.first_contents()
+        for step in self.chain:
+            _, answers = self.read(step, contents)
+            rows = self.job(step).table(inputs=True).to_pylist()
+            got = {(row["key"], row["row"]): (row["text"], row["result_text"]) for row in rows}
+            assert got == {place: (content, answers[place]) for place, content in contents.items()}
+            contents = answers
 
     def do_read_on_a_new_agent(self) -> None:
         self.do_discard_agent()
@@ -306,7 +357,9 @@ class Model:
 
     def check_unsaved(self, given: Input, answers: dict[Place, str], fault: str) -> None:
         has_rival = given.word in self.texts_of([key for key in self.keys() if key != given.key])
-        saved = set(self.ledger.answers_for(given, lambda had: had.key not in self.files and not has_rival))
+        saved = set(
+            self.ledger.answers_for(given, lambda had: had.key not in self.files and not has_rival, self.has_fields)
+        )
         if given.is_row:  # each answer serves one row
             saved -= {answer for (key, _), answer in answers.items() if key == given.key}
         assert not saved, f"{given} {fault}, although the directory has {saved}"

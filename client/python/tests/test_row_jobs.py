@@ -22,6 +22,7 @@ from agents import Agent, eventually
 from jobs import Folder
 
 import framedb
+from framedb._jobs.answers import source_identity
 from framedb._jobs.workers import part_health, part_worker
 
 
@@ -274,6 +275,7 @@ def test_row_depends_on_the_bytes_of_a_linked_source(
 
 
 @pytest.mark.parametrize("limit", [1, None])
+@pytest.mark.slow
 def test_later_step_hashes_a_source_that_has_no_checksum(
     agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path, limit: int | None
 ) -> None:
@@ -297,6 +299,34 @@ def test_later_step_hashes_a_source_that_has_no_checksum(
     folder.job.run(lambda _: ({"n": n} for n in range(2)))
     step.run(function)
     assert answers(step) == ["2", "2"]
+    agent.run("bucket", "unlink", folder.path)
+
+
+@pytest.mark.slow
+def test_later_step_keeps_the_answers_that_know_their_source_by_its_stamp(
+    agent: Agent, db: framedb.FrameDB, folder: Folder, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def function(row: framedb.JobRow) -> dict[str, Any]:
+        calls.append(row.source.size)
+        return {"answer": len(calls)}
+
+    calls: list[int] = []
+    (tmp_path / "a").touch()
+    os.truncate(tmp_path / "a", 200 << 20)
+    os.utime(tmp_path / "a", (1e9, 1e9))
+    db.create_link(folder.path, tmp_path.resolve())
+    step = db.job(folder.job, f"{folder.name}-next", rows=True)
+    folder.job.run(lambda _: ({"n": n} for n in range(2)))
+
+    with monkeypatch.context() as released:
+        released.setattr(source_identity, "hash_file", lambda source: source.checksum)
+        step.run(function, limit=1)
+    step.run(function)
+    assert step.table(inputs=True)["answer"].to_pylist() == [1, 2]
+
+    os.utime(tmp_path / "a", (1e9, 1e9))  # the agent then compares the file, and knows its checksum
+    folder.job.run(len)
+    assert step.table(inputs=True)["answer"].to_pylist() == [1, 2]
     agent.run("bucket", "unlink", folder.path)
 
 
