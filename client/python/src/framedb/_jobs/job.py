@@ -784,7 +784,7 @@ class Job:
 
     def _read_after_run(self, reading: Reading, last_run: LastRun) -> Generator[Result, None, None]:
         """Give the results of the run if there are no others, and all its inputs have vanished."""
-        before_scan(self.directory)
+        before_scan(self._client, self.directory)
         keys = set() if reading.missing_inputs else last_run.vanished()
 
         with contextlib.closing(self._read(dataclasses.replace(reading, warns=False, is_for_user=False))) as present:
@@ -806,7 +806,7 @@ class Job:
         """Yield results, or a `ListedInput` for each object if only inputs are wanted."""
         query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
-            before_scan(self.directory)
+            before_scan(self._client, self.directory)
             self._restore(reading.missing_inputs)
             self._check_version()
             target = f"{self._path}/results"

@@ -54,7 +54,7 @@ class LastRun:
             yield item["key"].split("/", 2)[2].removeprefix(self.query["folder"])
 
 
-def before_scan(directory: str) -> None:
+def before_scan(client: Client, directory: str) -> None:
     for reference in _runs.valuerefs():
-        if (run := reference()) and run.directory == directory:
+        if (run := reference()) and run.directory == directory and run.client.settings == client.settings:
             run.look()
