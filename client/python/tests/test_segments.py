@@ -20,7 +20,7 @@ from framedb._jobs.segments.groups import Group
 from framedb._jobs.segments.layouts import newest_results
 from framedb._jobs.segments.segments import ANSWERS, CANCELLED, NewRecord, list_segments, write_segment
 from framedb._jobs.segments.spare_answers import SpareAnswers, group_of_table
-from framedb._jobs.segments.version_folder import Index, VersionFolder
+from framedb._jobs.segments.version_folder import KEEPER, Index, VersionFolder
 from framedb._jobs.segments.writer import Writer
 
 SEED, ROUNDS = (int(os.environ.get(f"FRAMEDB_TEST_{name}", "1")) for name in ("SEED", "ROUNDS"))
@@ -108,7 +108,8 @@ def test_writer_keeps_its_answers_while_it_cannot_write(
         patch.setattr(os, "fsync", refuse)
         with pytest.raises(framedb.Error, match=f"{os.strerror(number)}.*free space of checkpoint_dir"), writer:
             write_each(writer, version, 2)
-    assert (writer.has_room(), caplog.text.count("the job pauses"), list(version.path.iterdir())) == (False, 1, [])
+    assert (writer.has_room(), caplog.text.count("the job pauses")) == (False, 1)
+    assert list(version.path.iterdir()) == [version.path / KEEPER]
 
     writer.flush()
     assert (writer.has_room(), file_answer(Index(version), 1)) == (True, b"1")
