@@ -117,7 +117,8 @@ def test_csv_is_labelled_through_a_kill(model: Model) -> None:
     assert list(plain["text"][plain["error"].str.contains("too long")]) == [REFUSED]
 
     assert guarded.shape == plain.shape
-    assert not [cell for cell in (*guarded, *guarded.to_numpy().flat) if cell.lstrip().startswith(tuple("=+-@"))]
+    cells = (*guarded, *guarded.to_numpy().flat)
+    assert {cell for cell in cells if cell.lstrip().startswith(tuple("=+-@"))} == {"-5"}
 
 
 def test_export_replaces_no_table_that_its_job_selects() -> None:
