@@ -3,6 +3,7 @@ package actors
 import (
 	"context"
 
+	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/client/wire"
 )
 
@@ -16,6 +17,16 @@ import (
 // being changed), ErrUnavailable (the Sentinels do not agree on a master, or another node,
 // named in the error, owns the cluster), ctx.Err().
 func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
+	return a.changeMaster(ctx, name, func(r *instance.Record) (<-chan error, func()) { return r.HandOver(to) })
+}
+
+// ForceMaster is like Failover, but also ends a wait for missing members, whose newer data is then
+// lost. All agents must have data format 12.
+func (a *Actors) ForceMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error {
+	return a.changeMaster(ctx, name, func(r *instance.Record) (<-chan error, func()) { return r.ForceMaster(to) })
+}
+
+func (a *Actors) changeMaster(ctx context.Context, name wire.ClusterName, request func(*instance.Record) (<-chan error, func())) error {
 	if err := a.awaitOwner(ctx, name); err != nil {
 		return err
 	}
@@ -26,7 +37,7 @@ func (a *Actors) Failover(ctx context.Context, name wire.ClusterName, to wire.Fr
 	if !ok {
 		return a.notManagedError(name)
 	}
-	answer, withdraw := record.HandOver(to)
+	answer, withdraw := request(record)
 	defer withdraw()
 	select {
 	case err := <-answer:

@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 func (a *agent) openDriver(ctx context.Context) error {
@@ -41,6 +42,7 @@ func (a *agent) processConfig() process.Config {
 func (a *agent) openProcesses(context.Context) error {
 	cfg := a.processConfig()
 	cfg.CreateIndex = a.createIndex
+	cfg.Records = a.dataRecord
 	if config.ExtraOf(&a.cfg).LocalOnly {
 		cfg.LoopbackBuckets = a.isOnlyNode
 	}
@@ -65,6 +67,19 @@ func (a *agent) createIndex(name wire.ClusterName) (index uint64, ok bool) {
 		return 0, false
 	}
 	return row.CreateIndex, true
+}
+
+// dataRecord implements newest.Records.
+func (a *agent) dataRecord(name wire.ClusterName) newest.Record {
+	view := a.store.View()
+	row, exists := view.Cluster(name)
+	if !exists {
+		return newest.Record{}
+	}
+
+	record := newest.RecordOf(row)
+	record.Stamps = view.FeatureLevel() >= int(feature.Stamps)
+	return record
 }
 
 // isOnlyNode reports whether no other node has registered, so that no other machine needs a bucket's database.

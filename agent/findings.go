@@ -37,6 +37,7 @@ func (a *agent) findings() []wire.Finding {
 	list := slices.Concat(a.diskFindings(), a.addressFindings(), a.raftFindings(), missedByGossip(a.node, a.gossip.Members(), a.servers()), a.securityFindings())
 	list = slices.Concat(list, a.space.findings(), a.recorder.Findings(), a.connectionFindings(), a.damageFindings())
 	list = append(list, lossFindings(a.node, a.actors.DataLosses(), &a.outages, time.Now())...)
+	list = append(list, partialLossFindings(a.store.View().ClustersOwnedBy(a.node), time.Now())...)
 	list = append(list, setAsideFindings(a.node, a.dir.Join(""))...)
 	list = append(list, a.mappings.findings(a.store.View(), a.node)...)
 	list = append(list, clockFindings(a.node, a.clocks.Doubts())...)
@@ -218,7 +219,7 @@ func lossFindings(node wire.NodeName, losses map[wire.ClusterName]instance.DataL
 		}
 		f := wire.Finding{Grade: wire.GradeWrong, Check: findings.Frames, Cluster: name,
 			What:   fmt.Sprintf("cluster %s restarted empty at %s: all members were down at once, and its frames are lost", name, loss.At.UTC().Format(time.RFC3339)),
-			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup. If the node was drained first, this concerns only the frames that stayed behind.", Command: "framedb cluster info " + string(name)}
+			Remedy: "Send again what is still needed. To keep frames across restarts, turn on the cluster's backup; if it is on, check the members' disks. If the node was drained first, this concerns only the frames that stayed behind.", Command: "framedb cluster info " + string(name)}
 		if loss.Recreated {
 			reason := "its processes and files had vanished"
 			if loss.From != "" {

@@ -73,7 +73,7 @@ func (a *agent) openKubernetes(ctx context.Context) error {
 	}
 	driver, err := kubernetes.New(kubernetes.Config{
 		Layout: clusterLayout(&a.cfg), Client: client, Node: a.node, Password: a.password, Shared: a.sharesPassword(), Passwords: a.acceptedPasswords, TLS: a.redisTLS, Logger: a.log,
-		Fleet: podFleet{a},
+		Fleet: podFleet{a}, Records: a.dataRecord,
 	})
 	if err != nil {
 		return err

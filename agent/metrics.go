@@ -70,6 +70,13 @@ func (h healthMetrics) collectFrameDBs(out gauges) {
 		out <- prometheus.MustNewConstMetric(planned, prometheus.GaugeValue, oneIf(h.outages.Planned(name, loss)), string(name))
 		out <- prometheus.MustNewConstMetric(lost, prometheus.GaugeValue, float64(loss.At.Unix()), string(name))
 	}
+
+	partial := prometheus.NewDesc("framedb_cluster_partial_loss_timestamp_seconds", "When a cluster of this agent last went on with data that may lack writes.", []string{"cluster"}, nil)
+	for _, c := range h.store.View().ClustersOwnedBy(h.node) {
+		if at := c.Status.PartialLoss.At; !at.IsZero() {
+			out <- prometheus.MustNewConstMetric(partial, prometheus.GaugeValue, float64(at.Unix()), string(c.Name))
+		}
+	}
 }
 
 func (h healthMetrics) collectInputs(out gauges) {

@@ -25,3 +25,14 @@ func (c *Client) FailoverCluster(ctx context.Context, name wire.ClusterName, to 
 	r.once = to == "" // a retry would change the master again
 	return doJSON[wire.Cluster](ctx, c, r)
 }
+
+// ForceClusterMaster ends a cluster's wait for missing members: the given member becomes master,
+// and all writes that it lacks are lost. Status.PartialLoss records that. If the cluster has a
+// working master, the call is the same as [Client.FailoverCluster], and loses nothing.
+//
+// Errors: those of FailoverCluster. ErrConflict also means that the member itself is missing.
+// The call is refused until all agents have data format 12.
+func (c *Client) ForceClusterMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID, wait time.Duration) (wire.Cluster, error) {
+	r := newRequest(http.MethodPost, clustersPath).at(name).sub("failover").json(wire.FailoverCluster{To: to, Force: true}).waiting(wait)
+	return doJSON[wire.Cluster](ctx, c, r)
+}

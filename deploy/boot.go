@@ -15,6 +15,20 @@ type Claim struct {
 	Epoch  uint64 // Sentinel's config-epoch: the newest wins
 }
 
+// Stamp dates a copy of the data of a cluster with backup. It is zero for data without a stamp.
+type Stamp struct {
+	// Created is the cluster's create index.
+	Created uint64
+	// Number rises while the data changes.
+	Number uint64
+}
+
+// Copy describes a member's data: that in memory if it runs, and otherwise that in its backup.
+type Copy struct {
+	HasKeys bool
+	Stamp   Stamp
+}
+
 // Boot describes whether a member may start, and in which role.
 type Boot struct {
 	// Hold is true if the member must not start yet. Reason explains why.
@@ -65,6 +79,8 @@ func NewestMaster(claims []Claim) (newest Claim, ok bool) {
 // that died while others survived comes back empty, so it waits until Sentinel has
 // promoted a member with data and then follows that one. A failed observation never leads
 // to a new master.
+//
+// DecideBoot does not compare backups, so FrameDB's own drivers do not use it.
 func DecideBoot(self Peer, fresh bool, claims []Claim, peers []Peer) Boot {
 	if fresh {
 		return bootFresh(self, peers)

@@ -812,10 +812,11 @@ paths:
       description: >-
         Writes pause for a second or two. Without `to`, Sentinel chooses among the replicas that are in sync. The response
         is sent when the new master has taken over. If that takes longer than `wait`, the status is 504.
+        With `force`, the member `to` also becomes master of a cluster that waits for missing members, and the writes that it lacks are lost.
       parameters: [{$ref: '#/components/parameters/wait'}, {name: local, in: query, allowEmptyValue: true, description: "run on this agent, without forwarding to the cluster's owner", schema: {type: string}}]
       requestBody:
         required: true
-        content: {application/json: {schema: {type: object, additionalProperties: false, properties: {to: {$ref: '#/components/schemas/FrameDBID'}}}}}
+        content: {application/json: {schema: {type: object, additionalProperties: false, properties: {to: {$ref: '#/components/schemas/FrameDBID'}, force: {type: boolean}}}}}
       responses: {'200': *oneCluster, default: *failure}
   /v1/clusters/{name}/sweep:
     parameters: *clusterPath
@@ -3646,6 +3647,16 @@ components:
             owner: {$ref: '#/components/schemas/NodeName'}
             owner_epoch: {type: integer}
             down_at_drain: {type: boolean, description: the owner was already down when its node was drained}
+            stamp: {type: integer, description: dates data that most members of a cluster with backup have had}
+            forced_master: {$ref: '#/components/schemas/FrameDBID'}
+            partial_loss:
+              type: object
+              description: the latest event that may have lost some of the data
+              required: [at, cause, master]
+              properties:
+                at: {type: string, format: date-time}
+                cause: {type: string, description: 'forced, older_data or outdated_master; later versions may add causes'}
+                master: {$ref: '#/components/schemas/FrameDBID'}
             data_loss:
               type: object
               description: the latest loss of all frames

@@ -8,6 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // Origin identifies a Redis process and the history of its data.
@@ -19,7 +20,7 @@ type Origin struct {
 	ReplID, FormerReplID string
 }
 
-// DataLoss records that a cluster is empty: it restarted without backup, or was recreated.
+// DataLoss records that a cluster is empty: it restarted without any backup, or was recreated.
 type DataLoss = wire.DataLoss
 
 // lossDetector compares successive observations of a cluster. It only reports; no
@@ -31,6 +32,7 @@ type lossDetector struct {
 	downSince time.Time // when all members were found stopped, if no master had been seen yet
 	absent    bool      // the cluster is being recreated, and that loss is recorded
 	last      DataLoss
+	emptied   string // the run ID of the first master after that loss
 }
 
 // observe reports whether the observation shows a new loss.
@@ -38,17 +40,20 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	if o.Err != nil {
 		return false
 	}
-	keepsData := c.Backup || c.Status.Phase == wire.PhaseCreating || d.absent
+	keepsData := c.Status.Phase == wire.PhaseCreating || d.absent
 	if d.downSince.IsZero() && !keepsData && !slices.ContainsFunc(o.Members, func(m Member) bool { return m.Redis.Running }) {
 		d.downSince = o.At
 	}
 	m := workingMaster(c, o)
-	if m == nil {
+	if m == nil || m.stampErr != nil {
 		return false
 	}
 	keys, lost := d.lostBy(m.Info.Origin, o.At)
-	if lost = lost && !keepsData; lost {
+	if lost = lost && !keepsData && (!c.Backup || lostBackup(c, m, keys)); lost {
 		d.last = DataLoss{At: o.At, Keys: keys}
+	}
+	if lost || d.absent {
+		d.emptied = m.Info.Origin.RunID
 	}
 	d.master, d.seenAt, d.holders, d.absent = m.Info, o.At, nil, false
 	for i := range o.Members {
@@ -57,6 +62,12 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 		}
 	}
 	return lost
+}
+
+// lostBackup reports whether a master that has restarted is empty, although the cluster has had data.
+func lostBackup(c *wire.Cluster, master *Member, formerKeys int64) bool {
+	isEmpty := master.Info.Keys == 0 && master.stamp.Number == 0
+	return isEmpty && (formerKeys > 0 || newest.RecordOf(c).ExpectsStamp())
 }
 
 // workingMaster returns the master on which the Sentinels agree, or nil if none answers as one.
@@ -131,6 +142,7 @@ func (w *worker) detectDataLoss(in *Input) {
 	}
 
 	restarted := r.loss.observe(&in.Cluster, &in.Seen)
+	r.stamper.emptied = r.loss.emptied
 	outages := cmp.Or(w.cfg.Outages, &placement.Outages{})
 	outages.Observe(w.cfg.Store.View(), placement.Round{
 		Cluster: &in.Cluster, NodeBound: w.cfg.Driver.NodeBound(),
@@ -141,6 +153,6 @@ func (w *worker) detectDataLoss(in *Input) {
 	if restarted && r.loss.last.Planned {
 		w.cfg.Logger.Info("the cluster restarted empty after its node was drained", "cluster", w.cfg.Cluster)
 	} else if restarted {
-		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and it has no backup", "cluster", w.cfg.Cluster)
+		w.cfg.Logger.Warn("the cluster restarted empty: all members were down at once, and none had a backup", "cluster", w.cfg.Cluster)
 	}
 }

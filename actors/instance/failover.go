@@ -5,6 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // failover plans a failover if one is due and reports whether it did. A failover is due if
@@ -71,13 +72,19 @@ func (p *planner) forDeadMaster() []wire.Endpoint {
 		if m.Redis.Running && !m.Answers() || m.Answers() && m.Info.Role == wire.RoleMaster {
 			return nil
 		}
-		if m.wasInSync(p.master) {
+		if m.wasInSync(p.master) && !p.isOutdated(m) {
 			maxOffset = max(maxOffset, m.Info.Offset)
 		}
 	}
 	return p.usableSentinels(bestCandidates, func(m *Member) bool {
 		return m.wasInSync(p.master) && m.Info.Offset == maxOffset
 	})
+}
+
+// isOutdated reports whether a member provably lacks writes that a majority has had.
+func (p *planner) isOutdated(m *Member) bool {
+	record := newest.RecordOf(&p.Cluster)
+	return newest.IsOlder(record.Number(m.stamp), max(record.Noted, p.sharedStamp))
 }
 
 // forLiveMaster returns the Sentinels whose candidates are all in sync and not barred.

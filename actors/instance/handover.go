@@ -13,6 +13,9 @@ type Handover struct {
 	// From is the member that was master when the request was accepted. It is empty until
 	// then.
 	From wire.FrameDBID
+
+	// force allows a loss, and forced says that the request was accepted with one.
+	force, forced bool
 }
 
 // Decision is the state of a Handover after one round.
@@ -22,6 +25,8 @@ type Decision struct {
 	// Over is true when the request is fulfilled, or refused with Err.
 	Over bool
 	Err  error
+
+	forced bool // the value for Handover.forced
 }
 
 // decide evaluates the hand-over request before planning. It clears a finished request, so
@@ -30,6 +35,10 @@ func (p *planner) decide() Decision {
 	if p.Handover == nil {
 		return Decision{}
 	}
+	if p.Handover.forced || p.needsForce() {
+		return p.decideForced()
+	}
+
 	d := Decision{From: p.Handover.From}
 	switch master := p.masterMember(); {
 	case d.From == "":
@@ -58,7 +67,7 @@ func (p *planner) refusal(to wire.FrameDBID) error {
 	}
 	nextMaster := p.member(to)
 	if to != "" && (nextMaster == nil || p.isSurplus(nextMaster)) {
-		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "cluster %q has no member %q: give one of %s", name, to, strings.Join(p.memberIDs(), ", ")))
+		return p.noSuchMember(to)
 	}
 	master := p.masterMember()
 	if master == nil {
@@ -75,6 +84,11 @@ func (p *planner) refusal(to wire.FrameDBID) error {
 		return wire.Errorf(wire.CodeConflict, "no replica of cluster %q is in sync with the master: try again when framedb cluster info %s says that one is healthy", name, name)
 	}
 	return nil
+}
+
+func (p *planner) noSuchMember(to wire.FrameDBID) error {
+	known := strings.Join(p.memberIDs(), ", ")
+	return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "cluster %q has no member %q: give one of %s", p.Cluster.Name, to, known))
 }
 
 func (p *planner) member(id wire.FrameDBID) *Member {

@@ -17,7 +17,17 @@ type handoverRequest struct {
 // another request is under way), ErrInvalidArgument (no such member), ErrUnavailable (the
 // Sentinels do not agree on a master), the error passed to Close.
 func (r *Record) HandOver(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
-	request := &handoverRequest{Handover{To: to}, make(chan error, 1)}
+	return r.request(Handover{To: to})
+}
+
+// ForceMaster is like HandOver, but also ends a wait for missing members, whose newer data is then
+// lost. All agents must have data format 12.
+func (r *Record) ForceMaster(to wire.FrameDBID) (answer <-chan error, withdraw func()) {
+	return r.request(Handover{To: to, force: true})
+}
+
+func (r *Record) request(h Handover) (answer <-chan error, withdraw func()) {
+	request := &handoverRequest{h, make(chan error, 1)}
 	r.mu.Lock()
 	busy := r.handoverRequest != nil
 	if !busy {
@@ -44,7 +54,7 @@ func (r *Record) setDecision(request *handoverRequest, d Decision) {
 	if request == nil {
 		return
 	}
-	request.From = d.From
+	request.From, request.forced = d.From, d.forced
 	if d.Over {
 		r.endHandover(request, d.Err)
 	}

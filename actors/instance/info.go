@@ -43,6 +43,12 @@ func parseInfo(text string, settings wire.RedisSettings) Info {
 			info.Unsaved = name
 		}
 	}
+	info.changes = number("rdb_changes_since_last_save")
+	info.backup = backupInfo{
+		rewriting:  number("aof_rewrite_in_progress") != 0 || number("aof_rewrite_scheduled") != 0,
+		failing:    number("aof_rewrite_scheduled") != 0 && fields["aof_last_bgrewrite_status"] == "err",
+		fullCopies: number("sync_full"),
+	}
 	info.RefusedWrites, _ = strconv.ParseInt(strings.TrimPrefix(fields["errorstat_READONLY"], "count="), 10, 64)
 	info.Settings.Priority, _ = strconv.Atoi(settings[priorityName])
 	info.Settings.RefusesStale = settings[serveStaleName] == "no"

@@ -35,6 +35,11 @@ type Member struct {
 	// marker is the result of queryMarker; valid if markerErr is nil. A cluster without TLS is not asked.
 	marker    string
 	markerErr error
+	// stamp is valid if the member answers and stampErr is nil. A cluster without backup is not asked.
+	stamp    deploy.Stamp
+	stampErr error
+	// lacksBackup says that the cluster has backup, but this member has no complete file yet.
+	lacksBackup bool
 }
 
 // Info is the state that one Redis reports.
@@ -63,6 +68,9 @@ type Info struct {
 	// Unsaved names the INFO field that reports a failed write of the backup, or is empty.
 	// Redis refuses writes after such a failure.
 	Unsaved string
+	backup  backupInfo
+	// changes differs between two observations if the data has changed.
+	changes int64
 	// RefusedWrites counts the commands that this Redis answered with READONLY.
 	RefusedWrites int64
 
@@ -97,6 +105,8 @@ func (m *Member) redis() wire.Endpoint {
 func (m *Member) sentinel() wire.Endpoint {
 	return wire.Endpoint{Host: m.Sentinel.Host, Port: m.Sentinel.Port}
 }
+
+func (m *Member) copy() deploy.Copy { return deploy.Copy{HasKeys: m.Info.Keys > 0, Stamp: m.stamp} }
 
 // Answers reports whether the member's Redis answered.
 func (m *Member) Answers() bool { return m.Redis.Running && m.InfoErr == nil }

@@ -14,6 +14,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisconf"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // observe queries the driver and then all running servers in parallel. Querying the
@@ -35,7 +36,12 @@ func (w *worker) observe(ctx context.Context, spec *wire.ClusterSpec) Observatio
 	wg.Go(func() { w.querySentinels(ctx, &o) })
 	for i := range o.Members {
 		if m := &o.Members[i]; m.Redis.Running {
-			wg.Go(func() { m.Info, m.InfoErr = w.queryRedis(ctx, m.redis(), parameters) })
+			wg.Go(func() {
+				m.Info, m.InfoErr = w.queryRedis(ctx, m.redis(), parameters)
+				if m.InfoErr == nil && spec.Backup {
+					m.stamp, m.stampErr = newest.Read(ctx, w.cfg.Record.conns.At(m.redis()))
+				}
+			})
 		}
 		if m := &o.Members[i]; m.Sentinel.Running && w.cfg.Sentinels.Dialer().TLS != wire.TLSOff {
 			wg.Go(func() { m.marker, m.markerErr = w.queryMarker(ctx, m.sentinel()) })

@@ -38,6 +38,11 @@ type Input struct {
 	Past     Past
 	Now      time.Time
 	Seen     Observation
+
+	// stamps is true once all agents know the status fields of data format 12.
+	stamps bool
+	// sharedStamp is the latest stamp that this agent has seen on a majority.
+	sharedStamp uint64
 }
 
 // Past records this agent's earlier actions on the cluster.
@@ -56,6 +61,8 @@ type Past struct {
 	// logged is the last plan that was logged, so that a repeated plan is logged once.
 	logged string
 	tls    tlsProgress
+	// stalemateSince is the last result of endStalemate.
+	stalemateSince time.Time
 }
 
 // Plan holds the actions of one round, in order, and the report to store afterwards.
@@ -65,6 +72,8 @@ type Plan struct {
 	// Handover is the decision on Input.Handover.
 	Handover Decision
 	Reign    Reign
+
+	stalemateSince time.Time
 }
 
 // MakePlan is a pure function that plans one round. It follows two rules above all: never
@@ -79,13 +88,15 @@ func MakePlan(in Input) Plan {
 		p.surge()
 	}
 	decision := p.decide()
+	var stalemateSince time.Time
 	if in.Seen.Err == nil {
 		p.keepPaused()
 		p.demote()
 		p.breakCycle()
 		p.unfence()
 		p.configure()
-		if !p.planTLS() {
+		if !p.enforce() && !p.planTLS() {
+			stalemateSince = p.endStalemate()
 			if !p.failover() && !p.candidateDied() && !p.apply() {
 				p.restart()
 			}
@@ -96,7 +107,7 @@ func MakePlan(in Input) Plan {
 		p.serveMaster()
 		p.restartStalledSentinel()
 	}
-	return Plan{Actions: p.actions, Report: p.report(), Handover: decision, Reign: p.reign()}
+	return Plan{Actions: p.actions, Report: p.report(), Handover: decision, Reign: p.reign(), stalemateSince: stalemateSince}
 }
 
 type planner struct {
@@ -106,6 +117,8 @@ type planner struct {
 	agreed  bool
 	actions []Action
 	surging bool // see surge
+	// storesForce says that this round has accepted a forced choice.
+	storesForce bool
 }
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }

@@ -14,6 +14,7 @@ func (p *planner) problems() []string {
 	all = append(all, p.masterProblems()...)
 	all = append(all, p.sentinelProblems()...)
 	all = append(all, p.syncProblems()...)
+	all = append(all, p.backupProblems()...)
 	return append(all, p.tlsProblems()...)
 }
 
@@ -29,16 +30,22 @@ func oneSentence(problems []string) string {
 	}
 }
 
-// memberProblems returns the problems of the members' Redis processes.
+// memberProblems returns the problems of the members' Redis processes. Without a master, the members
+// that wait come first, because their reason names the missing members and the way out.
 func (p *planner) memberProblems() []string {
-	var all []string
+	var waiting, all []string
 	for ordinal := range p.Cluster.Replicas {
 		m := p.Seen.ordinal(ordinal)
 		switch {
 		case m == nil:
 			all = append(all, fmt.Sprintf("member %s was not started yet", p.Cluster.Name.Member(ordinal)))
 		case !m.Redis.Running:
-			all = append(all, fmt.Sprintf("member %s does not run: %s", m.ID, orDefault(m.Redis.Reason, "no reason is known")))
+			problem := fmt.Sprintf("member %s does not run: %s", m.ID, orDefault(m.Redis.Reason, "no reason is known"))
+			if p.Cluster.Backup && !m.Redis.Absent && p.masterMember() == nil {
+				waiting = append(waiting, problem)
+			} else {
+				all = append(all, problem)
+			}
 		case m.InfoErr != nil:
 			all = append(all, fmt.Sprintf("member %s does not answer: %v", m.ID, m.InfoErr))
 		case m.Info.Unsaved != "":
@@ -49,7 +56,7 @@ func (p *planner) memberProblems() []string {
 			all = append(all, fmt.Sprintf("member %s needs a restart: %s", m.ID, orDefault(m.Redis.Reason, "no reason is known"))+p.surgeNote())
 		}
 	}
-	return all
+	return append(waiting, all...)
 }
 
 // masterProblems returns the problems with the Sentinels' choice of master.

@@ -16,8 +16,10 @@ type Record struct {
 	// Outbox holds the messages to publish on the cluster's Redis.
 	Outbox *routing.Outbox
 
-	conns *Conns
-	past  Past // guarded by the round.Turn
+	conns   *Conns
+	past    Past          // guarded by the round.Turn
+	stamper stamper       // guarded by the round.Turn
+	backups backupTracker // guarded by the round.Turn
 
 	mu              sync.Mutex
 	seen            Observation      // guarded by mu: the last observation

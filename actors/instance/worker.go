@@ -13,6 +13,7 @@ import (
 	"github.com/framedb/framedb/actors/round"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/raftstore/state"
 )
 
@@ -60,6 +61,7 @@ func (w *worker) round(ctx context.Context) result {
 	w.useTLS(in.Cluster.Status.TLS)
 	if in.Cluster.Status.Phase != wire.PhaseRemoving {
 		in.Seen = w.observe(limited, &in.Cluster.ClusterSpec)
+		w.cfg.Record.backups.mark(&in.Cluster, &in.Seen)
 		w.cfg.Record.setObservation(in.Seen)
 		w.detectDataLoss(&in)
 	}
@@ -71,11 +73,13 @@ func (w *worker) round(ctx context.Context) result {
 	}
 	plan := MakePlan(in)
 	w.cfg.Record.past.Reign = plan.Reign
+	w.cfg.Record.past.stalemateSince = plan.stalemateSince
 	defer w.cfg.Record.setDecision(request, plan.Handover) // once the report is stored
 	res := w.outcome(&in, &plan)
 	if purged := w.act(limited, &in, &plan); purged {
 		return result{Outcome: round.Outcome{Gone: true}}
 	}
+	res.Within = w.stamp(limited, &in, &plan)
 	if err := context.Cause(held); err != nil {
 		return result{Outcome: round.Outcome{Err: err, Untold: err}} // the observation may be incomplete
 	}
@@ -124,6 +128,8 @@ func (w *worker) input() (Input, bool) {
 		MaySurge:         !w.cfg.Driver.NodeBound(),
 		Serves:           w.cfg.Tags.Serves(row.NodeTag, row.Name),
 		RestrictFailover: w.cfg.RestrictFailover != nil && w.cfg.RestrictFailover(),
+		stamps:           view.FeatureLevel() >= int(feature.Stamps),
+		sharedStamp:      w.cfg.Record.stamper.shared,
 	}
 	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
 		withEvents(&in.Cluster.ClusterSpec)
@@ -219,6 +225,10 @@ func (w *worker) do(ctx context.Context, in *Input, a Action) error {
 		return w.demoteFormerMaster(ctx, a)
 	case reinstate:
 		return w.reinstateMaster(ctx, a)
+	case forcePromotion:
+		return w.promote(ctx, a)
+	case shutDown:
+		return normalizeError(w.cfg.Record.conns.At(a.redis).Shutdown(ctx).Err())
 	case Restart:
 		past.RestartAt = in.Now
 		return w.cfg.Driver.Restart(ctx, a.Member)

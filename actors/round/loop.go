@@ -31,6 +31,8 @@ type Outcome struct {
 	Ready, Acted bool
 	// Idle means that the round was left out. Idle items pause longer, and wake the process together.
 	Idle bool
+	// Within bounds the pause of a healthy item, unless it is 0.
+	Within time.Duration
 }
 
 // idleFactor is the pause of an idle item, as a multiple of Pauses.Ready.
@@ -222,6 +224,9 @@ func (l *Loop[T]) next(o Outcome) time.Duration {
 	pause := p.Unready
 	if o.Ready && o.Err == nil {
 		pause = p.Ready
+	}
+	if o.Within > 0 && o.Within < pause {
+		return o.Within
 	}
 	return pause - pause/10 + rand.N(pause/5+1)
 }

@@ -14,6 +14,7 @@ import (
 func (a *app) clusterFailover() *cobra.Command {
 	var to wire.FrameDBID
 	var wait time.Duration
+	var force bool
 	cmd := &cobra.Command{
 		Use:   "failover NAME",
 		Short: "Make another member the master, without losing a write",
@@ -25,21 +26,47 @@ Without --to Sentinel chooses among the replicas that are in sync. If --wait
 expires first, the failover is cancelled and the exit code is 5.
 
 Use this command instead of SENTINEL FAILOVER, which can lose writes and is
-refused with NOPERM.`,
+refused with NOPERM.
+
+After a stop, a cluster may wait for members whose data may be newer. --force
+ends that wait: the member of --to becomes master, and the writes that it lacks
+are lost, even if the others return. An expired --wait does not undo that.`,
 		Example:           "  framedb cluster failover cameras\n  framedb cluster failover cameras --to cameras-redis-node-1",
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if wait <= 0 {
 				return usagef(s.cmd, "--wait %v: give more than 0s", wait)
 			}
+			if force {
+				return forceMaster(ctx, s, wire.ClusterName(args[0]), to, wait)
+			}
 			cluster, err := s.client.FailoverCluster(ctx, wire.ClusterName(args[0]), to, wait)
 			return s.result(cluster, err, func() { fmt.Fprintf(s.out, "%s is master of %s\n", cluster.Status.Master, cluster.Name) })
 		}),
 	}
 	cmd.Flags().StringVar((*string)(&to), "to", "", "the member that becomes master, such as cameras-redis-node-1")
+	cmd.Flags().BoolVar(&force, "force", false, "end a wait for missing members, and give up the writes that the member of --to lacks")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is master")
 	must(cmd.RegisterFlagCompletionFunc("to", a.completeMembers))
 	return cmd
+}
+
+func forceMaster(ctx context.Context, s *session, name wire.ClusterName, to wire.FrameDBID, wait time.Duration) error {
+	if to == "" {
+		return usagef(s.cmd, "--force needs --to: name the member whose data is kept")
+	}
+	before, err := s.client.Cluster(ctx, name)
+	if err != nil {
+		return err
+	}
+
+	cluster, err := s.client.ForceClusterMaster(ctx, name, to, wait)
+	return s.result(cluster, err, func() {
+		fmt.Fprintf(s.out, "%s is master of %s\n", cluster.Status.Master, cluster.Name)
+		if cluster.Status.PartialLoss != before.Status.PartialLoss {
+			fmt.Fprintln(s.out, "The writes that it lacked are given up. When the other members return, its data replaces theirs.")
+		}
+	})
 }
 
 // completeMembers offers the members of the cluster that was named.

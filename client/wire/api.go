@@ -137,6 +137,9 @@ type DrainNode struct {
 // Sentinel chooses among the replicas that are in sync.
 type FailoverCluster struct {
 	To FrameDBID `json:"to,omitempty"`
+	// Force makes To the master of a cluster that waits for other members, and gives up the writes
+	// that To lacks. It is of data format 12.
+	Force bool `json:"force,omitempty"`
 }
 
 // TransferLeadership is the body of POST /v1/raft/transfer. If To is empty, Raft chooses

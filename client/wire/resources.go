@@ -89,9 +89,39 @@ type ClusterStatus struct {
 	// DownAtDrain says that the owner was already down when its node was drained, so that its return
 	// is no planned restart. The owner's next report clears it. It is of data format 6.
 	DownAtDrain bool `json:"down_at_drain,omitempty"`
+
+	// The following fields are of data format 12.
+
+	// PartialLoss is the latest event that may have lost some of the data.
+	PartialLoss PartialLoss `json:"partial_loss,omitzero"`
+	// Stamp dates data that most members of a cluster with backup have had. The owner notes it about
+	// once a minute while the data changes.
+	Stamp uint64 `json:"stamp,omitempty"`
+	// ForcedMaster is the member that a forced failover has chosen, until the cluster has a master.
+	ForcedMaster FrameDBID `json:"forced_master,omitempty"`
 }
 
-// DataLoss records that a cluster became empty: it restarted without backup, or was recreated.
+// PartialLoss records that a cluster went on with a copy of its data that may lack acknowledged writes.
+type PartialLoss struct {
+	At    time.Time `json:"at"`
+	Cause LossCause `json:"cause"`
+	// Master is the member whose copy was kept.
+	Master FrameDBID `json:"master"`
+}
+
+// LossCause is the cause of a PartialLoss. Later versions may add causes.
+type LossCause string
+
+const (
+	// LossForced means that an operator has forced the choice of the master.
+	LossForced LossCause = "forced"
+	// LossOlderData means that no member had the newest data any more.
+	LossOlderData LossCause = "older_data"
+	// LossOutdatedMaster means that a master with older data could accept writes, until a newer backup replaced it.
+	LossOutdatedMaster LossCause = "outdated_master"
+)
+
+// DataLoss records that a cluster became empty: it restarted without any backup, or was recreated.
 type DataLoss struct {
 	At time.Time `json:"at"`
 	// Keys is the master's last observed key count, or -1 if unknown.

@@ -53,6 +53,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 		Passwords: passwords, overrides: parsed, scheduling: d.schedulingOf(name, &spec, &s),
 	}
 	design.Passwords.Peer = peer
+	design.record = d.cfg.Records.Of(name)
 	if design.bundle, err = d.bundleOf(name, spec.TLS, s.secret); err != nil {
 		return err
 	}
@@ -60,7 +61,7 @@ func (d *Driver) Apply(ctx context.Context, name wire.ClusterName, spec wire.Clu
 	if err := d.applyObjects(ctx, k, &s, &design); err != nil {
 		return err
 	}
-	k.bundle = design.bundle
+	k.bundle, k.holdConf = design.bundle, design.holdConf()
 	if strange := serversWithoutUsers(members); len(strange) > 0 {
 		if err := d.createMissingUsers(ctx, &design, strange); err != nil {
 			return err
@@ -239,11 +240,14 @@ func (d *Driver) release(ctx context.Context, design *Design, pods []pod, member
 	for _, p := range pods {
 		ips[p.ordinal] = p.ip
 	}
-	todo := decide(members, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
+	todo := decide(members, design)
 	var problems []error
 	for _, o := range todo.assignments {
 		if err := d.serversOf(name).assignRole(ctx, ips[o.ordinal], peer, o, spec); err != nil {
 			problems = append(problems, wire.Errorf(wire.CodeUnavailable, "could not assign a role to %s: %s: %v", name.Member(o.ordinal), o, err))
+			if o.announces != nil || o.promotes {
+				break // the later orders rely on this master
+			}
 			continue
 		}
 		d.log.Info("assigned a role to a server", "cluster", name, "order", o)

@@ -9,6 +9,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // serverState is the observed state of one server.
@@ -27,27 +28,33 @@ type memberState struct {
 	redis   serverState
 	// master is the master of an active Redis. For the master, it is its own address.
 	master wire.Endpoint
-	// data is true if a held Redis has loaded frames from its append-only file.
-	data     bool
-	sentinel serverState
-	claim    deploy.Claim // set if the Sentinel is active
+	// data is true if Redis has keys. A held one has loaded them from its append-only file.
+	data bool
+	// stamp is read if Redis has an append-only file, and is not loading.
+	stamp               deploy.Stamp
+	appendOnly, loading bool
+	sentinel            serverState
+	claim               deploy.Claim // set if the Sentinel is active
 	// redisLogins and sentinelLogins hold the sorted hashes of the application passwords that
 	// each server accepts, or nil if unknown.
 	redisLogins, sentinelLogins redisacl.Logins
 	// redisForeign and sentinelForeign are true if the server is running but lacks the
 	// cluster's own users.
 	redisForeign, sentinelForeign bool
-	// empty says that an active Redis has never received any data.
+	// empty says that an active Redis has copied nothing since its start.
 	empty bool
 }
 
-// order assigns a role to a held server.
+// order assigns a role to a server.
 type order struct {
 	ordinal int
 	// master is the member that a Redis replicates from, or that a Sentinel monitors.
 	master   wire.Endpoint
 	sentinel bool
 	promotes bool // this Redis is the master
+	restarts bool // this Redis ends, and is held when its container has restarted
+	// announces is set for a Sentinel that already monitors a master.
+	announces *announcement
 }
 
 // orders holds the role assignments in sending order, and the reasons why other servers
@@ -57,10 +64,19 @@ type orders struct {
 	redisReasons, sentinelReasons map[int]string // by ordinal
 }
 
-// decide assigns roles to the held servers with deploy.DecideBoot. It is pure. at returns
-// a member's address.
-func decide(members []memberState, at func(ordinal int) wire.Endpoint) orders {
-	b := boot{members: slices.Clone(members), addressOf: at}
+// changeRunning reports whether an order concerns a server that is not held.
+func (o *orders) changeRunning(members []memberState) bool {
+	return slices.ContainsFunc(o.assignments, func(o order) bool {
+		return slices.ContainsFunc(members, func(m memberState) bool {
+			return m.ordinal == o.ordinal && !o.sentinel && m.redis == serverActive
+		})
+	})
+}
+
+// decide turns the result of newest.Choose into orders. It is pure, and needs only the design's
+// layout, name, spec and record.
+func decide(members []memberState, design *Design) orders {
+	b := boot{members: members, design: design}
 	b.out.redisReasons, b.out.sentinelReasons = map[int]string{}, map[int]string{}
 	for _, m := range members {
 		if m.sentinel == serverActive {
@@ -70,20 +86,31 @@ func decide(members []memberState, at func(ordinal int) wire.Endpoint) orders {
 	if len(b.claims) == 0 {
 		b.claims = b.followed()
 	}
-	b.fresh = len(b.claims) == 0 && b.isEmpty()
-	for b.release() {
+
+	choice := newest.Choose(b.cluster())
+	if choice.Wait != "" {
+		b.hold(choice)
+	} else {
+		b.announce(choice)
+		b.release(choice)
+		b.claims = []deploy.Claim{choice.Claim}
 	}
-	b.watch()
+	b.watch(choice)
 	return b.out
 }
 
 type boot struct {
-	members   []memberState
-	addressOf func(int) wire.Endpoint
-	claims    []deploy.Claim
-	fresh     bool
-	out       orders
+	members []memberState
+	design  *Design
+	claims  []deploy.Claim
+	out     orders
 }
+
+func (b *boot) addressOf(ordinal int) wire.Endpoint {
+	return b.design.Layout.redis(b.design.Name, ordinal)
+}
+
+func (b *boot) send(o order) { b.out.assignments = append(b.out.assignments, o) }
 
 // followed substitutes for the Sentinels' claims if no running Sentinel knows the master.
 // It returns the master that all active Redis servers name, even a dead one. It returns
@@ -107,85 +134,106 @@ func (b *boot) followed() []deploy.Claim {
 	return []deploy.Claim{{Master: master}}
 }
 
-// isEmpty reports whether the cluster has nothing to lose: no server is unreachable, has
-// frames or knows a master.
-func (b *boot) isEmpty() bool {
-	return !slices.ContainsFunc(b.members, func(m memberState) bool {
-		return m.redis == serverSilent || m.redis == serverActive || m.data || m.sentinel == serverSilent || m.sentinel == serverActive
-	})
+func (b *boot) cluster() newest.Cluster {
+	c := newest.Cluster{Name: b.design.Name, Backup: b.design.Spec.Backup, Record: b.design.record, Claims: b.claims}
+	for _, m := range b.members {
+		c.SentinelUnknown = c.SentinelUnknown || m.sentinel == serverSilent
+		c.Members = append(c.Members, newest.Member{
+			ID: c.Name.Member(m.ordinal), Addr: b.addressOf(m.ordinal), State: b.stateOf(&m),
+			Copy: deploy.Copy{HasKeys: m.data, Stamp: m.stamp}, Epoch: m.claim.Epoch,
+		})
+	}
+	return c
 }
 
-// release assigns a role to each held Redis that may start. It reports whether it assigned
-// any role, in which case another call may assign more.
-func (b *boot) release() bool {
-	any := false
-	for i := range b.members {
-		m := &b.members[i]
-		if m.redis != serverHeld {
-			continue
-		}
-		start := deploy.DecideBoot(b.peer(m), b.fresh, b.claims, b.peersOf(m))
-		if to := start.ReplicaOf; to != nil && !b.isRunning(*to) {
-			start = deploy.Boot{Hold: true, Reason: "waits for the master " + address(*to) + " to start first"}
-		}
-		if start.Hold {
-			b.out.redisReasons[m.ordinal] = start.Reason
-			continue
-		}
-		master := b.addressOf(m.ordinal)
-		if start.ReplicaOf != nil {
-			master = *start.ReplicaOf
-		}
-		b.out.assignments = append(b.out.assignments, order{ordinal: m.ordinal, master: master, promotes: start.ReplicaOf == nil})
-		delete(b.out.redisReasons, m.ordinal)
-		m.redis, m.master, any = serverActive, master, true
+func (b *boot) stateOf(m *memberState) newest.State {
+	switch {
+	case m.redis == serverAbsent:
+		return newest.Absent
+	case m.redis == serverSilent || m.loading:
+		return newest.Unknown
+	case m.redis == serverHeld || m.empty:
+		return newest.Stopped
+	case m.master == b.addressOf(m.ordinal):
+		return newest.Master
 	}
-	return any
+	return newest.Replica
+}
+
+// hold keeps the held members waiting, and restarts those that have to stop.
+func (b *boot) hold(choice newest.Choice) {
+	for _, m := range b.members {
+		if m.redis == serverHeld {
+			b.out.redisReasons[m.ordinal] = choice.Wait
+		}
+		if slices.Contains(choice.Stop, b.design.Name.Member(m.ordinal)) {
+			b.send(order{ordinal: m.ordinal, restarts: true})
+		}
+	}
+}
+
+// announce gives a new claim to the Sentinels that have a master.
+func (b *boot) announce(choice newest.Choice) {
+	for _, m := range b.members {
+		if choice.Announce && m.sentinel == serverActive {
+			b.send(order{ordinal: m.ordinal, master: choice.Claim.Master, sentinel: true, announces: b.announcement(m.ordinal, choice.Claim)})
+		}
+	}
+}
+
+// announcement returns nil for the only Sentinel, which needs no epoch. It prefers a sender that
+// runs, because Sentinel blocks while it resolves the sender's name.
+func (b *boot) announcement(to int, claim deploy.Claim) (a *announcement) {
+	for _, m := range b.members {
+		if m.ordinal != to && (a == nil || m.sentinel == serverActive) {
+			id := fmt.Sprintf("%s%02d", sentinelID(b.design.Layout.Namespace, b.design.Name), m.ordinal)
+			a = &announcement{epoch: claim.Epoch, from: b.addressOf(m.ordinal).Host, senderID: id}
+		}
+	}
+	return a
+}
+
+// release promotes the master if it is stopped, and then lets the other held members follow it.
+func (b *boot) release(choice newest.Choice) {
+	master := choice.Claim.Master
+	for _, m := range b.members {
+		if choice.Promote && b.addressOf(m.ordinal) == master {
+			b.send(order{ordinal: m.ordinal, master: master, promotes: true})
+		}
+	}
+
+	for _, m := range b.members {
+		switch {
+		case m.redis == serverHeld && m.loading:
+			b.out.redisReasons[m.ordinal] = "it loads its backup"
+		case b.addressOf(m.ordinal) == master:
+		case m.redis == serverHeld, m.empty && choice.Announce:
+			b.send(order{ordinal: m.ordinal, master: master})
+		}
+	}
 }
 
 // watch assigns the master to the held Sentinels.
-func (b *boot) watch() {
+func (b *boot) watch(choice newest.Choice) {
 	claim, known := deploy.NewestMaster(b.claims)
-	if !known && b.fresh && len(b.members) > 0 && b.members[0].redis == serverActive {
-		claim.Master, known = b.members[0].master, true
-	}
-	if !known && len(b.members) == 1 && b.members[0].redis == serverActive {
-		claim.Master, known = b.members[0].master, true
-	}
 	for _, m := range b.members {
 		switch {
 		case m.sentinel != serverHeld:
 		case known:
-			b.out.assignments = append(b.out.assignments, order{ordinal: m.ordinal, master: claim.Master, sentinel: true})
+			b.send(order{ordinal: m.ordinal, master: claim.Master, sentinel: true})
+			if choice.Announce && claim.Epoch > 0 {
+				b.send(order{ordinal: m.ordinal, master: claim.Master, sentinel: true, announces: b.announcement(m.ordinal, claim)})
+			}
 		default:
 			b.out.sentinelReasons[m.ordinal] = "waits: no Sentinel of the cluster could be asked which member is the master"
 		}
 	}
 }
 
-// peer converts a member for DecideBoot. An unreachable member counts as running, because
-// it may have the data.
-func (b *boot) peer(m *memberState) deploy.Peer {
-	return deploy.Peer{Ordinal: m.ordinal, Endpoint: b.addressOf(m.ordinal), Running: m.redis == serverActive || m.redis == serverSilent, Empty: m.empty}
-}
-
-func (b *boot) peersOf(self *memberState) []deploy.Peer {
-	var peers []deploy.Peer
-	for i := range b.members {
-		if m := &b.members[i]; m != self {
-			peers = append(peers, b.peer(m))
-		}
-	}
-	return peers
-}
-
-func (b *boot) isRunning(e wire.Endpoint) bool {
-	return slices.ContainsFunc(b.members, func(m memberState) bool {
-		return b.addressOf(m.ordinal) == e && (m.redis == serverActive || m.redis == serverSilent)
-	})
-}
-
 func (o order) String() string {
+	if o.restarts {
+		return fmt.Sprintf("member %d restarts, because another member's data has won", o.ordinal)
+	}
 	if o.sentinel {
 		return fmt.Sprintf("the Sentinel of member %d watches %s", o.ordinal, address(o.master))
 	}

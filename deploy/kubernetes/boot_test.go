@@ -78,7 +78,7 @@ func TestStartingMembersServeOnlyWhenSafe(t *testing.T) {
 					f(&members[i])
 				}
 			}
-			got := decide(members, at)
+			got := decide(members, &Design{Layout: Layout{Namespace: "ns", ClusterDomain: "cluster.local"}, Name: "alpha"})
 			if given := formatOrders(got.assignments); !slices.Equal(given, c.want) {
 				t.Errorf("orders %v, want %v", given, c.want)
 			}

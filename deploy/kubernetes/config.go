@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // Defaults of Config and Layout.
@@ -79,6 +80,8 @@ type Config struct {
 	// TLS is nil if the agent has no certificates.
 	TLS    *deploy.TLS
 	Logger *slog.Logger // nil is silent
+	// Records is set only by FrameDB's agent. Without it, the stamps of backups are not compared.
+	Records newest.Records
 }
 
 // complete sets defaults and validates the configuration.

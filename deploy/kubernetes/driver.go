@@ -51,6 +51,8 @@ type clusterCache struct {
 	peer string
 	// bundle is the one that was applied last.
 	bundle bundle
+	// holdConf is the Design.holdConf that was applied last.
+	holdConf string
 	// keepReasons holds the reasons for keeping surplus members, by ordinal.
 	keepReasons map[int]string
 	// labelled are the pods that have masterLabel.

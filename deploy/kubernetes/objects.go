@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // Design holds all inputs from which a cluster's objects are built.
@@ -28,6 +29,7 @@ type Design struct {
 	overrides  overrides
 	bundle     bundle
 	scheduling scheduling
+	record     newest.Record
 }
 
 // Kept holds the immutable fields of a StatefulSet. It is zero if none exists yet.
@@ -110,7 +112,7 @@ func (d *Design) configMap() *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: typeMeta(corev1.SchemeGroupVersion, "ConfigMap"), ObjectMeta: d.meta(serviceName(d.Name)),
 		Data: map[string]string{
-			redisConfKey:     redisConf(&d.Spec, d.bundle),
+			redisConfKey:     redisConf(&d.Spec, d.bundle) + d.holdConf(),
 			sentinelConfKey:  sentinelConf(d.bundle),
 			startSentinelKey: startSentinel(id, d.Layout.podDomain(d.Name)),
 			readyKey:         ready(),

@@ -55,7 +55,9 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 		return deploy.Deployment{}, err
 	}
 	members := d.queryServers(ctx, name, peer, pods)
-	todo := decide(members, func(i int) wire.Endpoint { return d.cfg.redis(name, i) })
+	design := Design{Layout: d.cfg.Layout, Name: name, record: d.cfg.Records.Of(name)}
+	design.Spec.Backup = s.set != nil && len(s.set.Spec.VolumeClaimTemplates) > 0
+	todo := decide(members, &design)
 	if strange := serversWithoutUsers(members); len(strange) > 0 && s.missing == "" {
 		s.missing = strange[0].String() + " lacks its cluster's internal users"
 	}
@@ -69,6 +71,7 @@ func (d *Driver) Observe(ctx context.Context, name wire.ClusterName) (deploy.Dep
 	}
 	tls := d.observeTLS(name, k, &s)
 	out := deploy.Deployment{Exists: true, FilesLost: s.missing != "" || s.set == nil}
+	out.FilesLost = out.FilesLost || todo.changeRunning(members) || (k.applied != "" && k.holdConf != design.holdConf())
 	if s.missing != "" {
 		d.log.Warn("an object has to be applied again", "cluster", name, "reason", s.missing)
 	}
@@ -216,6 +219,7 @@ func (d *Driver) member(name wire.ClusterName, s *clusterView, k *clusterCache, 
 	}
 	m.Redis.Running, m.Redis.Reason = runState(state.redis, p.redis.reason, todo.redisReasons[p.ordinal])
 	m.Sentinel.Running, m.Sentinel.Reason = runState(state.sentinel, p.sentinel.reason, todo.sentinelReasons[p.ordinal])
+	m.Redis.Absent = state.redis == serverAbsent
 	m.Redis.Ending, m.Sentinel.Ending = p.terminating, p.terminating
 	if m.Redis.Running {
 		m.Redis.Socket = sockets.Path(d.cfg.SocketDir, p.name)

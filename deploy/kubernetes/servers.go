@@ -17,6 +17,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/internal/newest"
 	"github.com/framedb/framedb/internal/serverid"
 )
 
@@ -91,7 +92,10 @@ func (r realServers) redis(ctx context.Context, ip, peer string, m *memberState)
 			return err
 		}
 		m.readInfo(info)
-		return nil
+		if err = m.readBackup(ctx, rdb); err != nil {
+			m.redis, m.empty = serverSilent, false
+		}
+		return err
 	})
 }
 
@@ -103,18 +107,18 @@ func (s *memberState) readInfo(info string) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		fields[name] = value
 	}
-	s.redis = serverActive
+	s.redis, s.data = serverActive, strings.Contains(info, ":keys=")
+	s.appendOnly, s.loading = fields["aof_enabled"] == "1", fields["loading"] == "1"
 	if fields["role"] == "master" {
 		return
 	}
 	s.master.Host = fields["master_host"]
 	s.master.Port, _ = strconv.Atoi(fields["master_port"])
 	if s.master == placeholderMaster {
-		_, s.data = fields["db0"]
 		s.redis, s.master = serverHeld, wire.Endpoint{}
 		return
 	}
-	s.empty = deploy.NeverSynced(info)
+	s.empty = deploy.NeverSynced(info) || (s.appendOnly && newest.HasOnlyBackup(info))
 }
 
 func (r realServers) sentinel(ctx context.Context, ip, peer string, m *memberState) error {
@@ -154,14 +158,17 @@ func (r realServers) sentinel(ctx context.Context, ip, peer string, m *memberSta
 func (r realServers) assignRole(ctx context.Context, ip, peer string, o order, spec *wire.ClusterSpec) error {
 	if o.sentinel {
 		return r.withClient(ctx, ip, sentinelPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
+			if o.announces != nil {
+				return o.announces.send(ctx, rdb, o.master)
+			}
 			return watchMaster(ctx, rdb, peer, o.master, spec)
 		})
 	}
 	return r.withClient(ctx, ip, redisPort, agentUser, peer, func(ctx context.Context, rdb *redis.Client) error {
-		if o.promotes {
-			return errors.Join(rdb.Do(ctx, "REPLICAOF", "NO", "ONE").Err(), rdb.Do(ctx, admitReplicas...).Err())
+		if o.restarts {
+			return rdb.Shutdown(ctx).Err()
 		}
-		return rdb.Do(ctx, "REPLICAOF", o.master.Host, o.master.Port).Err()
+		return releaseRedis(ctx, rdb, o)
 	})
 }
 
@@ -225,7 +232,7 @@ func (r realServers) peerPassword(ctx context.Context, name wire.ClusterName, ho
 		}
 
 		got, err := rdb.ConfigGet(ctx, "master*").Result()
-		if err == nil && got["masteruser"] == replicaUser {
+		if err == nil && (got["masteruser"] == replicaUser || got["masteruser"] == heldUser) {
 			peer = got["masterauth"]
 		}
 		return err

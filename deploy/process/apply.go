@@ -10,6 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // clusterApply is the state of one Apply.
@@ -80,23 +81,24 @@ func (a *clusterApply) run(ctx context.Context) error {
 // startAndEnd starts the missing servers and removes the surplus members.
 func (a *clusterApply) startAndEnd(ctx context.Context) error {
 	a.saveSentinelState(ctx)
-	if a.isSettled() {
+	if a.isSettled() && a.cfg.Records.Of(a.c.name).Forced == "" {
 		return a.result()
 	}
 	if a.fresh {
 		// Start Redis first, or the Sentinels would mark the master as down.
-		a.startMembers(ctx)
+		a.startMembers(ctx, newest.Choice{Claim: *firstMasterClaim(a.c, 0), Promote: true})
 		a.startSentinels(ctx, firstMasterClaim(a.c, 0))
 	} else {
-		if err := a.replaceTornMaster(ctx); err != nil {
-			return err
-		}
 		a.startSentinels(ctx, nil)
 		if a.claims = a.Driver.claims(ctx, a.runningSentinels()); len(a.claims) == 0 {
 			a.claims = a.followed(ctx)
 		}
+		choice, err := a.chooseMaster(ctx)
+		if err != nil {
+			return err
+		}
 		a.startSentinels(ctx, a.target())
-		a.startMembers(ctx)
+		a.startMembers(ctx, choice)
 	}
 	a.endSurplus(ctx)
 	if ctx.Err() != nil {
@@ -133,6 +135,7 @@ func (a *clusterApply) setRunning(s server, runs bool) {
 	a.running[s.conf()] = runs
 	if runs {
 		delete(a.lock.reasons, s.conf())
+		delete(a.lock.backups, s.conf())
 	}
 }
 
@@ -254,9 +257,9 @@ func (a *clusterApply) knownMembers() knownMembers {
 
 // startMembers starts the stopped members that may start. It starts the master before its
 // replicas.
-func (a *clusterApply) startMembers(ctx context.Context) {
+func (a *clusterApply) startMembers(ctx context.Context, choice newest.Choice) {
 	for ctx.Err() == nil {
-		starts := a.startable(ctx)
+		starts := a.startable(choice)
 		if len(starts) == 0 {
 			return
 		}
@@ -264,19 +267,24 @@ func (a *clusterApply) startMembers(ctx context.Context) {
 	}
 }
 
-func (a *clusterApply) startable(ctx context.Context) []launch {
+func (a *clusterApply) startable(choice newest.Choice) []launch {
 	var starts []launch
 	for _, m := range a.c.members {
 		s := m.redis(a.Driver)
 		if !a.shouldRun(m) || a.running[s.conf()] || a.failed[s.conf()] != nil {
 			continue
 		}
-		boot := deploy.DecideBoot(a.peer(m), a.fresh, a.claims, a.peersOf(ctx, m))
-		if boot.ReplicaOf != nil && !a.endpointRuns(*boot.ReplicaOf) {
-			boot = deploy.Boot{Hold: true, Reason: "waits for the master " + address(*boot.ReplicaOf) + " to start first"}
-		}
-		if boot.Hold {
-			a.lock.reasons[s.conf()] = boot.Reason
+
+		var boot deploy.Boot
+		switch master := choice.Claim.Master; {
+		case choice.Wait != "":
+			a.lock.reasons[s.conf()] = choice.Wait
+			continue
+		case choice.Promote && s.Endpoint == master:
+		case a.endpointRuns(master):
+			boot.ReplicaOf = &master
+		default:
+			a.lock.reasons[s.conf()] = newest.MasterStartsFirst(master)
 			continue
 		}
 		starts = append(starts, launch{s, redisConf(&a.cfg, a.passwords, s, &a.spec, boot)})
@@ -287,22 +295,6 @@ func (a *clusterApply) startable(ctx context.Context) []launch {
 func (a *clusterApply) peer(m *member) deploy.Peer {
 	s := m.redis(a.Driver)
 	return deploy.Peer{Ordinal: m.ordinal, Endpoint: s.Endpoint, Running: a.running[s.conf()]}
-}
-
-// peersOf returns the members other than self. It checks whether they are empty only if
-// self is the master, because the answer does not matter for a replica.
-func (a *clusterApply) peersOf(ctx context.Context, self *member) []deploy.Peer {
-	newest, _ := deploy.NewestMaster(a.claims)
-	isMaster := newest.Master == a.peer(self).Endpoint
-	var peers []deploy.Peer
-	for _, m := range a.c.members {
-		if m != self {
-			p := a.peer(m)
-			p.Empty = isMaster && p.Running && a.neverSynced(ctx, p.Endpoint)
-			peers = append(peers, p)
-		}
-	}
-	return peers
 }
 
 func (a *clusterApply) endpointRuns(e wire.Endpoint) bool {

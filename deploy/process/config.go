@@ -16,6 +16,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // Defaults of Config.
@@ -59,6 +60,8 @@ type Config struct {
 	// While ok is false, a cluster on one node that lacks such a login gets none. New does not call it.
 	// Nil means the index 0 for all clusters.
 	CreateIndex func(wire.ClusterName) (index uint64, ok bool)
+	// Records is set only by FrameDB's agent. Without it, the stamps of backups are not compared.
+	Records newest.Records
 	// TLS is nil if the agent has no certificates.
 	TLS *deploy.TLS
 	// Host is the IP address that the processes listen on and announce. An existing cluster

@@ -20,6 +20,8 @@ type dirLock struct {
 	reasons map[string]string
 	// silentProbes counts the consecutive probes that the forwarder has not answered.
 	silentProbes int
+	// backups holds what was read from the files of stopped members, by configuration file.
+	backups map[string]scannedBackup
 }
 
 // take validates the name and locks the cluster.
@@ -51,7 +53,7 @@ func (d *Driver) acquire(ctx context.Context, dir string) (*dirLock, error) {
 	d.mu.Lock()
 	t := d.locks[dir]
 	if t == nil {
-		t = &dirLock{dir: dir, token: make(chan struct{}, 1), reasons: map[string]string{}}
+		t = &dirLock{dir: dir, token: make(chan struct{}, 1), reasons: map[string]string{}, backups: map[string]scannedBackup{}}
 		t.token <- struct{}{}
 		d.locks[dir] = t
 	}
@@ -84,7 +86,7 @@ func (d *Driver) awaitCalls(ctx context.Context) error {
 
 // release releases the turn.
 func (d *Driver) release(t *dirLock) {
-	forget := len(t.reasons) == 0 && t.silentProbes == 0
+	forget := len(t.reasons) == 0 && t.silentProbes == 0 && len(t.backups) == 0
 	t.token <- struct{}{}
 	d.mu.Lock()
 	defer d.mu.Unlock()

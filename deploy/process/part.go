@@ -11,11 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // partName is the file that holds the deploy.Part of a cluster across nodes.
@@ -120,32 +118,20 @@ func (d *Driver) partState(t *dirLock, c *cluster, p deploy.Part) (state deploy.
 // readPartState adds what the owner needs to decide which member may start or move.
 func (a *clusterApply) readPartState(ctx context.Context, state *deploy.PartState) {
 	m := a.c.member(state.Member.Ordinal)
+	a.running[m.redis(a.Driver).conf()] = state.Member.Redis.Running // a failed order may not have observed it
+
+	seen, info := a.inspect(ctx, m)
 	if a.spec.Backup {
 		state.BackedUp = lastChange(filepath.Join(m.dir, "appendonlydir"))
-		backup := appendonly.Inspect(m.dir)
-		state.BackupTorn, state.BackupIntact = backup.Torn, backup.Intact
 	}
-	if !state.Member.Redis.Running {
-		return
-	}
-	at := m.redis(a.Driver).Endpoint
-	var info string
-	err := a.withConn(ctx, at, func(ctx context.Context, rdb *redis.Client) (err error) {
-		info, err = rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
-		return err
-	})
-	if err != nil {
+	state.BackupTorn, state.BackupIntact = seen.Files.Torn, seen.Files.Intact
+	state.Copy, state.BackupUnreadable = &seen.Copy, seen.State == newest.Absent
+	if info == "" || seen.State == newest.Unknown {
 		return
 	}
 
-	// After a power cut, replicas may start before their master's node. Until they sync, their keys
-	// are only those of their backups. Sentinel never promotes them, so the master must not wait for that.
-	if a.spec.Backup {
-		info, _, _ = strings.Cut(info, "# Keyspace")
-	}
-
-	if master, err := a.queryMaster(ctx, at); err == nil {
-		state.Follows, state.Empty = master, deploy.NeverSynced(info)
+	if master, err := a.queryMaster(ctx, seen.Addr); err == nil {
+		state.Follows, state.Empty = master, seen.State == newest.Stopped
 		state.Synced = strings.Contains(info, "\nmaster_link_status:up\r\n")
 	}
 }

@@ -95,16 +95,6 @@ func (d *Driver) queryMaster(ctx context.Context, e wire.Endpoint) (master wire.
 	return master, err
 }
 
-// neverSynced reports whether a Redis answers that it is a replica without data.
-func (d *Driver) neverSynced(ctx context.Context, e wire.Endpoint) bool {
-	var info string
-	err := d.withConn(ctx, e, func(ctx context.Context, rdb *redis.Client) (err error) {
-		info, err = rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
-		return err
-	})
-	return err == nil && deploy.NeverSynced(info)
-}
-
 // flushConfig has a Sentinel write its configuration file.
 func (d *Driver) flushConfig(ctx context.Context, sentinel wire.Endpoint) error {
 	return d.withConn(ctx, sentinel, func(ctx context.Context, rdb *redis.Client) error {

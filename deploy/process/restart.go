@@ -9,6 +9,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/newest"
 )
 
 // checkLostFiles sets NeedsRestart if a running Redis has lost files that it creates only at start.
@@ -73,18 +74,18 @@ func (d *Driver) Restart(ctx context.Context, id wire.FrameDBID) error {
 func (a *clusterApply) restart(ctx context.Context, m *member) error {
 	a.claims = a.Driver.claims(ctx, a.runningSentinels())
 	s := m.redis(a.Driver)
-	newest, agreed := deploy.NewestMaster(a.claims)
+	claim, agreed := deploy.NewestMaster(a.claims)
 	switch {
 	case !agreed:
 		return wire.Errorf(wire.CodeUnavailable, "%s is not restarted: the Sentinels name no master", m.id)
-	case newest.Master == s.Endpoint:
+	case claim.Master == s.Endpoint:
 		return wire.Errorf(wire.CodeConflict, "%s is not restarted: it is the master, make another one master first", m.id)
-	case !a.endpointRuns(newest.Master):
-		return wire.Errorf(wire.CodeUnavailable, "%s is not restarted: the master %s does not run", m.id, address(newest.Master))
+	case !a.endpointRuns(claim.Master):
+		return wire.Errorf(wire.CodeUnavailable, "%s is not restarted: the master %s does not run", m.id, address(claim.Master))
 	}
 	if err := a.stop(ctx, s); err != nil {
 		return err
 	}
-	a.startMembers(ctx)
+	a.startMembers(ctx, newest.Choice{Claim: claim})
 	return a.result()
 }

@@ -1,4 +1,4 @@
-// Package appendonly repairs the append-only files of a stopped Redis after a power cut.
+// Package appendonly reads the append-only files of a stopped Redis, and repairs them after a power cut.
 //
 // A file system may store a file's new length before its data, so the file ends in zeros. Redis
 // drops a last command that is cut short, but takes zeros for damage and does not start.
@@ -115,23 +115,28 @@ func checkRoom(dir string) error {
 	return nil
 }
 
-// listed returns the files that Redis loads, or nothing unless the last is a log of commands. A
-// line of the manifest is like "file appendonly.aof.1.incr.aof seq 1 type i".
-func listed(dir string) (paths []string) {
-	text, _ := os.ReadFile(filepath.Join(dir, folder, manifest)) // Redis reports an unreadable manifest
+// listed returns the files that Redis loads, or nothing unless the last is a log of commands.
+func listed(dir string) []string {
+	paths, lastType, _ := readManifest(dir) // Redis reports an unreadable manifest
 
-	lastType := ""
+	if lastType != "i" { // a base file ends in a checksum, which may end in zero
+		return nil
+	}
+	return paths
+}
+
+// readManifest returns the files that Redis loads, and the type of the last. A line of the manifest
+// is like "file appendonly.aof.1.incr.aof seq 1 type i".
+func readManifest(dir string) (paths []string, lastType string, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, folder, manifest))
+
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
 		if len(words) >= 6 && filepath.IsLocal(words[1]) && slices.Contains([]string{"b", "i"}, words[5]) {
 			paths, lastType = append(paths, filepath.Join(dir, folder, words[1])), words[5]
 		}
 	}
-
-	if lastType != "i" { // a base file ends in a checksum, which may end in zero
-		return nil
-	}
-	return paths
+	return paths, lastType, err
 }
 
 // endsInZero is false for a whole log, because each command ends in a line feed.

@@ -43,7 +43,7 @@ func TestExportedSymbolsAreListed(t *testing.T) {
 // nor get such a value, so their members are no promise.
 var opaque = []typeName{
 	{agentParts, "API"}, {agentParts, "Actors"}, {"internal/clocks", "Watch"}, {"internal/storage/buckets", "Service"},
-	{"internal/fleet/placement", "Holds"}, {"internal/fleet/placement", "Outages"},
+	{"internal/fleet/placement", "Holds"}, {"internal/fleet/placement", "Outages"}, {"internal/newest", "Records"},
 }
 
 type sourceFile struct {

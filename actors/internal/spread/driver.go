@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/raftstore/state"
 )
 
-// maxSteps bounds the steps of one Apply: the Sentinels of a new cluster, its master, and the
-// replicas.
-const maxSteps = 3
+// maxSteps bounds the steps of one Apply: outdated members stop, and then the Sentinels, the master
+// and the replicas start.
+const maxSteps = 4
 
 // Driver is the deploy.Driver with which the owner manages one cluster in one epoch. It ignores
 // the cluster names that it is given. Only the holder of the cluster's turn may call it.
@@ -176,7 +176,7 @@ func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.Cluste
 		}
 	}
 	for step, err := 0, error(nil); step < maxSteps && err == nil; step++ {
-		plan := d.observed.start()
+		plan := d.observed.start(row)
 		if d.holdReasons = plan.holdReasons; len(plan.orders) == 0 {
 			break
 		}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
 )
 
 // The functions in this file are pure.
@@ -34,9 +33,6 @@ func (m *member) redis() wire.Endpoint {
 func (m *member) responds() bool { return !m.removed && m.silent == nil }
 
 func (m *member) reportsMaster() bool { return m.Follows.Port != 0 && m.Follows == m.redis() }
-
-// mayHoldFrames reports whether the member may have frames in memory.
-func (m *member) mayHoldFrames() bool { return m.silent != nil || m.Member.Redis.Running && !m.Empty }
 
 // find returns the first member that satisfies match, or nil.
 func (ms members) find(match func(*member) bool) *member {
@@ -124,119 +120,6 @@ func (ms members) handsOver() bool {
 	master := ms.claimedMaster()
 	return master != nil && master.leaving &&
 		ms.find(func(m *member) bool { return m.responds() && !m.leaving && m.Member.Redis.Running }) != nil
-}
-
-// startPlan holds the next orders by ordinal, and why other members stay stopped.
-type startPlan struct {
-	orders      map[int]deploy.Order
-	holdReasons map[int]string
-}
-
-// start plans the start of the stopped servers. It starts a replica only after its master, so
-// the caller repeats it until there are no orders.
-func (ms members) start() startPlan {
-	s := startPlan{map[int]deploy.Order{}, map[int]string{}}
-	claim, known := deploy.NewestMaster(ms.claims())
-	seed := ms.seed()
-	if seed != nil {
-		claim, known = deploy.Claim{Master: seed.redis()}, true
-		for _, c := range ms.claims() {
-			claim.Epoch = max(claim.Epoch, c.Epoch+1)
-		}
-	}
-	for i := range ms {
-		m := &ms[i]
-		var o deploy.Order
-		switch {
-		case !m.responds() || !m.Exists:
-		case !known || !ms.majorityResponds():
-			s.holdReasons[i] = "it is not known which member is the master" + ms.waitingFor()
-		case seed != nil:
-			o = deploy.Order{StopSentinel: true, StopRedis: m.Empty, Sentinel: &claim}
-		default:
-			o, s.holdReasons[i] = ms.startOne(m, claim)
-		}
-		if o.Sentinel != nil {
-			o.Members = ms.addresses()
-		}
-		if o.Sentinel != nil || o.Redis != nil {
-			s.orders[i] = o
-		}
-	}
-	return s
-}
-
-func (ms members) startOne(m *member, claim deploy.Claim) (o deploy.Order, reason string) {
-	master := ms.claimedMaster()
-	if m != master && m.reportsMaster() && !m.Member.Sentinel.Running {
-		// The Sentinels know this former master under another address, so they cannot demote it.
-		if master == nil || !master.reportsMaster() {
-			return o, "waits for Sentinel to promote another member"
-		}
-		return deploy.Order{StopRedis: true, Sentinel: &claim, Redis: &deploy.Boot{ReplicaOf: &claim.Master}}, ""
-	}
-	if !m.Member.Sentinel.Running {
-		o.Sentinel = &claim
-	}
-	if m.Member.Redis.Running {
-		return o, ""
-	}
-	var peers []deploy.Peer
-	for i := range ms {
-		if other := &ms[i]; other != m {
-			peers = append(peers, other.peer())
-		}
-	}
-	boot := deploy.DecideBoot(m.peer(), false, []deploy.Claim{claim}, peers)
-	if boot.Hold {
-		return o, boot.Reason + ms.waitingFor()
-	}
-	o.Redis = &boot
-	return o, ""
-}
-
-func (m *member) peer() deploy.Peer {
-	return deploy.Peer{Ordinal: m.ordinal, Endpoint: m.redis(), Running: m.silent != nil || m.Member.Redis.Running, Empty: m.Empty}
-}
-
-// seed returns the member that the Sentinels must be told to monitor, or nil if their own
-// state is usable or a member cannot be observed. It never chooses while Sentinel can.
-func (ms members) seed() *member {
-	named := ms.claimedMaster()
-	if ms.find(func(m *member) bool { return m.silent != nil || m.responds() && !m.Exists }) != nil {
-		return nil
-	}
-	if ms.find((*member).mayHoldFrames) != nil {
-		// All Sentinels have lost their state, or all nodes their addresses.
-		if named != nil || ms.count((*member).reportsMaster) != 1 || ms.find(func(m *member) bool { return m.Member.Sentinel.Running }) != nil {
-			return nil
-		}
-		return ms.find((*member).reportsMaster)
-	}
-	// The cluster is new, or the master's disk is gone. The newest backup has the most frames.
-	var best *member
-	for i := range ms {
-		if m := &ms[i]; m.responds() && (best == nil || m.BackedUp.After(best.BackedUp)) {
-			best = m
-		}
-	}
-	if named != nil && (!named.BackedUp.IsZero() || best.BackedUp.IsZero()) {
-		return ms.successorOfTorn(named)
-	}
-	return best
-}
-
-// successorOfTorn returns the member that starts in place of a master whose backup is torn, or nil.
-func (ms members) successorOfTorn(master *member) *member {
-	backups := make([]appendonly.State, len(ms))
-	for i, m := range ms {
-		backups[i] = appendonly.State{Torn: m.BackupTorn, Intact: m.BackupIntact, Changed: m.BackedUp}
-	}
-
-	if i, found := appendonly.Successor(backups[master.ordinal], backups); found {
-		return &ms[i]
-	}
-	return nil
 }
 
 // waitingFor names a node whose silence keeps members from starting, with the remedy.

@@ -8,6 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/feature"
 )
 
 // Failover runs the failover on the cluster's owner.
@@ -20,9 +21,12 @@ func (s *Service) Failover(c *gin.Context, p waitContext, name wire.ClusterName,
 	if err != nil {
 		return err
 	}
+	if err := s.checkForce(in); err != nil {
+		return err
+	}
 	owner := row.Status.Owner
 	if local || owner == "" || owner == s.cfg.Node {
-		return s.cfg.Sync.Failover(p, name, in.To)
+		return s.failoverHere(p, name, in)
 	}
 	var changed wire.Cluster
 	err = s.forwardTo(c.Request.WithContext(p), owner, "/v1/clusters/"+url.PathEscape(string(name))+"/failover", in, &changed)
@@ -33,6 +37,29 @@ func (s *Service) Failover(c *gin.Context, p waitContext, name wire.ClusterName,
 		return err
 	}
 	return s.Follow(p, changed.ModifyIndex)
+}
+
+func (s *Service) checkForce(in *wire.FailoverCluster) error {
+	if !in.Force {
+		return nil
+	}
+	if in.To == "" {
+		return wire.InField("to", wire.Errorf(wire.CodeInvalidArgument, "is required with force: name the member whose data is kept"))
+	}
+	return s.cfg.Features.Require(feature.Stamps, "force", "a forced failover")
+}
+
+// masterForcer is a Synchronizer that can force a master. Programs implement httpapi.Synchronizer,
+// so that interface cannot grow.
+type masterForcer interface {
+	ForceMaster(ctx context.Context, name wire.ClusterName, to wire.FrameDBID) error
+}
+
+func (s *Service) failoverHere(ctx context.Context, name wire.ClusterName, in *wire.FailoverCluster) error {
+	if forcer, ok := s.cfg.Sync.(masterForcer); ok && in.Force {
+		return forcer.ForceMaster(ctx, name, in.To)
+	}
+	return s.cfg.Sync.Failover(ctx, name, in.To)
 }
 
 // explainNotFound interprets a 404 from the owner: either the cluster was removed, or the

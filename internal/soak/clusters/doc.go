@@ -2,5 +2,8 @@
 // removes them without pauses, and restarts the agent, while a program writes to each. After every few steps,
 // each cluster must hold only its own objects, and all that it has acknowledged.
 //
+// A second model stops the members of one cluster with backup, on one node and across three. They return
+// in any order, with empty, older or lagging copies. No confirmed put may be lost.
+//
 // FRAMEDB_TEST_SEED repeats the steps of a run, and FRAMEDB_TEST_SOAK sets its length.
 package clusters

@@ -81,13 +81,13 @@ func (b *backedUp) damageMaster(change func(log []byte)) []byte {
 	change(log)
 	agenttest.Must(b.T, os.WriteFile(b.logs[0], log, 0o600))
 
-	// The master's node boots last, when the replicas already run.
+	// The master's node boots last, when the replicas already wait for it.
 	others := slices.DeleteFunc(slices.Clone(b.Agents), func(a *agenttest.Agent) bool { return strings.HasPrefix(b.logs[0], a.Dir+"/") })
 	for _, a := range others {
 		agenttest.Must(b.T, a.Start())
 	}
 	for _, a := range others {
-		polltest.Until(b.T, "a replica runs", polltest.Holds(func() bool { return len(a.RedisPIDs()) > 0 }))
+		a.AwaitStatus(6, "waits for orders-redis-node-0")
 	}
 
 	b.StartReady()

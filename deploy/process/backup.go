@@ -1,0 +1,98 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/newest"
+)
+
+// startRepaired starts a server, and first cuts a torn end off its backup. Until then, the tear
+// itself records that the member should not be the master.
+func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
+	if st.kind == redisServer && a.spec.Backup {
+		kept, err := appendonly.Repair(st.dir)
+		if err != nil {
+			return fmt.Errorf("cut the torn end of the backup in %s: %w", st.dir, err)
+		}
+		if kept != "" {
+			a.log.Warn("cut the torn end of a member's backup", "cluster", a.c.name, "copy", kept)
+		}
+	}
+	return a.start(ctx, st.server, st.conf)
+}
+
+// scannedBackup is the copy in a member's files. A waiting member is asked for it in each round.
+type scannedBackup struct {
+	files appendonly.State
+	copy  deploy.Copy
+}
+
+// storedCopy returns the copy in the backup of a stopped member.
+func (a *clusterApply) storedCopy(m *member, files appendonly.State) (deploy.Copy, error) {
+	key := m.redis(a.Driver).conf()
+	if last, ok := a.lock.backups[key]; ok && last.files == files && !files.Changed.IsZero() {
+		return last.copy, nil
+	}
+
+	content, err := appendonly.Scan(m.dir, newest.Library)
+	if err != nil {
+		return deploy.Copy{}, fmt.Errorf("read its backup: %w; repair the folder appendonlydir, or move it away", err)
+	}
+
+	found := deploy.Copy{HasKeys: content.HasKeys, Stamp: newest.StampIn(content.Code)}
+	a.lock.backups[key] = scannedBackup{files, found}
+	return found, nil
+}
+
+// inspect returns the state of a member's data, and the INFO of a Redis that has answered.
+// A member whose backup cannot be read fails, so this Apply does not start it.
+func (a *clusterApply) inspect(ctx context.Context, m *member) (seen newest.Member, info string) {
+	s := m.redis(a.Driver)
+	seen = newest.Member{ID: m.id, Addr: s.Endpoint, State: newest.Stopped}
+	if a.spec.Backup {
+		seen.Files = appendonly.Inspect(m.dir)
+	}
+
+	var err error
+	if a.running[s.conf()] {
+		info, seen.Copy, err = a.queryCopy(ctx, s)
+		seen.State = a.stateOf(info, err)
+	} else if a.spec.Backup {
+		if seen.Copy, err = a.storedCopy(m, seen.Files); err != nil {
+			seen.State = newest.Absent
+			a.fail(s, err)
+		}
+	}
+	return seen, info
+}
+
+func (a *clusterApply) queryCopy(ctx context.Context, s server) (info string, found deploy.Copy, err error) {
+	err = a.withConn(ctx, s.Endpoint, func(ctx context.Context, rdb *redis.Client) (err error) {
+		info, err = rdb.Info(ctx, "persistence", "replication", "keyspace").Result()
+		if err == nil && a.spec.Backup {
+			found.HasKeys = strings.Contains(info, ":keys=")
+			found.Stamp, err = newest.Read(ctx, rdb)
+		}
+		return err
+	})
+	return info, found, err
+}
+
+// stateOf interprets the result of queryCopy.
+func (a *clusterApply) stateOf(info string, err error) newest.State {
+	switch {
+	case err != nil:
+		return newest.Unknown
+	case strings.Contains(info, "\nrole:master\r\n"):
+		return newest.Master
+	case deploy.NeverSynced(info), a.spec.Backup && newest.HasOnlyBackup(info):
+		return newest.Stopped
+	}
+	return newest.Replica
+}

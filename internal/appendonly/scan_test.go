@@ -1,0 +1,54 @@
+package appendonly
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+const heading = "#!lua name=lib\n"
+
+func encodeCommand(words ...string) string {
+	text := fmt.Sprintf("*%d\r\n", len(words))
+	for _, word := range words {
+		text += fmt.Sprintf("$%d\r\n%s\r\n", len(word), word)
+	}
+	return text
+}
+
+func scanText(text string) (Content, error) {
+	s := scanner{heading: heading}
+	err := s.scan(strings.NewReader(text))
+	return s.Content, err
+}
+
+func TestScanIgnoresACommandThatIsCutShort(t *testing.T) {
+	whole := "#TS:1\r\n" + encodeCommand("SELECT", "0") + encodeCommand("function", "load", heading+"1")
+	for _, next := range []string{encodeCommand("FUNCTION", "LOAD", heading+"2"), encodeCommand("SET", "k", "v")} {
+		for cut := range len(next) {
+			if got, err := scanText(whole + next[:cut]); err != nil || got != (Content{Code: heading + "1"}) {
+				t.Errorf("after %q: got %+v, %v, want the first library alone", next[:cut], got, err)
+			}
+		}
+	}
+}
+
+func FuzzScan(f *testing.F) {
+	f.Add(encodeCommand("FUNCTION", "LOAD", heading+"2"))
+	f.Add("REDIS0010\xfa\x01a\xc0\x01\xf5\xc3\x05\x0b\x00a\xe0\x01\x00\xff")
+	f.Add("VALKEY080\xf5\x80\xff\xff\xff\xff")
+	f.Add("*2\r\n$999999999999\r\n\x00\x00")
+
+	f.Fuzz(func(t *testing.T, text string) {
+		if _, err := scanText(text); err != nil && !errors.Is(err, errFormat) {
+			t.Errorf("got %v, want at most errFormat", err)
+		}
+
+		// A value is never taken for a command.
+		got, err := scanText(encodeCommand("FUNCTION", "LOAD", heading) + encodeCommand("SET", "k", text))
+		if want := (Content{HasKeys: true, Code: heading}); err != nil || got != want {
+			t.Errorf("got %+v, %v, want %+v", got, err, want)
+		}
+	})
+}
