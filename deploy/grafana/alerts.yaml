@@ -85,6 +85,12 @@ groups:
     annotations:
       summary: 'Cluster {{ $labels.cluster }} has lost its frames and is empty.'
       runbook: docs/runbook.md#framedbframeslost
+  - alert: FrameDBWritesLost
+    expr: time() - framedb_cluster_partial_loss_timestamp_seconds < 900
+    labels: {severity: critical}
+    annotations:
+      summary: 'Cluster {{ $labels.cluster }} may have lost its latest writes.'
+      runbook: docs/runbook.md#framedbwriteslost
   - alert: FrameDBDiskLow
     expr: framedb_disk_free_bytes / framedb_disk_size_bytes < 0.1
     for: 15m

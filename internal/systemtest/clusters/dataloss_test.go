@@ -81,6 +81,9 @@ func checkAlerts(t *testing.T, metrics string) {
 	metrics += "# TYPE framedb_bucket_damaged_objects gauge\n"                                                                    // only with a bucket; see the package buckets
 	metrics += "# TYPE framedb_bucket_database_damaged gauge\n"                                                                   // likewise
 
+	// This exists only after a partial loss; see internal/soak/clusters.
+	metrics += "# TYPE framedb_cluster_partial_loss_timestamp_seconds gauge\n"
+
 	// These exist only with a second disk.
 	metrics += "# TYPE framedb_other_disk_free_bytes gauge\n# TYPE framedb_other_disk_size_bytes gauge\n"
 	rules := file.Groups[0].Rules
