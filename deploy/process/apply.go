@@ -75,6 +75,7 @@ func (a *clusterApply) run(ctx context.Context) error {
 	// A server that cannot be given the passwords or the login must not keep others from starting.
 	passwordErr := a.updatePasswords(ctx)
 	loginErr := a.introduceLogin(ctx)
+	a.deleteUnusedBackups(ctx)
 	return cmp.Or(a.startAndEnd(ctx), passwordErr, loginErr)
 }
 

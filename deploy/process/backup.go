@@ -3,6 +3,8 @@ package process
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -25,6 +27,25 @@ func (a *clusterApply) startRepaired(ctx context.Context, st launch) error {
 		}
 	}
 	return a.start(ctx, st.server, st.conf)
+}
+
+// deleteUnusedBackups deletes the files of the members that have the data in memory, and have stopped
+// writing their backup. The files of any other member may be the only copy.
+func (a *clusterApply) deleteUnusedBackups(ctx context.Context) {
+	for _, m := range a.c.members {
+		files := filepath.Join(m.dir, "appendonlydir")
+		if _, err := os.Stat(files); err != nil || a.spec.Backup {
+			continue
+		}
+
+		seen, info := a.inspect(ctx, m)
+		if seen.State < newest.Replica || !strings.Contains(info, "\naof_enabled:0\r\n") {
+			continue
+		}
+		if err := os.RemoveAll(files); err != nil {
+			a.log.Warn("could not delete the files of a backup that is switched off", "member", m.id, "error", err)
+		}
+	}
 }
 
 // scannedBackup is the copy in a member's files. A waiting member is asked for it in each round.

@@ -261,7 +261,8 @@ func TestLeavingMasterStaysUntilAnotherIsPromoted(t *testing.T) {
 	fx.synced("alpha", 1)
 }
 
-func TestMembersAreHeldWhenMasterIsUnknown(t *testing.T) {
+// No member has data, so a wait would protect nothing, and never end.
+func TestEmptyMembersStartAnewWhenMasterIsUnknown(t *testing.T) {
 	fx := newFixture(t)
 	fx.create("alpha", specWithoutFailover(2))
 	fx.killEverything("alpha")
@@ -271,15 +272,8 @@ func TestMembersAreHeldWhenMasterIsUnknown(t *testing.T) {
 		}
 	}
 	fx.apply("alpha", specWithoutFailover(2))
-	for _, m := range fx.observe("alpha") {
-		for _, p := range []struct {
-			running bool
-			reason  string
-		}{{m.Redis.Running, m.Redis.Reason}, {m.Sentinel.Running, m.Sentinel.Reason}} {
-			if p.running || !strings.Contains(p.reason, "could be asked") {
-				t.Errorf("%s: %+v", m.ID, p)
-			}
-		}
+	if master := fx.synced("alpha", 2); master.Ordinal != 0 {
+		t.Errorf("got the master %s, want the first member", master.ID)
 	}
 }
 

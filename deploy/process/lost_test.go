@@ -16,6 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
+	"github.com/framedb/framedb/internal/appendonly"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 
@@ -126,14 +127,19 @@ func TestEmptyMemberDoesNotStartBeforeDataOnDisk(t *testing.T) {
 	members := fx.create("alpha", s)
 	fx.do(members[0].Redis, "SET", "frame", "content")
 	fx.hasFrame(members)
+	fx.eventually(func() error {
+		if got, err := appendonly.Scan(filepath.Join(fx.cfg.Dir, "alpha", "1"), ""); !got.HasKeys {
+			return fmt.Errorf("got %+v, %v, want the frame in the replica's backup", got, err)
+		}
+		return nil
+	})
 	fx.kill("alpha", members[0].Redis, members[1].Redis)
 	fx.removeFiles("alpha/0")
 	fx.apply("alpha", s)
-	for _, m := range fx.observe("alpha") {
-		if m.Redis.Running || !strings.Contains(m.Redis.Reason, "to start first") || !m.Sentinel.Running {
-			t.Errorf("%s: %+v", m.ID, m)
-		}
+	if master := fx.synced("alpha", 2); master.Ordinal != 1 {
+		t.Errorf("got the master %s, want the member with the backup", master.ID)
 	}
+	fx.hasFrame(fx.observe("alpha"))
 }
 
 // TestClusterRecoversFromLostFiles loses each cluster-wide file while member 0 is not the master.

@@ -35,6 +35,7 @@ func (a *clusterApply) execute(ctx context.Context, p deploy.Part, o deploy.Orde
 	}
 	passwordErr := a.updatePasswords(ctx)
 	a.saveSentinelState(ctx)
+	a.deleteUnusedBackups(ctx)
 	if o.StopSentinel {
 		if err := a.stop(ctx, m.sentinel()); err != nil {
 			return err

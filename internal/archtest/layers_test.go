@@ -19,7 +19,7 @@ var (
 		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
 		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/samedb", "internal/serverid",
 		"internal/glob", "internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
-		"internal/appendonly", "internal/replicawait", "internal/yamlfile",
+		"internal/appendonly", "internal/newest", "internal/replicawait", "internal/yamlfile",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -56,8 +56,9 @@ func basicsAnd(folders ...string) []string { return slices.Concat(basics, folder
 var layers = []layer{
 	{"client/wire", nil, "everyone imports it"},
 	{"client", carried, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/appendonly", "internal/atomicfile", "internal/serverid", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
+	{"deploy", []string{"client", "internal/appendonly", "internal/atomicfile", "internal/newest", "internal/serverid", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
 		"drivers know nothing of who decides"},
+	{"internal/newest", []string{"client/wire", "deploy", "internal/appendonly"}, "it chooses a master from what the drivers tell it"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
 	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
