@@ -106,7 +106,8 @@ type Process struct {
 	Host    string
 	Port    int
 	Socket  string // unix socket, on Node; empty when it is not there
-	// Absent reports that the driver cannot start the process now, as in a pod without a node.
+	// Absent reports that the driver cannot start the process now, as in a pod without a node, or
+	// with a backup that cannot be read.
 	Absent bool
 	// NeedsRestart reports that the running process has lost something that it creates only at
 	// start, such as its socket. See Driver.Restart.

@@ -95,8 +95,6 @@ type PartState struct {
 	// BackupTorn says that those files end in zeros, and BackupIntact that they hold data and do not.
 	// Older agents set neither.
 	BackupTorn, BackupIntact bool
-	// BackupUnreadable says that the files of a stopped member could not be read.
-	BackupUnreadable bool
 	// Copy is nil if the member's agent is older than data format 12.
 	Copy *Copy
 }

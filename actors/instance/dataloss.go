@@ -64,10 +64,11 @@ func (d *lossDetector) observe(c *wire.Cluster, o *Observation) bool {
 	return lost
 }
 
-// lostBackup reports whether a master that has restarted is empty, although the cluster has had data.
+// lostBackup reports whether a master has restarted empty, although the cluster has had data.
+// Writers may have added keys since, but only the owner adds a stamp.
 func lostBackup(c *wire.Cluster, master *Member, formerKeys int64) bool {
-	isEmpty := master.Info.Keys == 0 && master.stamp.Number == 0
-	return isEmpty && (formerKeys > 0 || newest.RecordOf(c).ExpectsStamp())
+	lostKeys := formerKeys > 0 && master.Info.Keys == 0
+	return master.stamp.Number == 0 && (lostKeys || newest.RecordOf(c).ExpectsStamp())
 }
 
 // workingMaster returns the master on which the Sentinels agree, or nil if none answers as one.

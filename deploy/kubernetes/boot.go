@@ -137,10 +137,12 @@ func (b *boot) followed() []deploy.Claim {
 func (b *boot) cluster() newest.Cluster {
 	c := newest.Cluster{Name: b.design.Name, Backup: b.design.Spec.Backup, Record: b.design.record, Claims: b.claims}
 	for _, m := range b.members {
+		sentinelAnswers := m.sentinel == serverHeld || m.sentinel == serverActive
 		c.SentinelUnknown = c.SentinelUnknown || m.sentinel == serverSilent
 		c.Members = append(c.Members, newest.Member{
 			ID: c.Name.Member(m.ordinal), Addr: b.addressOf(m.ordinal), State: b.stateOf(&m),
 			Copy: deploy.Copy{HasKeys: m.data, Stamp: m.stamp}, Epoch: m.claim.Epoch,
+			EpochUnknown: !sentinelAnswers, Runs: m.loading || (m.redis == serverSilent && sentinelAnswers),
 		})
 	}
 	return c

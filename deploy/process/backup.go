@@ -50,8 +50,9 @@ func (a *clusterApply) deleteUnusedBackups(ctx context.Context) {
 
 // scannedBackup is the copy in a member's files. A waiting member is asked for it in each round.
 type scannedBackup struct {
-	files appendonly.State
-	copy  deploy.Copy
+	files      appendonly.State
+	copy       deploy.Copy
+	unreadable bool
 }
 
 // storedCopy returns the copy in the backup of a stopped member.
@@ -63,11 +64,12 @@ func (a *clusterApply) storedCopy(m *member, files appendonly.State) (deploy.Cop
 
 	content, err := appendonly.Scan(m.dir, newest.Library)
 	if err != nil {
+		a.lock.backups[key] = scannedBackup{unreadable: true}
 		return deploy.Copy{}, fmt.Errorf("read its backup: %w; repair the folder appendonlydir, or move it away", err)
 	}
 
 	found := deploy.Copy{HasKeys: content.HasKeys, Stamp: newest.StampIn(content.Code)}
-	a.lock.backups[key] = scannedBackup{files, found}
+	a.lock.backups[key] = scannedBackup{files: files, copy: found}
 	return found, nil
 }
 
@@ -83,7 +85,7 @@ func (a *clusterApply) inspect(ctx context.Context, m *member) (seen newest.Memb
 	var err error
 	if a.running[s.conf()] {
 		info, seen.Copy, err = a.queryCopy(ctx, s)
-		seen.State = a.stateOf(info, err)
+		seen.State, seen.Runs = a.stateOf(info, err), true
 	} else if a.spec.Backup {
 		if seen.Copy, err = a.storedCopy(m, seen.Files); err != nil {
 			seen.State = newest.Absent

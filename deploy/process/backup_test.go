@@ -25,3 +25,20 @@ func TestBackupFilesGoOnceRedisHasStoppedWritingThem(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupThatCannotBeReadHoldsItsCluster(t *testing.T) {
+	fx := newFixture(t)
+	s := specWithoutFailover(2)
+	s.Backup = true
+	members := fx.create("alpha", s)
+	fx.do(members[0].Redis, "SET", "frame", "content")
+	fx.killEverything("alpha")
+	fx.removeFiles("alpha/0/appendonlydir/*.rdb")
+
+	if err := fx.Apply(fx.ctx, "alpha", s); err == nil {
+		t.Error("got no error, want that of the backup")
+	}
+	if got := fx.observe("alpha"); !got[0].Redis.Absent || got[1].Redis.Absent || got[1].Redis.Running {
+		t.Errorf("got %+v, want an absent master and a waiting replica", got)
+	}
+}

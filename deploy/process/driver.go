@@ -233,6 +233,7 @@ func (d *Driver) observe(t *dirLock, c *cluster, s server) (deploy.Process, erro
 		return deploy.Process{}, err
 	}
 	p := deploy.Process{Running: running, Host: s.Host, Port: s.Port, Socket: s.socket, Reason: t.reasons[s.conf()]}
+	p.Absent = !running && t.backups[s.conf()].unreadable
 	if !running && p.Reason == "" {
 		p.Reason = "does not run, see " + s.log()
 	}

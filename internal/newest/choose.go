@@ -48,7 +48,7 @@ func Choose(c Cluster) Choice {
 	switch {
 	case named != nil && mayRun(named):
 		return c.follow(named)
-	case c.find(mayRun) != nil, named == nil && c.SentinelUnknown, len(c.Members) == 0:
+	case c.find(mayRun) != nil, named == nil && c.SentinelUnknown && len(c.Members) > 1, len(c.Members) == 0:
 		return c.waitForSentinel()
 	}
 	return c.afterFullStop(named)
@@ -71,7 +71,7 @@ func (c *Cluster) outdated() []*Member {
 	}
 
 	isBehind := func(m *Member) bool { return m.isLive() && c.lacks(m, c.stamp(best)) }
-	if named := c.named(); named != nil && named.isLive() && !isBehind(named) {
+	if named := c.named(); named != nil && (named.isLive() || named.State == Unknown) && !isBehind(named) {
 		return nil
 	}
 	return c.filter(isBehind)
@@ -93,19 +93,33 @@ func (c *Cluster) afterFullStop(named *Member) Choice {
 
 	isUnknown := func(m *Member) bool { return m.State == Unknown }
 	isNew := c.Record.LastMaster == "" && c.newestBackup() == nil && !slices.ContainsFunc(missing, isUnknown)
-	if len(missing) == 0 || !c.Backup || isNew {
-		if winner.isMissing() {
-			return waitForStart(winner)
-		}
-		return c.appoint(winner, winner != named)
+	switch {
+	case c.Backup && !isNew && !c.mayStart(winner, named):
+		return c.waitFor(c.filter(func(m *Member) bool { return m.isMissing() || m.EpochUnknown }))
+	case winner.isMissing():
+		return waitForStart(winner)
 	}
 
-	// A majority of the backups has heard of each master that has confirmed a write.
-	hasMajority := 2*len(c.filter(c.hasBackup)) > len(c.Members)
-	if winner != named || !hasMajority || c.lacks(winner, c.Record.Noted) {
-		return c.waitFor(missing)
+	outbidsMissing := c.Backup && !isNew && len(missing) > 0
+	return c.appoint(winner, winner != named || outbidsMissing)
+}
+
+// mayStart reports whether enough members are back to rule out a copy that is newer than the winner's.
+// Any majority has heard of each master that has confirmed a write.
+func (c *Cluster) mayStart(winner, named *Member) bool {
+	isMajority := func(match func(*Member) bool) bool {
+		witnesses := c.filter(func(m *Member) bool { return match(m) && !m.EpochUnknown })
+		return 2*len(witnesses) > len(c.Members)
 	}
-	return c.appoint(winner, true)
+	if c.find((*Member).isMissing) == nil {
+		return len(c.Members) == 1 || isMajority(func(*Member) bool { return true })
+	}
+
+	// A forced master needs no majority. Only Raft knows of it until the first stamp of its era.
+	isNewEra := c.Record.Noted > 0 && !c.Record.ExpectsStamp()
+	isNeeded := func(m *Member) bool { return m.isMissing() && (m.Runs || (isNewEra && m.ID == c.Record.LastMaster)) }
+
+	return winner == named && isMajority(c.hasBackup) && !c.lacks(winner, c.Record.Noted) && c.find(isNeeded) == nil
 }
 
 // winner returns the best master, if no missing member has newer data.

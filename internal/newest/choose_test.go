@@ -43,6 +43,8 @@ func describe(c Choice) string {
 func TestChooseFindsTheNewestCopy(t *testing.T) {
 	empty, absent, unknown := Member{State: Stopped}, Member{State: Absent}, Member{}
 	at := func(number uint64) Member { return stamped(Stopped, number) }
+	withoutEpoch := at(9)
+	withoutEpoch.EpochUnknown = true
 	noted := func(number uint64) func(*Cluster) { return func(c *Cluster) { c.Record.Noted = number } }
 	forced := func(c *Cluster) { c.Record.Forced, c.Record.Noted = "m1", eraLength }
 	torn := func(c *Cluster) {
@@ -66,6 +68,12 @@ func TestChooseFindsTheNewestCopy(t *testing.T) {
 		"a torn master, an older copy": {[]Member{at(10), at(7)}, torn, "start m0"},
 		"a majority with the master":   {[]Member{at(9), at(9), unknown}, nil, fmt.Sprint("start m0 in epoch ", 4+epochLead)},
 		"a majority without it":        {[]Member{absent, at(8), at(9)}, nil, "waits for m0, whose data may be newer; if this lasts, `framedb cluster failover c --to m2 --force`"},
+		"a silent member that runs":    {[]Member{at(9), at(9), {Runs: true}}, nil, "waits for m2"},
+		"one Sentinel of three":        {[]Member{at(9), withoutEpoch, withoutEpoch}, nil, "waits for m1 and m2"},
+		"two Sentinels of three":       {[]Member{at(9), at(9), withoutEpoch}, nil, "start m0"},
+		"a single silent Sentinel":     {[]Member{withoutEpoch}, func(c *Cluster) { c.Claims, c.SentinelUnknown = nil, true }, "start m0"},
+		"a silent master's laggard":    {[]Member{unknown, at(10), stamped(Replica, 7)}, nil, "waits until the master m0 answers"},
+		"a majority that was given up": {[]Member{at(9), at(9), absent}, func(c *Cluster) { c.Record.Noted, c.Record.LastMaster = eraLength, "m2" }, "waits for m2"},
 		"a minority":                   {[]Member{at(9), absent, unknown}, nil, "waits for m1 and m2"},
 		"half of the members":          {[]Member{at(9), absent}, nil, "waits for m1"},
 		"a majority below the note":    {[]Member{at(9), at(9), absent}, noted(12), "waits for m2"},

@@ -36,8 +36,12 @@ type Member struct {
 	Copy deploy.Copy
 	// Files is zero if the driver cannot inspect the backup's files.
 	Files appendonly.State
-	// Epoch is the config-epoch of the member's Sentinel, or 0.
-	Epoch uint64
+	// Epoch is the config-epoch of the member's Sentinel, or 0. EpochUnknown says that the Sentinel's
+	// state could not be read.
+	Epoch        uint64
+	EpochUnknown bool
+	// Runs says that an Unknown member certainly runs, so its memory may have more than any backup.
+	Runs bool
 }
 
 func (m *Member) isMissing() bool { return m.State == Unknown || m.State == Absent }

@@ -175,6 +175,9 @@ func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.Cluste
 			return err
 		}
 	}
+	if spec.Backup && d.observed.count((*member).reportsMaster) == 0 {
+		d.probeSilent(ctx)
+	}
 	for step, err := 0, error(nil); step < maxSteps && err == nil; step++ {
 		plan := d.observed.start(row)
 		if d.holdReasons = plan.holdReasons; len(plan.orders) == 0 {
@@ -184,6 +187,14 @@ func (d *Driver) Apply(ctx context.Context, _ wire.ClusterName, spec wire.Cluste
 		failed = cmp.Or(err, failed)
 	}
 	return cmp.Or(failed, d.unplaced(row, spec.Replicas))
+}
+
+// probeSilent tells a node that is off from one that has only lost its agent.
+func (d *Driver) probeSilent(ctx context.Context) {
+	for i := range d.observed {
+		m := &d.observed[i]
+		m.listens = m.silent != nil && m.Exists && acceptsTCP(ctx, m.redis())
+	}
 }
 
 // prepare observes the members and has their nodes repair their files. failed is a failure on

@@ -21,6 +21,8 @@ type member struct {
 	// silent is why the node did not answer. Its servers count as running, and their addresses
 	// are those in the store, if any.
 	silent error
+	// listens says that the Redis of a silent node accepts connections. See Driver.probeSilent.
+	listens bool
 }
 
 // members holds a cluster's placed members by ordinal.

@@ -87,6 +87,7 @@ func (m *member) forChoice(cluster wire.ClusterName) newest.Member {
 		Files: appendonly.State{Torn: m.BackupTorn, Intact: m.BackupIntact, Changed: m.BackedUp},
 		Copy:  deploy.Copy{HasKeys: !m.BackedUp.IsZero()}, // all that an agent before data format 12 tells
 	}
+	seen.Runs = m.listens || (m.responds() && m.Member.Redis.Running)
 	if m.Copy != nil {
 		seen.Copy = *m.Copy
 	}
@@ -100,7 +101,7 @@ func (m *member) state() newest.State {
 	switch {
 	case m.silent != nil:
 		return newest.Unknown
-	case !m.Exists || m.BackupUnreadable:
+	case !m.Exists || m.Member.Redis.Absent:
 		return newest.Absent
 	case !m.Member.Redis.Running || m.Empty:
 		return newest.Stopped
@@ -147,7 +148,7 @@ func (ms members) startOne(m *member, choice newest.Choice) (o deploy.Order, rea
 		reason = choice.Wait + ms.waitingFor()
 	case choice.Promote && m == master:
 		o.StopRedis, o.Redis = m.Empty, &deploy.Boot{}
-	case m.Member.Redis.Running, m.BackupUnreadable:
+	case m.Member.Redis.Running, m.Member.Redis.Absent:
 	case choice.Promote:
 		reason = newest.MasterStartsFirst(claim.Master)
 	default:
