@@ -167,7 +167,7 @@ func (s *site) powerOff(members ...int) {
 	}
 	for _, member := range members {
 		polltest.Until(s.T, "the servers end", polltest.Holds(func() bool {
-			pids := proctest.Below(s.dirOf(member), "redis")
+			pids := proctest.Below(s.dirOf(member), "")
 			for _, pid := range pids {
 				syscall.Kill(pid, syscall.SIGKILL)
 			}
