@@ -50,3 +50,18 @@ func TestDataLossIsNotReportedForAMemberThatASplitHid(t *testing.T) {
 		}
 	}
 }
+
+func TestDataLossIsNotReportedForAMasterThatRestartsWithItsStamp(t *testing.T) {
+	for stamp, want := range map[uint64]bool{10: false, 0: true} {
+		var d lossDetector
+		in := backedUp(10)
+		master := &in.Seen.Members[0]
+		master.Info.Origin = Origin{RunID: "a", ReplID: "1"}
+		d.observe(&in.Cluster, &in.Seen)
+
+		master.Info.Origin, master.stamp.Number = Origin{RunID: "b", ReplID: "2"}, stamp
+		if got := d.observe(&in.Cluster, &in.Seen); got != want {
+			t.Errorf("with stamp %d: got a loss: %v, want %v", stamp, got, want)
+		}
+	}
+}

@@ -86,6 +86,42 @@ func TestStampsShowALoss(t *testing.T) {
 	}
 }
 
+func TestStampsShowNoLossIfTheOutdatedMasterRefusedWrites(t *testing.T) {
+	s, in := new(stamper), backedUp(10)
+	in.Seen.Members[0].Info.Online = 0
+	in.Seen.Members[1].stop()
+	in.Seen.Members[2].stop()
+	stampFor(s, in, 1, 1)
+
+	in.Seen = backedUp(20).Seen
+	promote(in, 1)
+	stampFor(s, in, 1, 3)
+	if got := in.Cluster.Status.PartialLoss.Cause; got != "" {
+		t.Errorf("got the loss %q, want none", got)
+	}
+}
+
+func TestStampsDoNotReportATotalLossAgainAsPartial(t *testing.T) {
+	s, in := &stamper{emptied: "run-0"}, backedUp(0)
+	in.Cluster.Status.Stamp = 10
+	nextEra := newest.Record{}.NextEra()
+
+	stampFor(s, in, 1, 3)
+	if got := in.Cluster.Status; got.PartialLoss.Cause != "" || got.Stamp != nextEra {
+		t.Errorf("got the loss %q and the note %d, want no loss and %d", got.PartialLoss.Cause, got.Stamp, nextEra)
+	}
+}
+
+func TestStampsPauseDuringAFailover(t *testing.T) {
+	for flags, want := range map[string]uint64{"master": 13, "master,failover_in_progress": 10} {
+		in := backedUp(10)
+		in.Seen.Members[1].Says.Flags = flags
+		if got := stampFor(new(stamper), in, 10, 3); got != want {
+			t.Errorf("with the flags %q: got stamp %d, want %d", flags, got, want)
+		}
+	}
+}
+
 func plans[A Action](in *Input) bool {
 	return slices.ContainsFunc(MakePlan(*in).Actions, func(a Action) bool {
 		_, ok := a.(A)
@@ -146,6 +182,17 @@ func TestForceIsStoredBeforeAReplicaIsPromoted(t *testing.T) {
 	in.Handover.To = "x-redis-node-0"
 	if MakePlan(*in).Handover.Err == nil {
 		t.Error("got an absent member as the choice, want a refusal")
+	}
+}
+
+func TestForceToTheRunningMasterIsALossOnlyIfItsDataIsOlder(t *testing.T) {
+	for noted, want := range map[uint64]wire.LossCause{12: "", 13: wire.LossForced} {
+		in := backedUp(10)
+		in.Cluster.Status.Stamp = noted
+		in.Handover = &Handover{To: "x-redis-node-0", force: true}
+		if got := MakePlan(*in).Report.Status.PartialLoss.Cause; got != want {
+			t.Errorf("with the note %d: got the loss %q, want %q", noted, got, want)
+		}
 	}
 }
 

@@ -34,6 +34,17 @@ func TestScanIgnoresACommandThatIsCutShort(t *testing.T) {
 	}
 }
 
+func TestUnpackRefusesARepetitionFromBeforeTheStart(t *testing.T) {
+	const literalA, repeatThree = "\x00a", "\x20" // the next byte is the distance minus 1
+
+	if got, err := unpack([]byte(literalA + repeatThree + "\x00")); err != nil || string(got) != "aaaa" {
+		t.Errorf("distance 1: got %q, %v, want aaaa", got, err)
+	}
+	if got, err := unpack([]byte(literalA + repeatThree + "\x01")); !errors.Is(err, errFormat) {
+		t.Errorf("distance 2: got %q, %v, want errFormat", got, err)
+	}
+}
+
 func FuzzScan(f *testing.F) {
 	f.Add(encodeCommand("FUNCTION", "LOAD", heading+"2"))
 	f.Add("REDIS0010\xfa\x01a\xc0\x01\xf5\xc3\x05\x0b\x00a\xe0\x01\x00\xff")

@@ -100,3 +100,45 @@ func TestChooseFindsTheNewestCopy(t *testing.T) {
 		}
 	}
 }
+
+func checkChoice(t *testing.T, c Cluster, want string) {
+	t.Helper()
+	if got := describe(Choose(c)); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestChooseStopsNoReplicaForAForcedMemberThatIsMissing(t *testing.T) {
+	c := clusterOf(stamped(Stopped, 9), Member{State: Absent}, stamped(Replica, 9))
+	c.Record.Forced, c.Record.Noted = "m1", eraLength
+
+	checkChoice(t, c, "waits for Sentinel to promote")
+}
+
+func TestChooseWaitsForASilentSentinelIfNoOtherNamesAMaster(t *testing.T) {
+	c := clusterOf(stamped(Stopped, 9), stamped(Stopped, 9), stamped(Stopped, 9))
+	c.Claims, c.SentinelUnknown = nil, true
+
+	checkChoice(t, c, "no Sentinel of the cluster could be asked")
+}
+
+func TestChooseOutbidsASilentSentinel(t *testing.T) {
+	c := clusterOf(stamped(Stopped, 7), stamped(Stopped, 10), stamped(Stopped, 9))
+	c.SentinelUnknown = true
+
+	checkChoice(t, c, fmt.Sprint("start m1 in epoch ", 4+epochLead))
+}
+
+func TestChooseFollowsAMasterBelowTheNoteOnceAllAreBack(t *testing.T) {
+	c := clusterOf(stamped(Master, 7), stamped(Stopped, 7), stamped(Stopped, 7))
+	c.Record.Noted = 10
+
+	checkChoice(t, c, "follow m0")
+}
+
+func TestChooseDoesNotTreatAClusterWithASilentMemberAsNew(t *testing.T) {
+	c := clusterOf(Member{State: Stopped}, Member{State: Unknown})
+	c.Record.LastMaster, c.Claims = "", nil
+
+	checkChoice(t, c, "waits for m1")
+}
