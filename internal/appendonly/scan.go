@@ -26,8 +26,8 @@ type Content struct {
 	Code string
 }
 
-// Scan reads the files in the directory of a stopped Redis: the head of the snapshot, and all
-// commands after it. Like Redis, it stops at a command that is cut short. It also stops at damage,
+// Scan reads the files in the directory of a stopped Redis: the head of the snapshot, and the
+// logs of commands. Like Redis, it stops at a command that is cut short. It also stops at damage,
 // and then assumes keys. The library must be smaller than 1 KiB.
 func Scan(dir, library string) (Content, error) {
 	s := scanner{heading: "#!lua name=" + library + "\n"}
@@ -75,13 +75,19 @@ func (s *scanner) scan(file io.ReadSeeker) error {
 	if head, _ := s.in.Peek(magicLength); bytes.HasPrefix(head, []byte("REDIS")) || bytes.HasPrefix(head, []byte("VALKEY")) {
 		err = s.snapshot()
 	} else {
-		for err == nil {
-			err = s.command()
-		}
+		err = s.commands()
 	}
 
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil
+	}
+	return err
+}
+
+// commands reads the rest of a file, and returns the error that has ended it.
+func (s *scanner) commands() (err error) {
+	for err == nil {
+		err = s.command()
 	}
 	return err
 }

@@ -45,6 +45,15 @@ func TestUnpackRefusesARepetitionFromBeforeTheStart(t *testing.T) {
 	}
 }
 
+func TestScanReadsTheCommandsAfterAnEmptySnapshot(t *testing.T) {
+	const empty = "REDIS0010\xffchecksum"
+	for text, want := range map[string]bool{empty: false, empty + encodeCommand("SET", "k", "v"): true} {
+		if got, err := scanText(text); err != nil || got.HasKeys != want {
+			t.Errorf("%q: got %+v, %v, want keys: %v", text, got, err, want)
+		}
+	}
+}
+
 func FuzzScan(f *testing.F) {
 	f.Add(encodeCommand("FUNCTION", "LOAD", heading+"2"))
 	f.Add("REDIS0010\xfa\x01a\xc0\x01\xf5\xc3\x05\x0b\x00a\xe0\x01\x00\xff")

@@ -7,7 +7,8 @@ import (
 // A snapshot (RDB) begins with its magic, such as "REDIS0010". Records follow, each with a byte
 // for its kind: first the properties and function libraries, and then the keys.
 const (
-	magicLength = 9
+	magicLength    = 9
+	checksumLength = 8 // after recordEnd
 
 	recordLibrary  = 245 // one string: the code
 	recordProperty = 250 // two strings: a name and a value
@@ -22,7 +23,7 @@ const (
 	compressed = 0xC3 // the packed length, the full length, and LZF data
 )
 
-// snapshot reads a snapshot up to its first key.
+// snapshot reads a snapshot up to its first key. If it has none, the commands after it may have one.
 func (s *scanner) snapshot() error {
 	if err := s.skip(magicLength); err != nil {
 		return err
@@ -30,8 +31,14 @@ func (s *scanner) snapshot() error {
 
 	for {
 		kind, err := s.in.ReadByte()
-		if err != nil || kind == recordEnd {
+		if err != nil {
 			return err
+		}
+		if kind == recordEnd {
+			if err := s.skip(checksumLength); err != nil {
+				return err
+			}
+			return s.commands()
 		}
 		if kind != recordLibrary && kind != recordProperty {
 			s.HasKeys = true
