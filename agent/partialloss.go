@@ -20,8 +20,8 @@ func partialLossFindings(owned []*wire.Cluster, now time.Time) (list []wire.Find
 		f := wire.Finding{
 			Grade: wire.GradeWrong, Check: findings.Frames, Cluster: c.Name,
 			What:    fmt.Sprintf("cluster %s may have lost writes at %s: %s", c.Name, loss.At.UTC().Format(time.RFC3339), causeOfLoss(loss)),
-			Remedy:  "Send the latest frames and objects again, and repeat the latest deletions.",
-			Command: "framedb cluster info " + string(c.Name),
+			Remedy:  "Send the latest frames and objects again, and repeat the latest deletions. This counts as a problem for 15 minutes.",
+			Command: "framedb cluster info " + string(c.Name) + " -o json",
 		}
 		if now.Sub(loss.At) > placement.LossProblemFor {
 			f.Grade, f.Notice = wire.GradeWarning, true
@@ -34,7 +34,7 @@ func partialLossFindings(owned []*wire.Cluster, now time.Time) (list []wire.Find
 func causeOfLoss(loss wire.PartialLoss) string {
 	switch loss.Cause {
 	case wire.LossForced:
-		return fmt.Sprintf("a forced failover gave up what %s lacked", loss.Master)
+		return fmt.Sprintf("a forced failover or the removal of a node gave up what %s lacked", loss.Master)
 	case wire.LossOutdatedMaster:
 		return fmt.Sprintf("a member with older data was master, until the newer backup of %s replaced that data", loss.Master)
 	}

@@ -55,7 +55,7 @@ func (p *planner) decideForced() Decision {
 	master, m := p.namedAndActing(), p.member(to)
 	switch {
 	case wasAccepted && master != nil && master.ID == to:
-		return Decision{Over: true}
+		return Decision{Over: status.Master == to, forced: true} // the caller's answer shows the stored master
 	case wasAccepted && master != nil:
 		return Decision{Over: true, Err: wire.Errorf(wire.CodeConflict, "%s has become master meanwhile", master.ID)}
 	case status.ForcedMaster == to, p.Seen.Err != nil:

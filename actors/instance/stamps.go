@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
@@ -29,6 +30,9 @@ type stamper struct {
 	// compared is the run ID of the master that had the shared stamp, and emptied that of a master
 	// whose loss of all data is already reported.
 	compared, emptied string
+	// wasDown says that no member answered at some time since the last master, and gaveUp that the
+	// node of that master was removed afterwards.
+	wasDown, gaveUp bool
 }
 
 // review updates the status, and returns the master if a stamp is due, with that stamp.
@@ -42,10 +46,18 @@ func (s *stamper) review(in *Input, status *wire.ClusterStatus) (*Member, deploy
 		return nil, deploy.Stamp{}
 	}
 
+	s.wasDown = s.wasDown || (in.Seen.Err == nil && !slices.ContainsFunc(in.Seen.Members, func(m Member) bool { return m.Answers() }))
+	s.gaveUp = s.gaveUp || (s.wasDown && in.masterRemoved)
+
 	master := workingMaster(&in.Cluster, &in.Seen)
 	if master == nil || master.stampErr != nil {
 		return nil, deploy.Stamp{}
 	}
+
+	if s.gaveUp && master.Info.Origin.RunID != s.emptied {
+		status.PartialLoss = partialLoss(in.Now, wire.LossForced, master.ID)
+	}
+	s.wasDown, s.gaveUp = false, false
 
 	number := record.Number(master.stamp)
 	if s.master.acceptsWrites() && s.master.Info.Origin.RunID != master.Info.Origin.RunID && newest.IsOlder(record.Number(s.master.stamp), number) {

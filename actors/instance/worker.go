@@ -134,6 +134,10 @@ func (w *worker) input() (Input, bool) {
 	if len(w.grouped.Read(view, w.cfg.Cluster)) > 0 {
 		withEvents(&in.Cluster.ClusterSpec)
 	}
+	if master, ok := view.Instance(row.Status.Master); ok && len(row.Placement) > 0 {
+		_, registered := view.Node(master.Node)
+		in.masterRemoved = !registered
+	}
 	for _, i := range view.InstancesOf(w.cfg.Cluster) {
 		in.Stored = append(in.Stored, *i)
 	}
@@ -314,5 +318,25 @@ func (w *worker) store(ctx context.Context, in *Input, r *Report) error {
 	if r.Status.StableAddress != in.Cluster.Status.StableAddress {
 		w.cfg.Record.Outbox.Refresh()
 	}
-	return nil
+	return w.awaitDecisions(ctx, &r.Status)
+}
+
+// awaitDecisions waits until this agent's view has the parts of a stored status that no round can
+// observe again. A follower's view lags behind its proposals, so the next report would undo them.
+func (w *worker) awaitDecisions(ctx context.Context, stored *wire.ClusterStatus) error {
+	for {
+		view := w.cfg.Store.View()
+		row, owned := w.owned(view)
+		if !owned {
+			return nil
+		}
+
+		seen := &row.Status
+		if seen.Stamp == stored.Stamp && seen.ForcedMaster == stored.ForcedMaster && seen.PartialLoss.At.Equal(stored.PartialLoss.At) {
+			return nil
+		}
+		if err := view.Changed(ctx); err != nil {
+			return fmt.Errorf("read back the report of %s: %w", w.cfg.Cluster, err)
+		}
+	}
 }

@@ -30,7 +30,8 @@ refused with NOPERM.
 
 After a stop, a cluster may wait for members whose data may be newer. --force
 ends that wait: the member of --to becomes master, and the writes that it lacks
-are lost, even if the others return. An expired --wait does not undo that.`,
+are lost, even if the others return. An expired --wait does not undo that.
+If the cluster has a master, --force makes an ordinary failover.`,
 		Example:           "  framedb cluster failover cameras\n  framedb cluster failover cameras --to cameras-redis-node-1",
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
@@ -64,7 +65,7 @@ func forceMaster(ctx context.Context, s *session, name wire.ClusterName, to wire
 	return s.result(cluster, err, func() {
 		fmt.Fprintf(s.out, "%s is master of %s\n", cluster.Status.Master, cluster.Name)
 		if cluster.Status.PartialLoss != before.Status.PartialLoss {
-			fmt.Fprintln(s.out, "The writes that it lacked are given up. When the other members return, its data replaces theirs.")
+			fmt.Fprintln(s.out, "The writes that it lacked are given up. Its data replaces that of all other members.")
 		}
 	})
 }

@@ -62,7 +62,7 @@ func (c *Cluster) wayOut() string {
 	if best == nil {
 		return ""
 	}
-	return fmt.Sprintf("; if this lasts, `framedb cluster failover %s --to %s --force` gives up what that member lacks", c.Name, best.ID)
+	return fmt.Sprintf("; if this lasts, `framedb cluster failover %s --to %s --force` keeps only the data of %[2]s", c.Name, best.ID)
 }
 
 func names(members []*Member) string {

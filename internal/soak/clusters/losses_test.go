@@ -79,7 +79,7 @@ func TestForcedMasterStaysWhenANewerCopyReturns(t *testing.T) {
 	via.AwaitStatus(6, "waits for "+string(orders.Member(former)), "--to "+string(orders.Member(second))+" --force")
 	via.Framedb("cluster failover orders --force", 2, "--to")
 	via.Framedb("cluster failover orders --force --wait 2m --to "+string(orders.Member(second)), 0, "given up")
-	via.AwaitStatus(6, "a forced failover gave up")
+	via.AwaitStatus(6, "a forced failover or the removal of a node gave up")
 
 	s.StartReady()
 	s.awaitReady()
@@ -88,5 +88,22 @@ func TestForcedMasterStaysWhenANewerCopyReturns(t *testing.T) {
 	}
 	if s.status.PartialLoss.Cause != wire.LossForced || s.status.ForcedMaster != "" {
 		t.Errorf("got %+v, want a finished forced choice", s.status)
+	}
+}
+
+func TestNodeRemoveEndsAWaitAndReportsThat(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, siteSize, agenttest.Binary())
+	s.awaitStamp()
+	s.powerOff(0, 1, 2)
+
+	via := s.startExcept(s.master)
+	via.AwaitStatus(6, "waits for "+string(orders.Member(s.master)))
+	via.AwaitOutput("node remove "+string(s.members[s.master].Node), 0)
+	via.AwaitStatus(6, "cluster orders may have lost writes")
+
+	s.api = via.Client()
+	if lost := s.missing(); len(lost) > 0 {
+		t.Errorf("got the cluster without %v, want all that both replicas had confirmed", lost)
 	}
 }
