@@ -8,8 +8,8 @@ import (
 	"github.com/framedb/framedb/internal/appendonly"
 )
 
-// epochLead is how far a claim outbids the known epochs while members are missing. Their Sentinels
-// may know later epochs, and must not undo the choice when they return.
+// epochLead is how far a claim outbids the known epochs. A missing Sentinel or a failover in progress
+// may have a later one, and must not undo the choice.
 const epochLead = 1 << 20
 
 // Choice is the result of [Choose].
@@ -100,8 +100,10 @@ func (c *Cluster) afterFullStop(named *Member) Choice {
 		return waitForStart(winner)
 	}
 
-	outbidsMissing := c.Backup && !isNew && len(missing) > 0
-	return c.appoint(winner, winner != named || outbidsMissing)
+	// A Sentinel may be about to promote an outdated member, or know a later epoch when it returns.
+	// An announcement overrules both.
+	hasRivals := c.Backup && !isNew && len(c.Members) > 1
+	return c.appoint(winner, winner != named || hasRivals)
 }
 
 // mayStart reports whether enough members are back to rule out a copy that is newer than the winner's.
@@ -152,7 +154,7 @@ func (c *Cluster) appoint(master *Member, announce bool) Choice {
 	claim, _ := deploy.NewestMaster(c.Claims)
 	claim.Master = master.Addr
 
-	mayBeOutbid := c.SentinelUnknown || c.find((*Member).isMissing) != nil
+	mayBeOutbid := c.Backup || c.SentinelUnknown || c.find((*Member).isMissing) != nil
 	switch {
 	case !announce:
 	case mayBeOutbid && (len(c.Claims) > 0 || c.Record.Forced != ""):

@@ -57,9 +57,9 @@ func TestChooseFindsTheNewestCopy(t *testing.T) {
 		change  func(*Cluster)
 		want    string
 	}{
-		"a master two stamps behind":   {[]Member{at(8), at(10), at(9)}, nil, "start m0 in epoch 4"},
-		"a master three stamps behind": {[]Member{at(7), at(9), at(10)}, nil, "start m2 in epoch 5"},
-		"an empty master":              {[]Member{empty, at(0)}, nil, "start m1 in epoch 5"},
+		"a master two stamps behind":   {[]Member{at(8), at(10), at(9)}, nil, fmt.Sprint("start m0 in epoch ", 4+epochLead)},
+		"a master three stamps behind": {[]Member{at(7), at(9), at(10)}, nil, fmt.Sprint("start m2 in epoch ", 4+epochLead)},
+		"an empty master":              {[]Member{empty, at(0)}, nil, fmt.Sprint("start m1 in epoch ", 4+epochLead)},
 		"a master without a stamp":     {[]Member{at(0), at(10)}, nil, "start m0"},
 		"a stamp without keys":         {[]Member{at(10), at(9)}, func(c *Cluster) { c.Members[0].Copy.HasKeys = false }, "start m0"},
 		"another cluster's stamp":      {[]Member{at(1), at(9)}, func(c *Cluster) { c.Members[1].Copy.Stamp.Created++ }, "start m0"},
@@ -124,7 +124,7 @@ func TestChooseWaitsForASilentSentinelIfNoOtherNamesAMaster(t *testing.T) {
 
 func TestChooseOutbidsASilentSentinel(t *testing.T) {
 	c := clusterOf(stamped(Stopped, 7), stamped(Stopped, 10), stamped(Stopped, 9))
-	c.SentinelUnknown = true
+	c.Backup, c.SentinelUnknown = false, true
 
 	checkChoice(t, c, fmt.Sprint("start m1 in epoch ", 4+epochLead))
 }

@@ -55,6 +55,8 @@ func brokenPromise(c Cluster, choice Choice) string {
 		return "only older members stop"
 	case choice.Promote != isEnough:
 		return "a master starts exactly if all are back, or a majority with the latest master"
+	case choice.Promote && !choice.Announce && len(c.Members) > 1:
+		return "no failover that has begun outlives a start from a backup"
 	case choice.Wait != "" && len(choice.Stop) == 0 && stopped > 0 && !strings.Contains(choice.Wait, "--force"):
 		return "a wait names its way out"
 	case choice.Wait == "" && (master.State < Stopped || isOlder(master) || (!master.Copy.HasKeys && backups > 0)):
