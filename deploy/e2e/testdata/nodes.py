@@ -5,19 +5,19 @@ import time
 
 import framedb
 
-NODE = os.environ["NODE"]
 corpus = framedb.connect().objects("corpus")
 seen = []
 
 
 def process(item):
+    node = os.environ["NODE"]  # as a constant, it would give each worker another function
     if not seen:
-        corpus.put(f"started/{NODE}", b"")
+        corpus.put(f"started/{node}", b"")
         while len(list(corpus.list("started/"))) < 3:
             time.sleep(0.1)
 
     seen.append(item.key)
-    return {"node": NODE, "first": len(seen) == 1, "bytes": os.path.getsize(item.path)}
+    return {"node": node, "first": len(seen) == 1, "bytes": os.path.getsize(item.path)}
 
 
 framedb.job("site/files/", "nodes").run(process)
