@@ -22,10 +22,9 @@ import (
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 
-const (
-	orders   wire.ClusterName = "orders"
-	siteSize                  = 3
-)
+const orders wire.ClusterName = "orders"
+
+const siteSize = 3
 
 // site is a cluster of three members with backup, on one node or across three, and the ledger of its confirmed puts.
 type site struct {
