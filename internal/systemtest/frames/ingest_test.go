@@ -226,7 +226,8 @@ var lateMetrics = map[string]bool{
 	"framedb_bucket_damaged_objects": true, "framedb_bucket_checked_bytes_total": true,
 	"framedb_bucket_database_damaged": true, "framedb_other_disk_free_bytes": true, "framedb_other_disk_size_bytes": true,
 	"framedb_cluster_data_lost_timestamp_seconds": true, "framedb_cluster_data_loss_planned": true,
-	"framedb_tls_certificate_expires_seconds": true, "framedb_redis_tls_certificate_expires_seconds": true, // only with TLS
+	"framedb_cluster_partial_loss_timestamp_seconds": true,                                                        // only after a loss: see internal/soak/clusters
+	"framedb_tls_certificate_expires_seconds":        true, "framedb_redis_tls_certificate_expires_seconds": true, // only with TLS
 	"framedb_job_objects": true, "framedb_job_workers": true, "framedb_job_paused": true, "framedb_job_attempts_total": true,
 	"framedb_recording_segments_total": true, "framedb_recording_bytes_total": true,
 	"framedb_group_frames_total": true, "framedb_group_redelivered_total": true, "framedb_group_lag_seconds": true,
