@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi"
-	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/backup"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/backup"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 	"github.com/framedb/framedb/internal/testkit/s3test"

@@ -11,10 +11,10 @@ import (
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/links"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 func (a *agent) openBuckets(context.Context) error {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/retry"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/raftstore/state"
 )

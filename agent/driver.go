@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 func (a *agent) openDriver(ctx context.Context) error {

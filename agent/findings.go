@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 const (

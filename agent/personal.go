@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/agent/internal/launcher"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // newIdleness returns nil unless this is a personal agent.

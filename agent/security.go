@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // securityFindings reports unsafe settings. They are notices, because a deployment on

@@ -17,10 +17,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/buckets"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

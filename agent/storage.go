@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/actors/sweep"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/pool"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )

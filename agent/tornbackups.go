@@ -9,9 +9,9 @@ import (
 
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/appendonly"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/replication/appendonly"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // tornBackupFindings reports each repair of a member's append-only files, until its copy is deleted.

@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

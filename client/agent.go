@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/deadpeer"
+	"github.com/framedb/framedb/internal/peers/deadpeer"
 	"github.com/framedb/framedb/internal/storage/caller"
 )
 

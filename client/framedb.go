@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // FrameDB reads and writes frames directly in Redis. It asks an agent only for the cluster

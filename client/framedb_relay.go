@@ -9,7 +9,7 @@ import (
 	"github.com/framedb/framedb/client/ingest"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 )
 
 // A FrameDB goes through its agent if only that reaches a cluster. It learns of this from the error of the

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/internal/personal"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // fingerprintOf returns what tells whether a function has changed between two runs, or "" if nothing does.

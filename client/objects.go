@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 	"github.com/framedb/framedb/internal/storage/pool"
 )
 

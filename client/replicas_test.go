@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/client/objects/redisstore"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/testkit/apitest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"

@@ -28,7 +28,7 @@ import (
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/frames/clusterpool"
-	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 	"github.com/framedb/framedb/raftstore/state"

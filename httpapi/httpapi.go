@@ -20,8 +20,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/agentparts"
-	"github.com/framedb/framedb/internal/deadpeer"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/peers/deadpeer"
 )
 
 // Connection limits. Bodies, large responses and event stream chunks have their own, much

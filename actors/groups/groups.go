@@ -18,9 +18,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/catchup"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/feature"
+	"github.com/framedb/framedb/internal/peers/catchup"
 	"github.com/framedb/framedb/internal/video/demand"
 	"github.com/framedb/framedb/raftstore/state"
 )

@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // A spooled frame that its target will never take becomes the directory

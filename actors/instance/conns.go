@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 )
 
 // queryTimeout bounds one dial and one reply. It is ample for a healthy member, and short

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // Origin identifies a Redis process and the history of its data.

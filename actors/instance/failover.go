@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // failover plans a failover if one is due and reports whether it did. A failover is due if

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // forcePromotion makes a running replica a master, because an operator has forced that choice. The driver

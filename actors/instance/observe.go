@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/sentinel"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // observe queries the driver and then all running servers in parallel. Querying the

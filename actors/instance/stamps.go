@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/internal/video"
 	"github.com/framedb/framedb/internal/video/recording"
 )

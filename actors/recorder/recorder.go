@@ -18,9 +18,9 @@ import (
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
 	"github.com/framedb/framedb/internal/crashlog"
 	"github.com/framedb/framedb/internal/findings"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/actors/ingest/spool"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 	"github.com/framedb/framedb/internal/testkit/polltest"

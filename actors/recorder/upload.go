@@ -18,7 +18,7 @@ import (
 
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video/recording"
 )

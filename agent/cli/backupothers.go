@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/backup"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // suggestOtherBackups helps a directory that has no backup in a target of the personal agent. The name of its

@@ -15,7 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // newBucketWait is how long bucket link waits for a bucket that it has created.

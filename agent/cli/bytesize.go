@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // byteSize is a flag in bytes: 1048576, 64MiB, 2GB, 1.5Gi.

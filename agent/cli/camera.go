@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // cameraFlags are the flags of ingestion set for a camera and for recording.

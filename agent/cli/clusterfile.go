@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // readSettingsFile returns the cluster settings in a file, overridden by flags.

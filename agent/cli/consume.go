@@ -21,7 +21,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/destination"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video/rawjpeg"
 )

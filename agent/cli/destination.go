@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/destination"
 )
 
 // findDestination follows the links of a FILE that the command writes. If it leads to stdout, the

@@ -15,8 +15,8 @@ import (
 	"github.com/framedb/framedb/internal/frames/filerun"
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/metadata"
-	"github.com/framedb/framedb/internal/textfile"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // putOptions are the flags of frame put.

@@ -15,7 +15,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/framewrite"
 	"github.com/framedb/framedb/internal/frames/metadata"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 )
 
 // frameStore gives access to a source's frames on one node tag.

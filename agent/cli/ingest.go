@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/filerun"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/internal/video"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 func (a *app) jobCommand() *cobra.Command {

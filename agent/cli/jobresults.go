@@ -19,7 +19,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 const jobResultsHelp = `Each line is a JSON object with "key", the key of the input. JSON and text of up to

@@ -16,8 +16,8 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobexec"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 const jobRunHelp = `Run a command for each object of a folder that has no result yet.

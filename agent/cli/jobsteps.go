@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // earlierJob returns the job that --after names, with the steps before it. folder is that of the command line.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/glob"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/s3url"
+	"github.com/framedb/framedb/internal/text/glob"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // namesDirectory reports whether the argument of a job's command is a path or a URL in S3. No bucket has such a name.

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/fleet/manifest"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 func (a *app) exportCommand() *cobra.Command {

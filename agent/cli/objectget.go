@@ -14,7 +14,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/destination"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 

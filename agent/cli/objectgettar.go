@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/destination"
 	"github.com/framedb/framedb/internal/storage/objectdir"
 	"github.com/framedb/framedb/internal/storage/objecttar"
 )

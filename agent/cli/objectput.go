@@ -17,8 +17,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/objectdir"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // objectPut holds the flags of object put.

@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/objects/reststore"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 )
 
 // objectStore gives access to the objects of one instance.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // position is the value of a flag that names a position in a video.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
-	"github.com/framedb/framedb/internal/units"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/text/units"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // storageFlags are the flags that storage create and update share.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/internal/video"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // Name is the DNS name that every agent's certificate must contain. Peers verify this name

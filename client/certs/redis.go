@@ -7,7 +7,7 @@ import (
 	"encoding/pem"
 	"time"
 
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // The configuration keys of the files that OpenRedis loads.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // maxAnswer bounds the reply to one batch, at 20 bytes per count.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/redisdial"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 )
 
 // idleAfter is how long an unused connection stays open. A shorter time causes more dials;

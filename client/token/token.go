@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // File is a file that contains only a token. It is safe for concurrent use.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 )
 
 // stallTimeout is the timeout for reading one value.

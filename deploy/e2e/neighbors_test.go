@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 )
 
 func TestClusterNamesAreRefusedAtOnce(t *testing.T) {

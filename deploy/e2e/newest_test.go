@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 const ledgerCluster = "ledger"

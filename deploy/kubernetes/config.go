@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
 	"github.com/framedb/framedb/deploy/sockets"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // Defaults of Config and Layout.

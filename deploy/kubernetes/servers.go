@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
 	"github.com/framedb/framedb/deploy/redisacl"
-	"github.com/framedb/framedb/internal/newest"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // queryTimeout limits one query to one server. A healthy server needs far less.

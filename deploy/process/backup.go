@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/appendonly"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // startRepaired starts a server, and first cuts a torn end off its backup. Until then, the tear

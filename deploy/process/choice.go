@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // chooseMaster chooses the master of a cluster on one node, and prepares the servers for that choice.

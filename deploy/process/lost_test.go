@@ -16,7 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/replication/appendonly"
 	"github.com/framedb/framedb/internal/testkit/tiertest"
 )
 

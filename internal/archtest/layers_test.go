@@ -16,10 +16,9 @@ var (
 	subjects = []string{"internal/storage", "internal/video", "internal/jobs", "internal/frames", "internal/fleet"}
 	// basics belong to no subject.
 	basics = []string{
-		"internal/atomicfile", "internal/buffers", "internal/catchup", "internal/clocks", "internal/crashlog", "internal/deadpeer",
-		"internal/destination", "internal/feature", "internal/findings", "internal/netfs", "internal/peerauth", "internal/reach", "internal/samedb", "internal/serverid",
-		"internal/glob", "internal/personal", "internal/predictions", "internal/retry", "internal/shell", "internal/textfile", "internal/units",
-		"internal/appendonly", "internal/newest", "internal/replicawait", "internal/yamlfile",
+		"internal/disk", "internal/peers", "internal/replication", "internal/text",
+		"internal/buffers", "internal/crashlog", "internal/feature", "internal/findings", "internal/personal",
+		"internal/predictions", "internal/retry", "internal/samedb",
 	}
 	testFolders = []string{"internal/archtest", "internal/bench", "internal/soak", "internal/systemtest", "internal/testkit"}
 )
@@ -27,20 +26,20 @@ var (
 const agentParts = "internal/agentparts"
 
 // anywhere lists what every package may import, because it imports none of ours.
-var anywhere = []string{"internal/glob", "internal/retry", "internal/shell", "internal/units"}
+var anywhere = []string{"internal/text/glob", "internal/retry", "internal/text/shell", "internal/text/units"}
 
 // carried lists the internal packages that are compiled into users' programs, where their older
 // versions stay in use.
 var carried = []string{
-	"internal/glob",
+	"internal/text/glob",
 	"internal/storage/bodies", "internal/storage/leanread", "internal/storage/listing", "internal/storage/localfile",
 	"internal/storage/pool", "internal/storage/prefetch", "internal/storage/sqlconn", "internal/storage/sqlstore",
 	"internal/storage/caller", "internal/storage/lag", "internal/storage/unreadable", "internal/storage/objectstream", "internal/storage/tikv",
 	"internal/frames/framekeys", "internal/frames/framewrite", "internal/frames/groupstore", "internal/frames/metadata",
 	"internal/frames/redismaster", "internal/frames/resp",
 	"internal/jobs/jobwire", "internal/jobs/rate",
-	"internal/buffers", "internal/clocks", "internal/deadpeer", "internal/personal", "internal/reach", "internal/serverid", "internal/retry", "internal/textfile",
-	"internal/replicawait", "internal/units",
+	"internal/buffers", "internal/peers/clocks", "internal/peers/deadpeer", "internal/personal", "internal/peers/reach", "internal/peers/serverid", "internal/retry", "internal/text/textfile",
+	"internal/replication/replicawait", "internal/text/units",
 }
 
 // layer lists the FrameDB packages that a directory tree may import, besides itself.
@@ -56,12 +55,12 @@ func basicsAnd(folders ...string) []string { return slices.Concat(basics, folder
 var layers = []layer{
 	{"client/wire", nil, "everyone imports it"},
 	{"client", carried, "a program that uses FrameDB must not carry the agent"},
-	{"deploy", []string{"client", "internal/appendonly", "internal/atomicfile", "internal/newest", "internal/serverid", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
+	{"deploy", []string{"client", "internal/replication/appendonly", "internal/disk/atomicfile", "internal/replication/newest", "internal/peers/serverid", "internal/storage/sqlstore", "internal/storage/startfault", "internal/storage/tikv"},
 		"drivers know nothing of who decides"},
-	{"internal/newest", []string{"client/wire", "deploy", "internal/appendonly"}, "it chooses a master from what the drivers tell it"},
+	{"internal/replication/newest", []string{"client/wire", "deploy", "internal/replication/appendonly"}, "it chooses a master from what the drivers tell it"},
 	{"raftstore/state", []string{"client/wire"}, "Apply is a pure function of the log"},
 	{"raftstore", []string{"client/wire"}, "it replicates commands, whatever they mean"},
-	{"cluster", []string{"client/wire", "internal/textfile"}, "gossip knows who is alive and nothing else"},
+	{"cluster", []string{"client/wire", "internal/text/textfile"}, "gossip knows who is alive and nothing else"},
 
 	{"internal/storage", basicsAnd("client", "raftstore/state"), "it keeps objects, whatever they mean"},
 	{"internal/video", basicsAnd("client"), "it decodes and records video, wherever the frames go"},
@@ -87,7 +86,7 @@ var layers = []layer{
 	{"internal/testkit/runtest",
 		[]string{"actors/groups", "actors/ingest", "client", "httpapi", "internal/frames", "internal/testkit", "raftstore/state"},
 		"it serves runs in the tests of the client, which must not carry the drivers"},
-	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/serverid", "internal/storage", "raftstore"},
+	{"internal/testkit", []string{"client", "httpapi", agentParts, "internal/jobs/jobwire", "internal/peers/serverid", "internal/storage", "raftstore"},
 		"only tests import it"},
 	{"internal/bench",
 		[]string{"client", "internal/storage/pool", "internal/storage/sqlstore", "internal/testkit/s3test",

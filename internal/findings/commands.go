@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // The commands of this file replace settings, or give a new member the defaults. So they spell out all

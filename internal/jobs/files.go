@@ -8,10 +8,10 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // A job on a file or a pattern is the job on its directory, limited to some files. A worker has their pattern in its

@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/internal/jobs/session"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 

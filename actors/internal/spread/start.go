@@ -5,8 +5,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
-	"github.com/framedb/framedb/internal/newest"
+	"github.com/framedb/framedb/internal/replication/appendonly"
+	"github.com/framedb/framedb/internal/replication/newest"
 )
 
 // The functions in this file are pure.

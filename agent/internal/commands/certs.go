@@ -25,7 +25,7 @@ import (
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/certs"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/destination"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy/process"
 	"github.com/framedb/framedb/internal/storage/objectcache"
-	"github.com/framedb/framedb/internal/textfile"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 const envPrefix = "FRAMEDB_"

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/deploy/kubernetes"
 	"github.com/framedb/framedb/deploy/redisacl"
 	"github.com/framedb/framedb/deploy/redisconf"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // ReadPasswords returns the passwords in the three password files. It returns none

@@ -10,7 +10,7 @@ import (
 	"github.com/knadh/koanf/v2"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // isSizeWithUnit reports whether a key counts bytes, and its text ends like 1GiB. Each key of the

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // Dir is the data directory, which the agent locks while it runs. It contains:

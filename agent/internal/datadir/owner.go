@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // serviceUser is the account that the package creates for the agent.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/framedb/framedb/internal/netfs"
+	"github.com/framedb/framedb/internal/disk/netfs"
 	"github.com/framedb/framedb/internal/personal"
 )
 

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/framedb/framedb/internal/netfs"
+	"github.com/framedb/framedb/internal/disk/netfs"
 	"github.com/framedb/framedb/internal/personal"
 )
 

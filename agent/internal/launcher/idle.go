@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/retry"
 )

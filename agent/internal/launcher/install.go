@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/personal"
 )

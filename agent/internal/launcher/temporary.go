@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/netfs"
+	"github.com/framedb/framedb/internal/disk/netfs"
 	"github.com/framedb/framedb/internal/personal"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/atomicfile"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/storage/sqlitedb"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/shell"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 const (

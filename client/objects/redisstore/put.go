@@ -17,7 +17,7 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // Put sends a single-block object with its commit. A larger object is first uploaded block

@@ -7,7 +7,7 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/internal/frames/redismaster"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // waitingOf returns the default of Config.Waiting.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // Put uses chunked encoding with the checksum in a trailer. The announced size and

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
 	"github.com/framedb/framedb/internal/samedb"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

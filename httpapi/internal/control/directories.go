@@ -7,10 +7,10 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/personal"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
 	"github.com/framedb/framedb/internal/storage/s3url"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // FindDirectory returns the bucket of a directory of this node. If fileID is not empty, the agent must

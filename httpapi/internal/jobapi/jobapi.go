@@ -17,10 +17,10 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/jobs"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/text/glob"
 	"github.com/framedb/framedb/internal/video/recording"
 )
 

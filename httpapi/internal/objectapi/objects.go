@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/objectguard"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/localfile"
 )
 

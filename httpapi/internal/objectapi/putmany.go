@@ -17,8 +17,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
-	"github.com/framedb/framedb/internal/reach"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/peers/reach"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectstream"
 )

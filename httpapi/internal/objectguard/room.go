@@ -8,7 +8,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/storage/buckets"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // sharePercent is how full a narrow token may make an instance that other sources use. At 90 %,

@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 	"github.com/framedb/framedb/internal/video/recording"
 	"github.com/framedb/framedb/raftstore/state"
 )

@@ -21,7 +21,7 @@ import (
 	"github.com/framedb/framedb/httpapi/internal/web"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
-	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/personal"
 )
 

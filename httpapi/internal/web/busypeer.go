@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/framedb/framedb/internal/deadpeer"
+	"github.com/framedb/framedb/internal/peers/deadpeer"
 	"github.com/framedb/framedb/internal/retry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/gin-gonic/gin"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // Limits of blocking requests.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/retry"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // bucket is one bucket or a whole set. It has no identity, so that a file can create it again.

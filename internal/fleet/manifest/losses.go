@@ -9,8 +9,8 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/metadata"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 	"github.com/framedb/framedb/internal/video/recording"
-	"github.com/framedb/framedb/internal/yamlfile"
 )
 
 // risk is a setting whose new value deletes data if there is any. measure says what it

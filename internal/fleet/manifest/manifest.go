@@ -19,8 +19,8 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
-	"github.com/framedb/framedb/internal/yamlfile"
+	"github.com/framedb/framedb/internal/text/textfile"
+	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
 // Manifest is the content of a file. Its fields are named as in the API.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
-	"github.com/framedb/framedb/internal/destination"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/disk/destination"
 )
 
 // syncEvery bounds the progress that a power cut can take. A killed process loses no written line.

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/internal/frames/groupstore"
 	"github.com/framedb/framedb/internal/frames/redismaster"
 	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 )
 
 // AnnouncingKey is an empty key that a write with Options.Once sets before the frames that it

@@ -16,7 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/frames/resp"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 )
 
 const (

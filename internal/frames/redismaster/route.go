@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/reach"
+	"github.com/framedb/framedb/internal/peers/reach"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 	"github.com/framedb/framedb/internal/testkit/redistest"

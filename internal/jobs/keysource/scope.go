@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/jobs/jobwire"
 	"github.com/framedb/framedb/internal/storage/dirbucket"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // Scope says which keys a caller may use. The zero value allows all.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // The files of a target that is a directory. Nothing outside OwnFolder is read, written or deleted.

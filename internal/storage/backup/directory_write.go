@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // claim names the agent that has taken a folder. The description has the latest one, and each agent

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 const (

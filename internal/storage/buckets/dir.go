@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/atomicfile"
 	"github.com/framedb/framedb/internal/buffers"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 )

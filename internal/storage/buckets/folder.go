@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/netfs"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/netfs"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
 

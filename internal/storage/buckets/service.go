@@ -16,14 +16,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/buffers"
 	"github.com/framedb/framedb/internal/feature"
-	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/lag"
 	"github.com/framedb/framedb/internal/storage/links"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/storage/unreadable"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 	"github.com/framedb/framedb/raftstore/state"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // namesTogether is how many names a walk reads between two signs of life.

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/shell"
 	"github.com/framedb/framedb/internal/storage/bodies"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 // maxWitnesses is how many names a scan remembers.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/glob"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // A job on a file or a pattern scans only its own files. If its link is new, nothing else is scanned until somebody

@@ -6,8 +6,8 @@ import (
 	"io"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/storage/s3url"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // tree is an origin that has been opened for one guarded call. It has no method that changes anything.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/netfs"
+	"github.com/framedb/framedb/internal/disk/netfs"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/unreadable"
 	"github.com/framedb/framedb/raftstore/state"

@@ -11,8 +11,8 @@ import (
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/findings"
-	"github.com/framedb/framedb/internal/glob"
 	"github.com/framedb/framedb/internal/storage/unreadable"
+	"github.com/framedb/framedb/internal/text/glob"
 )
 
 // place changes with the link, so that a new origin begins without faults.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/framedb/framedb/client/frames"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/peers/serverid"
 	"github.com/framedb/framedb/internal/retry"
-	"github.com/framedb/framedb/internal/serverid"
 	"github.com/framedb/framedb/internal/storage/sqlconn"
 )
 

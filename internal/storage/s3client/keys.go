@@ -8,7 +8,7 @@ import (
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 const (

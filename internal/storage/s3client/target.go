@@ -16,7 +16,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/textfile"
+	"github.com/framedb/framedb/internal/text/textfile"
 )
 
 // Target is a location in S3-compatible storage. It holds the paths of the key files

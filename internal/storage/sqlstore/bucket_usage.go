@@ -10,7 +10,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // usageSlots is how many rows of framedb_usage count each key space: first the visible objects,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/mysqltest"
 )

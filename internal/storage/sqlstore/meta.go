@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 )
 
 // version identifies the bytes of one Put. The zero value means that there is no object.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 )
 
 // Sizes of the steps of a sweep.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/framedb/framedb/internal/shell"
+	"github.com/framedb/framedb/internal/text/shell"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/peerauth"
+	"github.com/framedb/framedb/internal/peers/peerauth"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/buckettest"

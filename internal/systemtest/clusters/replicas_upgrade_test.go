@@ -6,7 +6,7 @@ import (
 
 	"github.com/framedb/framedb/client"
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/replicawait"
+	"github.com/framedb/framedb/internal/replication/replicawait"
 	"github.com/framedb/framedb/internal/testkit/agenttest"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 )

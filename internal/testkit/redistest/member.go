@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/serverid"
+	"github.com/framedb/framedb/internal/peers/serverid"
 	"github.com/framedb/framedb/internal/testkit/proctest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/wire"
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // ParsePeriod reads the limits of a period as people type them. An empty one means no limit.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/framedb/framedb/client/objects"
-	"github.com/framedb/framedb/internal/clocks"
+	"github.com/framedb/framedb/internal/peers/clocks"
 )
 
 // Trimmed says what Trim or Free has deleted.

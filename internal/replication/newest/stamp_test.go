@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/replication/appendonly"
 	"github.com/framedb/framedb/internal/testkit/polltest"
 	"github.com/framedb/framedb/internal/testkit/redistest"
 )

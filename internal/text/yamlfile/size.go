@@ -3,7 +3,7 @@ package yamlfile
 import (
 	"strings"
 
-	"github.com/framedb/framedb/internal/units"
+	"github.com/framedb/framedb/internal/text/units"
 )
 
 // StorageBytes reads a valid storage_size, such as 10Gi or 2G. One that overflows counts as unlimited.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/replication/appendonly"
 )
 
 const created = 7

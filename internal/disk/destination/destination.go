@@ -18,7 +18,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/framedb/framedb/internal/atomicfile"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // maxLinks is the most links that Linux follows in one path.

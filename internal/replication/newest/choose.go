@@ -5,7 +5,7 @@ import (
 
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/deploy"
-	"github.com/framedb/framedb/internal/appendonly"
+	"github.com/framedb/framedb/internal/replication/appendonly"
 )
 
 // epochLead is how far a claim outbids the known epochs. A missing Sentinel or a failover in progress
