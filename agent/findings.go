@@ -6,13 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/framedb/framedb/actors/instance"
 	"github.com/framedb/framedb/agent/internal/config"
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/cluster"
 	"github.com/framedb/framedb/deploy/process"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/fleet/placement"
 	"github.com/framedb/framedb/internal/text/shell"
@@ -80,11 +79,8 @@ func (a *agent) deadLetterFindings() []wire.Finding {
 
 // diskSpace returns the available and total bytes of the data directory's file system.
 func (a *agent) diskSpace() (free, size uint64, known bool) {
-	var fs unix.Statfs_t
-	if unix.Statfs(a.cfg.DataDir, &fs) != nil {
-		return 0, 0, false
-	}
-	return fs.Bavail * uint64(fs.Bsize), fs.Blocks * uint64(fs.Bsize), fs.Blocks > 0
+	disk, _ := freespace.Of(a.cfg.DataDir)
+	return uint64(disk.Free), uint64(disk.Size), disk.Size > 0
 }
 
 // diskFull reports whether the disk is full. It checks the free space as well as failed

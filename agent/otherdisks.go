@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/text/shell"
@@ -34,11 +35,9 @@ type otherDisks struct {
 	checkBodies func() error
 
 	mu      sync.Mutex
-	spaces  map[string]diskSpace // guarded by mu; by path; replaced, never changed
-	refusal error                // guarded by mu; of checkBodies
+	spaces  map[string]freespace.Space // guarded by mu; by path; replaced, never changed
+	refusal error                      // guarded by mu; of checkBodies
 }
-
-type diskSpace struct{ free, size uint64 }
 
 func (a *agent) watchOtherDisks(context.Context) error {
 	a.disks = &otherDisks{node: a.node, dataDir: a.cfg.DataDir, checkBodies: a.buckets.CheckWritable}
@@ -70,12 +69,14 @@ func (d *otherDisks) measure() {
 	var own unix.Stat_t
 	_ = unix.Stat(d.dataDir, &own) // without it, all disks count as others
 
-	spaces := map[string]diskSpace{}
+	spaces := map[string]freespace.Space{}
 	for _, path := range d.paths() {
 		var dir unix.Stat_t
-		var fs unix.Statfs_t
-		if unix.Stat(path, &dir) == nil && dir.Dev != own.Dev && unix.Statfs(path, &fs) == nil && fs.Blocks > 0 {
-			spaces[path] = diskSpace{free: fs.Bavail * uint64(fs.Bsize), size: fs.Blocks * uint64(fs.Bsize)}
+		if unix.Stat(path, &dir) != nil || dir.Dev == own.Dev {
+			continue
+		}
+		if space, _ := freespace.Of(path); space.Size > 0 {
+			spaces[path] = space
 		}
 	}
 	refusal := d.checkBodies()
@@ -85,7 +86,7 @@ func (d *otherDisks) measure() {
 	d.spaces, d.refusal = spaces, refusal
 }
 
-func (d *otherDisks) latest() (map[string]diskSpace, error) {
+func (d *otherDisks) latest() (map[string]freespace.Space, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -103,8 +104,8 @@ func (d *otherDisks) findings() (list []wire.Finding) {
 		add(wire.AsError(refusal).Message, "Check that its disk is mounted, and the setting bodies_dir.", "")
 	}
 	for _, path := range slices.Sorted(maps.Keys(spaces)) {
-		if space := spaces[path]; space.free < min(diskLowBelow, space.size/100*otherDiskLowPercent) {
-			add(fmt.Sprintf("node %s has only %d MiB left in %s", d.node, space.free>>20, path),
+		if space := spaces[path]; space.Free < min(diskLowBelow, space.Size/100*otherDiskLowPercent) {
+			add(fmt.Sprintf("node %s has only %d MiB left in %s", d.node, space.Free>>20, path),
 				"Free some space on that file system, or enlarge it.", shell.Join("df", "-h", path))
 		}
 	}
@@ -119,7 +120,7 @@ func (d *otherDisks) collect(out gauges) {
 	spaces, _ := d.latest()
 	for path, space := range spaces {
 		label := strings.ToValidUTF8(path, "?")
-		out <- prometheus.MustNewConstMetric(free, prometheus.GaugeValue, float64(space.free), label)
-		out <- prometheus.MustNewConstMetric(size, prometheus.GaugeValue, float64(space.size), label)
+		out <- prometheus.MustNewConstMetric(free, prometheus.GaugeValue, float64(space.Free), label)
+		out <- prometheus.MustNewConstMetric(size, prometheus.GaugeValue, float64(space.Size), label)
 	}
 }

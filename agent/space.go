@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/agent/internal/datadir"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/findings"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/storage/buckets"
@@ -87,16 +87,13 @@ func (s *spaceMonitor) dirOf(p *wire.PersistentInstance) string {
 }
 
 func (s *spaceMonitor) disk(dir string) (sqlstore.Disk, error) {
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
+	disk, err := freespace.Of(dir)
+	if err != nil {
 		return sqlstore.Disk{}, fmt.Errorf("measure the free space in %s: %w", dir, err)
-	}
-	if fs.Blocks == 0 { // a file system without a size
-		return sqlstore.Disk{Free: math.MaxInt64 / 2}, nil
 	}
 
 	minFree, whyFull := s.limitOn(dir)()
-	return sqlstore.Disk{Free: int64(fs.Bavail)*int64(fs.Bsize) + s.buckets.Cache().Reclaimable(dir), MinFree: minFree, WhyFull: whyFull}, nil
+	return sqlstore.Disk{Free: disk.Free + s.buckets.Cache().Reclaimable(dir), MinFree: minFree, WhyFull: whyFull}, nil
 }
 
 func (s *spaceMonitor) measureAll(ctx context.Context) {
@@ -188,12 +185,9 @@ func (s *spaceMonitor) fullDiskRemedy(p *wire.PersistentInstance, dir string) st
 
 // sizeAboveDisk reports an instance whose recordings will fill the disk before they reach its size.
 func (s *spaceMonitor) sizeAboveDisk(p *wire.PersistentInstance) []wire.Finding {
-	var fs unix.Statfs_t
-	if unix.Statfs(s.dir, &fs) != nil || fs.Blocks == 0 {
-		return nil
-	}
-	disk := float64(fs.Blocks) * float64(fs.Bsize)
-	if bytesOf(p.StorageSize) <= disk {
+	space, _ := freespace.Of(s.dir)
+	disk := float64(space.Size)
+	if disk == 0 || bytesOf(p.StorageSize) <= disk {
 		return nil
 	}
 

@@ -65,13 +65,3 @@ func checkNew(dir string) error {
 	}
 	return fmt.Errorf("open %s: %w", dir, err)
 }
-
-// syncDir makes the entries of dir durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/raftstore/wal"
 )
 
@@ -222,7 +223,7 @@ func makeLog(dir string, node wire.NodeName) error {
 	if err := os.Rename(tmp, filepath.Join(dir, logDir)); err != nil {
 		return err
 	}
-	return syncDir(dir)
+	return atomicfile.SyncDir(dir)
 }
 
 // claim loads the metadata and rejects a log that belongs to another node.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // retainSnapshots is how many snapshots stay: the newest, and one more in case
@@ -44,7 +46,7 @@ func openSnapshots(logs *logStore, log hclog.Logger) (*snapshots, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshots in %s: %w", dir, explainWriteError(dir, err))
 	}
-	if err := syncDir(dir); err != nil {
+	if err := atomicfile.SyncDir(dir); err != nil {
 		return nil, fmt.Errorf("snapshots in %s: %w", dir, explainWriteError(dir, err))
 	}
 	s := &snapshots{FileSnapshotStore: store, dir: filepath.Join(dir, snapshotDir), growth: logs.growth}
@@ -112,7 +114,7 @@ func removeSnapshots(dirs []string) error {
 		if errors.Is(err, fs.ErrNotExist) { // Raft has removed it as the oldest
 			err = nil
 		}
-		if err := errors.Join(err, syncDir(filepath.Dir(dir)), os.RemoveAll(dir+tmpSuffix)); err != nil {
+		if err := errors.Join(err, atomicfile.SyncDir(filepath.Dir(dir)), os.RemoveAll(dir+tmpSuffix)); err != nil {
 			return fmt.Errorf("remove a snapshot that the leader has replaced: %w", err)
 		}
 	}

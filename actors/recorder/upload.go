@@ -18,6 +18,7 @@ import (
 
 	"github.com/framedb/framedb/actors/internal/job"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/peers/clocks"
 	"github.com/framedb/framedb/internal/retry"
 	"github.com/framedb/framedb/internal/video/recording"
@@ -319,11 +320,8 @@ func (r *Recorder) measure() (bytes int64) {
 
 // freeBytes returns the free bytes of the disk, or a large number if they are unknown.
 func (r *Recorder) freeBytes() int64 {
-	var fs unix.Statfs_t
-	if unix.Statfs(r.cfg.Dir, &fs) != nil || fs.Blocks == 0 {
-		return math.MaxInt64 / 2
-	}
-	return int64(fs.Bavail) * int64(fs.Bsize)
+	disk, _ := freespace.Of(r.cfg.Dir)
+	return disk.Free
 }
 
 // evictOldest deletes the oldest waiting segments to free excess bytes. It spares the newest one of

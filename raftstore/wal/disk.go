@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // disk stores numbered segments. Tests use an implementation that loses unsynced data.
@@ -88,7 +90,7 @@ func (d directory) create(seq uint64, head []byte, size int64) (file, error) {
 		err = os.Rename(tmp, d.name(seq))
 	}
 	if err == nil {
-		err = d.sync()
+		err = atomicfile.SyncDir(d.path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), ignoreAbsent(os.Remove(tmp)))
@@ -111,7 +113,9 @@ func (d directory) open(seq uint64) (file, error) {
 	return osFile{f, d.name(seq)}, nil
 }
 
-func (d directory) remove(seq uint64) error { return errors.Join(os.Remove(d.name(seq)), d.sync()) }
+func (d directory) remove(seq uint64) error {
+	return errors.Join(os.Remove(d.name(seq)), atomicfile.SyncDir(d.path))
+}
 
 func (d directory) clear() error {
 	if err := os.RemoveAll(d.path); err != nil {
@@ -120,15 +124,7 @@ func (d directory) clear() error {
 	if err := os.Mkdir(d.path, 0o700); err != nil {
 		return err
 	}
-	return directory{filepath.Dir(d.path)}.sync()
-}
-
-func (d directory) sync() error {
-	f, err := os.Open(d.path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return atomicfile.SyncDir(filepath.Dir(d.path))
 }
 
 type osFile struct {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // errClosed is returned by a log that was closed.
@@ -143,7 +144,7 @@ func (l *Log) grow() (s *segment, offset int64, next uint64, err error) {
 	if s.file, err = l.cfg.Open(s.path); err != nil {
 		return nil, 0, 0, err
 	}
-	if err := syncDir(l.dir); err != nil {
+	if err := atomicfile.SyncDir(l.dir); err != nil {
 		s.file.Close()
 		os.Remove(s.path)
 		return nil, 0, 0, err

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 // File is the subset of file operations that a Log uses.
@@ -34,16 +35,6 @@ func openFile(path string) (File, error) {
 
 func (f osFile) Datasync() error { return datasync(f.File) }
 
-// syncDir makes the names of a directory's files durable.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	return d.Sync()
-}
-
 // diskError converts out-of-space errors to ErrDiskFull.
 func diskError(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG) {
@@ -52,4 +43,9 @@ func diskError(err error) error {
 		return e
 	}
 	return err
+}
+
+func freeBytes(dir string) (int64, error) {
+	disk, err := freespace.Of(dir)
+	return disk.Free, err
 }

@@ -13,12 +13,3 @@ func datasync(f *os.File) error {
 		}
 	}
 }
-
-// freeBytes returns the space available to unprivileged users in dir's file system.
-func freeBytes(dir string) (int64, error) {
-	var s unix.Statfs_t
-	if err := unix.Statfs(dir, &s); err != nil {
-		return 0, err
-	}
-	return int64(s.Bavail) * s.Bsize, nil
-}

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 )
 
 // Defaults of Config.
@@ -121,7 +123,7 @@ func Open(dir string, cfg Config) (*Log, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("spool: %w", diskError(err))
 	}
-	if err := syncDir(filepath.Dir(dir)); err != nil {
+	if err := atomicfile.SyncDir(filepath.Dir(dir)); err != nil {
 		return nil, fmt.Errorf("spool: %w", err)
 	}
 	l := &Log{cfg: cfg, dir: dir, lastSync: cfg.Now()}

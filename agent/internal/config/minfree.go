@@ -6,10 +6,10 @@ import (
 	"strings"
 
 	"github.com/knadh/koanf/v2"
-	"golang.org/x/sys/unix"
 
 	"github.com/framedb/framedb/agent/internal/diskspace"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 const (
@@ -92,9 +92,9 @@ func shareOfDisk(dir string, percent int64) int64 {
 		return 0
 	}
 
-	var disk unix.Statfs_t
-	for unix.Statfs(dir, &disk) != nil && dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir)
+	disk, err := freespace.Of(dir)
+	if err != nil && dir != filepath.Dir(dir) {
+		return shareOfDisk(filepath.Dir(dir), percent)
 	}
-	return int64(disk.Blocks) * int64(disk.Bsize) / 100 * percent
+	return disk.Size / 100 * percent
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 // These are in percent of a disk.
@@ -48,12 +50,9 @@ type Config struct {
 	// Highest returns the highest minimum that applies to the disk of a directory, in bytes.
 	Highest func(dir string) int64
 	// Measure and Now let tests replace the disk and the clock. They may be nil.
-	Measure func(dir string) (Space, error)
+	Measure func(dir string) (freespace.Space, error)
 	Now     func() time.Time
 }
-
-// Space is the size and the free space of a file system, in bytes.
-type Space struct{ Size, Free int64 }
 
 // Meter watches the disks that it is asked about. It is safe for concurrent use.
 type Meter struct {
@@ -66,18 +65,12 @@ type Meter struct {
 // New returns a Meter; it starts nothing.
 func New(cfg Config) *Meter {
 	if cfg.Measure == nil {
-		cfg.Measure = measure
+		cfg.Measure = freespace.Of
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
 	return &Meter{cfg: cfg, disks: map[uint64]*Disk{}}
-}
-
-func measure(dir string) (Space, error) {
-	var fs unix.Statfs_t
-	err := unix.Statfs(dir, &fs)
-	return Space{Size: int64(fs.Blocks) * int64(fs.Bsize), Free: int64(fs.Bavail) * int64(fs.Bsize)}, err
 }
 
 // existing returns a directory, or the nearest one above it that exists, and its device.

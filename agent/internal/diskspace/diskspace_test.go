@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/testkit/noisetest"
 )
 
@@ -18,7 +19,7 @@ func TestLimitGivesFrameDBItsShareAndNeverLessThanTheLowest(t *testing.T) {
 	for others := int64(0); others <= 100; others++ {
 		for own := int64(0); own <= 100-others; own++ {
 			free := 100 - others - own
-			u := &usage{Space: Space{100 * percent, free * percent}, bytes: [kinds]int64{Objects: own * percent}}
+			u := &usage{Space: freespace.Space{100 * percent, free * percent}, bytes: [kinds]int64{Objects: own * percent}}
 			d := &Disk{usage: u}
 
 			minFree, _ := d.Limit(onKubernetes)
@@ -54,7 +55,7 @@ func newFixture(t *testing.T) *fixture {
 	fx.meter = New(Config{
 		Dirs:    map[string]Kind{fx.dir + "/bodies": Objects, fx.dir + "/bodies/spool": Waiting, fx.dir + "/missing": State},
 		Highest: func(string) int64 { return 12 << 20 },
-		Measure: func(string) (Space, error) { return Space{64 << 20, fx.free}, nil },
+		Measure: func(string) (freespace.Space, error) { return freespace.Space{Size: 64 << 20, Free: fx.free}, nil },
 		Now: func() time.Time {
 			fx.now = fx.now.Add(time.Second) // so each count takes one
 			return fx.now

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"syscall"
+
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 // Kind says what the files of a directory are.
@@ -21,13 +23,13 @@ const (
 
 // usage is one count of FrameDB's files on a disk. It does not change.
 type usage struct {
-	// Space is the disk before the count.
-	Space
+	// freespace.Space is the disk before the count.
+	freespace.Space
 	bytes [kinds]int64
 }
 
 // countUsage leaves out what it cannot read, which then counts among the other files.
-func countUsage(ctx context.Context, dirs map[string]Kind, device uint64, space Space) *usage {
+func countUsage(ctx context.Context, dirs map[string]Kind, device uint64, space freespace.Space) *usage {
 	u := &usage{Space: space}
 
 	for dir, kind := range dirs {
@@ -62,7 +64,7 @@ func (u *usage) own() int64 { return u.bytes[Objects] + u.bytes[Waiting] + u.byt
 func (u *usage) others() int64 { return max(u.Size-u.Free-u.own(), 0) }
 
 // describes reports whether a disk is still about as it was counted. u may be nil.
-func (u *usage) describes(now Space) bool {
+func (u *usage) describes(now freespace.Space) bool {
 	return u != nil && u.Size == now.Size && max(u.Free-now.Free, now.Free-u.Free) <= u.Size/outdatedParts
 }
 

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 const (
@@ -100,16 +102,15 @@ func Repair(dir string) (kept string, err error) {
 // checkRoom refuses a copy of a directory that cannot fit. Each attempt would fill the disk, which
 // Raft and the other members share.
 func checkRoom(dir string) error {
-	var size uint64
+	var size int64
 	entries, _ := os.ReadDir(dir) // the copy reports what cannot be read
 	for _, entry := range entries {
 		if info, err := entry.Info(); err == nil {
-			size += uint64(info.Size())
+			size += info.Size()
 		}
 	}
 
-	var disk unix.Statfs_t
-	if unix.Statfs(dir, &disk) == nil && disk.Blocks > 0 && disk.Bavail*uint64(disk.Bsize) < size {
+	if disk, _ := freespace.Of(dir); disk.Free < size {
 		return fmt.Errorf("%w for a copy of the files: free %d MiB on that disk", unix.ENOSPC, size>>20+1)
 	}
 	return nil

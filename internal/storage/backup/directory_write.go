@@ -9,10 +9,9 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 const (
@@ -105,13 +104,8 @@ func (d directory) put(ctx context.Context, key string, data []byte, ifAbsent bo
 }
 
 func checkRoom(root *os.Root, size int) error {
-	var disk unix.Statfs_t
-	if unix.Statfs(root.Name(), &disk) != nil || disk.Blocks == 0 {
-		return nil // the write will tell
-	}
-
-	block := uint64(disk.Bsize)
-	if disk.Bavail*block < uint64(size)+min(maxReserve, disk.Blocks*block/reserveShare) {
+	disk, _ := freespace.Of(root.Name()) // after an error, the write will tell
+	if disk.Free < int64(size)+min(maxReserve, disk.Size/reserveShare) {
 		return syscall.ENOSPC
 	}
 	return nil

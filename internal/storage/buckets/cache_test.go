@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/framedb/framedb/client/objects"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/testkit/buckettest"
@@ -119,6 +120,6 @@ func TestCacheInFrontOfBodies(t *testing.T) {
 	})
 }
 
-func emptyDisk() (objectcache.Disk, error) {
-	return objectcache.Disk{Size: 1 << 40, Free: 1 << 40}, nil
+func emptyDisk() (freespace.Space, error) {
+	return freespace.Space{Size: 1 << 40, Free: 1 << 40}, nil
 }

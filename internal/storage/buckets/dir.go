@@ -65,7 +65,7 @@ func (d *Dir) Create() error {
 	}
 
 	parent := filepath.Dir(d.path)
-	if err := errors.Join(syncDir(d.path), syncDir(parent), syncDir(filepath.Dir(parent))); err != nil {
+	if err := errors.Join(atomicfile.SyncDir(d.path), atomicfile.SyncDir(parent), atomicfile.SyncDir(filepath.Dir(parent))); err != nil {
 		return d.explain(err)
 	}
 	return d.explain(atomicfile.Write(filepath.Join(d.path, markerFile), []byte(d.marker), 0o600))
@@ -188,7 +188,7 @@ func (d *Dir) Remove(_ context.Context, names []bodies.Name) error {
 
 	// The caller forgets these names next, so no file may return after a power failure.
 	for folder := range changed {
-		if err := syncDir(folder); err != nil {
+		if err := atomicfile.SyncDir(folder); err != nil {
 			return d.explain(err)
 		}
 	}
@@ -212,12 +212,4 @@ func (d *Dir) diskFull() error {
 	_, why := d.limit()
 	return wire.Errorf(wire.CodeDiskFull, "the disk of bucket %s on node %s is full, apart from the agent's storage_min_free: %s",
 		d.id, d.node, cmp.Or(why, "delete objects or free disk space"))
-}
-
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

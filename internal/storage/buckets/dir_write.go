@@ -5,12 +5,11 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/framedb/framedb/internal/disk/atomicfile"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -30,17 +29,13 @@ func (d *Dir) Room() (int64, error) {
 
 // free returns the free space beyond the limit, which may be negative.
 func (d *Dir) free() (int64, error) {
-	var disk unix.Statfs_t
-	if err := unix.Statfs(d.path, &disk); err != nil {
+	disk, err := freespace.Of(d.path)
+	if err != nil {
 		return 0, d.explain(err)
 	}
 
-	if disk.Blocks == 0 { // a file system without a size
-		return math.MaxInt64 / 2, nil
-	}
-
 	minFree, _ := d.limit()
-	return int64(disk.Bavail)*int64(disk.Bsize) - minFree, nil
+	return disk.Free - minFree, nil
 }
 
 func (d *Dir) checkRoom(n int64) error {
@@ -76,7 +71,7 @@ func (d *Dir) Write(_ context.Context, name bodies.Name, r io.Reader, size int64
 		err = d.explain(closeErr)
 	}
 	if err == nil {
-		err = d.explain(syncDir(filepath.Dir(w.path)))
+		err = d.explain(atomicfile.SyncDir(filepath.Dir(w.path)))
 	}
 	if err != nil {
 		os.Remove(w.path) // if this fails too, the sweep removes the file
@@ -139,7 +134,7 @@ func (w *bodyWriter) create() (err error) {
 	w.file, err = os.OpenFile(w.path, flags, mode)
 	if errors.Is(err, fs.ErrNotExist) { // some tools leave out empty folders when they copy a disk
 		if err = os.Mkdir(filepath.Dir(w.path), 0o700); err == nil || errors.Is(err, fs.ErrExist) {
-			err = syncDir(w.dir.path)
+			err = atomicfile.SyncDir(w.dir.path)
 		}
 		if err == nil {
 			w.file, err = os.OpenFile(w.path, flags, mode)

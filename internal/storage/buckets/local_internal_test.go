@@ -15,6 +15,7 @@ import (
 
 	"github.com/framedb/framedb/client/objects"
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/objectcache"
 	"github.com/framedb/framedb/internal/testkit/polltest"
@@ -64,8 +65,8 @@ func (o *wholeObject) Next(context.Context) (data []byte, err error) {
 }
 
 func startSlowInstance(t *testing.T, cacheLimit int64) (*Service, *slowInstance, LocalRequest) {
-	cache, err := objectcache.Load(objectcache.Config{Dir: t.TempDir(), Limit: cacheLimit, Measure: func() (objectcache.Disk, error) {
-		return objectcache.Disk{Size: 1 << 40, Free: 1 << 40}, nil
+	cache, err := objectcache.Load(objectcache.Config{Dir: t.TempDir(), Limit: cacheLimit, Measure: func() (freespace.Space, error) {
+		return freespace.Space{Size: 1 << 40, Free: 1 << 40}, nil
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/framedb/framedb/client/wire"
+	"github.com/framedb/framedb/internal/disk/atomicfile"
 	"github.com/framedb/framedb/internal/storage/bodies"
 	"github.com/framedb/framedb/internal/storage/sqlstore"
 )
@@ -241,7 +242,7 @@ func (r *rebuild) retire(name bodies.Name) string {
 	}
 
 	if err = os.Rename(path, unused); err == nil {
-		err = syncDir(filepath.Dir(path))
+		err = atomicfile.SyncDir(filepath.Dir(path))
 	}
 	if err != nil {
 		return fmt.Sprintf("a newer file has its key, and its record cannot be renamed: %v", err)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -34,7 +35,7 @@ type Config struct {
 	// MinFree is the free space below which other users of the disk refuse to write.
 	MinFree int64
 	// Measure replaces the measurement of Dir's disk in tests.
-	Measure func() (Disk, error)
+	Measure func() (freespace.Space, error)
 }
 
 // Key names an entry.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/framedb/framedb/internal/disk/freespace"
 	"github.com/framedb/framedb/internal/storage/bodies"
 )
 
@@ -28,8 +29,8 @@ func loadCache(t *testing.T, dir string, limit int64) testCache {
 	t.Helper()
 	others := &atomic.Int64{}
 
-	cache, err := Load(Config{Dir: dir, Limit: limit, Measure: func() (Disk, error) {
-		return Disk{Size: diskSize, Free: diskSize - others.Load() - bytesIn(dir)}, nil
+	cache, err := Load(Config{Dir: dir, Limit: limit, Measure: func() (freespace.Space, error) {
+		return freespace.Space{Size: diskSize, Free: diskSize - others.Load() - bytesIn(dir)}, nil
 	}})
 	if err != nil {
 		t.Fatal(err)

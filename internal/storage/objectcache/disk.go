@@ -1,34 +1,25 @@
 package objectcache
 
 import (
+	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/framedb/framedb/internal/disk/freespace"
 )
 
 // maxHeadroom is what others may write between two calls of Yield before they are refused. It is
 // at most a tenth of the disk.
 const maxHeadroom = 2 << 30
 
-// Disk is the size and the free space of a file system, in bytes.
-type Disk struct{ Size, Free int64 }
-
-func (c *Cache) measure() (Disk, error) {
+func (c *Cache) measure() (freespace.Space, error) {
 	if c.cfg.Measure != nil {
 		return c.cfg.Measure()
 	}
-
-	var fs unix.Statfs_t
-	if err := unix.Statfs(c.cfg.Dir, &fs); err != nil {
-		return Disk{}, err
-	}
-	if fs.Blocks == 0 { // a file system without a size
-		return Disk{Size: math.MaxInt64 / 4, Free: math.MaxInt64 / 4}, nil
-	}
-	return Disk{Size: int64(fs.Blocks) * int64(fs.Bsize), Free: int64(fs.Bavail) * int64(fs.Bsize)}, nil
+	return freespace.Of(c.cfg.Dir)
 }
 
 // fitToDisk derives the limits that depend on the disk.
@@ -38,10 +29,11 @@ func (c *Cache) fitToDisk() error {
 		return err
 	}
 
+	size := cmp.Or(disk.Size, freespace.Unlimited)
 	if c.cfg.Limit == Automatic {
-		c.cfg.Limit = min(disk.Size/10, maxAutomatic)
+		c.cfg.Limit = min(size/10, maxAutomatic)
 	}
-	c.keepFree = c.cfg.MinFree + min(disk.Size/10, maxHeadroom)
+	c.keepFree = c.cfg.MinFree + min(size/10, maxHeadroom)
 
 	c.device, err = deviceOf(c.cfg.Dir)
 	return err
