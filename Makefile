@@ -225,9 +225,9 @@ lint: lint-tools ## Check formatting, go.mod, vet, staticcheck, the client on Wi
 	@python3 client/python/check.py lint
 
 .PHONY: docs
-docs: ## Generate docs/reference/commands.md, docs/reference/routes.md and docs/reference/python-api.md
+docs: ## Generate the references of commands, routes, metrics and the Python API in docs/reference
 	python3 client/python/reference.py
-	go test ./agent ./httpapi -run 'Test(Command|Route)Reference' -update
+	go test ./agent ./httpapi ./internal/archtest -run 'Test(Command|Route|Metric)Reference' -update
 
 .PHONY: screenshots
 screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web page in docs/images

@@ -18,7 +18,7 @@ PAGE = HERE.parents[1] / "docs" / "reference" / "python-api.md"
 HEAD = """# Python API reference
 
 This page is generated from the docstrings of the package `framedb`; `make docs` updates it.
-[Jobs](../jobs/quickstart.md) and [Python](../cameras/python.md) have examples."""
+[Objects](../store/python.md), [jobs](../jobs/quickstart.md) and [frames](../cameras/python.md) have examples."""
 
 
 class Elided:

@@ -141,7 +141,7 @@ func TestComposeUpgradesTheRelease(t *testing.T) {
 	now.run("sed -i s/^admin/boss/ .secrets/tokens")
 	now.await(now.framedb+" status", "former tokens are still valid")
 
-	now.follow("operations/upgrading.md", "If your tokens are a single file")
+	now.follow("operations/older-formats.md", "If your tokens are a single file")
 	now.wantRevocation()
 	now.wantWorking()
 }

@@ -11,10 +11,11 @@ COMMAND runs last, while the agent and the page's jobs are still there.
 - The width of spaces does not count, and neither do the values of VARIABLE. A line "..." stands for any lines.
 - Lines that begin with "waiting for" do not count, because they depend on which program was faster.
 
-Comments of the form `<!-- test: WORD ARGUMENT -->` steer the run. The first three apply to the next console fence.
+Comments of the form `<!-- test: WORD ARGUMENT -->` steer the run. The first four apply to the next console fence.
 
     poll            Repeat each command until its output matches.
     vary REGEX      Where REGEX matches the shown output, accept any word. If the match has a space, accept any text.
+    json            Compare the output as JSON. It may have further fields, and other ports.
     exit CODE       Expect this exit code from the last command.
     run COMMAND     Check something with a command that the reader does not see.
     until COMMAND   Repeat such a command until it succeeds.
@@ -27,6 +28,7 @@ With FRAMEDB_TEST_TRANSCRIPT=1, each command is printed with its real output, an
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
 import select
@@ -40,6 +42,7 @@ import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from agents import ROOT, Agent, program, reserve_port
 
@@ -78,8 +81,16 @@ class Step:
     code: int = 0
     poll: bool = False
     vary: list[str] = field(default_factory=list)
+    is_json: bool = False
 
     def accepts(self, code: int, output: str) -> bool:
+        if self.is_json:
+            shown = json.loads(self.shown)
+            try:
+                return code == self.code and matches_json(shown, json.loads(output))
+            except json.JSONDecodeError:
+                return False
+
         pattern = "".join(self._line_pattern(line) for line in lines_of(self.shown))
         text = "".join(f"{line}\n" for line in lines_of(output))
         return code == self.code and re.fullmatch(pattern, text) is not None
@@ -100,6 +111,19 @@ class Step:
         return pattern + re.escape(line[end:]) + r"\n"
 
 
+def matches_json(shown: Any, got: Any, name: str = "") -> bool:
+    """Report whether a value has all that the page shows. `name` is the value's field."""
+    if type(shown) is not type(got):
+        return False
+    if isinstance(shown, dict):
+        return all(key in got and matches_json(value, got[key], key) for key, value in shown.items())
+    if isinstance(shown, list):
+        return len(shown) == len(got) and all(map(matches_json, shown, got))
+    if isinstance(shown, str):
+        return Step("", shown).accepts(0, got)
+    return bool(got > 0 if name.lower().endswith("port") else got == shown)
+
+
 def lines_of(text: str) -> list[str]:
     """Return the lines that count, with one space between their words."""
     lines = [" ".join(line.split()) for line in text.splitlines()]
@@ -113,7 +137,7 @@ def steps_of(page: str) -> Iterator[Step]:
         if word in ("run", "until"):
             yield Step(f"({argument})", poll=word == "until")
         elif word:
-            assert word in ("poll", "vary", "exit"), f"unknown comment: test: {word}"
+            assert word in ("poll", "vary", "json", "exit"), f"unknown comment: test: {word}"
             options.setdefault(word, []).append(argument)
         elif language == "console":
             yield from steps_of_console(body, options)
@@ -128,6 +152,8 @@ def steps_of_console(body: str, options: dict[str, list[str]]) -> list[Step]:
         Step(command, "..." if command.endswith("&") else shown, poll="poll" in options, vary=options.get("vary", []))
         for command, shown in COMMAND_AND_OUTPUT.findall(body)
     ]
+    for step in steps:
+        step.is_json = "json" in options
     if "exit" in options:
         steps[-1].code = int(options["exit"][0])
     return steps

@@ -14,17 +14,21 @@ LATER_PAGES = [
     "docs/cameras/cameras.md",
     "docs/cameras/consumers.md",
     "docs/cameras/file-runs.md",
-    "docs/cameras/ingestion.md",
     "docs/cameras/python.md",
     "docs/cameras/recording.md",
     "docs/cameras/runs.md",
     "docs/cameras/stages.md",
     "docs/cameras/tutorial.md",
     "docs/jobs/scaling.md",
+    "docs/operations/monitoring.md",
+    "docs/store/api.md",
     "docs/store/buckets.md",
+    "docs/store/framedb-class.md",
+    "docs/store/ingestion.md",
     "docs/store/instances.md",
     "docs/store/links.md",
     "docs/store/mappings.md",
+    "docs/store/python.md",
     "docs/store/quickstart.md",
     "docs/store/s3.md",
 ]
@@ -75,6 +79,23 @@ def test_page_prints_what_it_shows(page: str) -> None:
 )
 def test_comparison_ignores_only_what_varies(shown: str, output: str, accepted: bool) -> None:
     assert Step("", shown, vary=[r"\d+(?= fps)"]).accepts(0, output) == accepted
+
+
+@pytest.mark.parametrize(
+    ("output", "accepted"),
+    [
+        ('{"n":1,"more":0,"list":[{"redisPort":9,"url":"redis://127.0.0.1:9"}]}', True),
+        ('{"n":2,"list":[{"redisPort":9,"url":"redis://127.0.0.1:9"}]}', False),
+        ('{"n":1,"list":[{"redisPort":0,"url":"redis://127.0.0.1:9"}]}', False),
+        ('{"n":1,"list":[{"redisPort":9,"url":"mysql://127.0.0.1:9"}]}', False),
+        ('{"n":1,"list":[{"redisPort":9}]}', False),
+        ('{"n":1,"list":[]}', False),
+        ("404 page not found", False),
+    ],
+)
+def test_json_comparison_ignores_only_ports_and_further_fields(output: str, accepted: bool) -> None:
+    shown = '{"list": [{"redisPort": 6379, "url": "redis://127.0.0.1:6379"}],\n "n": 1}'
+    assert Step("", shown, is_json=True).accepts(0, output) == accepted
 
 
 @pytest.mark.parametrize("example", ["$ echo a\nb", "$ echo a >&2", "$ false", "$ false &\n$ true &\n$ wait"])
