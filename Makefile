@@ -95,12 +95,12 @@ test-go: test-tools ## Run the quick Go tests alone
 	@deploy/dev/test-go.sh test | deploy/dev/summarize.py $(if $(WITH_RACE),race,test)
 
 .PHONY: test-system
-test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the page's, and the models (RACE=1)
+test-system: test-tools ## Run the slow tests of Go and Python, the other system tests, the web UI's, and the models (RACE=1)
 	@deploy/dev/parts.sh python-agent test-go-system+python-slow test-sqlite
 
 # Kubernetes' probes time out beside other tests, so only builds run beside it.
 .PHONY: test-wide
-test-wide: test-tools sandbox ## Run the second ring: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the oldest Python, the newest ffmpeg and MinIO (as e2e)
+test-wide: test-tools sandbox ## Run what the gate leaves out: all tests on Kubernetes, all slow Go tests with the race detector, the older releases, the oldest Python, the newest ffmpeg and MinIO (as e2e)
 	@KEEP_GOING=1 deploy/dev/parts.sh python-agent e2e+idle:releases test-go-wide+python-oldest+test-ffmpeg test-minio
 
 .PHONY: test-sqlite
@@ -230,7 +230,7 @@ docs: ## Generate the references of commands, routes, metrics and the Python API
 	go test ./agent ./httpapi ./internal/archtest -run 'Test(Command|Route|Metric)Reference' -update
 
 .PHONY: screenshots
-screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web page in docs/images
+screenshots: test-tools python-agent ## Run the tutorial and the README's detector, and save pictures of the web UI in docs/images
 	go test -c -o .cache/screenshots.test httpapi/pagetest/{browser,chromium,user,screenshots}_test.go
 	python3 client/python/check.py page docs/cameras/tutorial.md \
 	  'FRAMEDB_TEST_PAGE=http://127.0.0.1:5000/ FRAMEDB_TEST_SHOTS="$(CURDIR)/docs/images" "$(CURDIR)/.cache/screenshots.test" -test.run Manual'

@@ -1,13 +1,20 @@
-// Package client is the Go client for FrameDB, which keeps videos, images and text on the node
-// that processes them. A program uses it to run a function over files without repeating a call
-// ([Client.Job]), to store and read objects ([Client.Objects]), and to write and consume the
-// frames of cameras ([FrameDB.PutFrame], [FrameDB.Consume]).
+// Package client is the Go client for FrameDB, a distributed store that keeps videos, images and
+// text on the node that processes them, in memory or on disk. A program writes and reads objects
+// in any instance by its ID ([Client.Objects]), and shares frames by reference counts
+// ([FrameDB.PutFrame], [FrameDB.GetFramesFrom]). It can also consume the frames of cameras
+// ([FrameDB.Consume]), and run a function over stored files ([Client.Job]).
 //
 // [Client] is the control plane. It manages and watches clusters, instances, mappings and
 // nodes through the v1 API of any agent. [FrameDB] is the data path. It finds a source's
 // Redis master and reads, writes and releases frames there directly. [Open] creates both:
 //
 //	db, err := client.Open(ctx, client.Config{})
+//
+// # Objects
+//
+// [Client.Objects] stores data that has no reference count, such as documents, models and
+// recordings. It takes the ID of a bucket, of another persistent instance, or of a cluster.
+// The folder examples/objects has a complete program.
 //
 // # Writing frames
 //
@@ -39,11 +46,6 @@
 //
 // A program that knows a frame's key can read it with [FrameDB.GetFramesFrom], or without a
 // copy with [FrameDB.ViewFrames]. It then releases the frame with [FrameDB.DecrBatchKeys].
-//
-// # Objects
-//
-// [Client.Objects] stores data that has no reference count, such as documents, models and
-// recordings. It takes the ID of a bucket, of another persistent instance, or of a cluster.
 //
 // # Jobs
 //
