@@ -103,7 +103,8 @@ func (s *shell) finally(line string) {
 }
 
 var (
-	codeBlock = regexp.MustCompile(`(?m)(^    .*\n)+`)
+	// The manuals of earlier releases indent their commands.
+	codeBlock = regexp.MustCompile("(?m)^```sh\n((?:[^`\n].*\n)+)|((?:^    .*\n)+)")
 	namedFile = regexp.MustCompile("(?s)```\\w+\n# ([\\w.]+)\n(.*?)```")
 )
 
@@ -132,12 +133,12 @@ func (s *shell) follow(page, heading string, edits ...string) {
 	}
 
 	section = namedFile.ReplaceAllString(section, "")
-	block := codeBlock.FindString(section)
-	if block == "" {
+	block := codeBlock.FindStringSubmatch(section)
+	if block == nil {
 		s.t.Fatalf("%s has no commands below the heading %q", page, heading)
 	}
 
-	for line := range strings.Lines(block) {
+	for line := range strings.Lines(block[1] + block[2]) {
 		s.run(strings.TrimSpace(line))
 	}
 }

@@ -41,7 +41,7 @@ def nginx(agent: Agent, block: str) -> Iterator[str]:
 
 def block_of_the_manual() -> str:
     page = (ROOT / "docs" / "consumer-protocol.md").read_text()
-    (block,) = re.findall(r"^    server \{.*?^    \}", page, re.DOTALL | re.MULTILINE)
+    (block,) = re.findall(r"^server \{.*?^\}", page, re.DOTALL | re.MULTILINE)
     return str(block)
 
 

@@ -14,7 +14,7 @@ import (
 )
 
 // manualBlock matches a block of commands, whose first line says where to run them.
-var manualBlock = regexp.MustCompile(`(?m)^    # on (.*)\n((?:    .*\n)+)`)
+var manualBlock = regexp.MustCompile("(?m)^# on (.*)\n((?:[^`\n].*\n)+)")
 
 // step is one block of commands in the manual.
 type step struct{ where, commands string }
