@@ -10,14 +10,15 @@ from ..._transport.client import Client
 from ..executor.parts import Part, PartKind
 from ..item import JobItem
 from ..lines.hashtable import HashTable
-from ..lines.saved_lines import digest_in, hash_of
+from ..lines.saved_lines import Found, digest_in, hash_of
 from ..places import split_place
 from ..segments.blocks import Line
 from ..segments.groups import Group
 from ..segments.spare_answers import SpareAnswers
 from ..wire import Message
-from .part_answers import Answers, Saver
-from .source_identity import alias_of_source, identify_source
+from .loading import hashed_parts, load
+from .matcher import Matcher
+from .source_identity import source_of
 
 
 class DryRun:
@@ -28,9 +29,16 @@ class DryRun:
 
     def spares(self, spares: SpareAnswers) -> Iterator[Line]:
         """Yield the answers of absent tables."""
-        for answers, part in self._rows(()) if spares.reads else ():
-            if self._is_chosen(part):
-                yield from answers.spares_for(part, spares)
+        for matcher, part in self._rows((), {}) if spares.reads else ():
+            _, occurrence = matcher.find(part)
+            if self._is_chosen(part) and not part.fault:
+                yield from matcher.spares_for(part, occurrence, spares)
+
+    def answers(self, lines: Iterable[Line], where: Message) -> Iterator[tuple[Part, Found | None]]:
+        """Yield each row with its answer among these checkpoints, and among the agent's lines that `where` names."""
+        for matcher, part in self._rows(lines, where):
+            found, _ = matcher.find(part)
+            yield part, found if found and found.is_answer else None
 
     def own(self, group: Group) -> Iterator[Line]:
         """Yield the rows' answers, and those for the same `fields` that no other row has.
@@ -51,8 +59,8 @@ class DryRun:
 
     def _taken(self, lines: Iterable[Line], group: Group) -> Iterator[Line]:
         chosen, others = HashTable("B"), HashTable("B")
-        for answers, part in self._rows(lines):
-            if not (found := answers.earlier_answer(part)):
+        for part, found in self.answers(lines, {}):
+            if not found:
                 continue
 
             hashes = chosen if self._is_chosen(part) else others
@@ -69,19 +77,13 @@ class DryRun:
     def _is_chosen(self, part: Part) -> bool:
         return self._numbers is None or split_place(part.place)[0] in self._numbers
 
-    def _rows(self, lines: Iterable[Line]) -> Iterator[tuple[Answers, Part]]:
-        fields, item = self._fields, JobItem(self._client, self._fields, b"")
-        answers = Answers(self._kind, lambda: identify_source(item, fields, True), Saver(lambda _: None))
+    def _rows(self, lines: Iterable[Line], where: Message) -> Iterator[tuple[Matcher, Part]]:
+        item = JobItem(self._client, self._fields, b"")
+        matcher = Matcher(self._kind.calls.fields, source_of(item, self._fields, has_checkpoints=True))
 
         with contextlib.ExitStack() as stack, contextlib.suppress(InvalidArgumentError):  # no run gets further
             stack.callback(item._release)
-            stack.callback(answers.close)
-            answers.know_source_as(alias_of_source(item, fields, True))
-            answers.add_checkpoints(lines)
-            answers.load(item, {}, "")
-
-            for index, part in enumerate(stack.enter_context(contextlib.closing(self._kind.read(item)))):
-                part.index = index
-                answers.is_open(part)
-                if not part.fault:
-                    yield answers, part
+            stack.callback(matcher.close)
+            matcher.add_checkpoints(lines)
+            load(matcher, self._kind, item, where, where.get("version", ""))
+            yield from ((matcher, part) for part in hashed_parts(self._kind, item))

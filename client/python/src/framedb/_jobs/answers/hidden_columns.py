@@ -7,7 +7,6 @@ import re
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
-from ..lines.calls import Calls
 from ..lines.row_content import hash_of_selection
 from ..lines.saved_lines import digest_in
 
@@ -17,8 +16,8 @@ _MAX_GUESSES = 5000  # for one table
 class HiddenColumns:
     """A saved line has only a hash of the fields that its call has read, so their names are guessed."""
 
-    def __init__(self, calls: Calls) -> None:
-        self._calls, self._selected = calls, calls.fields or ()
+    def __init__(self, selected: Collection[str], warn: Callable[[str, str], None]) -> None:
+        self._selected, self._warn = selected, warn
         self._known: list[Collection[str]] = [self._selected]
         self._guesses_left = _MAX_GUESSES
 
@@ -36,7 +35,7 @@ class HiddenColumns:
 
         if hidden := sorted(set(read).difference(self._selected)):
             note = f"it keeps answers whose calls have read the columns {hidden!r:.200}, which fields= now hides"
-            self._calls.warn_once("seen", f"{note}: to compute them again, give a new version=")
+            self._warn("seen", f"{note}: to compute them again, give a new version=")
 
     def _guesses(self, names: Collection[str]) -> Iterator[Collection[str]]:
         for size in len(names), *range(1, len(names)):

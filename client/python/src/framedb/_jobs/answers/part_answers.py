@@ -2,52 +2,40 @@
 
 from __future__ import annotations
 
-import contextlib
 import functools
-import io
 import json
 import math
-import re
 import threading
 import time
 from array import array
 from binascii import hexlify
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 
 from ..._encoding.answers import YIELDED, renumber
 from ..._encoding.forms import PARTS
-from ..._errors import Error, InvalidArgumentError
-from ..._storage.objects import Objects
 from ..causes import clip
 from ..executor.parts import Part, PartKind
 from ..item import JobItem
-from ..lines.hashtable import HashTable
-from ..lines.row_content import hash_of_selection, row_content
+from ..lines.row_content import hash_of_selection
 from ..lines.saved_lines import (
     FAILED,
     HASH_SIZE,
     UNKNOWN,
-    Earlier,
     Found,
-    by_fingerprint,
-    call_of,
-    digest_in,
+    Source,
     hash_field,
     hash_of,
-    parse,
     with_call,
     without_call,
 )
 from ..lines.whole_videos import WHOLE_VIDEO, split_video
 from ..places import MAX_NUMBER
-from ..rows import Rows
 from ..segments.blocks import Line
-from ..segments.spare_answers import SpareAnswers
 from ..segments.version_folder import explaining
 from ..wire import Message
-from .column_sets import ColumnSets
+from .loading import load
+from .matcher import Matcher
 from .part_checkpoints import ObjectCheckpoints
-from .selected_rows import SelectedRows
 
 SAVE_INTERVAL = 5.0  # seconds for which an answer may stay unsaved
 MAX_RESULT = 10 << 30  # bytes, as for any object
@@ -59,7 +47,6 @@ TOO_LARGE = (
 _MAX_UNSAVED = 4 << 20  # bytes
 _PIECE = 256 << 10  # bytes
 _MAX_CAUSE = 2000  # characters of a saved message or traceback
-_CRASHES = re.compile(FAILED + rb',"crashes":(\d{1,3})')
 
 # The states of a part without an answer. Any other has the offset of its line.
 _OPEN, _SUSPECT, _FAILED_FOR_GOOD = -1, -2, -3
@@ -104,23 +91,17 @@ class Saver:
 
 
 class Answers:
-    """Only one thread may use it. `source` returns a checksum of the chain's first input, once a part needs it."""
+    """Only one thread may use it."""
 
-    _new_table: Callable[[str], HashTable] = HashTable
-
-    def __init__(self, kind: PartKind, source: Callable[[], str], saver: Saver) -> None:
+    def __init__(self, kind: PartKind, source: Source, saver: Saver) -> None:
         self._kind, self._calls, self._saver = kind, kind.calls, saver
         self._key = ""
 
         def save(line: bytes) -> None:
             saver.add(line, time.monotonic())
 
-        self._lines, self._save = Rows(), save
-        self._earlier = Earlier(self._lines, functools.cache(source), self._new_table)
-        self._equals = self._new_table("I")  # how many parts have had a content
-        self._crashes: dict[bytes, int] = {}  # by the hash of a line
-        self._columns = ColumnSets(self._earlier, save)
-        self._selected = SelectedRows(self._calls, self._earlier, self._columns, save) if self._calls.fields else None
+        self._matcher = Matcher(kind.calls.fields, source, save, kind.calls.warn_once)
+        self._lines, self._earlier, self._save = self._matcher.lines, self._matcher.earlier, save
 
         self._states, self._places, self._occurrences = array("q"), array("q"), array("I")  # by the index of a part
         self._replaceable: set[int] = set()  # the indexes of the answered parts that get another call
@@ -139,19 +120,9 @@ class Answers:
         self.whole_video: list[bytes] | None = None
         """The result, if the directory has it in one piece."""
 
-    def know_source_as(self, alias: Callable[[], str] | None) -> None:
-        """Also find the lines that know the source by this checksum."""
-        self._earlier.alias = Earlier(self._lines, functools.cache(alias)) if alias else None
-
-    def add_checkpoints(self, lines: Iterable[Line]) -> None:
-        """Take the first line of each hash, before `load`."""
-        for line in lines:
-            if not line.head or not self._earlier.get(digest_in(line.head, "hash")):
-                self._keep_line(line.text, line.head, b"")
-
     def restore(self, directory: ObjectCheckpoints) -> None:
-        """Do as `add_checkpoints`, and let the directory decide about all other answers."""
-        self.add_checkpoints(directory.lines())
+        """Take the directory's lines before `load`, and let it decide about all other answers."""
+        self._matcher.add_checkpoints(directory.lines(), directory.admits)
         self._directory, self._restored_below = directory, self._lines.size()
         self._may_have_spares = not directory.has_frames
 
@@ -163,82 +134,12 @@ class Answers:
             self._earlier.reads = []
 
     def load(self, item: JobItem, where: Message, version: str) -> None:
-        """Read the earlier answers that the agent has named. Those that are gone or damaged only cost their calls."""
-        objects = Objects(item._client, item.bucket)
-        self._key, self._saver.is_kept = item.key, where.get("kept", False)
-        self._earlier.identify_input = item._identify_input
-        if self._earlier.alias:
-            self._earlier.alias.identify_input = item._identify_input
+        """Read the agent's answers. Save those that only the previous result has, because the next one replaces it."""
+        is_kept = where.get("kept", False)
+        self._key, self._saver.is_kept = item.key, is_kept
 
-        for load in self._load_saved, self._load_previous:
-            try:
-                load(objects, item, where, version)
-            except Error as e:
-                if e.code not in ("not_found", "conflict", "precondition_failed", "corrupt"):
-                    raise
-
-        if self._selected and self._earlier.reads:
-            # The pass that makes the calls meets the same damage, and reports it.
-            with contextlib.suppress(InvalidArgumentError), contextlib.closing(self._kind.read(item)) as parts:
-                self._selected.reserve(parts)
-
-    def _load_saved(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
-        if not (prefix := where.get("saved")):
-            return
-
-        # After its last slash, the prefix may have the present ctime of a linked file.
-        for info, data in objects.items(prefix[: prefix.rfind("/") + 1]):
-            if info.meta.get("job-version") != version:
-                continue
-
-            is_same_file = info.key.startswith(prefix) and info.meta.get("job-input") == item.checksum
-            lines, call = io.BytesIO(data), call_of(info.meta.get("job-function"))
-            for line in lines if is_same_file or self._kind.survives_changes else by_fingerprint(lines):
-                self._load_line(line, call)
-
-    def _load_line(self, line: bytes, default_call: bytes) -> None:
-        head = parse(line)
-        if not head or self._is_wanted(head):
-            self._keep_line(line, head, default_call)
-
-    def _is_wanted(self, head: re.Match[bytes]) -> bool:
-        """Report whether a line of the agent's counts. A checkpoint goes first, and so does its cancellation."""
-        if not self._directory or not Found(0, head).is_answer:
-            return True
-
-        known = self._earlier.get(digest_in(head, "hash"))
-        return not (known and known.is_answer) and self._directory.admits(with_call(head, b""))
-
-    def _keep_line(self, line: bytes, head: re.Match[bytes] | None, default_call: bytes) -> None:
-        if head:
-            self._earlier.add(head, head["call"] or default_call)
-            if mark := _CRASHES.match(line, head.end()):
-                digest = digest_in(head, "hash")
-                self._crashes[digest] = max(int(mark[1]), self._crashes.get(digest, 0))
-        else:
-            self._columns.load(line)
-
-        if self._selected:
-            self._selected.bindings.load(line, head)
-
-    def _load_previous(self, objects: Objects, item: JobItem, where: Message, version: str) -> None:
-        """Also save the answers that only the previous result has, because the next one replaces it."""
-        if not (key := where.get("previous")):
-            return
-
-        call = call_of(where.get("previous_functions"))
-        with objects.open(key) as file:
-            for head in filter(None, map(parse, file)):
-                digest = digest_in(head, "hash")
-                if self._selected:
-                    self._selected.bindings.rank(digest)
-
-                saved = self._earlier.get(digest)
-                if (not saved or not saved.is_answer) and self._is_wanted(head):
-                    self._earlier.add(head, call)
-                    if self._saver.is_kept:
-                        self._save(with_call(head, call))
-        self.has_saved_previous = self._saver.is_kept
+        has_previous = load(self._matcher, self._kind, item, where, version, self._save if is_kept else None)
+        self.has_saved_previous = has_previous and is_kept
 
     def is_open(self, part: Part) -> bool:
         """Report whether a part needs a call. An object's parts must come in their order, perhaps several times.
@@ -258,26 +159,19 @@ class Answers:
         if self._states[part.index] >= 0:
             return is_replaced
 
-        if self._crashes:
-            part.crashes = self._crashes.get(self._identity(part, ""), 0)
+        if self._matcher.crashes:
+            part.crashes = self._matcher.crashes.get(self._identity(part, ""), 0)
 
         # The calls in progress will need about as much room as the earlier ones.
         if self._size * (len(self._states) - self._failed) > MAX_RESULT * self.count:
             part.fault = part.fault or TOO_LARGE
         return True
 
-    def _look_up(self, part: Part) -> tuple[Found | None, int]:
-        """Take the next part. Return its earlier line, and the occurrence under which a new one is saved."""
-        if self._selected:
-            found, occurrence = self._selected.find(part)
-        else:
-            occurrence = self._equals.increment(part.digest)
-            found = self._find(part, occurrence) if self._earlier.reads and not part.fault else None
-        return found, occurrence
-
     def _take_earlier(self, part: Part) -> None:
-        found, occurrence = self._look_up(part)
+        found, occurrence = self._matcher.find(part)
         self._occurrences.append(occurrence)
+        if not found and self._earlier.reads and part.row and not (part.fault or self._calls.fields):
+            self._warn_of_other_columns(part)
 
         if self._may_have_spares and not part.fault and not (found and found.is_answer):
             found = self._take_spare(part) or found
@@ -300,10 +194,10 @@ class Answers:
         self._may_have_spares = bool(spares.reads)
 
         with explaining():
-            for spare in self.spares_for(part, spares):
+            for spare in self._matcher.spares_for(part, self._occurrences[part.index], spares):
                 line = self._as_own(part, spare)
                 if self._directory.copy(spare, line):
-                    self._columns.note(part.argument._fields)
+                    self._matcher.columns.note(part.argument._fields)
                     self.restored += 1
                     return self._earlier.at(self._lines.add(line))
         return None
@@ -311,32 +205,13 @@ class Answers:
     def _as_own(self, part: Part, spare: Line) -> bytes:
         assert spare.head
         reads, call = (spare.head["reads"] or b"").decode(), spare.head["call"]
-        if self._selected:
-            call = call.partition(b'"fields":')[0] + self._selected.describe(part, reads)
+        if self._matcher.selected:
+            call = call.partition(b'"fields":')[0] + self._matcher.selected.describe(part, reads)
         return self._head(part, reads) + call + spare.text[spare.head.end() :]
 
-    def spares_for(self, part: Part, spares: SpareAnswers) -> Iterator[Line]:
-        """Yield the answers that a row may take, those of wholly equal rows first. It must follow `is_open`."""
-        for reads in spares.reads:
-            identity = functools.partial(self._earlier.identity, place=part.place, reads=reads)
-            if self._selected:
-                fields, whole = self._selected.hashes(part, reads)
-                yield from spares.take(whole)
-                yield from spares.take_equal(functools.partial(identity, hash_of(row_content(part.row))), 0)
-                yield from spares.take(fields)
-            yield from spares.take_equal(functools.partial(identity, part.digest), self._occurrences[part.index])
-
-    def _find(self, part: Part, occurrence: int) -> Found | None:
-        found = self._earlier.find(part.digest, occurrence, part.place)
-        if part.fingerprint and not (found and found.is_answer):
-            found = self._earlier.get(part.fingerprint[:HASH_SIZE]) or found
-        if part.row and not found:
-            self._warn_of_other_columns(part)
-        return found
-
     def _warn_of_other_columns(self, part: Part) -> None:
-        self._columns.guess(part.row, part.place)
-        if names := self._columns.difference(part.row):
+        self._matcher.columns.guess(part.row, part.place)
+        if names := self._matcher.columns.difference(part.row):
             note = f"{self._key} has other columns than before ({names!r:.200}), so such rows get new calls"
             remedy = "to keep their answers, give framedb.job the columns that the function reads, as fields=[...]"
             self._calls.warn_once("columns", f"{note}: {remedy}")
@@ -361,10 +236,6 @@ class Answers:
     def has_earlier(self) -> bool:
         """Report whether any earlier answer was loaded."""
         return bool(self._earlier.reads)
-
-    def earlier_answer(self, part: Part) -> Found | None:
-        """Return what `is_open` has found."""
-        return self._earlier.at(self._states[part.index])
 
     def has_answer(self, part: Part) -> bool:
         return self._states[part.index] >= 0
@@ -396,13 +267,13 @@ class Answers:
             self._states[part.index] = self._lines.add(line)
 
         if part.row:
-            self._columns.note(part.argument._fields)
+            self._matcher.columns.note(part.argument._fields)
         self._saver.add(b"%s%s%s}\n" % (head, self._describe_call(part, reads), fields), began)
 
     def _describe_call(self, part: Part, reads: str) -> bytes:
         call = self._calls.describe()
-        if self._selected:
-            return call + self._selected.describe(part, reads)
+        if self._matcher.selected:
+            return call + self._matcher.selected.describe(part, reads)
 
         # If the job gets these fields as its option, the answer outlasts any change of the others.
         if part.row and (names := part.given._read_names) and names != part.row.keys():
@@ -491,7 +362,7 @@ class Answers:
         yield from map(self._kind.result_line, places, lines)
 
     def close(self) -> None:
-        self._lines.close()
+        self._matcher.close()
 
 
 @functools.cache

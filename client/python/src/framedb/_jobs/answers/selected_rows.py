@@ -17,7 +17,6 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from ..executor.parts import Part
-from ..lines.calls import Calls
 from ..lines.hashtable import HashTable
 from ..lines.row_content import hash_of_selection, row_content, select
 from ..lines.saved_lines import HASH_SIZE, Earlier, Found, digest_in, hash_field, hash_of
@@ -99,9 +98,16 @@ class Bindings:
 class SelectedRows:
     """For one object. `save` gets each new line."""
 
-    def __init__(self, calls: Calls, earlier: Earlier, columns: ColumnSets, save: Callable[[bytes], None]) -> None:
-        self._names, self._earlier, self._columns, self._save = calls.fields or (), earlier, columns, save
-        self._hidden = HiddenColumns(calls)
+    def __init__(
+        self,
+        names: tuple[str, ...],
+        earlier: Earlier,
+        columns: ColumnSets,
+        save: Callable[[bytes], None],
+        warn: Callable[[str, str], None],
+    ) -> None:
+        self._names, self._earlier, self._columns, self._save = names, earlier, columns, save
+        self._hidden = HiddenColumns(names, warn)
         self.bindings = Bindings()
         self._taken = HashTable("I")  # by the hash of an answer
         self._sharers = HashTable("I")  # how many rows have a selection

@@ -2,34 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import functools
 from hashlib import blake2b
 
 from ..item import JobItem
+from ..lines.saved_lines import Source
 from ..wire import Message
 
 
-def identify_source(item: JobItem, fields: Message, has_checkpoints: bool = False) -> str:
-    """Return a checksum of the chain's first input. A linked file's stamp would also fit other bytes."""
-    if source := fields.get("source"):  # it has `content` if the first step has recorded that
-        is_unknown = source.get("linked") and "content" not in source
-        return hash_file(item.source) if is_unknown else str(source.get("content") or source["checksum"])
-    if not fields.get("linked"):
-        return item.checksum
+def source_of(item: JobItem, fields: Message, has_checkpoints: bool = False) -> Source:
+    """Describe the chain's first input. Its file is read only once a part needs that."""
+    first = fields.get("source") or fields
+    hashed = functools.cache(lambda: hash_file(item if first is fields else item.source))
 
-    # Without checkpoints, the agent knows the `content` of a large file in some runs only.
-    return str(fields["content"]) if has_checkpoints and "content" in fields else hash_file(item)
+    # Checkpoints know a file by the agent's checksum, so that they also fit a stored copy.
+    if "content" in first and (has_checkpoints or first is not fields):
+        return Source((lambda: first["content"], hashed), item._identify_input)
+    if not first.get("linked"):
+        aliases = (hashed,) if has_checkpoints and first is fields else ()
+        return Source((lambda: first["checksum"], *aliases), item._identify_input)
 
-
-def alias_of_source(item: JobItem, fields: Message, has_checkpoints: bool = False) -> Callable[[], str] | None:
-    """Return a function that gives the other name by which earlier answers may know a linked source."""
-    if not (source := fields.get("source")):
-        return (lambda: hash_file(item)) if has_checkpoints else None
-    if "content" in source:
-        return lambda: hash_file(item.source)
-
-    # Up to data format 11, a later step knew such a source by its stamp.
-    return (lambda: str(source["checksum"])) if source.get("linked") else None
+    # A linked file's stamp also fits other bytes. Up to data format 11, a later step knew its source by that.
+    stamps = () if first is fields else (lambda: first["checksum"],)
+    return Source((hashed, *stamps), item._identify_input)
 
 
 def hash_file(item: JobItem) -> str:

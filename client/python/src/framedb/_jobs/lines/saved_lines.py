@@ -102,21 +102,23 @@ class Found(NamedTuple):
         return (self.head["reads"] or b"").decode()
 
 
+class Source(NamedTuple):
+    """The first input of a chain, for the answers that have read it."""
+
+    checksums: tuple[Callable[[], str], ...] = (str,)
+    """New lines know it by the first, and earlier lines by any."""
+    identify_input: Callable[[int], bytes] = lambda place: b""
+    """Names a place by its row of the chain's first table."""
+
+
 class Earlier:
-    """Finds the lines of earlier workers. They lie in `lines`, and memory has their offsets.
+    """Finds the lines of earlier workers. They lie in `lines`, and memory has their offsets."""
 
-    `source` returns a checksum of the chain's first input.
-    """
-
-    def __init__(self, lines: Rows, source: Callable[[], str], table: Callable[[str], HashTable] = HashTable) -> None:
+    def __init__(self, lines: Rows, source: Source, table: Callable[[str], HashTable] = HashTable) -> None:
         self._lines, self._source = lines, source
         self._offsets = table("Q")  # each plus 1
         self.reads: list[str] = []
         """What the calls have read. It is empty if there are no lines."""
-        self.identify_input: Callable[[int], bytes] = lambda _: b""
-        """Names a place by its row of the chain's first table."""
-        self.alias: Earlier | None = None
-        """Gives the hashes of lines that know the same source by another checksum."""
 
     def add(self, head: re.Match[bytes], call: bytes) -> None:
         """Keep a line in place of any other with its hash. A failure replaces no answer."""
@@ -139,20 +141,31 @@ class Earlier:
         failure = None
         for reads in self.reads:
             found = self.get(self.identity(content, occurrence, place, reads))
-            if not found and self.alias and "s" in reads:
-                found = self.get(self.alias.identity(content, occurrence, place, reads))
+            if not found and "s" in reads:
+                found = next(filter(None, map(self.get, self._aliases(content, occurrence, place, reads))), None)
             if found and found.is_answer:
                 return found
             failure = failure or found
         return failure
 
-    def identity(self, content: bytes, occurrence: int, place: int, reads: str) -> bytes:
+    def is_for(self, found: Found, content: bytes, occurrence: int, place: int) -> bool:
+        digest, reads = digest_in(found.head, "hash"), found.reads
+        if digest == self.identity(content, occurrence, place, reads):
+            return True
+        return "s" in reads and digest in self._aliases(content, occurrence, place, reads)
+
+    def _aliases(self, content: bytes, occurrence: int, place: int, reads: str) -> Iterator[bytes]:
+        for alias in range(1, len(self._source.checksums)):
+            yield self.identity(content, occurrence, place, reads, alias)
+
+    def identity(self, content: bytes, occurrence: int, place: int, reads: str, alias: int = 0) -> bytes:
         """Equal parts each have an answer of their own. Their number tells them apart, or else their order."""
         if not reads and not occurrence:
             return content
 
         if "i" in reads:  # which tells equal parts apart, too
-            content, occurrence = content + self.identify_input(place), 0
+            content, occurrence = content + self._source.identify_input(place), 0
 
         where = b"n%d" % place if "n" in reads else b"o%d" % occurrence
-        return hash_of(b"%s %s %s" % (content, where, self._source().encode() if "s" in reads else b""))
+        source = self._source.checksums[alias]().encode() if "s" in reads else b""
+        return hash_of(b"%s %s %s" % (content, where, source))

@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 import contextlib
-import functools
-import io
 import itertools
 import json
-import re
 from collections.abc import Generator, Iterator
 from typing import NamedTuple
 
 from ..._encoding.answers import renumber
 from ..._errors import ConflictError
-from ..._storage.objects import Objects
-from ..answers.hidden_columns import HiddenColumns
-from ..answers.part_answers import Answers, Saver
-from ..answers.source_identity import alias_of_source, identify_source
+from ..answers.loading import hashed_parts, load, saves_of
+from ..answers.matcher import Matcher
+from ..answers.source_identity import source_of
 from ..executor.parts import Part, PartKind
 from ..inputs.row_parts import RowParts
 from ..lines.disk_table import disk_table
-from ..lines.row_content import row_content
-from ..lines.saved_lines import Earlier, Found, digest_in, hash_of, parse, with_call
+from ..lines.saved_lines import Found, Source, parse, with_call
 from ..places import split_place
 from ..segments.groups import Label
 from ..wire import Message
@@ -40,45 +35,13 @@ class Outcome(NamedTuple):
     cause: Message | None = None
 
 
-class _Lookup(Answers):
-    """A worker's answers, which save nothing. Without `fields`, they keep nothing in memory for a row."""
-
-    _new_table = staticmethod(disk_table)
-
-    def __init__(self, listed: ListedInput, kind: PartKind, where: Message) -> None:
-        super().__init__(
-            kind, functools.partial(identify_source, listed.item, listed.fields), Saver(lambda lines: None)
-        )
-        self.know_source_as(alias_of_source(listed.item, listed.fields))
-        self.load(listed.item, where, listed.fields["version"])
-
-        # A later step may have known its source only by the stamp that the result records.
-        self._by_stamp = Earlier(self._lines, lambda: listed.result.get("user", {}).get("job-source", ""))
-        self._by_stamp.identify_input = self._earlier.identify_input
-
-    def parts(self, listed: ListedInput) -> Iterator[Part]:
-        with contextlib.closing(self._kind.read(listed.item)) as parts:
-            for index, part in enumerate(parts):
-                part.index, part.digest = index, hash_of(self._kind.content(part))
-                yield part
-
-    def find(self, part: Part) -> Found | None:
-        """Take the next part."""
-        return self._look_up(part)[0]
-
-    def confirms(self, part: Part, head: re.Match[bytes]) -> bool:
-        """Take the next part in place of `find`, and report whether a line has its answer."""
-        reads, digest = (head["reads"] or b"").decode(), digest_in(head, "hash")
-        if self._has_hash(part, 0, reads, digest):
-            return True
-        return self._has_hash(part, 1 + self._equals.increment(part.digest), reads, digest)
-
-    def _has_hash(self, part: Part, occurrence: int, reads: str, digest: bytes) -> bool:
-        if digest == self._earlier.identity(part.digest, occurrence, part.place, reads):
-            return True
-
-        others = filter(None, (self._by_stamp, self._earlier.alias)) if "s" in reads else ()
-        return any(digest == other.identity(part.digest, occurrence, part.place, reads) for other in others)
+@contextlib.contextmanager
+def _loaded(listed: ListedInput, kind: PartKind, where: Message) -> Iterator[Matcher]:
+    """Without `fields`, the matcher keeps nothing in memory for a row."""
+    source = source_of(listed.item, listed.fields)
+    with contextlib.closing(Matcher(kind.calls.fields, source, new_table=disk_table)) as matcher:
+        load(matcher, kind, listed.item, where, listed.fields["version"])
+        yield matcher
 
 
 def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
@@ -100,15 +63,12 @@ def outcomes(listed: ListedInput, kind: PartKind) -> Iterator[Outcome]:
 
 def check_hidden_columns(listed: ListedInput, kind: PartKind, parts: list[Part]) -> None:
     """Warn as a worker would for a table's first rows, from the first of its saved answers."""
-    rows, hidden = {hash_of(row_content(part.row)): part.row for part in parts}, HiddenColumns(kind.calls)
-    prefix = listed.fields["parts"].get("saved")
+    _, lines = next(saves_of(listed.item, listed.fields["parts"].get("saved"), listed.fields["version"]), (None, ()))
 
-    for info, data in Objects(listed.item._client, listed.item.bucket).items(prefix) if prefix else ():
-        if info.meta.get("job-version") == listed.fields["version"]:
-            for head in filter(None, map(parse, itertools.islice(io.BytesIO(data), len(parts) + 1))):
-                if row := rows.get(digest_in(head, "hash")):
-                    hidden.check(row, head, bytes)
-            return
+    with contextlib.closing(Matcher(kind.calls.fields, Source(), warn=kind.calls.warn_once)) as matcher:
+        for line in itertools.islice(lines, len(parts) + 1):
+            matcher.add_saved(line, b"")
+        matcher.reserve(parts)
 
 
 def _is_from_checkpoints(listed: ListedInput, kind: PartKind) -> bool:
@@ -123,9 +83,9 @@ def _by_number(listed: ListedInput, kind: PartKind) -> Iterator[tuple[Part, Foun
     where = {} if is_whole else {**listed.fields["parts"], "previous": listed.result["key"]}
     head = next(heads, None)
 
-    with contextlib.closing(_Lookup(listed, kind, where)) as lookup:
-        for part in lookup.parts(listed):
-            found, (number, piece) = None if is_whole else lookup.find(part), split_place(part.place)
+    with _loaded(listed, kind, where) as matcher:
+        for part in hashed_parts(kind, listed.item):
+            found, (number, piece) = None if is_whole else matcher.find(part)[0], split_place(part.place)
 
             # The pieces of a split row may have been counted anew, so in a partial result only their hashes tell.
             is_next = is_whole or piece is None or (head and found and found.head["hash"] == head["hash"])
@@ -153,9 +113,9 @@ def _found(listed: ListedInput, kind: PartKind) -> Iterator[tuple[Part, Found | 
     if untaken:
         where = {"previous": listed.result["key"], **where}
 
-    with contextlib.closing(_Lookup(listed, kind, where)) as lookup:
-        for part in lookup.parts(listed):
-            found = lookup.find(part)
+    with _loaded(listed, kind, where) as matcher:
+        for part in hashed_parts(kind, listed.item):
+            found, _ = matcher.find(part)
             if part.index >= passed:
                 untaken -= bool(found and found.is_answer)
                 yield part, found
@@ -173,14 +133,18 @@ def _beside_result(
     listed: ListedInput, kind: PartKind, lines: Iterator[bytes]
 ) -> Generator[tuple[Part, Found], None, int | None]:
     """Pair the rows with the lines of a whole result. Return where their hashes first differ, or None."""
+    # A later step may have known its source only by the stamp that the result records.
+    (checksum, *aliases), identify_input = source_of(listed.item, listed.fields)
+    source = Source((checksum, lambda: listed.result.get("user", {}).get("job-source", ""), *aliases), identify_input)
+
     passed = 0
-    with contextlib.closing(_Lookup(listed, kind, {})) as lookup:
-        for part in lookup.parts(listed):
+    with contextlib.closing(Matcher(None, source, new_table=disk_table)) as matcher:
+        for part in hashed_parts(kind, listed.item):
             head = parse(next(lines, b""))
-            if not head or not lookup.confirms(part, head):
+            if not head or not matcher.confirms(part, found := Found(0, head)):
                 return passed
 
-            yield part, Found(0, head)
+            yield part, found
             passed += 1
     return passed if next(lines, None) else None
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import io
 import logging
 import re
 from collections.abc import Generator, Iterable, Iterator
 
 from ..._encoding.forms import PARTS
 from ..._errors import Error, InvalidArgumentError
-from ..._storage.objects import Objects
+from ..answers.loading import saves_of
 from ..bar import printable
 from ..executor.parts import PartKind
 from ..lines.saved_lines import Found, parse
@@ -95,10 +94,9 @@ def _saved_frames(listed: ListedInput, kind: PartKind) -> Iterator[bytes]:
 
 
 def _lines_of_saves(listed: ListedInput, kind: PartKind) -> Iterator[bytes]:
-    item, prefix = listed.item, listed.fields["parts"].get("saved")
-    for info, data in Objects(item._client, item.bucket).items(prefix) if prefix else ():
-        if info.meta.get("job-version") == listed.fields["version"] and info.meta.get("job-input") == item.checksum:
-            heads = filter(None, map(parse, io.BytesIO(data)))
+    for info, lines in saves_of(listed.item, listed.fields["parts"].get("saved"), listed.fields["version"]):
+        if info.meta.get("job-input") == listed.item.checksum:
+            heads = filter(None, map(parse, lines))
             yield from (kind.result_line(0, head.string) for head in heads if Found(0, head).is_answer)
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from ..._encoding.forms import FRAMES
-from ..lines.saved_lines import HASH_SIZE, Earlier, digest_in, hash_of_pieces
+from ..lines.saved_lines import HASH_SIZE, Earlier, Source, digest_in, hash_of_pieces
 from ..lines.whole_videos import WHOLE_VIDEO, split_video
 from ..rows import Rows
 from ..wire import Message
@@ -75,7 +75,7 @@ def _rebuild(index: BlockIndex, layout: Located) -> Rows | None:
     group, result = Group(index, first["group"], layout.block.key), Rows(first["content_type"])
 
     with contextlib.closing(Rows()) as lines:
-        earlier, frames = Earlier(lines, str), []
+        earlier, frames = Earlier(lines, Source()), []
         for line in group.lines():
             if line.head and not earlier.get(digest := digest_in(line.head, "hash")):
                 earlier.add(line.head, b"")

@@ -14,6 +14,7 @@ from ..._errors import ConflictError, Error, NotFoundError
 from ..._storage.objects import Objects
 from ..._transport.client import Client
 from ..._values import parse_time
+from ..answers.loading import skipping_lost
 from ..item import JobItem
 from ..lines.hashtable import HashTable
 from ..readers.results import SCAN_WAIT, read_items
@@ -23,16 +24,6 @@ from ..segments.segments import PIECE
 from ..wire import Message
 
 _KEYS_AT_ONCE = 500  # of one request
-
-
-@contextlib.contextmanager
-def skipping_lost() -> Iterator[None]:
-    """Ignore that an object was replaced meanwhile, or is damaged."""
-    try:
-        yield
-    except Error as e:
-        if e.code not in ("not_found", "conflict", "precondition_failed", "corrupt"):
-            raise
 
 
 @dataclass(frozen=True)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import io
 import json
 import math
 import re
 from collections.abc import Callable, Iterator
 
-from ..._storage.objects import Objects
+from ..answers.loading import saves_of, skipping_lost
+from ..item import JobItem
 from ..lines.hashtable import HashTable
 from ..lines.saved_lines import FAILED, call_of, digest_in, hash_of, parse, with_call
 from ..lines.whole_videos import WHOLE_VIDEO, join_video
@@ -17,7 +17,7 @@ from ..segments.blocks import MAX_BLOCK, Line
 from ..segments.checkpoint import content_of
 from ..segments.groups import Group, Label
 from ..wire import Message
-from .agent_job import AgentJob, skipping_lost
+from .agent_job import AgentJob
 
 _MAX_TIME = 1 << 62  # which fits a table
 _MAX_FUNCTIONS = 100  # of a block, whose head names them
@@ -73,15 +73,12 @@ class PartImport:
 
     def take_saved(self, agent: AgentJob, version: str) -> None:
         """Only a result proves that the source of a row was unchanged during its call."""
-        if not (prefix := self._item.get("parts", {}).get("saved")):
-            return
-
+        item = JobItem(agent.client, self._item, b"")
         with skipping_lost():
-            for info, data in Objects(agent.client, self._item["bucket"]).items(prefix):
-                is_for_file = not self._has_frames or info.meta.get("job-input") == self._item["checksum"]
-                if is_for_file and info.meta.get("job-version") == version:
+            for info, lines in saves_of(item, self._item["parts"].get("saved"), version):
+                if not self._has_frames or info.meta.get("job-input") == item.checksum:
                     call = call_of(info.meta.get("job-function"))
-                    for text in io.BytesIO(data):
+                    for text in lines:
                         self._take(text, call, trusts_source=False)
 
     def take_rows(self, result: Message, data: Rows) -> None:

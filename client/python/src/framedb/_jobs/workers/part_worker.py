@@ -11,7 +11,7 @@ from ..._errors import Error
 from ..._video.losses import DamagedVideoError
 from ..answers.part_answers import Answers, Saver
 from ..answers.part_checkpoints import ObjectCheckpoints, PartCheckpoints
-from ..answers.source_identity import alias_of_source, identify_source
+from ..answers.source_identity import source_of
 from ..causes import cause_of
 from ..executor.parts import Part, PartKind
 from ..executor.signals import Signals
@@ -45,8 +45,7 @@ class PartWorker:
 
         self._directory: ObjectCheckpoints | None = None
         self.saver = Saver(self._send_saved)
-        self.answers = Answers(kind, self._identify_source, self.saver)
-        self.answers.know_source_as(alias_of_source(self.item, lease.fields, run.checkpoints is not None))
+        self.answers = Answers(kind, source_of(self.item, lease.fields, run.checkpoints is not None), self.saver)
         self.counter = PartCounter(connection, lease, self.answers)
         self.failures = Failures(kind.noun)
         self.replay = Replay(kind.is_ordered and not run.trial and self.name not in run.replayed)
@@ -185,9 +184,6 @@ class PartWorker:
         self.answers.close()
         self.item._release()
         self.error = None  # its traceback has this worker, and the variables of the user's code
-
-    def _identify_source(self) -> str:
-        return identify_source(self.item, self._lease.fields, has_checkpoints=self._directory is not None)
 
     def is_lost(self) -> bool:
         return (
