@@ -26,11 +26,19 @@ _MAX_FUNCTIONS = 100  # of a block, whose head names them
 class PartImport:
     """The agent's lines have no IDs. One is known if the directory has an equal line for its file.
 
-    `save` gets the records of each new block.
+    `save` gets the records of each new block. `rivals` is that of `find_rivals`, and is read only if needed.
     """
 
-    def __init__(self, group: Group, item: Message, has_frames: bool, save: Callable[..., None] | None) -> None:
+    def __init__(
+        self,
+        group: Group,
+        item: Message,
+        has_frames: bool,
+        save: Callable[..., None] | None,
+        rivals: Iterator[tuple[bytes, bytes]],
+    ) -> None:
         self._group, self._item, self._has_frames, self._save = group, item, has_frames, save
+        self._rivals = rivals
         self.has_cancelled = False
         """The agent has an answer that is cancelled."""
         self.has_unsaved = False
@@ -62,6 +70,10 @@ class PartImport:
             self._times.set(part, 1 if is_doubtful else 1 + min((line.copied or line.block).time, _MAX_TIME))
 
     def _has_rival(self, part: bytes, value: bytes) -> bool:
+        for own, rival in self._rivals if len(self._times) else ():
+            if time := self._times.get(own) or self._times.get(rival):
+                self._times.set(own, time)
+
         if not (time := self._times.get(part)) or self._values.get(hash_of(part + value)):
             return False
 
@@ -134,9 +146,9 @@ class PartImport:
             self._missing, self._size, self._functions = [], 0, set()
 
 
-def lines_of(data: Rows) -> Iterator[bytes]:
+def lines_of(data: Rows | None) -> Iterator[bytes]:
     """Yield the lines of a result, without an unfinished last one."""
     rest = b""
-    for piece in data.pieces(MAX_BLOCK):
+    for piece in data.pieces(MAX_BLOCK) if data else ():
         *lines, rest = (rest + piece).split(b"\n")
         yield from (line + b"\n" for line in lines)

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from ..answers.dry_run import DryRun
 from ..answers.part_checkpoints import PartCheckpoints
 from ..executor.parts import PartKind
+from ..inputs.row_parts import RowParts
 from ..rows import Rows
 from ..segments.block_index import BlockIndex
 from ..segments.blocks import Line, name_of
@@ -21,6 +22,7 @@ from ..segments.writer import Entry, Writer
 from ..wire import Message
 from .agent_job import AgentJob
 from .part_import import PartImport, lines_of
+from .row_rivals import find_rivals
 
 
 class PartSync:
@@ -134,11 +136,15 @@ class PartSync:
     def _import(
         self, group: Group, item: Message, inline: bytes, save: Callable[..., None] | None
     ) -> tuple[PartImport, Rows | None]:
-        answers, result = PartImport(group, item, self._frames is not None, save), item.get("result", {})
-        answers.take_saved(self._agent, self._calls.version)
-
-        is_done = item["parts"].get("done", False)
+        result, is_done = item.get("result", {}), item["parts"].get("done", False)
         data = self._agent.read(result, inline) if result else None
+
+        rivals: Iterator[tuple[bytes, bytes]] = iter(())
+        if isinstance(self._kind, RowParts):
+            rivals = find_rivals(self._agent.client, self._kind, group, item, lambda: lines_of(data))
+
+        answers = PartImport(group, item, self._frames is not None, save, rivals)
+        answers.take_saved(self._agent, self._calls.version)
         if data and not self._frames:
             answers.take_rows(result, data)
         elif data and is_done:
