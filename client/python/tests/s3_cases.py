@@ -234,6 +234,23 @@ def test_url_with_checkpoints_is_read_on_a_temporary_agent_and_without_credentia
     assert dict(db.job(url, "words", checkpoint_dir=root).results()) == WORDS
 
 
+def test_url_shares_its_checkpoints_with_another_prefix(
+    lake: Lake, shell: Shell, db: framedb.FrameDB, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    def run(job: framedb.Job) -> list[str]:
+        calls: list[str] = []
+        job.run(lambda row: calls.append(row["image"]))
+        return calls
+
+    urls = lake.put("train", {"a.csv": b"image,n\na,1\nb,1\n"}), lake.put("test", {"a.csv": b"image,n\na,1\nc,1\n"})
+    train, test = (db.job(url, "captions", rows=True, checkpoint_dir=tmp_path / "checkpoints") for url in urls)
+    assert (run(train), run(test)) == (["a", "b"], ["c"])
+    assert caplog.text.count("equal rows in the folder 's3://") == 1
+
+    test.redo(all=True)
+    assert (run(test), run(train)) == (["a", "c"], [])
+
+
 def test_url_tells_checkpoints_which_keys_exist(lake: Lake, shell: Shell, db: framedb.FrameDB, tmp_path: Path) -> None:
     job = db.job(lake.put("present", {"a": b"one"}), "words", checkpoint_dir=tmp_path / "checkpoints")
     job.run(words)

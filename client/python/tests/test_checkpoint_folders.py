@@ -62,3 +62,16 @@ def test_deletion_spares_the_unmatched_answers_of_another_folder(handle: Handle,
     delete(test)
     forget(train)
     assert (calls(test), calls(train)) == (2, 0)
+
+
+@pytest.mark.parametrize("kind", ["files", "rows", "frames"])
+def test_missing_inputs_leave_out_the_files_of_another_folder(handle: Handle, kind: str, tmp_path: Path) -> None:
+    test, train = handle("test", [1], kind), handle("train", [2, 3], kind)
+    if kind == "rows":
+        (tmp_path / "train/b.csv").write_text("image,size\n4.jpg,1\n")
+    test.run(lambda _: {"of": "test"})
+    train.run(lambda _: {"of": "train"})
+
+    (file,) = (tmp_path / "test").iterdir()
+    file.unlink()
+    assert test.table(missing_inputs=True)["of"].to_pylist() == ["test"]

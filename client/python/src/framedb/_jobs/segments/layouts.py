@@ -53,16 +53,16 @@ def is_layout(block: Block) -> bool:
     return block.group == name_of("layout", block.key)
 
 
-def newest_results(index: BlockIndex, is_wanted: Callable[[str], bool]) -> Iterator[tuple[str, str, Rows]]:
+def newest_results(index: BlockIndex, keys: set[str], is_own: Callable[[str], bool]) -> Iterator[tuple[str, str, Rows]]:
     """Yield the relative key, the content type and the bytes of each key's newest result, in the order of the keys.
 
+    Only the layouts count whose folder `is_own` accepts.
     It leaves out a result of which an answer is cancelled or lost. Raises OSError.
     """
-    keys = {found.block.key for found in index.all_blocks() if is_layout(found.block)}
-    for key in sorted(filter(is_wanted, keys)):
-        for newest in index.blocks(name_of("layout", key))[-1:]:
-            if result := _rebuild(index, newest):
-                yield key, result.content_type, result
+    for key in sorted(keys):
+        layouts = [found for found in index.blocks(name_of("layout", key)) if is_own(found.block.folder)]
+        if layouts and (result := _rebuild(index, layouts[-1])):
+            yield key, result.content_type, result
 
 
 def _rebuild(index: BlockIndex, layout: Located) -> Rows | None:

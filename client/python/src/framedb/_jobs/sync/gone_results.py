@@ -6,13 +6,15 @@ No agent stores them, because nobody can confirm their inputs.
 from __future__ import annotations
 
 import contextlib
+import functools
 import logging
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from urllib.parse import quote
 
 from ..readers.result_rows import Result
 from ..rows import Rows
 from ..segments.block_index import BlockIndex
+from ..segments.blocks import Block
 from ..segments.checkpoint import Checkpoint, recency
 from ..segments.layouts import is_layout, newest_results
 from ..segments.segments import ANSWERS, PIECE
@@ -34,7 +36,8 @@ class GoneResults:
     def merge(self, results: Generator[Result, None, Message]) -> Generator[Result, None, Message]:
         """Add to an agent's results. The directory decides for its keys, since the agent's may be old or cancelled."""
         with contextlib.closing(results), explaining():
-            folder = VersionFolder(self._directory.root, self._directory.job, self._directory.agent.version())
+            agent = self._directory.agent
+            folder = VersionFolder(self._directory.root, self._directory.job, agent.version(), agent.directory)
             keys, found = self._of_parts(folder) if self._directory.kind else self._of_files(folder)
             missing = set(keys)
             own = self._as_results(found, missing)
@@ -69,16 +72,23 @@ class GoneResults:
 
     def _of_parts(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
         index, is_present = BlockIndex(folder), self._directory.agent.presence()
-        known = {found.block.key for found in index.all_blocks()}
+        is_own = _own_folders(folder)
 
+        def blocks() -> Iterator[Block]:
+            return (found.block for found in index.all_blocks() if is_own(found.block.folder))
+
+        known = {block.key for block in blocks()}
         keys = self._select(sorted(key for key in known if not is_present(key)))
-        self._unfinished = keys - {found.block.key for found in index.all_blocks() if is_layout(found.block)}
-        return keys, newest_results(index, keys.__contains__)
+        self._unfinished = keys - {block.key for block in blocks() if is_layout(block)}
+        return keys, newest_results(index, keys, is_own)
 
     def _of_files(self, folder: VersionFolder) -> tuple[set[str], Iterator[tuple[str, str, Rows]]]:
         is_present, newest = self._directory.agent.presence(), dict[str, tuple[int, str]]()
+        is_own = _own_folders(folder)
+
         for _, record in folder.records(ANSWERS):
-            if (found := Checkpoint.of(record.head)) and not is_present(found.key):
+            found = Checkpoint.of(record.head)
+            if found and is_own(str(record.head.get("folder", ""))) and not is_present(found.key):
                 this = recency(record.head)
                 newest[found.key] = max(this, newest.get(found.key, this))
 
@@ -101,3 +111,13 @@ class GoneResults:
             inputs = self._directory.agent.select(self._selection, page)
             selected.update(key.removeprefix(self._folder) for key in inputs)
         return selected & set(keys)
+
+
+def _own_folders(folder: VersionFolder) -> Callable[[str], bool]:
+    """Return a test for a checkpoint's folder. A folder without any checkpoint, such as an empty one, takes all."""
+
+    @functools.cache
+    def has_own() -> bool:
+        return any(record.head.get("folder") == folder.inputs.path for _, record in folder.records(ANSWERS))
+
+    return lambda recorded: not (folder.inputs.is_other(recorded) and has_own())
