@@ -14,6 +14,7 @@ from numbered import Numbered
 from test_checkpoint_dir import forget
 
 import framedb
+from framedb._jobs.sync.restore import Restorer
 
 CLUSTER = "cluster"  # a bucket that stands for another machine
 Handle = Callable[..., framedb.Job]
@@ -122,3 +123,11 @@ def test_reader_refuses_a_version_that_only_the_directory_has(handle: Handle) ->
 
     handle("a", version="2").run(model("late"))
     assert authors(handle("a", version="2")) == {"second"}
+
+
+def test_reader_of_a_trial_restores_nothing(handle: Handle, monkeypatch: pytest.MonkeyPatch) -> None:
+    job = handle("a")
+    job.run(model("a"), limit=100)
+
+    monkeypatch.setattr(Restorer, "_work", lambda *_: pytest.fail("the reader hashes the other inputs"))
+    assert authors(job) == {"a"}

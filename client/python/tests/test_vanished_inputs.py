@@ -10,6 +10,7 @@ from test_checkpoint_dir import text
 from videos import make
 
 import framedb
+from framedb._jobs.readers import last_run
 
 NAMES = ["a.txt", "b.txt", "c.txt"]
 
@@ -27,10 +28,15 @@ def inbox(laptop: framedb.FrameDB, tmp_path: Path) -> Path:
     return inbox
 
 
+@pytest.mark.parametrize("is_large", [False, True])
 @pytest.mark.parametrize("target", ["inbox/cats", "cats"])
 def test_handle_gives_the_results_of_a_run_whose_files_have_all_vanished(
-    laptop: framedb.FrameDB, inbox: Path, tmp_path: Path, target: str, caplog: pytest.LogCaptureFixture
+    laptop: framedb.FrameDB, inbox: Path, tmp_path: Path, target: str, is_large: bool, caplog: Any, monkeypatch: Any
 ) -> None:
+    if is_large:
+        monkeypatch.setattr(last_run, "_SMALL_RUN", 0)
+        monkeypatch.setattr(last_run, "_SLOW_RUN", float("inf"))
+
     job = laptop.job(inbox, "labels")
     step = laptop.job(job, "next")
     job.run(text)
@@ -42,6 +48,17 @@ def test_handle_gives_the_results_of_a_run_whose_files_have_all_vanished(
 
     assert (job.export(tmp_path / "out.csv"), caplog.text.count("last run are gone (3)")) == (3, 1)
     assert list(dict(job.results())) == step.table()["key"].to_pylist() == NAMES
+
+
+def test_handle_gives_vanished_results_after_the_scan_of_another_job(laptop: framedb.FrameDB, inbox: Path) -> None:
+    (inbox / "README").touch()
+    job = laptop.job(inbox, "labels", include="*.txt")
+    job.run(text)
+    for name in NAMES:
+        (inbox / name).unlink()
+
+    laptop.job(inbox, "other").run(text)
+    assert list(dict(job.results())) == NAMES
 
 
 @pytest.mark.parametrize(("is_replaced", "wanted"), [(False, ["c.txt"]), (True, [])])

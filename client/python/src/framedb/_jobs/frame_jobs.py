@@ -75,7 +75,7 @@ class FrameJob(Job):
         try:
             counts: JobCounts = Job.run(job, function, **options)
         finally:
-            self._last_run = job._last_run
+            self._last_run, self._done_after_trial = job._last_run, job._done_after_trial
         return counts
 
     def sample(self, n: int = 10) -> list[JobFrame]:  # type: ignore[override]

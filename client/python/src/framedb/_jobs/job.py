@@ -9,6 +9,7 @@ import logging
 import numbers
 import os
 import shlex
+import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, get_args, overload
@@ -23,7 +24,6 @@ from .chain import first_key, warn_of_earlier_steps
 from .directory import Directory, check_exists, checkpoint_root, existing_bucket, names_directory, suggesting_directory
 from .function.fingerprint import fingerprint
 from .item import JobItem
-from .readers.last_run import LastRun, before_scan
 from .readers.reading import Reading
 from .readers.results import SCAN_WAIT, ListedInput, read_results, read_sample, warn_of_mixture
 from .s3 import S3Source
@@ -33,6 +33,7 @@ from .wire import MAX_BATCH, Message, older_agent
 
 if TYPE_CHECKING:
     from .executor.parts import PartKind
+    from .readers.last_run import LastRun
     from .readers.result_rows import Result, ResultRows
     from .sync.checkpoint_dir import CheckpointDir
 
@@ -453,6 +454,7 @@ class Job:
         preparer = None if prepare is None else Preparer(prepare, prepare_workers)
         run = Run(self._client, target, self.name, hello, function, self._prefix, workers, limit, kind, preparer)
         forget_caveats()
+        began = time.monotonic()
         with self._explaining(reads_inputs=True):
             checkpoints = self._checkpoints()
             end = checkpoints.serve(run, hello["function"], work) if checkpoints else work(run)
@@ -463,10 +465,9 @@ class Job:
             JobCounts, end.get("progress") or {}, stored=end.get("stored", 0), restored=end.get("restored", 0)
         )
         self._done_after_trial = counts.done if limit else 0
-        if self.directory and not self._s3:
-            self._last_run = LastRun(
-                self._client, f"{self._path}/results", self._selection(), self.directory, counts.done
-            )
+        self._last_run = None
+        if self.directory and counts.done and not self._s3:
+            self._note_run(counts, time.monotonic() - began, shard[1] if shard else 1)
 
         warn_of_earlier_steps(self.name, end.get("progress") or {}, self._status_command_for_any())
         if left_out := (end.get("progress") or {}).get("left_out"):
@@ -480,6 +481,12 @@ class Job:
         if counts.failed:
             _log.warning("%s", self._failed(counts, end))
         return counts
+
+    def _note_run(self, counts: JobCounts, seconds: float, shards: int) -> None:
+        from .readers.last_run import LastRun
+
+        self._last_run = LastRun(self._client, f"{self._path}/results", self._selection(), self.directory, counts.done)
+        self._last_run.remember(shards * (counts.done + counts.left + counts.failed), seconds)
 
     def _note_last_scan(self, progress: Message) -> None:
         """Name the files that have come or gone."""
@@ -784,7 +791,7 @@ class Job:
 
     def _read_after_run(self, reading: Reading, last_run: LastRun) -> Generator[Result, None, None]:
         """Give the results of the run if there are no others, and all its inputs have vanished."""
-        before_scan(self._client, self.directory)
+        last_run.look(is_lazy=True)
         keys = set() if reading.missing_inputs else last_run.vanished()
 
         with contextlib.closing(self._read(dataclasses.replace(reading, warns=False, is_for_user=False))) as present:
@@ -804,6 +811,8 @@ class Job:
 
     def _read(self, reading: Reading) -> Generator[Any, None, None]:
         """Yield results, or a `ListedInput` for each object if only inputs are wanted."""
+        from .readers.last_run import before_scan
+
         query = {"folder": self.folder, **self._selection(), **reading.query()}
         with self._explaining():
             before_scan(self._client, self.directory)

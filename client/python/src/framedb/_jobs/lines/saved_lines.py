@@ -41,6 +41,10 @@ def hash_of(data: bytes) -> bytes:
     return blake2b(data, digest_size=HASH_SIZE).digest()
 
 
+def hash_of_key(key: str) -> bytes:
+    return hash_of(ascii(key).encode())
+
+
 def hash_of_pieces(pieces: Iterable[bytes]) -> bytes:
     digest = blake2b(digest_size=HASH_SIZE)
     for piece in pieces:

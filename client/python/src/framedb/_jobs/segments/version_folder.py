@@ -15,7 +15,7 @@ from urllib.parse import quote, unquote
 
 from ..._errors import Error
 from ..lines.hash_list import HashList
-from ..lines.saved_lines import hash_of
+from ..lines.saved_lines import hash_of_key
 from ..rows import Rows
 from ..wire import Message
 from .checkpoint import Checkpoint, recency
@@ -272,7 +272,7 @@ class Index:
         self._offsets.append(offset)
         self._ids.append(bytes.fromhex(checkpoint.id))
         self._by_call.append(call if is_oldest else b"")
-        self._by_key.append(_hash_key(checkpoint.key))
+        self._by_key.append(hash_of_key(checkpoint.key))
 
     def has(self, answer_id: str) -> bool:
         return self._ids.last(bytes.fromhex(answer_id)) >= 0
@@ -293,7 +293,7 @@ class Index:
     def _find(self, calls: set[str], key: str) -> tuple[Checkpoint, Rows] | None:
         candidates = []
         oldest = (self._by_call.last(bytes.fromhex(call)) for call in calls)
-        for number in {*oldest, *self._by_key.find(_hash_key(key))}:
+        for number in {*oldest, *self._by_key.find(hash_of_key(key))}:
             if (found := self._read(number)) and found.call in calls:
                 candidates.append((found.key != key, found.time, found.id, number))
 
@@ -307,7 +307,7 @@ class Index:
     def is_newest(self, checkpoint: Checkpoint) -> bool:
         """Report whether its key has had no other content since. When in doubt, it has."""
         with self._lock, contextlib.suppress(FileNotFoundError):
-            numbers = list(self._by_key.find(_hash_key(checkpoint.key)))
+            numbers = list(self._by_key.find(hash_of_key(checkpoint.key)))
             return len(numbers) < 2 or max(recency(self._read_head(one)) for one in numbers)[1] == checkpoint.call
         return False
 
@@ -328,7 +328,3 @@ class Index:
             self.folder.warn_of_damage(path)
             return {}
         return record.head
-
-
-def _hash_key(key: str) -> bytes:
-    return hash_of(ascii(key).encode())
