@@ -6,12 +6,18 @@ import json
 import os
 import random
 import sys
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 import framedb
+from framedb._jobs.segments.block_index import BlockIndex
+from framedb._jobs.segments.checkpoint import Checkpoint
+from framedb._jobs.segments.groups import Group
+from framedb._jobs.segments.segments import ANSWERS, Segment
+from framedb._jobs.segments.spare_answers import group_of_table
+from framedb._jobs.segments.version_folder import VersionFolder
 
 CHAINS = (("files", "files-next"), ("rows", "rows-next"))
 STEPS = (*CHAINS[0], *CHAINS[1])
@@ -105,11 +111,47 @@ def describe(step: str, version: str, contents: dict[Place, str], files: dict[st
     return inputs
 
 
-def check_answer(given: Input, answer: str) -> None:
-    """Fail unless a fresh call of the answer's function would see the same."""
+def run_of(answer: str) -> int:
+    return json.loads(answer)["run"]
+
+
+def fits(given: Input, answer: str) -> bool:
+    """Report whether a fresh call of the answer's function would see the same."""
     fields = json.loads(answer)
     got = {"step": fields["step"], "version": fields["version"], **fields["saw"]}
-    assert got == {name: getattr(given, name) for name in got}, f"{given} has the wrong answer {answer}"
+    return got == {name: getattr(given, name) for name in got}
+
+
+def check_answer(given: Input, answer: str) -> None:
+    assert fits(given, answer), f"{given} has the wrong answer {answer}"
+
+
+def held_answers(folder: VersionFolder) -> dict[str, set[str]]:
+    """Return the answers in the segments that are not cancelled, by their keys."""
+    held = defaultdict[str, set[str]](set)
+    for path, record in folder.records(ANSWERS):
+        if (found := Checkpoint.of(record.head)) and found.id not in folder.cancelled:
+            with path.open("rb") as file:
+                held[found.key].add(b"".join(Segment(path, file).data_of(record)).decode())
+
+    index = BlockIndex(folder)
+    for key in {found.block.key for found in index.all_blocks()}:
+        lines = Group(index, group_of_table(key), key).lines()
+        held[key] = {json.loads(line.text)["value"]["text"] for line in lines if line.head}
+    return held
+
+
+@dataclass
+class AgentJob:
+    """The versions that one agent has had for a step on one folder, and the runs of which it has got answers."""
+
+    versions: set[str] = field(default_factory=set)
+    runs: set[int] = field(default_factory=set)
+
+    def note_reader(self, wanted: str, got: str) -> None:
+        """A reader may create the job, but adds no version to one that exists."""
+        self.versions = self.versions or {wanted}
+        assert got in self.versions, f"a reader has got the version {got}, want one of {self.versions}"
 
 
 @dataclass
@@ -123,8 +165,15 @@ class Ledger:
     """Those that have written to this directory. The answers of other runs were imported."""
     keyed: set[str] = field(default_factory=set)
     """Imported rows that may come from a result. Unlike a saved line, that does not say whether the key was used."""
+    rivalled: set[tuple[Input, int]] = field(default_factory=set)
+    """The inputs for which it has another answer than an agent, each with the first run that may have made that."""
+
+    def has_rival_for(self, given: Input) -> bool:
+        runs = (run for had, run in self.rivalled if had == given)
+        return any(not any(redo.may_cancel(given, run) for redo in self.redos) for run in runs)
 
     def merge(self, other: Ledger) -> None:
+        self.rivalled |= other.rivalled
         self.saved |= other.saved
         self.cancelled |= other.cancelled
         self.redos |= other.redos

@@ -17,6 +17,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections import defaultdict
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -29,6 +30,7 @@ from checkpoint_model import (
     CHAINS,
     STEPS,
     USES,
+    AgentJob,
     Function,
     Input,
     Ledger,
@@ -36,7 +38,10 @@ from checkpoint_model import (
     Redo,
     check_answer,
     describe,
+    fits,
+    held_answers,
     open_jobs,
+    run_of,
 )
 
 import framedb
@@ -53,7 +58,7 @@ class Model:
     def __init__(self, seed: int, home: Path) -> None:
         self.random, self.project = random.Random(seed), home / "project"
         self.other_project, self.has_fields = home / "staged", False
-        self.has_run: set[tuple[Machine, Path, str, str]] = set()  # with the step and the version
+        self.agent_jobs: dict[tuple[Machine, Path, str], AgentJob] = defaultdict(AgentJob)
         self.machines = [Machine(), Machine()]
         self.directories = [(home / name, Ledger()) for name in ("ours", "theirs")]
         self.versions = dict.fromkeys(STEPS, "1")
@@ -207,14 +212,18 @@ class Model:
     def next_function(self, step: str) -> list[Any]:
         self.last_run = next(self.runs)
         self.ledger.runs.add(self.last_run)
-        self.has_run.add(self.version_here(step))
+        self.agent_job(step).versions.add(self.versions[step])
+        self.agent_job(step).runs.add(self.last_run)
 
         arguments = [step, self.versions[step], self.last_run, self.uses[step]]
         self.log.append(f"  run {arguments}")
         return arguments
 
-    def version_here(self, step: str) -> tuple[Machine, Path, str, str]:
-        return self.machines[0], self.project, step, self.versions[step]
+    def agent_job(self, step: str) -> AgentJob:
+        return self.agent_jobs[self.machines[0], self.project, step]
+
+    def version_folder(self, step: str) -> VersionFolder:
+        return VersionFolder(str(self.directories[0][0]), step, self.versions[step])
 
     def run_step(self, step: str, before_call: Callable[[int], None] = lambda _: None, **options: Any) -> None:
         self.job(step).run(Function(*self.next_function(step), before_call), **options)
@@ -224,9 +233,9 @@ class Model:
         for step in self.chain:
             arguments = self.next_function(step)
             function = Function(*arguments, lambda _: None)
+            before = held_answers(self.version_folder(step))
             with mock.patch.object(VersionFolder, "warn_of_difference") as warn:
                 self.job(step).run(function, **self.random.choice([{}, {}, {"batch": 2}, {"prefetch": False}]))
-            differing = {key for (key, is_replaced), _ in warn.call_args_list if not is_replaced}
 
             inputs, contents = self.read(step, contents)
             assert contents.keys() == inputs.keys(), "a run has left an input"
@@ -235,9 +244,29 @@ class Model:
             assert len(set(called.values())) == len(function.calls), "a call's answer is not among the results"
             for place in called:
                 self.check_unsaved(inputs[place], contents, "has had another call")
+
+            after, warned = held_answers(self.version_folder(step)), {call.args[0] for call in warn.call_args_list}
             for place, answer in contents.items():
-                if place in called or place[0] not in differing:  # or the directory keeps another answer
+                if answer in after[place[0]] or (step in CHAINS[0] and answer in set().union(*after.values())):
+                    self.check_import(inputs[place], answer, before)
                     self.ledger.add(inputs[place], answer, self.first_run_of_agent)
+                else:
+                    assert place not in called, f"the directory lacks the new answer {answer}"
+                    assert place[0] in warned, f"the directory lacks {answer} without a warning"
+                    self.note_rivals(inputs[place], after[place[0]])
+
+    def check_import(self, given: Input, answer: str, before: dict[str, set[str]]) -> None:
+        """Fail if the directory has taken an answer although it had one for that input from elsewhere."""
+        if answer not in set().union(*before.values()):
+            saved = before[given.key].intersection(self.ledger.answers_for(given, lambda _: False, self.has_fields))
+            rivals = {one for one in saved if run_of(one) not in self.agent_job(given.step).runs}
+            assert not rivals, f"the directory has imported {answer} beside {rivals}"
+
+    def note_rivals(self, given: Input, held: set[str]) -> None:
+        """Follow a result that the directory has not taken. Its own answer must save that input's calls."""
+        runs = [run_of(answer) for answer in held if fits(given, answer)]
+        assert runs, f"the directory has no answer for {given}"
+        self.ledger.rivalled.add((given, min(runs)))
 
     def do_run_a_part(self) -> None:
         self.run_step(self.chain[0], **self.random.choice([{"limit": 1}, {"shard": (0, 2)}, {"shard": (1, 2)}]))
@@ -302,13 +331,13 @@ class Model:
     def do_read(self) -> None:
         contents = self.first_contents()
         for step in self.chain:
-            try:
-                inputs, contents = self.read(step, contents)
-            except framedb.ConflictError as e:
-                if e.field != "version" or self.version_here(step) in self.has_run:
-                    raise
+            had, is_saved = self.agent_job(step).versions, any(self.version_folder(step).path.glob("*.answers.*"))
+            if had and is_saved and self.versions[step] not in had:
+                with pytest.raises(framedb.ConflictError, match="only its checkpoints have the version"):
+                    self.read(step, contents)
                 return
 
+            inputs, contents = self.read(step, contents)
             for place in inputs.keys() - contents.keys():
                 self.check_unsaved(inputs[place], contents, "was not restored")
 
@@ -340,12 +369,14 @@ class Model:
         job, version, results = self.job(step), self.versions[step], []
         with contextlib.suppress(framedb.NotFoundError):
             results, version = list(job.results(partial=True)), job.status().version
+            self.agent_job(step).note_reader(self.versions[step], version)
 
         if step in CHAINS[0]:
             answers = {(key, 0): answer for key, answer in results}
         else:
             answers = {(key, row["row"]): row["value"]["text"] for key, rows in results for row in rows}
 
+        self.agent_job(step).runs.update(map(run_of, answers.values()))
         inputs = describe(step, version, contents, self.files)
         for place, answer in answers.items():
             check_answer(inputs[place], answer)
@@ -356,6 +387,8 @@ class Model:
         return inputs, answers
 
     def check_unsaved(self, given: Input, answers: dict[Place, str], fault: str) -> None:
+        assert not self.ledger.has_rival_for(given), f"{given} {fault}, although the directory has kept its own answer"
+
         has_rival = given.word in self.texts_of([key for key in self.keys() if key != given.key])
         saved = set(
             self.ledger.answers_for(given, lambda had: had.key not in self.files and not has_rival, self.has_fields)
@@ -432,6 +465,28 @@ def test_redo_of_an_imported_row_reaches_its_original(redone: str, then: str, tm
         else:
             model.delete(*keys)
         model.run_chain()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("chain", CHAINS)
+def test_directory_from_another_machine_keeps_its_answers_and_versions(tmp_path: Path, chain: tuple[str, str]) -> None:
+    with contextlib.closing(Model(1, tmp_path)) as model:
+        model.chain = chain[:1]
+        model.run_chain()
+        model.do_switch_agent()
+        model.do_switch_directory()
+        model.do_add_fields()
+        model.run_chain()
+
+        model.do_switch_directory()
+        model.run_chain()
+        assert model.ledger.rivalled
+        model.do_read_on_a_new_agent()
+
+        model.do_change_version()
+        model.run_chain()
+        model.do_switch_agent()
+        model.do_read()
 
 
 def seconds_of(duration: str) -> int:
