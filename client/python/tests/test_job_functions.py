@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import runpy
+import subprocess
 from pathlib import Path
 from typing import Any
 
 import pytest
+from agents import Machine, program
 from jobs import Folder
 
 import framedb
@@ -144,3 +147,31 @@ def test_function_that_is_edited_after_a_trial_warns(
     job.redo(all=True)
     job.run(functools.partial(function, "new"))
     assert (job.table()["answer"].to_pylist(), caplog.text) == (["new"] * 4, "")
+
+
+@pytest.mark.slow
+def test_function_of_a_restored_backup_warns_its_reader(tmp_path: Path, caplog: Any) -> None:
+    def backup(machine: Machine, *arguments: str | Path) -> str:
+        command = [program(), "--addr", machine.addr, "backup", *arguments]
+        return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def function(prompt: str, _: Any) -> dict[str, str]:
+        return {"answer": prompt}
+
+    docs, target = tmp_path / "docs", tmp_path / "usb"
+    docs.mkdir()
+    target.mkdir()
+    for name in "ab":
+        (docs / name).write_text(name)
+
+    with contextlib.closing(Machine()) as colleague, contextlib.closing(Machine()) as own:
+        colleague.db.job(docs, "ask", include="a").run(functools.partial(function, "theirs"))
+        backup(colleague, "init", target)
+        name = backup(colleague, "create", docs, "--target", target).splitlines()[1].split()[0]
+
+        own.db.job(docs, "ask", include="b").run(functools.partial(function, "ours"))
+        backup(own, "restore", docs, name, "--target", target)
+
+        job = own.db.job(docs, "ask")
+        assert [result["answer"] for _, result in job.results()] == ["theirs", "ours"]
+        assert caplog.text.count("several functions") == 1
