@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/internal/storage/backup"
 )
 
-func (a *app) backupCommand() *cobra.Command {
+func backupCommand(a *app) *cobra.Command {
 	cmd := group("backup", "Back up instances to a directory or to S3, and restore them",
-		a.backupInit(), a.backupCreate(), a.backupList(), a.backupRestore(), a.backupVerify(), a.backupDelete())
+		backupInit(a), backupCreate(a), backupList(a), backupRestore(a), backupVerify(a), backupDelete(a))
 	cmd.Long = `Back up instances, in memory or persistent, to a directory or to S3-compatible storage,
 and restore them into any instance. ID may also be a directory that jobs run on.
 
@@ -29,13 +29,13 @@ framedb storage update --backup for another persistent instance.`
 
 // withTarget sets up a command whose first argument is an instance, or a directory that jobs run on. It
 // adds --target and passes the chosen target to run.
-func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session, wire.BackupTargetName, []string) error) *cobra.Command {
+func withTarget(a *app, cmd *cobra.Command, run func(context.Context, *session, wire.BackupTargetName, []string) error) *cobra.Command {
 	given := cmd.Flags().String("target", "", "a backup target from the agents' configuration, or a path for a personal agent (default: the only one)")
 	must(cmd.RegisterFlagCompletionFunc("target", a.completeFrom(-1, targetNames, nil)))
 	cmd.ValidArgsFunction = a.completeFrom(1, instanceNames, nil)
 
 	withBucket := func(ctx context.Context, s *session, args []string) error {
-		target, err := s.backupTarget(ctx, *given)
+		target, err := backupTarget(ctx, s, *given)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session,
 
 		err = run(ctx, s, target, append([]string{string(found.Bucket)}, args[1:]...))
 		if mayBeNew && s.usesPersonal() {
-			s.suggestOtherBackups(ctx, found, target)
+			suggestOtherBackups(ctx, s, found, target)
 		}
 		return err
 	}
@@ -69,7 +69,7 @@ func (a *app) withTarget(cmd *cobra.Command, run func(context.Context, *session,
 }
 
 // backupTarget returns the value of --target, or its default.
-func (s *session) backupTarget(ctx context.Context, given string) (wire.BackupTargetName, error) {
+func backupTarget(ctx context.Context, s *session, given string) (wire.BackupTargetName, error) {
 	if given != "" {
 		target, err := absoluteTarget(given)
 		return wire.BackupTargetName(target), err
@@ -102,7 +102,7 @@ func absoluteTarget(target string) (string, error) {
 	return filepath.Abs(path)
 }
 
-func (a *app) backupInit() *cobra.Command {
+func backupInit(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "init DIRECTORY",
 		Short: "Prepare a directory on this machine as a backup target",
@@ -115,7 +115,7 @@ Run it on the agent's machine. It needs no agent, and can be repeated.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			path, err := expandHome(args[0])
 			if err == nil {
-				err = a.refuseLinkedDirectory(cmd, path)
+				err = refuseLinkedDirectory(a, cmd, path)
 			}
 			if err == nil {
 				err = backup.InitDirectory(path)
@@ -134,7 +134,7 @@ func selectionFlags(cmd *cobra.Command, prefixes, keys *[]string) {
 	cmd.Flags().StringArrayVar(keys, "key", nil, "the object with this key; repeatable")
 }
 
-func (s *session) targetTable(all []wire.BackupTarget) {
+func targetTable(s *session, all []wire.BackupTarget) {
 	t := newTable(s.out, "TARGET", "ENDPOINT", "BUCKET", "PREFIX")
 	for _, b := range all {
 		t.row(b.Name, cmp.Or(b.Endpoint, b.Directory), b.Bucket, b.Prefix)
@@ -142,8 +142,8 @@ func (s *session) targetTable(all []wire.BackupTarget) {
 	t.flush()
 }
 
-func (a *app) backupList() *cobra.Command {
-	return a.withTarget(&cobra.Command{
+func backupList(a *app) *cobra.Command {
+	return withTarget(a, &cobra.Command{
 		Use:     "list ID",
 		Aliases: []string{"ls"},
 		Short:   "List the backups of an instance, even a removed one",
@@ -154,12 +154,12 @@ func (a *app) backupList() *cobra.Command {
 
 		_, _, isClusterMember := id.SplitMember()
 		isSet := !isClusterMember && slices.ContainsFunc(all, func(b wire.Backup) bool { return b.FrameDB != id })
-		return s.result(notNil(all), err, func() { s.backupTable(all, isSet) })
+		return s.result(notNil(all), err, func() { backupTable(s, all, isSet) })
 	})
 }
 
 // backupTable has a column for the bucket if withBucket is set.
-func (s *session) backupTable(all []wire.Backup, withBucket bool) {
+func backupTable(s *session, all []wire.Backup, withBucket bool) {
 	first := 1
 	if withBucket {
 		first = 0
@@ -202,8 +202,8 @@ func selected(b *wire.Backup) string {
 	return strings.Join(parts, ",")
 }
 
-func (a *app) backupDelete() *cobra.Command {
-	return a.withTarget(&cobra.Command{
+func backupDelete(a *app) *cobra.Command {
+	return withTarget(a, &cobra.Command{
 		Use:     "delete ID NAME",
 		Aliases: []string{"rm", "remove"},
 		Short:   "Delete a backup",

@@ -12,14 +12,14 @@ import (
 
 // suggestOtherBackups helps a directory that has no backup in a target of the personal agent. The name of its
 // bucket depends on its path and on the host name, so after a move its backups are under a name that nobody knows.
-func (s *session) suggestOtherBackups(ctx context.Context, directory jobTarget, target wire.BackupTargetName) {
+func suggestOtherBackups(ctx context.Context, s *session, directory jobTarget, target wire.BackupTargetName) {
 	if own, err := s.client.Backups(ctx, directory.Bucket, target); err != nil || len(own) > 0 {
 		return
 	}
 
 	var commands []string
 	for _, id := range backup.InstancesInDirectory(string(target)) {
-		if newest, found := s.newestOfAbsentBucket(ctx, id, target); found {
+		if newest, found := newestOfAbsentBucket(ctx, s, id, target); found {
 			commands = append(commands,
 				shell.Join("framedb", "backup", "restore", string(id), string(newest), "--to", directory.Path, "--target", string(target)))
 		}
@@ -29,13 +29,13 @@ func (s *session) suggestOtherBackups(ctx context.Context, directory jobTarget, 
 	}
 
 	s.note("this directory has no backup. If it had another path or host name, one of these restores its newest:")
-	for _, command := range commands {
-		s.note("  %s", printable(command))
+	for _, line := range commands {
+		s.note("  %s", printable(line))
 	}
 }
 
 // newestOfAbsentBucket finds nothing for a bucket of this agent, which belongs to another directory.
-func (s *session) newestOfAbsentBucket(ctx context.Context, id wire.FrameDBID, target wire.BackupTargetName) (_ wire.BackupName, found bool) {
+func newestOfAbsentBucket(ctx context.Context, s *session, id wire.FrameDBID, target wire.BackupTargetName) (_ wire.BackupName, found bool) {
 	if _, err := s.client.PersistentInstance(ctx, id); !errors.Is(err, wire.ErrNotFound) {
 		return "", false
 	}

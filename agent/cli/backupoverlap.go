@@ -13,7 +13,7 @@ import (
 
 // refuseLinkedDirectory keeps backup init from writing among the files of a link. Without an answer it
 // refuses nothing, because the command needs no agent, and each agent checks its targets itself.
-func (a *app) refuseLinkedDirectory(cmd *cobra.Command, dir string) error {
+func refuseLinkedDirectory(a *app, cmd *cobra.Command, dir string) error {
 	asked := a.namedOrPersonal()
 	if asked.usesPersonal() && !hasPersonalData() {
 		return nil

@@ -13,16 +13,16 @@ import (
 )
 
 // progressBar returns functions that draw and erase a progress bar.
-func (s *session) progressBar(label string) (draw func(wire.BackupProgress), done func()) {
+func progressBar(s *session, label string) (draw func(wire.BackupProgress), done func()) {
 	bar := s.progress(label)
 	return func(p wire.BackupProgress) {
 		bar.setBytes(p.Bytes, max(p.TotalBytes, p.Bytes), fmt.Sprintf("%d/%d objects", p.Objects, p.TotalObjects))
 	}, bar.finish
 }
 
-func (a *app) backupCreate() *cobra.Command {
+func backupCreate(a *app) *cobra.Command {
 	var in wire.CreateBackup
-	cmd := a.withTarget(&cobra.Command{
+	cmd := withTarget(a, &cobra.Command{
 		Use:   "create ID",
 		Short: "Back up an instance, or some of its objects",
 		Long: `Back up an instance, or some of its objects. Each object is saved in a consistent
@@ -33,16 +33,16 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 		in.Target = target
 		s.noteOutages(ctx, wire.FrameDBID(args[0]))
 
-		draw, done := s.progressBar("backing up")
+		draw, done := progressBar(s, "backing up")
 		report, err := s.client.CreateBackup(ctx, wire.FrameDBID(args[0]), in, draw)
 		done()
 		if err != nil {
 			return err
 		}
 
-		defer s.warnOfFindings(ctx, wire.FrameDBID(args[0]))
+		defer warnOfFindings(ctx, s, wire.FrameDBID(args[0]))
 		return s.print(report, func() {
-			s.backupTable([]wire.Backup{report.Backup}, false)
+			backupTable(s, []wire.Backup{report.Backup}, false)
 			s.note("%s uploaded; any other data was already stored", formatBytes(report.Sent))
 			if report.Links > 0 {
 				s.note("the files of %s are not in the backup: back them up where they are", plural(report.Links, "link"))
@@ -57,7 +57,7 @@ not uploaded again. Repeat an interrupted backup to resume it.`,
 
 // warnOfFindings follows a backup, which can succeed although it has met damage: it takes the bytes of a
 // damaged object from an earlier backup, and lists around a damaged page.
-func (s *session) warnOfFindings(ctx context.Context, id wire.FrameDBID) {
+func warnOfFindings(ctx context.Context, s *session, id wire.FrameDBID) {
 	all, _ := s.client.Findings(ctx) // the backup exists, with or without them
 	for _, f := range all {
 		if f.Storage == id && !f.Notice {
@@ -66,9 +66,9 @@ func (s *session) warnOfFindings(ctx context.Context, id wire.FrameDBID) {
 	}
 }
 
-func (a *app) backupRestore() *cobra.Command {
+func backupRestore(a *app) *cobra.Command {
 	var in wire.RestoreBackup
-	cmd := a.withTarget(&cobra.Command{
+	cmd := withTarget(a, &cobra.Command{
 		Use:   "restore ID NAME",
 		Short: "Restore a backup into any instance",
 		Long: `Restore the objects of a backup into their original instance, or with --to into any
@@ -89,13 +89,13 @@ has restored all others.`,
 
 		s.noteOutages(ctx, cmp.Or(in.To, wire.FrameDBID(args[0])))
 
-		draw, done := s.progressBar("restoring")
+		draw, done := progressBar(s, "restoring")
 		report, err := s.client.RestoreBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), in, draw)
 		done()
 		if err != nil && report.Lost == 0 {
 			return err
 		}
-		return errors.Join(err, s.print(report, func() { s.restored(report) }))
+		return errors.Join(err, s.print(report, func() { printRestored(s, report) }))
 	})
 	cmd.Flags().StringVar((*string)(&in.To), "to", "", "the instance to restore into, or a directory for jobs (default: ID)")
 	selectionFlags(cmd, &in.Prefixes, &in.Keys)
@@ -104,7 +104,7 @@ has restored all others.`,
 	return cmd
 }
 
-func (s *session) restored(r wire.RestoreReport) {
+func printRestored(s *session, r wire.RestoreReport) {
 	fmt.Fprintf(s.out, "%s restored, %s", plural(int(r.Objects), "object"), formatBytes(r.Bytes))
 	if r.Same > 0 {
 		fmt.Fprintf(s.out, "; %d there already", r.Same)
@@ -128,12 +128,12 @@ func (s *session) restored(r wire.RestoreReport) {
 	}
 }
 
-func (a *app) backupVerify() *cobra.Command {
-	return a.withTarget(&cobra.Command{
+func backupVerify(a *app) *cobra.Command {
+	return withTarget(a, &cobra.Command{
 		Use:   "verify ID NAME",
 		Short: "Read a whole backup and verify its checksums",
 	}, func(ctx context.Context, s *session, target wire.BackupTargetName, args []string) error {
-		draw, done := s.progressBar("verifying")
+		draw, done := progressBar(s, "verifying")
 		report, err := s.client.VerifyBackup(ctx, wire.FrameDBID(args[0]), wire.BackupName(args[1]), target, draw)
 		done()
 		if err != nil && report.Damaged == 0 {

@@ -21,7 +21,7 @@ const (
 	balancePause = 500 * time.Millisecond
 )
 
-func (a *app) sourceBalance() *cobra.Command {
+func sourceBalance(a *app) *cobra.Command {
 	var tag string
 	var dryRun bool
 	var wait time.Duration
@@ -38,7 +38,7 @@ The command waits for a cluster that takes no sources yet, unless its node is dr
 has its share. If --wait expires, it balances the others, and the exit code is 5.`,
 		Example: "  framedb source balance --node-tag site --dry-run",
 		RunE: a.run(func(ctx context.Context, s *session, _ []string) error {
-			return s.balance(ctx, wire.NodeTag(tag), wait, dryRun)
+			return balanceSources(ctx, s, wire.NodeTag(tag), wait, dryRun)
 		}),
 	}
 	cmd.Flags().StringVar(&tag, "node-tag", "", "only this node tag (default: all)")
@@ -48,9 +48,9 @@ has its share. If --wait expires, it balances the others, and the exit code is 5
 	return cmd
 }
 
-// balance succeeds only if its moves make the tag even.
-func (s *session) balance(ctx context.Context, tag wire.NodeTag, wait time.Duration, dryRun bool) error {
-	moves, err := s.awaitCompletePlan(ctx, tag, wait)
+// balanceSources succeeds only if its moves make the tag even.
+func balanceSources(ctx context.Context, s *session, tag wire.NodeTag, wait time.Duration, dryRun bool) error {
+	moves, err := awaitCompletePlan(ctx, s, tag, wait)
 
 	var uneven error
 	if errors.Is(err, wire.ErrConflict) {
@@ -67,13 +67,13 @@ func (s *session) balance(ctx context.Context, tag wire.NodeTag, wait time.Durat
 	verb := "would move"
 	if !dryRun {
 		verb = "moved"
-		err = s.makeMoves(ctx, moves)
+		err = makeMoves(ctx, s, moves)
 	}
-	return cmp.Or(s.result(moves, err, func() { s.printMoves(moves, verb) }), uneven)
+	return cmp.Or(s.result(moves, err, func() { printMoves(s, moves, verb) }), uneven)
 }
 
 // awaitCompletePlan returns ErrConflict if the plan still leaves out a cluster when wait expires.
-func (s *session) awaitCompletePlan(ctx context.Context, tag wire.NodeTag, wait time.Duration) ([]wire.Move, error) {
+func awaitCompletePlan(ctx context.Context, s *session, tag wire.NodeTag, wait time.Duration) ([]wire.Move, error) {
 	deadline := time.Now().Add(wait)
 	for attempt := 0; ; attempt++ {
 		moves, err := s.client.PlanCompleteBalance(ctx, tag)
@@ -91,7 +91,7 @@ func (s *session) awaitCompletePlan(ctx context.Context, tag wire.NodeTag, wait 
 }
 
 // makeMoves stops at the first failure, because the rest of the plan may then be outdated.
-func (s *session) makeMoves(ctx context.Context, moves []wire.Move) error {
+func makeMoves(ctx context.Context, s *session, moves []wire.Move) error {
 	for i, m := range moves {
 		if m.Camera && i > 0 && !retry.Sleep(ctx, time.Second/placement.CamerasPerSecond) {
 			return ctx.Err()
@@ -104,7 +104,7 @@ func (s *session) makeMoves(ctx context.Context, moves []wire.Move) error {
 	return nil
 }
 
-func (s *session) printMoves(moves []wire.Move, verb string) {
+func printMoves(s *session, moves []wire.Move, verb string) {
 	if len(moves) == 0 {
 		fmt.Fprintln(s.out, "no placed source needs to move")
 		fmt.Fprintln(s.out, s.advice("A drained node gets none until framedb node drain NODE --undo."))

@@ -12,14 +12,14 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) bucketCommand() *cobra.Command {
+func bucketCommand(a *app) *cobra.Command {
 	return group("bucket", "Link existing files, and create, check and remove buckets, which keep objects",
-		a.bucketLink(), a.bucketScan(), a.bucketUnlink(), a.bucketCreate(), a.bucketUpdate(), a.bucketAdopt(), a.bucketCheck(), a.bucketRepair())
+		bucketLink(a), bucketScan(a), bucketUnlink(a), bucketCreate(a), bucketUpdate(a), bucketAdopt(a), bucketCheck(a), bucketRepair(a))
 }
 
 func listBuckets(ctx context.Context, s *session, _ []string) error {
 	buckets, err := s.client.Buckets(ctx)
-	if err := s.result(notNil(buckets), err, func() { s.bucketTable(buckets) }); err != nil {
+	if err := s.result(notNil(buckets), err, func() { bucketTable(s, buckets) }); err != nil {
 		return err
 	}
 
@@ -51,7 +51,7 @@ func someNames(names []string) string {
 	return fmt.Sprintf("%s and %d more", joinSet(", ", names[:shown]...), len(names)-shown)
 }
 
-func (s *session) bucketTable(all []wire.Bucket) {
+func bucketTable(s *session, all []wire.Bucket) {
 	t := newTable(s.out, "BUCKET", "BYTES", "SIZE", "WHERE", "COPIES", "STATE")
 	for i := range all {
 		b := &all[i]
@@ -68,7 +68,7 @@ func (s *session) bucketTable(all []wire.Bucket) {
 		t.row(b.ID, bytes, b.Bodies.Size, placeOfBodies(b.Bodies), copies, s.advice(bucketState(b)))
 	}
 	t.flush()
-	s.linkTable(all)
+	linkTable(s, all)
 }
 
 func placeOfBodies(b *wire.Bodies) string {

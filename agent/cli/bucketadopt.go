@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-func (a *app) bucketAdopt() *cobra.Command {
+func bucketAdopt(a *app) *cobra.Command {
 	var adopt wire.AdoptBucket
 	var size, passwordFile string
 	var wait time.Duration
@@ -42,7 +42,7 @@ If --wait expires, the adoption continues and the exit code is 5.`,
 					return err
 				}
 			}
-			return s.adoptBucket(ctx, wire.FrameDBID(args[0]), adopt, wait)
+			return adoptBucket(ctx, s, wire.FrameDBID(args[0]), adopt, wait)
 		}),
 	}
 
@@ -57,9 +57,9 @@ If --wait expires, the adoption continues and the exit code is 5.`,
 	return cmd
 }
 
-func (s *session) adoptBucket(ctx context.Context, name wire.FrameDBID, adopt wire.AdoptBucket, wait time.Duration) error {
+func adoptBucket(ctx context.Context, s *session, name wire.FrameDBID, adopt wire.AdoptBucket, wait time.Duration) error {
 	if adopt.Rebuild {
-		if err := s.confirmRebuild(ctx, name); err != nil {
+		if err := confirmRebuild(ctx, s, name); err != nil {
 			return err
 		}
 	}
@@ -69,19 +69,19 @@ func (s *session) adoptBucket(ctx context.Context, name wire.FrameDBID, adopt wi
 		return err
 	}
 	if adopt.Rebuild {
-		return s.awaitRebuild(ctx, adopted, wait)
+		return awaitRebuild(ctx, s, adopted, wait)
 	}
 
 	s.note("adopting %s on node %s", adopted.Folder, adopted.Bucket.Bodies.Node)
-	if err := s.printBuckets(ctx, "adopting", name, []wire.Bucket{adopted.Bucket}, wait); err != nil {
+	if err := printBuckets(ctx, s, "adopting", name, []wire.Bucket{adopted.Bucket}, wait); err != nil {
 		return err
 	}
-	return s.nameMissingFiles(ctx, name)
+	return nameMissingFiles(ctx, s, name)
 }
 
 // nameMissingFiles tells an operator that a copy of a folder is incomplete, before the original is deleted.
-func (s *session) nameMissingFiles(ctx context.Context, name wire.FrameDBID) error {
-	draw, done := s.progressBar("looking for missing files")
+func nameMissingFiles(ctx context.Context, s *session, name wire.FrameDBID) error {
+	draw, done := progressBar(s, "looking for missing files")
 	reports, err := s.client.CheckBucketQuickly(ctx, name, draw)
 	done()
 	if len(reports) != 1 || reports[0].Damaged == 0 {
@@ -99,7 +99,7 @@ func (s *session) nameMissingFiles(ctx context.Context, name wire.FrameDBID) err
 
 // warnOfFolders names the folders of former buckets that have the name of a new one. isCreated is false
 // if the new buckets are only planned.
-func (s *session) warnOfFolders(ctx context.Context, names []wire.FrameDBID, isCreated bool) {
+func warnOfFolders(ctx context.Context, s *session, names []wire.FrameDBID, isCreated bool) {
 	if len(names) == 0 {
 		return
 	}

@@ -45,7 +45,7 @@ func (fl *bucketFlags) settings(cmd *cobra.Command) (wire.UpdateBucket, error) {
 	return u, nil
 }
 
-func (a *app) bucketCreate() *cobra.Command {
+func bucketCreate(a *app) *cobra.Command {
 	var o bucketFlags
 	var create wire.CreateBucket
 	cmd := &cobra.Command{
@@ -72,7 +72,7 @@ If --wait expires, the creation continues and the exit code is 5.`,
 			if u.Password != nil {
 				create.Password = *u.Password
 			}
-			return s.createBucket(ctx, create, o.wait)
+			return createBucket(ctx, s, create, o.wait)
 		}),
 	}
 
@@ -88,7 +88,7 @@ If --wait expires, the creation continues and the exit code is 5.`,
 	return cmd
 }
 
-func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wait time.Duration) error {
+func createBucket(ctx context.Context, s *session, create wire.CreateBucket, wait time.Duration) error {
 	created, err := s.client.CreateBucket(ctx, create, 0)
 	if err != nil {
 		return err
@@ -108,12 +108,12 @@ func (s *session) createBucket(ctx context.Context, create wire.CreateBucket, wa
 		}
 	}
 
-	err = s.printBuckets(ctx, "creating", create.Name, created.Buckets, wait)
-	s.warnOfFolders(ctx, fresh, true)
+	err = printBuckets(ctx, s, "creating", create.Name, created.Buckets, wait)
+	warnOfFolders(ctx, s, fresh, true)
 	if note := copiesNote(&created.Buckets[0]); note != "" {
 		s.note("%s", note)
 	}
-	s.noteStore(ctx, &created.Buckets[0])
+	noteStore(ctx, s, &created.Buckets[0])
 	for i := range created.Buckets {
 		if note := databaseNote(&created.Buckets[i]); note != "" {
 			s.note("%s", note)
@@ -134,7 +134,7 @@ func databaseNote(b *wire.Bucket) string {
 }
 
 // noteStore prints what `status` says about the store of a new bucket.
-func (s *session) noteStore(ctx context.Context, b *wire.Bucket) {
+func noteStore(ctx context.Context, s *session, b *wire.Bucket) {
 	if b.Bodies.Store == "" {
 		return
 	}
@@ -148,7 +148,7 @@ func (s *session) noteStore(ctx context.Context, b *wire.Bucket) {
 }
 
 // printBuckets waits until the buckets of a name match their specs, and prints them.
-func (s *session) printBuckets(ctx context.Context, verb string, name wire.FrameDBID, buckets []wire.Bucket, wait time.Duration) error {
+func printBuckets(ctx context.Context, s *session, verb string, name wire.FrameDBID, buckets []wire.Bucket, wait time.Duration) error {
 	bar := s.progress(verb + " " + string(name))
 	deadline := time.Now().Add(wait)
 
@@ -167,10 +167,10 @@ func (s *session) printBuckets(ctx context.Context, verb string, name wire.Frame
 	if measured, err := s.client.BucketsNamed(ctx, name); err == nil {
 		buckets = measured
 	}
-	return errors.Join(err, s.print(buckets, func() { s.bucketTable(buckets) }))
+	return errors.Join(err, s.print(buckets, func() { bucketTable(s, buckets) }))
 }
 
-func (a *app) bucketUpdate() *cobra.Command {
+func bucketUpdate(a *app) *cobra.Command {
 	var o bucketFlags
 	cmd := &cobra.Command{
 		Use:   "update NAME",
@@ -194,7 +194,7 @@ stands for all its members, each of which gets the whole --size.`,
 			if err != nil {
 				return err
 			}
-			return s.printBuckets(ctx, "changing", name, buckets, o.wait)
+			return printBuckets(ctx, s, "changing", name, buckets, o.wait)
 		}),
 	}
 

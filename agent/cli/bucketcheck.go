@@ -10,7 +10,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) bucketCheck() *cobra.Command {
+func bucketCheck(a *app) *cobra.Command {
 	var isQuick bool
 	cmd := &cobra.Command{
 		Use:   "check NAME",
@@ -27,7 +27,7 @@ a check finds it whole again. Files that belong to no object are named and kept.
 				check = s.client.CheckBucketQuickly
 			}
 
-			draw, done := s.progressBar("checking")
+			draw, done := progressBar(s, "checking")
 			reports, err := check(ctx, wire.FrameDBID(args[0]), draw)
 			done()
 			if reports == nil {
@@ -36,7 +36,7 @@ a check finds it whole again. Files that belong to no object are named and kept.
 
 			printed := s.print(reports, func() {
 				for _, report := range reports {
-					s.bucketReport(report)
+					bucketReport(s, report)
 				}
 			})
 			return errors.Join(err, printed)
@@ -47,7 +47,7 @@ a check finds it whole again. Files that belong to no object are named and kept.
 	return cmd
 }
 
-func (s *session) bucketReport(r wire.BucketCheck) {
+func bucketReport(s *session, r wire.BucketCheck) {
 	line := func(format string, args ...any) {
 		fmt.Fprintf(s.out, "%s: %s\n", r.Bucket, printable(fmt.Sprintf(format, args...)))
 	}

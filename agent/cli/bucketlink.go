@@ -21,7 +21,7 @@ import (
 // newBucketWait is how long bucket link waits for a bucket that it has created.
 const newBucketWait = 2 * time.Minute
 
-func (a *app) bucketLink() *cobra.Command {
+func bucketLink(a *app) *cobra.Command {
 	var spec wire.LinkSpec
 	var noWait bool
 
@@ -59,7 +59,7 @@ the flags that should stay; framedb bucket list shows them.`,
 					return err
 				}
 			}
-			return s.link(ctx, bucket, spec, noWait)
+			return linkOrigin(ctx, s, bucket, spec, noWait)
 		}),
 	}
 
@@ -92,13 +92,13 @@ func originOf(arg string) (string, error) {
 	return filepath.Abs(arg)
 }
 
-func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.LinkSpec, noWait bool) error {
+func linkOrigin(ctx context.Context, s *session, bucket wire.FrameDBID, spec wire.LinkSpec, noWait bool) error {
 	before, _ := s.client.PersistentInstances(ctx) // only for a warning
 	created, err := s.client.CreateLink(ctx, bucket, spec, 0)
 	if err != nil {
 		return err
 	}
-	s.warnOfDroppedPatterns(bucket, before, created.Links)
+	warnOfDroppedPatterns(s, bucket, before, created.Links)
 
 	for _, link := range created.Links {
 		row, err := s.client.PersistentInstance(ctx, link.Bucket)
@@ -111,7 +111,7 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 	}
 	if b := created.NewBucket; b != nil {
 		s.note("created the bucket %s on %s", b.ID, b.Bodies.Node)
-		s.warnOfFolders(ctx, []wire.FrameDBID{b.ID}, true)
+		warnOfFolders(ctx, s, []wire.FrameDBID{b.ID}, true)
 	}
 
 	if noWait {
@@ -119,9 +119,9 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 	}
 
 	var scanned []wire.LinkStatus
-	defer func() { s.warnOfSameFiles(scanned) }()
+	defer func() { warnOfSameFiles(s, scanned) }()
 
-	return s.scanLinks(ctx, bucket, wire.ScanLinks{Folder: created.Links[0].Folder, IfNew: true}, func(link wire.LinkStatus) string {
+	return scanLinks(ctx, s, bucket, wire.ScanLinks{Folder: created.Links[0].Folder, IfNew: true}, func(link wire.LinkStatus) string {
 		scanned = append(scanned, link)
 		pronoun := "them"
 		if link.Scan.Files == 1 {
@@ -134,7 +134,7 @@ func (s *session) link(ctx context.Context, bucket wire.FrameDBID, spec wire.Lin
 }
 
 // warnOfSameFiles says so if all members of a set show as many files and bytes, as they do for one NAS.
-func (s *session) warnOfSameFiles(links []wire.LinkStatus) {
+func warnOfSameFiles(s *session, links []wire.LinkStatus) {
 	if len(links) < 2 || links[0].Scan.Files == 0 {
 		return
 	}
@@ -154,7 +154,7 @@ func (s *session) warnOfSameFiles(links []wire.LinkStatus) {
 }
 
 // warnOfDroppedPatterns says so if new links show files that those in their place have excluded.
-func (s *session) warnOfDroppedPatterns(name wire.FrameDBID, before []wire.PersistentInstance, links []wire.LinkStatus) {
+func warnOfDroppedPatterns(s *session, name wire.FrameDBID, before []wire.PersistentInstance, links []wire.LinkStatus) {
 	spec := links[0].LinkSpec
 	if links[0].OfSet {
 		spec.Node = ""
@@ -181,7 +181,7 @@ func (s *session) warnOfDroppedPatterns(name wire.FrameDBID, before []wire.Persi
 		printable(shell.Join(dropped...)), printable(findings.LinkCommand(name, spec)))
 }
 
-func (a *app) bucketScan() *cobra.Command {
+func bucketScan(a *app) *cobra.Command {
 	var scan wire.ScanLinks
 
 	cmd := &cobra.Command{
@@ -198,7 +198,7 @@ If its files are really gone, give --force.`,
 			bucket, folder := splitFolder(args[0])
 			scan.Folder = folder
 
-			return s.scanLinks(ctx, bucket, scan, func(link wire.LinkStatus) string {
+			return scanLinks(ctx, s, bucket, scan, func(link wire.LinkStatus) string {
 				r := link.Scan
 				return fmt.Sprintf("%s/%s has %s, %s: %s new, %s changed, %s gone", link.Bucket, max(link.Folder, folder),
 					countOf(r.Files, "file"), formatBytes(r.Bytes), grouped(r.Added), grouped(r.Changed), grouped(r.Gone))
@@ -211,7 +211,7 @@ If its files are really gone, give --force.`,
 }
 
 // scanLinks prints a summary of each link that was scanned, and what it leaves out.
-func (s *session) scanLinks(ctx context.Context, bucket wire.FrameDBID, scan wire.ScanLinks, summary func(wire.LinkStatus) string) error {
+func scanLinks(ctx context.Context, s *session, bucket wire.FrameDBID, scan wire.ScanLinks, summary func(wire.LinkStatus) string) error {
 	bar := s.progress("scanning")
 	links, err := s.client.ScanLinks(ctx, bucket, scan, func(p wire.BackupProgress) { bar.setBytes(p.Bytes, -1, countOf(p.Objects, "file")) })
 	bar.finish()
@@ -256,7 +256,7 @@ func describeLeftOut(link *wire.LinkStatus, set wire.FrameDBID, left wire.LeftOu
 	return text
 }
 
-func (a *app) bucketUnlink() *cobra.Command {
+func bucketUnlink(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "unlink BUCKET/FOLDER/",
 		Short:             "Remove a link; its files and the results of its jobs stay",
@@ -279,7 +279,7 @@ func (a *app) bucketUnlink() *cobra.Command {
 func nameOfLink(link wire.LinkStatus) string { return string(link.Bucket) + "/" + link.Folder }
 
 // linkTable follows the table of buckets, if they have links.
-func (s *session) linkTable(buckets []wire.Bucket) {
+func linkTable(s *session, buckets []wire.Bucket) {
 	var all []wire.LinkStatus
 	for i := range buckets {
 		all = append(all, buckets[i].Links...)

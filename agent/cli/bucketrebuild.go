@@ -11,12 +11,12 @@ import (
 )
 
 // confirmRebuild asks only if the bucket is known to be healthy.
-func (s *session) confirmRebuild(ctx context.Context, name wire.FrameDBID) error {
+func confirmRebuild(ctx context.Context, s *session, name wire.FrameDBID) error {
 	p, err := s.client.PersistentInstance(ctx, name)
 	if err != nil {
 		return nil // the adoption finds its folder, or says what is wrong
 	}
-	if isHealthy, err := s.isHealthy(ctx, &p); err != nil || !isHealthy {
+	if isHealthy, err := isHealthy(ctx, s, &p); err != nil || !isHealthy {
 		return err
 	}
 
@@ -24,21 +24,21 @@ func (s *session) confirmRebuild(ctx context.Context, name wire.FrameDBID) error
 }
 
 // awaitRebuild waits for a rebuild that has begun, and prints its report. It fails if files were left out.
-func (s *session) awaitRebuild(ctx context.Context, adopted wire.AdoptedBucket, wait time.Duration) error {
-	adopted, err := s.awaitRebuilt(ctx, adopted, wait)
+func awaitRebuild(ctx context.Context, s *session, adopted wire.AdoptedBucket, wait time.Duration) error {
+	adopted, err := awaitRebuilt(ctx, s, adopted, wait)
 	if err != nil {
 		return err
 	}
 
 	name, report := adopted.Bucket.ID, adopted.LastRebuild
-	if err := s.print(adopted, func() { s.rebuildReport(&adopted.Bucket, report) }); err != nil || report.LeftOut == 0 {
+	if err := s.print(adopted, func() { rebuildReport(s, &adopted.Bucket, report) }); err != nil || report.LeftOut == 0 {
 		return err
 	}
 	return wire.Errorf(wire.CodeCorrupt, "bucket %s is ready, but lacks the objects of %s: restore a backup", name, plural(int(report.LeftOut), "file"))
 }
 
 // awaitRebuilt waits for a rebuild that has begun, and returns the bucket with its report.
-func (s *session) awaitRebuilt(ctx context.Context, adopted wire.AdoptedBucket, wait time.Duration) (wire.AdoptedBucket, error) {
+func awaitRebuilt(ctx context.Context, s *session, adopted wire.AdoptedBucket, wait time.Duration) (wire.AdoptedBucket, error) {
 	name, bodies := adopted.Bucket.ID, adopted.Bucket.Bodies
 	s.note("rebuilding the database of %s on node %s", adopted.Folder, bodies.Node)
 
@@ -63,7 +63,7 @@ func (s *session) awaitRebuilt(ctx context.Context, adopted wire.AdoptedBucket, 
 }
 
 // bucketLine returns a function that prints one line about a bucket.
-func (s *session) bucketLine(name wire.FrameDBID) func(format string, args ...any) {
+func bucketLine(s *session, name wire.FrameDBID) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		fmt.Fprintf(s.out, "%s: %s\n", name, printable(fmt.Sprintf(s.advice(format), args...)))
 	}
@@ -97,8 +97,8 @@ func printRebuilt(line func(string, ...any), name wire.FrameDBID, r *wire.Bucket
 	}
 }
 
-func (s *session) rebuildReport(b *wire.Bucket, r *wire.BucketRebuild) {
-	name, line := b.ID, s.bucketLine(b.ID)
+func rebuildReport(s *session, b *wire.Bucket, r *wire.BucketRebuild) {
+	name, line := b.ID, bucketLine(s, b.ID)
 	printRebuilt(line, name, r)
 
 	v := r.Salvage

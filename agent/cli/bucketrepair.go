@@ -49,7 +49,7 @@ type unverifiedObject struct {
 	AsOf   time.Time       `json:"as_of,omitzero"`
 }
 
-func (a *app) bucketRepair() *cobra.Command {
+func bucketRepair(a *app) *cobra.Command {
 	var target string
 	var wait time.Duration
 
@@ -67,7 +67,7 @@ again; they compute only the missing results.
 It changes nothing unless framedb status advises it. Repeat it to resume it.`,
 		Example: "  framedb bucket repair corpus",
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			return s.repairBucket(ctx, wire.FrameDBID(args[0]), target, wait)
+			return repairBucket(ctx, s, wire.FrameDBID(args[0]), target, wait)
 		}),
 	}
 
@@ -77,17 +77,17 @@ It changes nothing unless framedb status advises it. Repeat it to resume it.`,
 }
 
 // isHealthy reports whether a bucket is ready, and no agent knows its database to be damaged.
-func (s *session) isHealthy(ctx context.Context, p *wire.PersistentInstance) (bool, error) {
+func isHealthy(ctx context.Context, s *session, p *wire.PersistentInstance) (bool, error) {
 	if p.Status.Phase != wire.PhaseReady {
 		return false, nil
 	}
 
-	isAdvised, err := s.isRepairAdvised(ctx, p)
+	isAdvised, err := isRepairAdvised(ctx, s, p)
 	return !isAdvised, err
 }
 
 // isRepairAdvised reports whether the status of a bucket or a finding has the command for its repair.
-func (s *session) isRepairAdvised(ctx context.Context, p *wire.PersistentInstance) (bool, error) {
+func isRepairAdvised(ctx context.Context, s *session, p *wire.PersistentInstance) (bool, error) {
 	if strings.Contains(p.Status.Reason, findings.RepairCommand(p.ID)) {
 		return true, nil
 	}
@@ -97,16 +97,16 @@ func (s *session) isRepairAdvised(ctx context.Context, p *wire.PersistentInstanc
 }
 
 // needsRebuild reports whether a rebuild is to be started or awaited. It fails if one could do harm.
-func (s *session) needsRebuild(ctx context.Context, p *wire.PersistentInstance) (bool, error) {
+func needsRebuild(ctx context.Context, s *session, p *wire.PersistentInstance) (bool, error) {
 	if p.Status.Adoption == wire.AdoptionRebuild || p.Status.Adoption == wire.AdoptionRebuilding {
 		return true, nil
 	}
 
-	switch isAdvised, err := s.isRepairAdvised(ctx, p); {
+	switch isAdvised, err := isRepairAdvised(ctx, s, p); {
 	case err != nil:
 		return false, err
 	case isAdvised:
-		return true, s.checkSalvage(ctx, p.Bodies.Node)
+		return true, checkSalvage(ctx, s, p.Bodies.Node)
 	case p.Status.Phase != wire.PhaseReady:
 		return false, wire.Errorf(wire.CodeConflict, "no damage is known, so nothing was changed; bucket %s is %s",
 			p.ID, joinSet(": ", string(p.Status.Phase), p.Status.Reason))
@@ -115,7 +115,7 @@ func (s *session) needsRebuild(ctx context.Context, p *wire.PersistentInstance) 
 }
 
 // checkSalvage fails unless the agent of a node is known to keep the small objects in a rebuild.
-func (s *session) checkSalvage(ctx context.Context, node wire.NodeName) error {
+func checkSalvage(ctx context.Context, s *session, node wire.NodeName) error {
 	members, err := s.client.Agents(ctx)
 	if err != nil || slices.ContainsFunc(members, func(m wire.Member) bool { return m.Name == node && m.DataFormat >= salvageFormat }) {
 		return err
@@ -125,13 +125,13 @@ func (s *session) checkSalvage(ctx context.Context, node wire.NodeName) error {
 		"Nothing was changed. Upgrade that agent, and repeat the command on its node", node, salvageFormat)
 }
 
-func (s *session) repairBucket(ctx context.Context, name wire.FrameDBID, target string, wait time.Duration) error {
+func repairBucket(ctx context.Context, s *session, name wire.FrameDBID, target string, wait time.Duration) error {
 	p, err := s.client.PersistentInstance(ctx, name)
 	if err != nil {
 		return err
 	}
 
-	report, err := s.rebuildIfDamaged(ctx, &p, wait)
+	report, err := rebuildIfDamaged(ctx, s, &p, wait)
 	if err != nil {
 		return err
 	}
@@ -161,14 +161,14 @@ func (s *session) repairBucket(ctx context.Context, name wire.FrameDBID, target 
 }
 
 // rebuildIfDamaged returns the report of a new or a recent rebuild, or nil if there is nothing to repair.
-func (s *session) rebuildIfDamaged(ctx context.Context, p *wire.PersistentInstance, wait time.Duration) (*wire.BucketRebuild, error) {
+func rebuildIfDamaged(ctx context.Context, s *session, p *wire.PersistentInstance, wait time.Duration) (*wire.BucketRebuild, error) {
 	name := p.ID
 	if p.Bodies == nil || p.Bodies.Node == "" || p.External != nil {
 		return nil, wire.Errorf(wire.CodeConflict, "%s is not a bucket on a node with a database of FrameDB's own: "+
 			"repair its database with that server's tools, or restore a backup into a new bucket", name)
 	}
 
-	needsRebuild, err := s.needsRebuild(ctx, p)
+	needsRebuild, err := needsRebuild(ctx, s, p)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func (s *session) rebuildIfDamaged(ctx context.Context, p *wire.PersistentInstan
 	if p.Backup != nil && p.Backup.Keep > 0 {
 		s.note("the schedule of %s deletes no backup until you give it --backup-keep again", name)
 	}
-	adopted, err = s.awaitRebuilt(ctx, adopted, wait)
+	adopted, err = awaitRebuilt(ctx, s, adopted, wait)
 	return adopted.LastRebuild, err
 }
 
@@ -296,7 +296,7 @@ func (r *repair) restoreFrom(ctx context.Context, b backupAt) error {
 		keys = slices.Concat(r.out.Gone, r.out.Bare)
 	}
 
-	draw, done := r.progressBar("restoring " + string(b.Name))
+	draw, done := progressBar(r.session, "restoring "+string(b.Name))
 	restored, err := r.restoreKeys(ctx, b, keys, draw)
 	done()
 
@@ -367,7 +367,7 @@ func (r *repair) noteReturned(ctx context.Context, from wire.Backup) error {
 }
 
 func (r *repair) print() {
-	out, line := r.out, r.bucketLine(r.out.Bucket)
+	out, line := r.out, bucketLine(r.session, r.out.Bucket)
 	printRebuilt(line, out.Bucket, out.Rebuild)
 
 	for _, name := range out.Backups {

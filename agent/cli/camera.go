@@ -134,7 +134,7 @@ func recordURLCell(r *wire.IngestRecord) string {
 }
 
 // cameraTable shows the inputs that are cameras, and returns the others.
-func (s *session) cameraTable(inputs []wire.IngestInput) (others []wire.IngestInput) {
+func cameraTable(s *session, inputs []wire.IngestInput) (others []wire.IngestInput) {
 	t := newTable(s.out, "SOURCE", "CAMERA", "NODE", "STATE", "SIZE", "FRAMES/S", "DROPPED", "RESTARTS", "DECODE ERRORS", "TROUBLE")
 	for _, in := range inputs {
 		if c := in.Camera; c != nil {

@@ -13,7 +13,7 @@ func TestCameraTableSaysWhyRecordURLGivesNoVideo(t *testing.T) {
 	s := session{app: &app{}, out: &out}
 	status := wire.CameraStatus{State: wire.CameraStreaming, RecordState: wire.CameraDown, RecordTrouble: "login refused"}
 
-	s.cameraTable([]wire.IngestInput{{Source: "gate", Camera: &status}})
+	cameraTable(&s, []wire.IngestInput{{Source: "gate", Camera: &status}})
 	if want := "its record URL gives no video: login refused"; !strings.Contains(out.String(), want) {
 		t.Errorf("got %q, want %q in it", out.String(), want)
 	}
@@ -38,7 +38,7 @@ func TestCameraChangeReportsRecordURLOnce(t *testing.T) {
 
 		var out strings.Builder
 		s := session{app: &app{}, out: &out}
-		err := s.printCamera(&camera, time.Second)
+		err := printCamera(&s, &camera, time.Second)
 		if want := start + c.want + "another note\n"; out.String() != want {
 			t.Errorf("%s: got %q, want %q", c.state, out.String(), want)
 		}
@@ -55,7 +55,7 @@ func TestCameraChangeSaysHowLongItIsRecorded(t *testing.T) {
 
 	var out strings.Builder
 	s := session{app: &app{}, out: &out}
-	err := s.printCamera(&camera, time.Second)
+	err := printCamera(&s, &camera, time.Second)
 	if want := "gate is streaming on n1\nit is recorded in archive for 24h\n"; err != nil || out.String() != want {
 		t.Errorf("got %q, %v; want %q", out.String(), err, want)
 	}

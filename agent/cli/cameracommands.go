@@ -14,11 +14,11 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) cameraCommand() *cobra.Command {
-	return group("camera", "Add, update, list and remove network cameras", a.cameraAdd(), a.cameraUpdate())
+func cameraCommand(a *app) *cobra.Command {
+	return group("camera", "Add, update, list and remove network cameras", cameraAdd(a), cameraUpdate(a))
 }
 
-func (a *app) cameraAdd() *cobra.Command {
+func cameraAdd(a *app) *cobra.Command {
 	var flags settingsFlags
 	var add wire.AddCamera
 	cmd := &cobra.Command{
@@ -44,7 +44,7 @@ Without --pixels, the frames are raw pixels in shared memory if they fit, and JP
 			if err != nil {
 				return inSettingsFlag(err, "URL")
 			}
-			return s.printCamera(&camera, flags.waitTime())
+			return printCamera(s, &camera, flags.waitTime())
 		}),
 	}
 
@@ -56,7 +56,7 @@ Without --pixels, the frames are raw pixels in shared memory if they fit, and JP
 	return cmd
 }
 
-func (a *app) cameraUpdate() *cobra.Command {
+func cameraUpdate(a *app) *cobra.Command {
 	var flags settingsFlags
 	cmd := &cobra.Command{
 		Use:   "update SOURCE",
@@ -81,7 +81,7 @@ The agent reconnects, and the command waits for a picture like framedb camera ad
 			if err != nil {
 				return inSettingsFlag(err, "--url")
 			}
-			return s.printCamera(&camera, flags.waitTime())
+			return printCamera(s, &camera, flags.waitTime())
 		}),
 	}
 
@@ -91,18 +91,18 @@ The agent reconnects, and the command waits for a picture like framedb camera ad
 }
 
 // printCamera prints the result of a change. It fails if the command has waited for a picture in vain.
-func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
+func printCamera(s *session, c *wire.Camera, waited time.Duration) error {
 	streams := c.Status.State == wire.CameraStreaming
 	recordFails := streams && waited > 0 && c.Status.RecordState == wire.CameraDown
 
 	err := s.print(c, func() {
 		if streams {
 			fmt.Fprintln(s.out, joinSet(" ", string(c.Source), "is streaming", c.Status.Size, ifSet(c.Status.FPS, "at "+rateCell(c)+" fps"), "on", string(c.Status.Node)))
-			s.printRecord(c)
+			printRecord(s, c)
 		} else if waited <= 0 {
 			fmt.Fprintf(s.out, s.advice("an agent is connecting to %s: see framedb camera list\n"), c.Source)
 		}
-		s.printNotes(c, ifSet(recordFails, c.Status.RecordTrouble))
+		printNotes(s, c, ifSet(recordFails, c.Status.RecordTrouble))
 	})
 	if err == nil && recordFails {
 		return wire.Errorf(wire.CodeUnavailable, "--record-url gives no video: %s\nThe frames go on, and an agent keeps trying. To correct it, give --record-url to framedb camera update %s",
@@ -118,7 +118,7 @@ func (s *session) printCamera(c *wire.Camera, waited time.Duration) error {
 }
 
 // printRecord says where and how long a camera is recorded, unless the recording has its own stream that is down.
-func (s *session) printRecord(c *wire.Camera) {
+func printRecord(s *session, c *wire.Camera) {
 	if c.Record == nil {
 		return
 	}
@@ -132,7 +132,7 @@ func (s *session) printRecord(c *wire.Camera) {
 }
 
 // printNotes leaves out a note about the cause that the command's error will name. cause may be empty.
-func (s *session) printNotes(c *wire.Camera, cause string) {
+func printNotes(s *session, c *wire.Camera, cause string) {
 	for _, note := range c.Notes {
 		if cause == "" || !strings.HasSuffix(note, cause) {
 			fmt.Fprintln(s.out, note)
@@ -140,15 +140,15 @@ func (s *session) printNotes(c *wire.Camera, cause string) {
 	}
 }
 
-func (s *session) printCameraRemoved(c *wire.Camera) {
+func printCameraRemoved(s *session, c *wire.Camera) {
 	fmt.Fprintf(s.out, "the camera of %s is removed\n", c.Source)
 	if c.Record != nil {
 		fmt.Fprintf(s.out, "its recording stays in %s until it expires\n", c.Record.Instance)
 	}
-	s.printNotes(c, "")
+	printNotes(s, c, "")
 }
 
-func (s *session) cameraList(all []wire.Camera) {
+func cameraList(s *session, all []wire.Camera) {
 	t := newTable(s.out, "SOURCE", "CAMERA", "NODE", "STATE", "SIZE", "FRAMES/S", "PIXELS", "RECORDING", "CAUSE")
 	for i := range all {
 		c := &all[i]

@@ -12,12 +12,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) clusterCommand() *cobra.Command {
+func clusterCommand(a *app) *cobra.Command {
 	return group("cluster", "Create, inspect, change, scale and remove in-memory clusters",
-		a.clusterCreate(), a.clusterUpdate(), a.clusterScale(), a.clusterFailover(), a.clusterSync(), a.clusterSweep())
+		clusterCreate(a), clusterUpdate(a), clusterScale(a), clusterFailover(a), clusterSync(a), clusterSweep(a))
 }
 
-func (a *app) clusterSync() *cobra.Command {
+func clusterSync(a *app) *cobra.Command {
 	var adopt bool
 	cmd := &cobra.Command{
 		Use:   "sync [NAME]",
@@ -28,7 +28,7 @@ bring the stored state in line with them. With a name, do that for one cluster.`
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			if len(args) == 1 {
 				cluster, err := s.client.SyncCluster(ctx, wire.ClusterName(args[0]))
-				return s.result(cluster, err, func() { s.clusterTable([]wire.Cluster{cluster}) })
+				return s.result(cluster, err, func() { clusterTable(s, []wire.Cluster{cluster}) })
 			}
 			names, err := s.client.Synchronize(ctx, adopt)
 			return s.result(notNil(names), err, func() {
@@ -66,15 +66,15 @@ func clusterInfo(ctx context.Context, s *session, args []string) error {
 		d.Topology = &topology
 	}
 	return s.print(d, func() {
-		if s.isDead(ctx, cluster.Status.Owner) {
+		if isDead(ctx, s, cluster.Status.Owner) {
 			d.markStale()
 		}
-		s.printDetails(&d, sentinelErr)
+		printDetails(s, &d, sentinelErr)
 	})
 }
 
 // isDead reports whether the agent knows that a node is dead.
-func (s *session) isDead(ctx context.Context, node wire.NodeName) bool {
+func isDead(ctx context.Context, s *session, node wire.NodeName) bool {
 	st, err := s.client.Status(ctx)
 	return err == nil && slices.ContainsFunc(st.Members, func(m wire.Member) bool { return m.Name == node && !m.Alive })
 }
@@ -92,7 +92,7 @@ func (d *clusterDetails) markStale() {
 	}
 }
 
-func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
+func printDetails(s *session, d *clusterDetails, sentinelErr error) {
 	c := &d.Cluster
 	t := newTable(s.out)
 	t.row("Cluster", c.Name)
@@ -133,7 +133,7 @@ func (s *session) printDetails(d *clusterDetails, sentinelErr error) {
 	}
 	t.flush()
 	fmt.Fprintln(s.out)
-	s.instanceTable(d.Members)
+	instanceTable(s, d.Members)
 }
 
 func memoryLine(c *wire.Cluster) string {

@@ -21,7 +21,7 @@ type createOptions struct {
 	eachNode         bool
 }
 
-func (a *app) clusterCreate() *cobra.Command {
+func clusterCreate(a *app) *cobra.Command {
 	var o createOptions
 	cmd := &cobra.Command{
 		Use:   "create NAME",
@@ -37,7 +37,7 @@ and is removed with it. A name that does not fit is shortened with a hash.`,
 		Example: "  framedb cluster create cameras --node-tag node-1 --replicas 3 --max-memory 4GiB\n  framedb cluster create cameras --node-tag site --each-node",
 		Args:    cobra.ExactArgs(1),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			return s.createCluster(ctx, wire.ClusterName(args[0]), o)
+			return createCluster(ctx, s, wire.ClusterName(args[0]), o)
 		}),
 	}
 	f := cmd.Flags()
@@ -61,7 +61,7 @@ and is removed with it. A name that does not fit is shortened with a hash.`,
 	return cmd
 }
 
-func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o createOptions) error {
+func createCluster(ctx context.Context, s *session, name wire.ClusterName, o createOptions) error {
 	u, err := o.update(s.cmd)
 	if err != nil {
 		return err
@@ -93,14 +93,14 @@ func (s *session) createCluster(ctx context.Context, name wire.ClusterName, o cr
 
 	request := wire.CreateCluster{Name: name, ClusterSpec: spec, Metadata: u.Metadata}
 	if o.eachNode {
-		return s.createOnEachNode(ctx, request, o.wait)
+		return createOnEachNode(ctx, s, request, o.wait)
 	}
 
 	cluster, err := s.client.CreateCluster(ctx, request, 0)
 	if err != nil {
 		return err
 	}
-	return s.printReached(ctx, "creating", cluster, o.wait)
+	return printReached(ctx, s, "creating", cluster, o.wait)
 }
 
 // ownTag returns the first tag of the agent's node.
@@ -118,7 +118,7 @@ func (s *session) ownTag(ctx context.Context) (wire.NodeTag, error) {
 }
 
 // printReached waits until the cluster matches its spec, and prints it.
-func (s *session) printReached(ctx context.Context, verb string, c wire.Cluster, wait time.Duration) error {
+func printReached(ctx context.Context, s *session, verb string, c wire.Cluster, wait time.Duration) error {
 	bar := s.progress(verb + " " + string(c.Name))
 	cluster, err := await(ctx, s.client, wire.TableClusters, c, clusterState, wait, func(c *wire.Cluster) {
 		bar.set(c.Status.ReadyMembers, c.Replicas, "members ready")
@@ -127,11 +127,11 @@ func (s *session) printReached(ctx context.Context, verb string, c wire.Cluster,
 	if err != nil && !errors.Is(err, errNotYet) {
 		return err
 	}
-	printed := s.print(cluster, func() { s.clusterTable([]wire.Cluster{cluster}) })
+	printed := s.print(cluster, func() { clusterTable(s, []wire.Cluster{cluster}) })
 	return errors.Join(err, printed)
 }
 
-func (a *app) clusterScale() *cobra.Command {
+func clusterScale(a *app) *cobra.Command {
 	var replicas, quorum int
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -153,7 +153,7 @@ func (a *app) clusterScale() *cobra.Command {
 			if err != nil {
 				return withFlagName(err, map[string]string{"replicas": "--replicas", "quorum": "--quorum"})
 			}
-			return s.printReached(ctx, "scaling", cluster, wait)
+			return printReached(ctx, s, "scaling", cluster, wait)
 		}),
 	}
 	cmd.Flags().IntVar(&replicas, "replicas", 0, "number of Redis members, including the master")

@@ -13,7 +13,7 @@ import (
 
 // createOnEachNode creates the request's cluster on each usable node of its tag that lacks it.
 // It prints the clusters of all those nodes, and leaves the existing ones unchanged.
-func (s *session) createOnEachNode(ctx context.Context, request wire.CreateCluster, wait time.Duration) error {
+func createOnEachNode(ctx context.Context, s *session, request wire.CreateCluster, wait time.Duration) error {
 	if request.AcrossNodes {
 		return usagef(s.cmd, "give --each-node or --across-nodes, not both")
 	}
@@ -25,7 +25,7 @@ func (s *session) createOnEachNode(ctx context.Context, request wire.CreateClust
 	if err != nil {
 		return err
 	}
-	nodes := s.usableNodes(status.Members, request.NodeTag)
+	nodes := usableNodes(s, status.Members, request.NodeTag)
 	if len(nodes) == 0 {
 		return wire.InField("node_tag", wire.Errorf(wire.CodeNoLiveNode,
 			"no live node that is not draining carries %q: label one, or start an agent with that tag", request.NodeTag))
@@ -46,11 +46,11 @@ func (s *session) createOnEachNode(ctx context.Context, request wire.CreateClust
 		}
 		clusters = append(clusters, created)
 	}
-	return s.printAllReached(ctx, request.Name, clusters, wait)
+	return printAllReached(ctx, s, request.Name, clusters, wait)
 }
 
 // usableNodes returns the nodes of a tag that can take a cluster, and reports the others.
-func (s *session) usableNodes(members []wire.Member, tag wire.NodeTag) (nodes []wire.NodeName) {
+func usableNodes(s *session, members []wire.Member, tag wire.NodeTag) (nodes []wire.NodeName) {
 	for _, m := range members {
 		switch {
 		case !slices.Contains(m.Tags, tag):
@@ -97,7 +97,7 @@ func planEachNode(status *wire.Status, request wire.CreateCluster, nodes []wire.
 }
 
 // printAllReached is like printReached for several clusters, which share the time to wait.
-func (s *session) printAllReached(ctx context.Context, prefix wire.ClusterName, clusters []wire.Cluster, wait time.Duration) error {
+func printAllReached(ctx context.Context, s *session, prefix wire.ClusterName, clusters []wire.Cluster, wait time.Duration) error {
 	bar := s.progress("creating " + string(prefix))
 	deadline := time.Now().Add(wait)
 
@@ -119,5 +119,5 @@ func (s *session) printAllReached(ctx context.Context, prefix wire.ClusterName, 
 		return err
 	}
 
-	return errors.Join(err, s.print(clusters, func() { s.clusterTable(clusters) }))
+	return errors.Join(err, s.print(clusters, func() { clusterTable(s, clusters) }))
 }

@@ -72,7 +72,7 @@ type updateOptions struct {
 	wait              time.Duration
 }
 
-func (a *app) clusterUpdate() *cobra.Command {
+func clusterUpdate(a *app) *cobra.Command {
 	var o updateOptions
 	cmd := &cobra.Command{
 		Use:   "update NAME",
@@ -96,7 +96,7 @@ parameter: members keep its current value until they restart.`,
 			if err != nil {
 				return err
 			}
-			return s.printReached(ctx, "changing", cluster, o.wait)
+			return printReached(ctx, s, "changing", cluster, o.wait)
 		}),
 	}
 	f := cmd.Flags()

@@ -37,7 +37,7 @@ type consumeFlags struct {
 	options client.Consume
 }
 
-func (a *app) consumeCommand() *cobra.Command {
+func consumeCommand(a *app) *cobra.Command {
 	var o consumeFlags
 	cmd := &cobra.Command{
 		Use:   "consume SOURCE...",
@@ -73,7 +73,7 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 		ValidArgsFunction: a.completeSources(a.completeSources(nil)),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			o.options.Sources, o.options.Group, o.options.NodeTag = args, wire.GroupName(o.group), wire.NodeTag(o.tag)
-			return s.consume(ctx, o)
+			return consumeFrames(ctx, s, o)
 		}),
 	}
 	f := cmd.Flags()
@@ -93,8 +93,8 @@ last frame of framedb ingest VIDEO. The exit code is 1 if a run has failed.`,
 	return cmd
 }
 
-func (s *session) consume(ctx context.Context, o consumeFlags) error {
-	handle, err := s.frameHandler(o)
+func consumeFrames(ctx context.Context, s *session, o consumeFlags) error {
+	handle, err := frameHandler(s, o)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func withJPEGs(pictures *rawjpeg.Reader, handle func(context.Context, *client.Fr
 var errRedeliver = errors.New("--exec failed")
 
 // frameHandler returns the function that processes each frame.
-func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Frame) error, error) {
+func frameHandler(s *session, o consumeFlags) (func(context.Context, *client.Frame) error, error) {
 	switch {
 	case s.cmd.Flags().Changed("count") && o.count < 1:
 		return nil, usagef(s.cmd, "--count must be at least 1")
@@ -172,14 +172,14 @@ func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Fr
 	case o.options.Forward && o.command == "":
 		return nil, usagef(s.cmd, "--forward needs --exec, whose output decides which frames go on")
 	case o.options.Forward:
-		return func(ctx context.Context, f *client.Frame) error { return s.forwardFrame(ctx, o.command, f) }, nil
+		return func(ctx context.Context, f *client.Frame) error { return forwardFrame(ctx, s, o.command, f) }, nil
 	case o.dir != "":
-		keep := func(_ context.Context, f *client.Frame) error { return s.keepFrame(o.dir, f) }
+		keep := func(_ context.Context, f *client.Frame) error { return keepFrame(s, o.dir, f) }
 		return keep, destination.MakeDir(o.dir, 0o777)
 	case o.command != "":
-		return func(ctx context.Context, f *client.Frame) error { return s.execFrame(ctx, o.command, f, s.out) }, nil
+		return func(ctx context.Context, f *client.Frame) error { return execFrame(ctx, s, o.command, f, s.out) }, nil
 	case s.json():
-		return func(_ context.Context, f *client.Frame) error { return s.describe(f) }, nil
+		return func(_ context.Context, f *client.Frame) error { return describe(s, f) }, nil
 	case s.terminal(s.out):
 		return nil, usagef(s.cmd, "frames are binary: send them to a program or a file, or give --dir, --exec or -o json")
 	}
@@ -189,7 +189,7 @@ func (s *session) frameHandler(o consumeFlags) (func(context.Context, *client.Fr
 	}, nil
 }
 
-func (s *session) describe(f *client.Frame) error {
+func describe(s *session, f *client.Frame) error {
 	line, err := json.Marshal(f)
 	if err == nil {
 		_, err = fmt.Fprintln(s.out, wire.ASCII(string(line))) // JSON allows some control characters
@@ -198,7 +198,7 @@ func (s *session) describe(f *client.Frame) error {
 }
 
 // keepFrame writes a frame to a file atomically. A redelivered frame overwrites its file.
-func (s *session) keepFrame(dir string, f *client.Frame) error {
+func keepFrame(s *session, dir string, f *client.Frame) error {
 	name := filepath.Join(dir, fileName(f.ConsumedFrame))
 	if err := destination.CheckEntry(name); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (s *session) keepFrame(dir string, f *client.Frame) error {
 		return fmt.Errorf("saving frame %s: %w", f.ID, err)
 	}
 	if s.json() {
-		return s.describe(f)
+		return describe(s, f)
 	}
 	_, err = fmt.Fprintln(s.out, name)
 	return err
@@ -252,7 +252,7 @@ const (
 
 // execFrame runs the command in its own process group, so that an interrupt also stops its
 // children.
-func (s *session) execFrame(ctx context.Context, command string, f *client.Frame, out io.Writer) error {
+func execFrame(ctx context.Context, s *session, command string, f *client.Frame, out io.Writer) error {
 	cmd := exec.CommandContext(ctx, "sh", "-c", command)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(f.Data), out, s.cmd.ErrOrStderr()
 	cmd.Env = append(os.Environ(), "FRAMEDB_ID="+f.ID, "FRAMEDB_SOURCE="+string(f.Source), "FRAMEDB_ORIGIN="+string(f.Origin), "FRAMEDB_KEY="+f.Key,

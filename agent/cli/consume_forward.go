@@ -16,9 +16,9 @@ const maxPrinted = 8 * wire.MaxForwardedMeta
 
 // forwardFrame runs the command, and forwards the frame with its output. Output that cannot be a
 // meta counts as a failure of the command.
-func (s *session) forwardFrame(ctx context.Context, command string, f *client.Frame) error {
+func forwardFrame(ctx context.Context, s *session, command string, f *client.Frame) error {
 	var out printed
-	if err := s.execFrame(ctx, command, f, &out); err != nil {
+	if err := execFrame(ctx, s, command, f, &out); err != nil {
 		return err
 	}
 	var err error

@@ -29,7 +29,7 @@ func TestConsumeDirIgnoresPathsInFields(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := session{app: &app{}, out: io.Discard}
-		err := s.keepFrame(dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: c.id, Format: c.format}, Data: []byte("data")})
+		err := keepFrame(&s, dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: c.id, Format: c.format}, Data: []byte("data")})
 		data, _ := os.ReadFile(filepath.Join(dir, c.want))
 		if outside, _ := os.ReadDir(parent); err != nil || string(data) != "data" || len(outside) != 1 {
 			t.Errorf("%+v: got %q, %v; the parent directory has %v", c, data, err, outside)
@@ -41,10 +41,10 @@ func TestOutputEscapesTextFromPrograms(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
 	s := session{app: &app{}, out: &out}
-	s.groupTable(wire.GroupList{Groups: []wire.Group{{
+	groupTable(&s, wire.GroupList{Groups: []wire.Group{{
 		Name: "g", Consumers: []wire.GroupConsumer{{ID: "a", Client: "K\u00e4fer\x1b[2J\nforged\trow"}}, Sources: []wire.GroupSource{{Source: "cam", Consumer: "a"}},
 	}}}, wire.GroupList{}, time.Second)
-	if err := s.describe(&client.Frame{ConsumedFrame: wire.ConsumedFrame{Meta: []byte("\"\u009b2J\x7f\"")}}); err != nil {
+	if err := describe(&s, &client.Frame{ConsumedFrame: wire.ConsumedFrame{Meta: []byte("\"\u009b2J\x7f\"")}}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) demoCommand() *cobra.Command {
+func demoCommand(a *app) *cobra.Command {
 	o := demo.Defaults()
 	var part demo.Part
 	cmd := &cobra.Command{
@@ -32,7 +32,7 @@ last frame for you to inspect. --keep=false removes what it created.`,
 				part.Source, part.NodeTag, part.Input, part.Frames, part.FPS = o.Source, o.NodeTag, o.Input, o.Frames, o.FPS
 				return demo.Play(ctx, s.config(), part, s.cmd.InOrStdin(), s.out)
 			}
-			return s.demo(ctx, o)
+			return runDemo(ctx, s, o)
 		}),
 	}
 	f := cmd.Flags()
@@ -58,7 +58,7 @@ last frame for you to inspect. --keep=false removes what it created.`,
 	return cmd
 }
 
-func (s *session) demo(ctx context.Context, o demo.Options) error {
+func runDemo(ctx context.Context, s *session, o demo.Options) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err

@@ -209,7 +209,7 @@ func TestConsumeDirKeepsAPipe(t *testing.T) {
 	desttest.Keeps(t, dir+"/cam-7.bin")
 
 	s := session{app: &app{}, out: io.Discard}
-	if err := s.keepFrame(dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: "cam-7"}}); err == nil {
+	if err := keepFrame(&s, dir, &client.Frame{ConsumedFrame: wire.ConsumedFrame{ID: "cam-7"}}); err == nil {
 		t.Error("got no error, want the pipe refused")
 	}
 }

@@ -19,7 +19,7 @@ import (
 // drainPause is the polling interval during a drain. No event reports a change of voters.
 const drainPause = 500 * time.Millisecond
 
-func (a *app) nodeDrain() *cobra.Command {
+func nodeDrain(a *app) *cobra.Command {
 	var undo bool
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -52,11 +52,11 @@ If --wait expires, the drain continues and the exit code is 5.`,
 			if undo {
 				return s.print(node, func() { fmt.Fprintf(s.out, "%s takes work again\n", node.Name) })
 			}
-			drained, err := s.awaitDrained(ctx, node, wait)
+			drained, err := awaitDrained(ctx, s, node, wait)
 			if err != nil {
 				return err
 			}
-			return s.printDrained(ctx, drained)
+			return printDrained(ctx, s, drained)
 		}),
 	}
 	cmd.Flags().BoolVar(&undo, "undo", false, "end the drain, so that the node takes work again")
@@ -66,7 +66,7 @@ If --wait expires, the drain continues and the exit code is 5.`,
 
 // awaitDrained waits until the node is drained. If wait expires, it returns an ErrTimeout that
 // names the remaining work.
-func (s *session) awaitDrained(ctx context.Context, node wire.Node, wait time.Duration) (drainOutput, error) {
+func awaitDrained(ctx context.Context, s *session, node wire.Node, wait time.Duration) (drainOutput, error) {
 	deadline := time.After(wait)
 	tick := time.NewTicker(drainPause)
 	defer tick.Stop()
@@ -150,7 +150,7 @@ type drainOutput struct {
 	checked map[wire.ClusterName]bool // see checkedClusters
 }
 
-func (s *session) printDrained(ctx context.Context, d drainOutput) error {
+func printDrained(ctx context.Context, s *session, d drainOutput) error {
 	instances, err := s.client.Instances(ctx, client.InstanceQuery{})
 	if err != nil {
 		return err
@@ -186,15 +186,15 @@ func (s *session) printDrained(ctx context.Context, d drainOutput) error {
 		}
 		if len(work) > 0 {
 			fmt.Fprintln(s.out)
-			s.stayingTable(work, "REMEDY")
+			stayingTable(s, work, "REMEDY")
 		}
 		if len(stored) > 0 {
 			fmt.Fprintln(s.out, "\nfor a maintenance, leave this data there; it is unavailable while the node is off, and jobs wait for it:")
-			s.stayingTable(stored, "ONLY TO RETIRE THE NODE")
+			stayingTable(s, stored, "ONLY TO RETIRE THE NODE")
 		}
 		if len(d.Stays) > 0 {
 			fmt.Fprintln(s.out, "\n"+d.instancesHeading())
-			s.instanceTable(d.Stays)
+			instanceTable(s, d.Stays)
 		}
 		if len(d.LosesData) > 0 {
 			fmt.Fprintln(s.out, "\nkubectl drain empties these clusters, which have no backup and no member elsewhere:")
@@ -257,7 +257,7 @@ func drainedNodes(ctx context.Context, c *client.Client, st *wire.Status) map[wi
 // maxStayingRows keeps the output of a drain on one screen.
 const maxStayingRows = 30
 
-func (s *session) stayingTable(items []wire.DrainItem, commandHeading string) {
+func stayingTable(s *session, items []wire.DrainItem, commandHeading string) {
 	t := newTable(s.out, "STAYS", "BECAUSE", commandHeading)
 	for _, item := range items[:min(len(items), maxStayingRows)] {
 		t.row(drainSubject(item), item.Reason, item.Command)

@@ -13,7 +13,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) eventsCommand() *cobra.Command {
+func eventsCommand(a *app) *cobra.Command {
 	var tables []string
 	var since uint64
 	cmd := &cobra.Command{

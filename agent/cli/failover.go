@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) clusterFailover() *cobra.Command {
+func clusterFailover(a *app) *cobra.Command {
 	var to wire.FrameDBID
 	var wait time.Duration
 	var force bool
@@ -48,7 +48,7 @@ If the cluster has a master, --force makes an ordinary failover.`,
 	cmd.Flags().StringVar((*string)(&to), "to", "", "the member that becomes master, such as cameras-redis-node-1")
 	cmd.Flags().BoolVar(&force, "force", false, "end a wait for missing members, and give up the writes that the member of --to lacks")
 	cmd.Flags().DurationVar(&wait, "wait", defaultWait, "how long to wait until it is master")
-	must(cmd.RegisterFlagCompletionFunc("to", a.completeMembers))
+	must(cmd.RegisterFlagCompletionFunc("to", completeMembers(a)))
 	return cmd
 }
 
@@ -71,12 +71,14 @@ func forceMaster(ctx context.Context, s *session, name wire.ClusterName, to wire
 }
 
 // completeMembers offers the members of the cluster that was named.
-func (a *app) completeMembers(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	if len(args) == 0 {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+func completeMembers(a *app) completion {
+	return func(_ *cobra.Command, args []string, toComplete string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return a.candidates(func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+			members, err := c.Instances(ctx, client.InstanceQuery{Cluster: wire.ClusterName(args[0])})
+			return namesOf(members, func(m wire.Resolved) wire.FrameDBID { return m.ID }), err
+		}, toComplete), cobra.ShellCompDirectiveNoFileComp
 	}
-	return a.candidates(func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
-		members, err := c.Instances(ctx, client.InstanceQuery{Cluster: wire.ClusterName(args[0])})
-		return namesOf(members, func(m wire.Resolved) wire.FrameDBID { return m.ID }), err
-	}, toComplete), cobra.ShellCompDirectiveNoFileComp
 }

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/framedb/framedb/client/wire"
 	"github.com/framedb/framedb/internal/testkit/leaktest"
 	"github.com/framedb/framedb/internal/testkit/proctest"
@@ -33,15 +35,19 @@ func TestMain(m *testing.M) {
 // fakeAPI speaks the v1 API with fixed answers by "METHOD /path".
 type fakeAPI struct {
 	*httptest.Server
+	commands func(*app, *cobra.Command)
 
 	mu      sync.Mutex
 	answers map[string]http.HandlerFunc // guarded by mu
 	calls   []string                    // guarded by mu: "METHOD URI body", but for /healthz
 }
 
-func newFakeAPI(t *testing.T) *fakeAPI {
+func newFakeAPI(t *testing.T) *fakeAPI { return newAPI(t, addCommands) }
+
+// newAPI starts a fake API for the tests of some commands.
+func newAPI(t *testing.T, commands func(*app, *cobra.Command)) *fakeAPI {
 	t.Helper()
-	f := &fakeAPI{answers: map[string]http.HandlerFunc{}}
+	f := &fakeAPI{commands: commands, answers: map[string]http.HandlerFunc{}}
 	f.Server = proctest.Serve(t, f)
 	f.answer("GET /healthz", wire.HealthReport{Status: "ok"})
 	f.answer("GET /v1/status", status())
@@ -160,7 +166,7 @@ func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 func (s cliFixture) run(t *testing.T, args ...string) outcome {
 	t.Helper()
 	var out, errOut bytes.Buffer
-	root := newRoot(&app{program: "framedb", jobsWait: s.jobsWait, terminal: func(any) bool { return s.terminal }}, "v1")
+	root := newTree(&app{program: "framedb", jobsWait: s.jobsWait, terminal: func(any) bool { return s.terminal }}, "v1", s.api.commands)
 	root.SetIn(strings.NewReader(s.stdin))
 	root.SetErr(&errOut)
 	root.SetArgs(append([]string{"--addr", s.api.URL}, args...))
@@ -173,7 +179,7 @@ func (s cliFixture) run(t *testing.T, args ...string) outcome {
 		}
 		return len(p), nil
 	}))
-	code := Execute(ctx, root)
+	code := execute(ctx, root)
 	plain := strings.NewReplacer(s.api.URL, "http://agent")
 	return outcome{plain.Replace(out.String()), plain.Replace(errOut.String()), code}
 }

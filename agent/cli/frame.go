@@ -15,9 +15,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) frameCommand() *cobra.Command {
+func frameCommand(a *app) *cobra.Command {
 	cmd := group("frame", "Write and read frames, and change their reference counts",
-		a.framePut(), a.frameGet(), a.frameDecr(), a.frameRetain(), a.frameList(), a.frameRemove())
+		framePut(a), frameGet(a), frameDecr(a), frameRetain(a), frameList(a), frameRemove(a))
 	cmd.Long = `Write and read frames, and change their reference counts. With P standing for
 SOURCE?<update counter>?<restart counter> and frame number n:
 
@@ -28,7 +28,7 @@ On a node this goes to Redis directly; from elsewhere it goes through the agent.
 	return cmd
 }
 
-func (a *app) frameGet() *cobra.Command {
+func frameGet(a *app) *cobra.Command {
 	var tag, file string
 	cmd := &cobra.Command{
 		Use:               "get SOURCE KEY",
@@ -42,7 +42,7 @@ func (a *app) frameGet() *cobra.Command {
 			case file == "-" && s.terminal(s.out):
 				return usagef(s.cmd, "a frame is not written to a terminal: give --out FILE")
 			}
-			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := openSource(ctx, s, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
@@ -54,16 +54,16 @@ func (a *app) frameGet() *cobra.Command {
 				_, err = s.out.Write(data)
 				return err
 			}
-			return s.writeFrame(ctx, file, data)
+			return writeFrame(ctx, s, file, data)
 		}),
 	}
 	cmd.Flags().StringVar(&file, "out", "-", "the file to write, - for stdout")
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 
 // writeFrame writes the FILE of frame get. An existing file gets no wider permissions.
-func (s *session) writeFrame(ctx context.Context, file string, data []byte) error {
+func writeFrame(ctx context.Context, s *session, file string, data []byte) error {
 	to, err := s.findDestination(file)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (s *session) writeFrame(ctx context.Context, file string, data []byte) erro
 	return err
 }
 
-func (a *app) frameList() *cobra.Command {
+func frameList(a *app) *cobra.Command {
 	var tag string
 	var limit int
 	cmd := &cobra.Command{
@@ -92,7 +92,7 @@ func (a *app) frameList() *cobra.Command {
 		Short:             "List a source's frames, their counts and sizes",
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := openSource(ctx, s, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
@@ -103,11 +103,11 @@ func (a *app) frameList() *cobra.Command {
 			if more {
 				s.note("the list is truncated: raise --limit")
 			}
-			return s.print(notNil(frames), func() { s.frameTable(frames) })
+			return s.print(notNil(frames), func() { frameTable(s, frames) })
 		}),
 	}
 	cmd.Flags().IntVar(&limit, "limit", 1000, "approximate maximum number of frames")
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 
@@ -140,7 +140,7 @@ func sortKey(frame string) string {
 	return frame
 }
 
-func (s *session) frameTable(frames []wire.FrameInfo) {
+func frameTable(s *session, frames []wire.FrameInfo) {
 	t := newTable(s.out, "FRAME", "COUNT", "SIZES")
 	for _, f := range frames {
 		var sizes []string

@@ -68,7 +68,7 @@ func TestFramePutWarnsAboutOtherSizes(t *testing.T) {
 		var stderr bytes.Buffer
 		cmd := &cobra.Command{}
 		cmd.SetErr(&stderr)
-		(&session{app: &app{}, cmd: cmd}).noteOtherSizes([]putOutput{{Keys: []string{"cam-1?0?0__1__8x8"}}}, strings.Fields(sizes))
+		noteOtherSizes(&session{app: &app{}, cmd: cmd}, []putOutput{{Keys: []string{"cam-1?0?0__1__8x8"}}}, strings.Fields(sizes))
 		if got := stderr.String(); strings.Contains(got, "8x8 is not among the mapping's sizes") != noted {
 			t.Errorf("of sizes %q: %q", sizes, got)
 		}

@@ -12,10 +12,10 @@ import (
 	"github.com/framedb/framedb/internal/frames/metadata"
 )
 
-func (a *app) frameDecr() *cobra.Command {
+func frameDecr(a *app) *cobra.Command {
 	var sizes []string
 	var by int64
-	cmd := a.withMapping(&cobra.Command{
+	cmd := withMapping(a, &cobra.Command{
 		Use:   "decr SOURCE COUNTKEY...",
 		Short: "Decrement reference counts; a frame is deleted at zero",
 		Long: `Decrement reference counts atomically. At zero the count key and the data of the
@@ -32,18 +32,18 @@ If a frame does not exist, the others are decremented and the exit code is 3.`,
 		if len(sizes) > wire.MaxIngestSizes && !s.cmd.Flags().Changed("sizes") {
 			sizes = nil // too many for one decrement; nil means all known sizes
 		}
-		store, err := s.openFrames(ctx, mapping)
+		store, err := openFrames(ctx, s, mapping)
 		if err != nil {
 			return err
 		}
-		return s.decrement(ctx, store, args[1:], by, sizes)
+		return decrement(ctx, s, store, args[1:], by, sizes)
 	})
 	cmd.Flags().Int64Var(&by, "by", 1, "how much to subtract")
 	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes to delete at zero (default: the mapping's, else all)")
 	return cmd
 }
 
-func (s *session) decrement(ctx context.Context, store frameStore, keys []string, by int64, sizes []string) error {
+func decrement(ctx context.Context, s *session, store frameStore, keys []string, by int64, sizes []string) error {
 	var batch []wire.Decrement
 	for _, key := range keys {
 		batch = append(batch, wire.Decrement{Key: key, By: by, Sizes: notNil(sizes)})
@@ -52,11 +52,11 @@ func (s *session) decrement(ctx context.Context, store frameStore, keys []string
 	if err != nil {
 		return err
 	}
-	return s.printDecremented(results)
+	return printDecremented(s, results)
 }
 
-func (s *session) printDecremented(results []wire.Decremented) error {
-	if err := s.print(notNil(results), func() { s.decrementTable(results) }); err != nil {
+func printDecremented(s *session, results []wire.Decremented) error {
+	if err := s.print(notNil(results), func() { decrementTable(s, results) }); err != nil {
 		return err
 	}
 	var missing []string
@@ -79,7 +79,7 @@ func missingKeys(keys []string) error {
 	return wire.Errorf(wire.CodeNotFound, "%d keys do not exist: %s", len(keys), strings.Join(keys, " "))
 }
 
-func (s *session) decrementTable(results []wire.Decremented) {
+func decrementTable(s *session, results []wire.Decremented) {
 	t := newTable(s.out, "COUNT KEY", "LEFT", "DATA KEYS DELETED")
 	for _, r := range results {
 		left := fmt.Sprint(r.Remaining)
@@ -91,7 +91,7 @@ func (s *session) decrementTable(results []wire.Decremented) {
 	t.flush()
 }
 
-func (a *app) frameRemove() *cobra.Command {
+func frameRemove(a *app) *cobra.Command {
 	var tag string
 	cmd := &cobra.Command{
 		Use:   "rm SOURCE KEY...",
@@ -108,7 +108,7 @@ This goes to Redis directly, so run it on the node.`,
 					return err
 				}
 			}
-			store, err := s.openSource(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+			store, err := openSource(ctx, s, wire.SourceID(args[0]), wire.NodeTag(tag))
 			if err != nil {
 				return err
 			}
@@ -121,7 +121,7 @@ This goes to Redis directly, so run it on the node.`,
 			return errors.Join(err, missingKeys(missing), printed)
 		}),
 	}
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 

@@ -31,7 +31,7 @@ type putOptions struct {
 	template    framewrite.Frame // from --count, --format, --time and --meta
 }
 
-func (a *app) framePut() *cobra.Command {
+func framePut(a *app) *cobra.Command {
 	var o putOptions
 	cmd := &cobra.Command{
 		Use:   "put SOURCE FILE...",
@@ -45,7 +45,7 @@ does not overwrite another. --count defaults to the mapping's ref_count.`,
 		Example:           "  framedb frame put camera-001 shot.jpg --count 2\n  framedb frame put camera-001 big.bin small.bin --together --size 1920x1080,608x608",
 		ValidArgsFunction: a.completeSources(completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			return s.putFrames(ctx, wire.SourceID(args[0]), args[1:], o)
+			return putFrames(ctx, s, wire.SourceID(args[0]), args[1:], o)
 		}),
 	}
 	f := cmd.Flags()
@@ -56,7 +56,7 @@ does not overwrite another. --count defaults to the mapping's ref_count.`,
 	f.StringVar(&o.time, "time", "", "when the frame was taken, as in 2026-01-31T23:59:59Z (default: now)")
 	f.StringVar(&o.template.Format, "format", "", "pixel format of raw data, as ffmpeg names it, such as bgr24")
 	f.StringVar(&o.meta, "meta", "", "file with JSON of your own that consumers get with the frame, at most 4 KiB; - is stdin")
-	a.addTagFlag(cmd, &o.tag)
+	addTagFlag(a, cmd, &o.tag)
 	return cmd
 }
 
@@ -69,17 +69,17 @@ type putOutput struct {
 	Bytes    int      `json:"bytes"`
 }
 
-func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []string, o putOptions) error {
+func putFrames(ctx context.Context, s *session, source wire.SourceID, files []string, o putOptions) error {
 	if n := len(o.sizes); n > 1 && n != len(files) {
 		return usagef(s.cmd, "%d sizes for %d files: give one for all or one for each", n, len(files))
 	}
 	if err := checkSizes(s.cmd, "size", o.sizes); err != nil {
 		return err
 	}
-	if err := s.parseFrameInfo(&o); err != nil {
+	if err := parseFrameInfo(s, &o); err != nil {
 		return err
 	}
-	mapping, err := s.mapping(ctx, source, wire.NodeTag(o.tag))
+	mapping, err := findMapping(ctx, s, source, wire.NodeTag(o.tag))
 	if err != nil {
 		return err
 	}
@@ -91,20 +91,20 @@ func (s *session) putFrames(ctx context.Context, source wire.SourceID, files []s
 	if !s.cmd.Flags().Changed("frame") {
 		o.frame = uint64(time.Now().UnixMilli())
 	}
-	store, err := s.openFrames(ctx, mapping)
+	store, err := openFrames(ctx, s, mapping)
 	if err != nil {
 		return err
 	}
-	all, err := s.writeFiles(ctx, store, mapping, files, o)
-	s.noteOtherSizes(all, metadata.Parse(mapping.Metadata).Sizes)
+	all, err := writeFiles(ctx, s, store, mapping, files, o)
+	noteOtherSizes(s, all, metadata.Parse(mapping.Metadata).Sizes)
 	if len(all) == 0 && err != nil {
 		return err
 	}
-	return cmp.Or(err, s.print(notNil(all), func() { s.writtenTable(all) }))
+	return cmp.Or(err, s.print(notNil(all), func() { writtenTable(s, all) }))
 }
 
 // parseFrameInfo parses --time and --meta into o.template.
-func (s *session) parseFrameInfo(o *putOptions) (err error) {
+func parseFrameInfo(s *session, o *putOptions) (err error) {
 	if o.time != "" {
 		if o.template.Time, err = units.ParseTime(o.time, time.Now()); err != nil {
 			return usagef(s.cmd, "--time: %v", err)
@@ -121,7 +121,7 @@ func (s *session) parseFrameInfo(o *putOptions) (err error) {
 // noteOtherSizes warns about sizes that the mapping does not list, because a decrement
 // does not delete them by default. If the mapping lists no sizes, a decrement deletes all
 // sizes.
-func (s *session) noteOtherSizes(all []putOutput, sizes []string) {
+func noteOtherSizes(s *session, all []putOutput, sizes []string) {
 	if len(sizes) == 0 {
 		return
 	}
@@ -138,7 +138,7 @@ func (s *session) noteOtherSizes(all []putOutput, sizes []string) {
 }
 
 // writeFiles returns the frames that it wrote, even with an error.
-func (s *session) writeFiles(ctx context.Context, store frameStore, m wire.Mapping, files []string, o putOptions) ([]putOutput, error) {
+func writeFiles(ctx context.Context, s *session, store frameStore, m wire.Mapping, files []string, o putOptions) ([]putOutput, error) {
 	bar := s.progress("writing")
 	defer bar.finish()
 	step := 1
@@ -195,7 +195,7 @@ func readPicture(stdin io.Reader, name, size string) (framewrite.Size, error) {
 	return filerun.PictureOf(data, name, size)
 }
 
-func (s *session) writtenTable(all []putOutput) {
+func writtenTable(s *session, all []putOutput) {
 	t := newTable(s.out, "COUNT KEY", "COUNT", "BYTES", "KEYS")
 	for _, w := range all {
 		t.row(w.CountKey, w.Count, w.Bytes, strings.Join(w.Keys, " "))

@@ -32,7 +32,7 @@ type frameStore interface {
 
 // openFrames connects directly to Redis if the environment or the local agent provides the
 // password and there is a route, and goes through the agent otherwise. The session closes the store.
-func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, error) {
+func openFrames(ctx context.Context, s *session, m wire.Mapping) (frameStore, error) {
 	cfg := s.config()
 	cfg.NodeTags = []wire.NodeTag{m.NodeTag}
 	if os.Getenv(client.EnvPasswordFile) == "" {
@@ -55,12 +55,12 @@ func (s *session) openFrames(ctx context.Context, m wire.Mapping) (frameStore, e
 	}
 	s.closers = append(s.closers, db.Close)
 	cluster, _, err := db.Cluster(ctx, m.Source)
-	return &directFrames{cluster, m, &routedFrames{client: s.client, mapping: m}, s.sharedMemory(ctx)}, err
+	return &directFrames{cluster, m, &routedFrames{client: s.client, mapping: m}, sharedMemory(ctx, s)}, err
 }
 
 // sharedMemory returns a client for the shared memory of the session's agent, or nil if that is
 // on another machine. It connects on first use.
-func (s *session) sharedMemory(ctx context.Context) *sharedmem.Client {
+func sharedMemory(ctx context.Context, s *session) *sharedmem.Client {
 	addr, _ := s.client.Addr(ctx)
 	socket, isLocal := strings.CutPrefix(addr, "unix://")
 	tokenFile, err := token.Open(os.Getenv(client.EnvTokenFile))
@@ -73,12 +73,12 @@ func (s *session) sharedMemory(ctx context.Context) *sharedmem.Client {
 }
 
 // openSource looks up the source's mapping on the tag and calls openFrames with it.
-func (s *session) openSource(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (frameStore, error) {
-	m, err := s.mapping(ctx, source, tag)
+func openSource(ctx context.Context, s *session, source wire.SourceID, tag wire.NodeTag) (frameStore, error) {
+	m, err := findMapping(ctx, s, source, tag)
 	if err != nil {
 		return nil, err
 	}
-	return s.openFrames(ctx, m)
+	return openFrames(ctx, s, m)
 }
 
 // directFrames talks to Redis.

@@ -23,11 +23,11 @@ const (
 	silentMS, stuckMS = 30_000, 60_000
 )
 
-func (a *app) groupCommand() *cobra.Command {
-	return group("group", "Manage consumer groups", a.groupList(), a.groupCreate(), a.groupUpdate())
+func groupCommand(a *app) *cobra.Command {
+	return group("group", "Manage consumer groups", groupList(a), groupCreate(a), groupUpdate(a))
 }
 
-func (a *app) groupList() *cobra.Command {
+func groupList(a *app) *cobra.Command {
 	var cluster string
 	var all bool
 	cmd := &cobra.Command{
@@ -61,11 +61,11 @@ A source is remote if it is read on another node than the one that has its pixel
 			if !s.json() && (cluster != "" || len(list.Unreachable) > 0) {
 				list.Records = nil // their sources may be on the other clusters
 			}
-			show := s.groupTable
+			show := groupTable
 			if !all && groupRows(list) > maxGroupRows {
-				show = s.groupSummary
+				show = groupSummary
 			}
-			return s.print(list, func() { show(list, before, time.Since(sampledAt)) })
+			return s.print(list, func() { show(s, list, before, time.Since(sampledAt)) })
 		}),
 	}
 	cmd.Flags().StringVar(&cluster, "cluster", "", "only the groups of this cluster")
@@ -76,7 +76,7 @@ A source is remote if it is read on another node than the one that has its pixel
 
 // groupTable prints list. It computes rates by comparing list with the earlier listing in
 // before.
-func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration) {
+func groupTable(s *session, list, before wire.GroupList, elapsed time.Duration) {
 	earlier, stages := sourcesByRow(before), stagesIn(list)
 	failures := lastFailures(list.Events)
 	t := newTable(s.out, "GROUP", "TAG", "CLUSTER", "SOURCE", "CONSUMER", "FPS", "LAST FRAME", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "TIME", "AGE", "NOTES")
@@ -105,8 +105,8 @@ func (s *session) groupTable(list, before wire.GroupList, elapsed time.Duration)
 		t.row("-", u.NodeTag, u.Cluster, u.Source, "-", "-", lastFrameCell(u.NewestMS, u.Ended, stages.write(u.Source)), "-", "-", "-", "-", "-", "-", "-", "-", "")
 	}
 	t.flush()
-	s.remoteReads(list)
-	s.unreachableGroups(list)
+	remoteReads(s, list)
+	unreachableGroups(s, list)
 }
 
 // stageSet has the groups that have forwarded frames. Their sources may be silent while all is well.
@@ -236,7 +236,7 @@ func pinnedNote(c wire.GroupConsumer) string {
 	return fmt.Sprintf("%s keeps %d MiB of shared memory", c.Client, c.PinnedBytes>>20)
 }
 
-func (s *session) unreachableGroups(list wire.GroupList) {
+func unreachableGroups(s *session, list wire.GroupList) {
 	for _, cluster := range slices.Sorted(maps.Keys(list.Unreachable)) {
 		fmt.Fprintf(s.cmd.ErrOrStderr(), "framedb: cluster %s is unreachable: %s\n", cluster, list.Unreachable[cluster])
 	}

@@ -17,7 +17,7 @@ func groupEvents(ctx context.Context, s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	defer s.unreachableGroups(list)
+	defer unreachableGroups(s, list)
 	return s.print(append([]wire.GroupEvent{}, list.Events...), func() {
 		t := newTable(s.out, "TIME", "CLUSTER", "EVENT")
 		for _, e := range list.Events {

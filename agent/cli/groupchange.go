@@ -46,7 +46,7 @@ func (fl *groupFlags) update(cmd *cobra.Command) (u wire.UpdateGroup) {
 	return u
 }
 
-func (a *app) groupCreate() *cobra.Command {
+func groupCreate(a *app) *cobra.Command {
 	var o groupFlags
 	cmd := &cobra.Command{
 		Use:   "create NAME SOURCE...",
@@ -71,14 +71,14 @@ and the settings that are not given.`,
 			if err != nil {
 				return err
 			}
-			return s.print(g, func() { s.groupRecords([]wire.GroupRecord{g}) })
+			return s.print(g, func() { groupRecords(s, []wire.GroupRecord{g}) })
 		}),
 	}
 	o.register(cmd)
 	return cmd
 }
 
-func (a *app) groupUpdate() *cobra.Command {
+func groupUpdate(a *app) *cobra.Command {
 	var o groupFlags
 	cmd := &cobra.Command{
 		Use:   "update NAME [SOURCE...]",
@@ -98,7 +98,7 @@ consumers follow the change. A lower --keep-last drops the oldest waiting frames
 			if err != nil {
 				return err
 			}
-			return s.print(g, func() { s.groupRecords([]wire.GroupRecord{g}) })
+			return s.print(g, func() { groupRecords(s, []wire.GroupRecord{g}) })
 		}),
 	}
 	o.register(cmd)
@@ -106,7 +106,7 @@ consumers follow the change. A lower --keep-last drops the oldest waiting frames
 }
 
 // groupRecords prints what groups ask for.
-func (s *session) groupRecords(list []wire.GroupRecord) {
+func groupRecords(s *session, list []wire.GroupRecord) {
 	t := newTable(s.out, "GROUP", "PERMANENT", "KEEP LAST", "SPREAD", "FORWARD", "TAG", "SOURCES")
 	for _, g := range list {
 		t.row(g.Name, g.Permanent, g.KeepLast, g.Spread, g.Forward, g.NodeTag, strings.Join(g.Sources, " "))
@@ -119,7 +119,7 @@ func (s *session) groupRecords(list []wire.GroupRecord) {
 	}
 }
 
-func (s *session) printGroupRemoved(g *wire.RemovedGroup) {
+func printGroupRemoved(s *session, g *wire.RemovedGroup) {
 	fmt.Fprintf(s.out, "group %s is removed; frames released: %d\n", g.Name, g.Frames)
 }
 

@@ -40,7 +40,7 @@ func groupRows(list wire.GroupList) int {
 }
 
 // groupSummary is like groupTable, with one row for each group.
-func (s *session) groupSummary(list, before wire.GroupList, elapsed time.Duration) {
+func groupSummary(s *session, list, before wire.GroupList, elapsed time.Duration) {
 	totals := totalsByGroup(list, before)
 
 	t := newTable(s.out, "GROUP", "CLUSTERS", "SOURCES", "REMOTE", "CONSUMERS", "FPS", "LAG", "PENDING", "ACKED", "DROPPED", "FAILED", "LOST", "NOTES")
@@ -59,11 +59,11 @@ func (s *session) groupSummary(list, before wire.GroupList, elapsed time.Duratio
 		fmt.Fprintf(s.out, "no group reads %s\n", plural(len(list.Unread), "source"))
 	}
 	fmt.Fprintf(s.out, "this sums up %d rows; see them with --all, and fewer with --cluster\n", groupRows(list))
-	s.unreachableGroups(list)
+	unreachableGroups(s, list)
 }
 
 // remoteReads prints a line for each group whose frames cross the network.
-func (s *session) remoteReads(list wire.GroupList) {
+func remoteReads(s *session, list wire.GroupList) {
 	totals := totalsByGroup(list, list)
 	for _, name := range slices.Sorted(maps.Keys(totals)) {
 		if g := totals[name]; g.remote > 0 {

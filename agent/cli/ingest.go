@@ -64,7 +64,7 @@ func (f *ingestFormat) Set(s string) error {
 	return nil
 }
 
-func (a *app) ingestCommand() *cobra.Command {
+func ingestCommand(a *app) *cobra.Command {
 	o := ingestFlags{format: ingestFormat(filerun.FormatAuto)}
 	cmd := &cobra.Command{
 		Use:   "ingest [FILE|DIRECTORY|-]...",
@@ -100,11 +100,11 @@ On a terminal, or with --watch, the display refreshes every second.`,
 			case o.source != "" && len(args)+len(o.objects) == 0:
 				return usagef(s.cmd, "give files, a directory, --objects, or - for stdin")
 			case o.source != "":
-				return s.ingest(ctx, wire.SourceID(o.source), args, o)
+				return runIngest(ctx, s, wire.SourceID(o.source), args, o)
 			case len(args)+len(o.objects) > 0:
 				return usagef(s.cmd, "give --source, the source that these frames belong to")
 			}
-			return s.ingestStatus(ctx, "", o.watch || s.terminal(s.out) && !s.json())
+			return ingestStatus(ctx, s, "", o.watch || s.terminal(s.out) && !s.json())
 		}),
 	}
 	f := cmd.Flags()
@@ -131,11 +131,11 @@ On a terminal, or with --watch, the display refreshes every second.`,
 	f.BoolVar(&o.decoding.DirectRead, "direct-read", true, "copy raw pixels straight out of ffmpeg's memory, where a self-test passes")
 	f.StringVar(&o.start, "start", "", "the time at which the first video begins, in RFC 3339 (default: its creation time, else now)")
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
-	cmd.AddCommand(a.ingestStatusCommand())
+	cmd.AddCommand(ingestStatusCommand(a))
 	return cmd
 }
 
-func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []string, o ingestFlags) error {
+func runIngest(ctx context.Context, s *session, source wire.SourceID, inputs []string, o ingestFlags) error {
 	level, err := ingest.ParseLevel(o.ack)
 	if err != nil {
 		return usage(s.cmd, wire.InField("--ack", err))
@@ -148,7 +148,7 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 	}
 	var start time.Time
 	if o.start != "" {
-		if start, err = s.parseStart(o.start); err != nil {
+		if start, err = parseStart(s, o.start); err != nil {
 			return err
 		}
 	}
@@ -187,9 +187,9 @@ func (s *session) ingest(ctx context.Context, source wire.SourceID, inputs []str
 
 	sum, err := filerun.Send(ctx, s.client, opts, ingestReporter{ctx, s, source})
 	if isData && sum != nil {
-		return s.ingestedFiles(source, sum, err)
+		return ingestedFiles(s, source, sum, err)
 	}
-	return s.ingested(source, sum, err)
+	return printIngested(s, source, sum, err)
 }
 
 const (
@@ -237,7 +237,7 @@ func (fl *ingestFlags) options(cmd *cobra.Command, source wire.SourceID) filerun
 
 // parseStart reads --start. It replaces a text such as yesterday by what it means now, so that a
 // progress file does not let the same job go on with other times.
-func (s *session) parseStart(text string) (time.Time, error) {
+func parseStart(s *session, text string) (time.Time, error) {
 	start, err := units.ParseTime(text, time.Now())
 	if err != nil {
 		return start, usagef(s.cmd, "--start: %v", err)

@@ -102,9 +102,9 @@ func spoolLine(st wire.IngestStatus) string {
 	return fmt.Sprintf(", %d on disk, lag %s", frames, lagOf(lag))
 }
 
-// ingested prints the summary of a call of package filerun, also beside an error, and returns the
+// printIngested prints the summary of a call of package filerun, also beside an error, and returns the
 // command's error.
-func (s *session) ingested(source wire.SourceID, sum *filerun.Summary, err error) error {
+func printIngested(s *session, source wire.SourceID, sum *filerun.Summary, err error) error {
 	if _, isUsage := errors.AsType[*filerun.UsageError](err); isUsage {
 		return usage(s.cmd, err)
 	}
@@ -112,12 +112,12 @@ func (s *session) ingested(source wire.SourceID, sum *filerun.Summary, err error
 		return err
 	}
 
-	printed := s.print(sum, func() { s.ingestedTable(source, sum) })
+	printed := s.print(sum, func() { ingestedTable(s, source, sum) })
 	return cmp.Or(err, printed)
 }
 
 // ingestedFiles is like ingested, for --format data.
-func (s *session) ingestedFiles(source wire.SourceID, sum *filerun.Summary, err error) error {
+func ingestedFiles(s *session, source wire.SourceID, sum *filerun.Summary, err error) error {
 	files := sum.Files
 	if files.Total() == 0 { // nothing could be listed, so there was no run
 		files.Failed = sum.Failed
@@ -131,7 +131,7 @@ func (s *session) ingestedFiles(source wire.SourceID, sum *filerun.Summary, err 
 	return cmp.Or(err, printed)
 }
 
-func (s *session) ingestedTable(source wire.SourceID, sum *filerun.Summary) {
+func ingestedTable(s *session, source wire.SourceID, sum *filerun.Summary) {
 	t := newTable(s.out, "SOURCE", "FRAMES", "DUPLICATES", "ON DISK", "FAILED")
 	t.row(source, sum.Frames, sum.Duplicates, sum.Spooled, sum.Failed)
 	t.flush()

@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) ingestionCommand() *cobra.Command {
+func ingestionCommand(a *app) *cobra.Command {
 	return group("ingestion", "Configure how the frames of a source are ingested",
-		a.ingestionSet(), a.ingestionUpdate())
+		ingestionSet(a), ingestionUpdate(a))
 }
 
 // ingestionFlags are the flags of ingestion set and ingestion update.
@@ -26,7 +26,7 @@ type ingestionFlags struct {
 	video               cameraFlags
 }
 
-func (a *app) ingestionSet() *cobra.Command {
+func ingestionSet(a *app) *cobra.Command {
 	var o ingestionFlags
 	var yes bool
 	cmd := &cobra.Command{
@@ -56,14 +56,14 @@ and login.`,
 			if err != nil {
 				return err
 			}
-			in, err := s.replaceIngestion(ctx, wire.SourceID(args[0]), spec, yes)
+			in, err := replaceIngestion(ctx, s, wire.SourceID(args[0]), spec, yes)
 			if err != nil {
 				return err
 			}
 			if in.Camera != nil {
 				s.note("an agent is connecting to the camera: see framedb ingest status %s", in.Source)
 			}
-			return s.printIngestion(ctx, &in)
+			return printIngestion(ctx, s, &in)
 		}),
 	}
 	o.add(a, cmd)
@@ -74,12 +74,12 @@ and login.`,
 }
 
 // printIngestion prints changed settings, with their warnings.
-func (s *session) printIngestion(ctx context.Context, in *wire.Ingestion) error {
+func printIngestion(ctx context.Context, s *session, in *wire.Ingestion) error {
 	if d := in.Directory; d != nil && d.Done == "" {
 		s.note("files in %s are deleted when their frames are stored: give --directory-done DIR to keep them", d.Path)
 	}
-	s.noteRecording(ctx, in)
-	return s.print(in, func() { s.ingestionTable([]wire.Ingestion{*in}) })
+	noteRecording(ctx, s, in)
+	return s.print(in, func() { ingestionTable(s, []wire.Ingestion{*in}) })
 }
 
 // add adds the flags that are not about a camera or a recording.
@@ -162,12 +162,12 @@ func withFlagName(err error, flags map[string]string) error {
 	return &named
 }
 
-func (s *session) printReset(in *wire.Ingestion) {
-	s.noteRemoved(in.Source, removedBy(&in.IngestionSpec, &wire.IngestionSpec{}))
+func printReset(s *session, in *wire.Ingestion) {
+	noteRemoved(s, in.Source, removedBy(&in.IngestionSpec, &wire.IngestionSpec{}))
 	fmt.Fprintf(s.out, "%s uses the default ingestion settings\n", in.Source)
 }
 
-func (s *session) ingestionTable(all []wire.Ingestion) {
+func ingestionTable(s *session, all []wire.Ingestion) {
 	t := newTable(s.out, "SOURCE", "TARGET", "SIZES", "ACK", "REF COUNT", "TTL", "KEEP", "BATCH", "FROM")
 	for i := range all {
 		in := &all[i]

@@ -18,7 +18,7 @@ const recorderTimeout = 3 * time.Second
 
 // noteRecording warns of settings under which groups or a recording get no frames. Otherwise it
 // waits for the recording's group, so that a script's next frames are recorded.
-func (s *session) noteRecording(ctx context.Context, in *wire.Ingestion) {
+func noteRecording(ctx context.Context, s *session, in *wire.Ingestion) {
 	byGroup := recording.ByGroup(&in.IngestionSpec)
 	if in.Target == "" && !byGroup {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) ingestionUpdate() *cobra.Command {
+func ingestionUpdate(a *app) *cobra.Command {
 	var o ingestionFlags
 	cmd := &cobra.Command{
 		Use:   "update SOURCE",
@@ -23,7 +23,7 @@ and its recording. An empty value or 0 restores a default.`,
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			source := wire.SourceID(args[0])
-			in, err := s.ingestionOrDefaults(ctx, source)
+			in, err := ingestionOrDefaults(ctx, s, source)
 			if err != nil {
 				return err
 			}
@@ -37,7 +37,7 @@ and its recording. An empty value or 0 restores a default.`,
 			} else if err != nil {
 				return inFlag(err)
 			}
-			return s.printIngestion(ctx, &in)
+			return printIngestion(ctx, s, &in)
 		}),
 	}
 	o.add(a, cmd)
@@ -45,7 +45,7 @@ and its recording. An empty value or 0 restores a default.`,
 }
 
 // ingestionOrDefaults returns the settings of a source, which are empty if it has none.
-func (s *session) ingestionOrDefaults(ctx context.Context, source wire.SourceID) (wire.Ingestion, error) {
+func ingestionOrDefaults(ctx context.Context, s *session, source wire.SourceID) (wire.Ingestion, error) {
 	in, err := s.client.Ingestion(ctx, source)
 	if errors.Is(err, wire.ErrNotFound) {
 		return wire.Ingestion{}, nil
@@ -112,8 +112,8 @@ func removedBy(old, next *wire.IngestionSpec) (removed []string) {
 }
 
 // replaceIngestion stores spec. It prints what that removes, and first asks on a terminal.
-func (s *session) replaceIngestion(ctx context.Context, source wire.SourceID, spec wire.IngestionSpec, confirmed bool) (wire.Ingestion, error) {
-	old, err := s.ingestionOrDefaults(ctx, source)
+func replaceIngestion(ctx context.Context, s *session, source wire.SourceID, spec wire.IngestionSpec, confirmed bool) (wire.Ingestion, error) {
+	old, err := ingestionOrDefaults(ctx, s, source)
 	if err != nil {
 		return old, err
 	}
@@ -131,11 +131,11 @@ func (s *session) replaceIngestion(ctx context.Context, source wire.SourceID, sp
 	if err != nil {
 		return in, inFlag(err)
 	}
-	s.noteRemoved(source, removed)
+	noteRemoved(s, source, removed)
 	return in, nil
 }
 
-func (s *session) noteRemoved(source wire.SourceID, removed []string) {
+func noteRemoved(s *session, source wire.SourceID, removed []string) {
 	for _, what := range removed {
 		s.note("removed from the settings of %s: %s", source, what)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/internal/retry"
 )
 
-func (a *app) ingestStatusCommand() *cobra.Command {
+func ingestStatusCommand(a *app) *cobra.Command {
 	watch := false
 	cmd := &cobra.Command{
 		Use:   "status [SOURCE]",
@@ -20,7 +20,7 @@ func (a *app) ingestStatusCommand() *cobra.Command {
 the cameras, queues and directories that it reads. LAG is the age of the oldest frame on disk.`,
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			return s.ingestStatus(ctx, wire.SourceID(argument(args, 0, "")), watch)
+			return ingestStatus(ctx, s, wire.SourceID(argument(args, 0, "")), watch)
 		}),
 	}
 	cmd.Flags().BoolVar(&watch, "watch", false, "refresh every second")
@@ -38,7 +38,7 @@ type ingestRates struct {
 	BytesPerSecond  []float64 `json:"bytes_per_second"`
 }
 
-func (s *session) ingestStatus(ctx context.Context, source wire.SourceID, watch bool) error {
+func ingestStatus(ctx context.Context, s *session, source wire.SourceID, watch bool) error {
 	before, err := s.client.IngestStatus(ctx, source)
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (s *session) ingestStatus(ctx context.Context, source wire.SourceID, watch 
 		if watch && !s.json() && s.terminal(s.out) {
 			fmt.Fprint(s.out, "\x1b[H\x1b[2J")
 		}
-		if err := s.print(now, func() { s.ingestStatusTables(&now) }); err != nil || !watch {
+		if err := s.print(now, func() { ingestStatusTables(s, &now) }); err != nil || !watch {
 			return err
 		}
 	}
@@ -84,14 +84,14 @@ func ratesOf(before, after wire.IngestStatus, seconds float64) ingestRates {
 	return now
 }
 
-func (s *session) ingestStatusTables(now *ingestRates) {
+func ingestStatusTables(s *session, now *ingestRates) {
 	fmt.Fprintf(s.out, "node %s: %s in memory, %d frames (%s) on disk, lag %s\n",
 		now.Node, formatBytes(now.MemoryBytes), now.SpoolFrames, formatBytes(now.SpoolBytes), lagOf(now.LagMS))
 	if len(now.Lanes) > 0 {
-		s.laneTable(now)
+		laneTable(s, now)
 	}
-	if others := s.cameraTable(now.Inputs); len(others) > 0 {
-		s.inputTable(others)
+	if others := cameraTable(s, now.Inputs); len(others) > 0 {
+		inputTable(s, others)
 	}
 	if len(now.Refused) > 0 {
 		t := newTable(s.out, "SOURCE", "REFUSED SENDER", "FRAMES", "REASON")
@@ -102,7 +102,7 @@ func (s *session) ingestStatusTables(now *ingestRates) {
 	}
 }
 
-func (s *session) laneTable(now *ingestRates) {
+func laneTable(s *session, now *ingestRates) {
 	t := newTable(s.out, "SOURCE", "TARGET", "FRAMES/S", "BYTES/S", "IN MEMORY", "ON DISK", "LAG", "TROUBLE")
 	for i, l := range now.Lanes {
 		t.row(l.Source, l.Target, fmt.Sprintf("%.1f", now.FramesPerSecond[i]), formatBytes(int64(now.BytesPerSecond[i])),
@@ -112,7 +112,7 @@ func (s *session) laneTable(now *ingestRates) {
 }
 
 // inputTable shows each input with its current problem, or else its last rejection.
-func (s *session) inputTable(inputs []wire.IngestInput) {
+func inputTable(s *session, inputs []wire.IngestInput) {
 	t := newTable(s.out, "SOURCE", "FROM", "REFUSED", "SKIPPED", "TROUBLE")
 	for _, in := range inputs {
 		trouble := in.Trouble

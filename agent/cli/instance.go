@@ -7,7 +7,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (s *session) instanceTable(instances []wire.Resolved) {
+func instanceTable(s *session, instances []wire.Resolved) {
 	t := newTable(s.out, "FRAMEDB ID", "ENGINE", "ROLE", "HEALTH", "URL", "SOCKET", "NODE", "REASON")
 	for _, i := range instances {
 		role := i.Role

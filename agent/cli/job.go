@@ -14,27 +14,29 @@ import (
 	"github.com/framedb/framedb/internal/text/glob"
 )
 
-func (a *app) jobCommand() *cobra.Command {
+func jobCommand(a *app) *cobra.Command {
 	return group("job", "Process the files of a directory or a bucket's folder, and keep a result for each",
-		readingS3(a.jobRun()), a.jobWorkers(), readingS3(a.jobResults()), a.jobRetry(), a.jobRedo(), a.jobRemove(), a.jobMove(), jobLendKeys())
+		readingS3(jobRun(a)), jobWorkers(a), readingS3(jobResults(a)), jobRetry(a), jobRedo(a), jobRemove(a), jobMove(a), jobLendKeys())
 }
 
 // completeJob completes the arguments BUCKET NAME.
-func (a *app) completeJob(_ *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	jobNames := func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
-		all, err := c.Jobs(ctx, wire.FrameDBID(args[0]))
-		return namesOf(all.Jobs, func(j wire.Job) wire.JobName { return j.Name }), err
-	}
+func completeJob(a *app) completion {
+	return func(_ *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		jobNames := func(ctx context.Context, c *client.Client, _ string) ([]string, error) {
+			all, err := c.Jobs(ctx, wire.FrameDBID(args[0]))
+			return namesOf(all.Jobs, func(j wire.Job) wire.JobName { return j.Name }), err
+		}
 
-	if len(args) == 0 && namesDirectory(prefix) {
-		return nil, cobra.ShellCompDirectiveDefault
-	}
+		if len(args) == 0 && namesDirectory(prefix) {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
 
-	lists := []nameLister{bucketNames, jobNames}
-	if len(args) >= len(lists) || namesDirectory(argument(args, 0, "")) {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+		lists := []nameLister{bucketNames, jobNames}
+		if len(args) >= len(lists) || namesDirectory(argument(args, 0, "")) {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return a.candidates(lists[len(args)], prefix), cobra.ShellCompDirectiveNoFileComp
 	}
-	return a.candidates(lists[len(args)], prefix), cobra.ShellCompDirectiveNoFileComp
 }
 
 func listJobs(ctx context.Context, s *session, args []string) error {
@@ -45,7 +47,7 @@ func listJobs(ctx context.Context, s *session, args []string) error {
 
 	s.noteOutages(ctx, target.Bucket)
 	all, err := s.client.Jobs(ctx, target.Bucket)
-	if err := s.result(notNil(all.Jobs), err, func() { s.jobTable(all.Jobs...) }); err != nil {
+	if err := s.result(notNil(all.Jobs), err, func() { jobTable(s, all.Jobs...) }); err != nil {
 		return err
 	}
 
@@ -55,7 +57,7 @@ func listJobs(ctx context.Context, s *session, args []string) error {
 	return nil
 }
 
-func (s *session) jobTable(all ...wire.Job) {
+func jobTable(s *session, all ...wire.Job) {
 	t := newTable(s.out, "BUCKET", "JOB", "FOLDER", "VERSION", "DONE", "LEFT", "FAILED", "WORKERS", "STATE")
 	for i := range all {
 		j := &all[i]
@@ -109,27 +111,27 @@ func jobState(j *wire.Job) string {
 }
 
 func showJob(ctx context.Context, s *session, args []string) error {
-	job, _, err := s.job(ctx, args)
+	job, _, err := jobOf(ctx, s, args)
 	if err != nil {
 		return err
 	}
 
 	j, err := job.Status(ctx)
 	return s.result(j, err, func() {
-		s.jobTable(j)
+		jobTable(s, j)
 		if read := j.ReadLocally + j.ReadRemotely; read > 0 {
 			fmt.Fprintf(s.out, "\nread on their own node: %d of %d (%d %%)\n", j.ReadLocally, read, 100*j.ReadLocally/read)
 		}
-		if lack := s.earlierLack(args[0], j.JobProgress); lack != "" {
+		if lack := earlierLack(s, args[0], j.JobProgress); lack != "" {
 			fmt.Fprintf(s.out, "\n%s\n", lack)
 		}
-		s.printJobLeftOut(&j)
-		s.printJobWork(&j)
-		s.printJobFailures(&j)
+		printJobLeftOut(s, &j)
+		printJobWork(s, &j)
+		printJobFailures(s, &j)
 	})
 }
 
-func (s *session) printJobLeftOut(j *wire.Job) {
+func printJobLeftOut(s *session, j *wire.Job) {
 	if j.LeftOut != "" {
 		fmt.Fprintf(s.out, "\nleft out: %s\n", printable(j.LeftOut))
 	}
@@ -146,7 +148,7 @@ func keyInJob(j *wire.Job, bucket wire.FrameDBID, key string) string {
 	return string(bucket) + "/" + key
 }
 
-func (s *session) printJobWork(j *wire.Job) {
+func printJobWork(s *session, j *wire.Job) {
 	if len(j.InWork) == 0 {
 		return
 	}
@@ -159,7 +161,7 @@ func (s *session) printJobWork(j *wire.Job) {
 	t.flush()
 }
 
-func (s *session) printJobFailures(j *wire.Job) {
+func printJobFailures(s *session, j *wire.Job) {
 	if len(j.Failures) == 0 {
 		return
 	}
@@ -181,16 +183,16 @@ func (s *session) printJobFailures(j *wire.Job) {
 	}
 }
 
-func (a *app) jobRetry() *cobra.Command {
+func jobRetry(a *app) *cobra.Command {
 	var version string
 	cmd := &cobra.Command{
 		Use:   "retry BUCKET|DIRECTORY NAME",
 		Short: "Retry the failed objects of a job",
 		Long: "Retry the failed objects of a job, also those that have killed their workers.\n\n" +
 			"Running workers try them now, and otherwise the next run does.",
-		ValidArgsFunction: a.completeJob,
+		ValidArgsFunction: completeJob(a),
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
-			job, _, err := s.job(ctx, args)
+			job, _, err := jobOf(ctx, s, args)
 			if err != nil {
 				return err
 			}
@@ -209,7 +211,7 @@ func (a *app) jobRetry() *cobra.Command {
 }
 
 func pruneJob(ctx context.Context, s *session, args []string) error {
-	job, _, err := s.job(ctx, args)
+	job, _, err := jobOf(ctx, s, args)
 	if err != nil {
 		return err
 	}
@@ -228,16 +230,16 @@ func pruneJob(ctx context.Context, s *session, args []string) error {
 	})
 }
 
-func (a *app) jobRemove() *cobra.Command {
+func jobRemove(a *app) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:               "remove BUCKET|DIRECTORY NAME",
 		Aliases:           []string{"rm", "delete"},
 		Short:             "Remove a job with its results and failures",
 		Long:              "Remove a job with its results and failures.\n\nThe inputs stay. Stop its workers first. For a file or a pattern, the results of other files stay." + confirmHelp,
-		ValidArgsFunction: a.completeJob,
+		ValidArgsFunction: completeJob(a),
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
-			job, target, err := s.job(ctx, args)
+			job, target, err := jobOf(ctx, s, args)
 			if err != nil {
 				return err
 			}

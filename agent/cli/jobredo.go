@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) jobRedo() *cobra.Command {
+func jobRedo(a *app) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "redo BUCKET|DIRECTORY NAME [KEY...]",
@@ -21,20 +21,20 @@ func (a *app) jobRedo() *cobra.Command {
 			"Running workers compute them now, and otherwise the next run does.",
 		Example:           "  framedb job redo ./docs words cat.txt rates.txt\n  framedb job redo corpus words --all",
 		Args:              cobra.MinimumNArgs(2),
-		ValidArgsFunction: a.completeJob,
+		ValidArgsFunction: completeJob(a),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if all && len(args) > 2 {
 				return usage(cmd, errors.New("give either keys or --all"))
 			}
-			return a.runOnTarget(func(ctx context.Context, s *session, args []string) error { return s.redoJob(ctx, args, all) })(cmd, args)
+			return a.runOnTarget(func(ctx context.Context, s *session, args []string) error { return redoJob(ctx, s, args, all) })(cmd, args)
 		},
 	}
 	cmd.Flags().BoolVar(&all, "all", false, "delete the results of all inputs")
 	return cmd
 }
 
-func (s *session) redoJob(ctx context.Context, args []string, all bool) error {
-	job, _, err := s.job(ctx, args[:2])
+func redoJob(ctx context.Context, s *session, args []string, all bool) error {
+	job, _, err := jobOf(ctx, s, args[:2])
 	if err != nil {
 		return err
 	}

@@ -54,7 +54,7 @@ type resultsFlags struct {
 	escapeFormulas bool
 }
 
-func (a *app) jobResults() *cobra.Command {
+func jobResults(a *app) *cobra.Command {
 	var flags resultsFlags
 	selection := &flags.Selection
 
@@ -63,7 +63,7 @@ func (a *app) jobResults() *cobra.Command {
 		Short:             "Print a job's results as JSON lines or CSV",
 		Long:              "Print a job's results as JSON lines or CSV.\n\n" + jobResultsHelp,
 		Example:           "  framedb job results ./photos detect -o csv > boxes.csv\n  framedb job results corpus/docs/ words",
-		ValidArgsFunction: a.completeJob,
+		ValidArgsFunction: completeJob(a),
 		RunE: a.runOnTarget(func(ctx context.Context, s *session, args []string) error {
 			return printJobResults(ctx, s, args, flags)
 		}),
@@ -87,7 +87,7 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 		where, folder, _ = strings.Cut(where, "/")
 	}
 
-	job, target, err := s.job(ctx, []string{where, args[1]})
+	job, target, err := jobOf(ctx, s, []string{where, args[1]})
 	if err != nil {
 		return err
 	}
@@ -106,15 +106,15 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 	var end wire.JobProgress
 	flags.OnEnd = func(progress wire.JobProgress) { end = progress }
 
-	write := s.printResultLines
+	write := printResultLines
 	if s.output == formatCSV {
-		write = s.printResultsCSV
+		write = printResultsCSV
 	}
-	if err := write(ctx, job, target, flags); err != nil {
+	if err := write(ctx, s, job, target, flags); err != nil {
 		return err
 	}
 
-	s.noteOutputAmongInputs(ctx, job, target)
+	noteOutputAmongInputs(ctx, s, job, target)
 	if end.ScanError != "" {
 		s.note("warning: the scan has failed, so the results are for the files as last seen: %s", printable(end.ScanError))
 	}
@@ -127,7 +127,7 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 
 	status, err = job.Status(ctx) // after the reader's scan
 	if err == nil && coversLastRun(flags.Selection, status) {
-		s.noteMissingResults(status, where)
+		noteMissingResults(s, status, where)
 	}
 	if err == nil && status.Files != target.Files && end.Left > 0 { // the status has not counted the other files
 		s.note("warning: the CSV lacks files without a result (%d), and the last run has taken only %q", end.Left, status.Files)
@@ -136,7 +136,7 @@ func printJobResults(ctx context.Context, s *session, args []string, flags resul
 }
 
 // noteOutputAmongInputs warns if the shell has sent the output to a file that the next run would process.
-func (s *session) noteOutputAmongInputs(ctx context.Context, job *client.Job, target jobTarget) {
+func noteOutputAmongInputs(ctx context.Context, s *session, job *client.Job, target jobTarget) {
 	out, isFile := s.out.(*os.File)
 	if !isFile || target.Path == "" {
 		return
@@ -164,7 +164,7 @@ func coversLastRun(selection wire.JobSelection, status wire.Job) bool {
 	return hasKind && hasIncluded && hasAll(status.Exclude, selection.Exclude)
 }
 
-func (s *session) printResultLines(ctx context.Context, job *client.Job, target jobTarget, flags resultsFlags) error {
+func printResultLines(ctx context.Context, s *session, job *client.Job, target jobTarget, flags resultsFlags) error {
 	var damaged int
 	var firstDamage error
 

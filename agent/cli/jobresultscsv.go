@@ -30,7 +30,7 @@ func (f resultsFormat) Set(s string) error {
 }
 
 // printResultsCSV makes the file here, so that a broken connection resumes and an older agent serves too.
-func (s *session) printResultsCSV(ctx context.Context, job *client.Job, target jobTarget, flags resultsFlags) error {
+func printResultsCSV(ctx context.Context, s *session, job *client.Job, target jobTarget, flags resultsFlags) error {
 	rows, err := os.CreateTemp("", "framedb-csv-")
 	if err != nil {
 		return fmt.Errorf("the rows need a temporary file; TMPDIR chooses its directory: %w", err)
@@ -79,7 +79,7 @@ func addResult(ctx context.Context, table *resultcsv.Table, target jobTarget, re
 }
 
 // noteMissingResults warns of a file that looks complete, and is not.
-func (s *session) noteMissingResults(status wire.Job, target string) {
+func noteMissingResults(s *session, status wire.Job, target string) {
 	if missing := status.Left + status.Failed; missing > 0 {
 		s.note("warning: the CSV lacks objects that are left or have failed (%d): see %s job status %s",
 			missing, s.commandLine(), printable(shell.Join(target, string(status.Name))))

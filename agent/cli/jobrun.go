@@ -57,7 +57,7 @@ type jobRunFlags struct {
 	source      bool
 }
 
-func (a *app) jobRun() *cobra.Command {
+func jobRun(a *app) *cobra.Command {
 	var fl jobRunFlags
 	cmd := &cobra.Command{
 		Use:   "run DIRECTORY|BUCKET/FOLDER NAME -- COMMAND...",
@@ -69,7 +69,7 @@ func (a *app) jobRun() *cobra.Command {
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: a.completeFrom(1, bucketNames, nil),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bucket, command, err := fl.parse(cmd, args)
+			bucket, program, err := fl.parse(cmd, args)
 			if err != nil {
 				return usage(cmd, err)
 			}
@@ -81,7 +81,7 @@ func (a *app) jobRun() *cobra.Command {
 						return err
 					}
 				}
-				return s.runJob(ctx, target, wire.JobName(args[1]), fl, command)
+				return runJob(ctx, s, target, wire.JobName(args[1]), fl, program)
 			})(cmd, args)
 		},
 	}
@@ -143,12 +143,12 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 		return "", nil, err
 	}
 
-	command, err := jobexec.New(args[2:], fl.contentType)
+	program, err := jobexec.New(args[2:], fl.contentType)
 	if err != nil {
 		return "", nil, err
 	}
 
-	if fl.source && !command.NamesSource() {
+	if fl.source && !program.NamesSource() {
 		return "", nil, errors.New("--source: give the command an argument {source}, or NAME={source}")
 	}
 	if cmd.Flags().Changed("after") {
@@ -157,9 +157,9 @@ func (fl *jobRunFlags) parse(cmd *cobra.Command, args []string) (wire.FrameDBID,
 		}
 	}
 
-	command.Unguarded, command.PassesSource = fl.unguarded, fl.source
-	fl.Fingerprint = command.Fingerprint()
-	return bucket, command, nil
+	program.Unguarded, program.PassesSource = fl.unguarded, fl.source
+	fl.Fingerprint = program.Fingerprint()
+	return bucket, program, nil
 }
 
 func isContentType(text string) bool {
@@ -168,10 +168,10 @@ func isContentType(text string) bool {
 	return err == nil && strings.Contains(media, "/") && len(text) <= longest && printable(text) == text
 }
 
-func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobName, fl jobRunFlags, command *jobexec.Command) error {
+func runJob(ctx context.Context, s *session, target jobTarget, name wire.JobName, fl jobRunFlags, program *jobexec.Command) error {
 	opts, job := fl.JobOptions, s.client.JobOn(wire.Directory(target), name)
 	if fl.after != "" {
-		earlier, err := s.earlierJob(ctx, target, wire.JobName(fl.after), opts.Folder)
+		earlier, err := earlierJob(ctx, s, target, wire.JobName(fl.after), opts.Folder)
 		if err != nil {
 			return err
 		}
@@ -185,13 +185,13 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 		defer stop()
 	}
 
-	command.FirstCopy = func(why string) {
+	program.FirstCopy = func(why string) {
 		s.note("{} is a copy, because %s. If the command only reads, give --unguarded", printable(why))
 	}
 
 	display := &jobDisplay{s: s, bar: s.progress(string(name))}
 	opts.Progress, opts.Warn = display.show, display.warn
-	sum, err := job.Run(ctx, opts, command.Start)
+	sum, err := job.Run(ctx, opts, program.Start)
 	display.bar.finish()
 
 	failed, hasFailed := errors.AsType[*client.JobFailedError](err)
@@ -208,7 +208,7 @@ func (s *session) runJob(ctx context.Context, target jobTarget, name wire.JobNam
 	if sum.Reused > 0 {
 		s.note("kept the results of %s with other times and the same bytes", plural(int(sum.Reused), "file"))
 	}
-	if lack := s.earlierLack(target.String(), sum.JobProgress); lack != "" {
+	if lack := earlierLack(s, target.String(), sum.JobProgress); lack != "" {
 		s.note("%s", lack)
 	}
 	if sum.LeftOut != "" {

@@ -11,7 +11,7 @@ import (
 )
 
 // earlierJob returns the job that --after names, with the steps before it. folder is that of the command line.
-func (s *session) earlierJob(ctx context.Context, target jobTarget, name wire.JobName, folder string) (*client.Job, error) {
+func earlierJob(ctx context.Context, s *session, target jobTarget, name wire.JobName, folder string) (*client.Job, error) {
 	job := s.client.JobOn(wire.Directory(target), name)
 	if target.Path == "" && folder == "" {
 		return job, nil
@@ -38,7 +38,7 @@ func chainOf(c *client.Client, target jobTarget, prefix string) *client.Job {
 }
 
 // earlierLack says what the earlier steps of a job lack, or returns "". place is its bucket or its directory.
-func (s *session) earlierLack(place string, p wire.JobProgress) string {
+func earlierLack(s *session, place string, p wire.JobProgress) string {
 	lacking := p.EarlierLeft + p.EarlierFailed
 	if lacking == 0 {
 		return ""

@@ -140,8 +140,8 @@ func (s *session) linkedTarget(ctx context.Context, arg string) (jobTarget, erro
 	return jobTarget(linked), err
 }
 
-// job returns the job of the arguments BUCKET|DIRECTORY NAME.
-func (s *session) job(ctx context.Context, args []string) (*client.Job, jobTarget, error) {
+// jobOf returns the job of the arguments BUCKET|DIRECTORY NAME.
+func jobOf(ctx context.Context, s *session, args []string) (*client.Job, jobTarget, error) {
 	target, err := s.target(ctx, args[0])
 	if err == nil {
 		s.noteOutages(ctx, target.Bucket)
@@ -149,7 +149,7 @@ func (s *session) job(ctx context.Context, args []string) (*client.Job, jobTarge
 	return s.client.JobOn(wire.Directory(target), wire.JobName(args[1])), target, err
 }
 
-func (a *app) jobMove() *cobra.Command {
+func jobMove(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "move OLD NEW",
 		Short: "Keep the results of a directory that has moved",

@@ -32,7 +32,7 @@ const maxCopies = 1024
 // gpuName matches an index, or a UUID such as GPU-8932f937 or MIG-GPU-8932f937/1/0.
 var gpuName = regexp.MustCompile(`^(\d{1,3}|(GPU|MIG)-[-\w/]{1,100})$`)
 
-func (a *app) jobWorkers() *cobra.Command {
+func jobWorkers(a *app) *cobra.Command {
 	copies := &jobexec.Copies{Pause: 250 * time.Millisecond}
 	cmd := &cobra.Command{
 		Use:     "workers -- COMMAND...",
@@ -41,11 +41,11 @@ func (a *app) jobWorkers() *cobra.Command {
 		Example: "  framedb job workers -n 4 --gpus 0,1,2,3 -- python embed.py",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			command, err := parseCopies(cmd, args, copies)
+			program, err := parseCopies(cmd, args, copies)
 			if err != nil {
 				return usage(cmd, err)
 			}
-			return a.runCopies(cmd, copies, command)
+			return runCopies(a, cmd, copies, program)
 		},
 	}
 
@@ -80,7 +80,7 @@ func parseCopies(cmd *cobra.Command, args []string, copies *jobexec.Copies) (*jo
 }
 
 // runCopies needs no agent: the copies may name their own, and wait for it.
-func (a *app) runCopies(cmd *cobra.Command, copies *jobexec.Copies, command *jobexec.Command) error {
+func runCopies(a *app, cmd *cobra.Command, copies *jobexec.Copies, program *jobexec.Command) error {
 	ctx, stop := context.WithCancel(cmd.Context())
 	defer stop()
 	if a.timeout > 0 {
@@ -98,5 +98,5 @@ func (a *app) runCopies(cmd *cobra.Command, copies *jobexec.Copies, command *job
 		copies.Env = []string{client.EnvAddr + "=" + a.addr}
 	}
 	copies.Stdout, copies.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
-	return copies.Run(ctx, command)
+	return copies.Run(ctx, program)
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) leaseCommand() *cobra.Command {
+func leaseCommand(a *app) *cobra.Command {
 	cmd := group("lease", "Hold frame references that are released if their consumer dies",
-		a.leaseTake(), a.leaseRenew(), a.leasePutBack(), a.leaseRelease(), a.leaseList())
+		leaseTake(a), leaseRenew(a), leasePutBack(a), leaseRelease(a), leaseList(a))
 	cmd.Long = `Hold frame references that are released if their consumer dies. The consumer
 chooses the name LEASE. It finishes frames with put-back instead of frame decr,
 renews the lease regularly, and releases it before it exits. If the lease expires,
@@ -29,7 +29,7 @@ func (fl *leaseFlags) add(a *app, cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(&fl.place.Source), "source", "", "use the cluster that this source is mapped to")
 	must(cmd.RegisterFlagCompletionFunc("cluster", a.completeClusters(-1)))
 	must(cmd.RegisterFlagCompletionFunc("source", a.completeSources(nil)))
-	a.addTagFlag(cmd, (*string)(&fl.place.NodeTag))
+	addTagFlag(a, cmd, (*string)(&fl.place.NodeTag))
 }
 
 func (fl *leaseFlags) check(cmd *cobra.Command) error {
@@ -39,7 +39,7 @@ func (fl *leaseFlags) check(cmd *cobra.Command) error {
 	return nil
 }
 
-func (a *app) leaseTake() *cobra.Command {
+func leaseTake(a *app) *cobra.Command {
 	var tag string
 	var in wire.TakeLease
 	var by int64
@@ -59,13 +59,13 @@ If a frame does not exist, the others are held and the exit code is 3.`,
 			if err != nil {
 				return err
 			}
-			return s.printUsed(used)
+			return printUsed(s, used)
 		}),
 	}
 	cmd.Flags().DurationVar(&ttl, "ttl", time.Minute, "time until the lease expires, 1s to 24h")
 	cmd.Flags().Int64Var(&by, "by", 1, "references per frame")
 	cmd.Flags().BoolVar(&in.Add, "add", false, "also increment the reference counts")
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 
@@ -77,7 +77,7 @@ func usesOf(keys []string, by int64) []wire.Use {
 	return uses
 }
 
-func (s *session) printUsed(used []wire.Used) error {
+func printUsed(s *session, used []wire.Used) error {
 	err := s.print(notNil(used), func() {
 		t := newTable(s.out, "COUNT KEY", "COUNT")
 		for _, u := range used {
@@ -101,7 +101,7 @@ func (s *session) printUsed(used []wire.Used) error {
 	return missingKeys(missing)
 }
 
-func (a *app) leaseRenew() *cobra.Command {
+func leaseRenew(a *app) *cobra.Command {
 	var o leaseFlags
 	var ttl time.Duration
 	cmd := &cobra.Command{
@@ -123,7 +123,7 @@ func (a *app) leaseRenew() *cobra.Command {
 	return cmd
 }
 
-func (a *app) leasePutBack() *cobra.Command {
+func leasePutBack(a *app) *cobra.Command {
 	var tag string
 	var by int64
 	var sizes []string
@@ -144,16 +144,16 @@ If the lease does not hold a frame, the others are decremented and the exit code
 			if err != nil {
 				return err
 			}
-			return s.printDecremented(done)
+			return printDecremented(s, done)
 		}),
 	}
 	cmd.Flags().Int64Var(&by, "by", 1, "references per frame")
 	cmd.Flags().StringSliceVar(&sizes, "sizes", nil, "the sizes to delete at zero (default: all that are known)")
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 
-func (a *app) leaseRelease() *cobra.Command {
+func leaseRelease(a *app) *cobra.Command {
 	var o leaseFlags
 	cmd := &cobra.Command{
 		Use:   "release LEASE",
@@ -172,7 +172,7 @@ func (a *app) leaseRelease() *cobra.Command {
 	return cmd
 }
 
-func (a *app) leaseList() *cobra.Command {
+func leaseList(a *app) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:               "list CLUSTER",
@@ -194,7 +194,7 @@ func (a *app) leaseList() *cobra.Command {
 	return cmd
 }
 
-func (a *app) frameRetain() *cobra.Command {
+func frameRetain(a *app) *cobra.Command {
 	var tag string
 	var by int64
 	cmd := &cobra.Command{
@@ -211,15 +211,15 @@ If a frame does not exist, the others are retained and the exit code is 3.`,
 			if err != nil {
 				return err
 			}
-			return s.printUsed(used)
+			return printUsed(s, used)
 		}),
 	}
 	cmd.Flags().Int64Var(&by, "by", 1, "how much to add")
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	return cmd
 }
 
-func (a *app) clusterSweep() *cobra.Command {
+func clusterSweep(a *app) *cobra.Command {
 	var in wire.SweepCluster
 	cmd := &cobra.Command{
 		Use:   "sweep NAME",

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/text/yamlfile"
 )
 
-func (a *app) exportCommand() *cobra.Command {
+func exportCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "export",
 		Short: "Print the deployment's settings as a file for apply",
@@ -59,7 +59,7 @@ type applyOutput struct {
 	Unchanged int               `json:"unchanged"`
 }
 
-func (a *app) applyCommand() *cobra.Command {
+func applyCommand(a *app) *cobra.Command {
 	var o applyOptions
 	cmd := &cobra.Command{
 		Use:   "apply --file FILE",
@@ -72,7 +72,7 @@ you give --delete-data.
 
 If --wait expires, the work continues and the exit code is 5.`,
 		Example: "  framedb apply -f framedb.yaml --prune --dry-run\n  framedb apply -f framedb.yaml",
-		RunE:    a.run(func(ctx context.Context, s *session, _ []string) error { return s.apply(ctx, o) }),
+		RunE:    a.run(func(ctx context.Context, s *session, _ []string) error { return applyManifest(ctx, s, o) }),
 	}
 	f := cmd.Flags()
 	f.StringVarP(&o.file, "file", "f", "", "the YAML or JSON file, - for stdin")
@@ -83,8 +83,8 @@ If --wait expires, the work continues and the exit code is 5.`,
 	return cmd
 }
 
-func (s *session) apply(ctx context.Context, o applyOptions) error {
-	plan, err := s.plan(ctx, o)
+func applyManifest(ctx context.Context, s *session, o applyOptions) error {
+	plan, err := planManifest(ctx, s, o)
 	if err != nil {
 		return err
 	}
@@ -102,20 +102,20 @@ func (s *session) apply(ctx context.Context, o applyOptions) error {
 		if len(losses) > 0 {
 			s.note("the changes that delete data need --delete-data")
 		}
-		s.warnOfFolders(ctx, newBuckets(plan.Changes), false)
-		return s.printApplied(applyOutput{true, plan.Changes, plan.Unchanged})
+		warnOfFolders(ctx, s, newBuckets(plan.Changes), false)
+		return printApplied(s, applyOutput{true, plan.Changes, plan.Unchanged})
 	case len(losses) > 0:
 		return wire.Errorf(wire.CodeConflict, "nothing was changed: the file would delete data of %s; correct it, or give --delete-data\n%s", strings.Join(losses, ", "), strings.Join(details, "\n"))
 	}
 	bar := s.progress("applying")
 	applied, err := plan.Apply(ctx, s.client, func(done int) { bar.set(done, len(plan.Changes), "changes") })
 	bar.finish()
-	printed := s.printApplied(applyOutput{false, applied, plan.Unchanged})
-	s.warnOfFolders(ctx, newBuckets(applied), true)
+	printed := printApplied(s, applyOutput{false, applied, plan.Unchanged})
+	warnOfFolders(ctx, s, newBuckets(applied), true)
 	if err != nil {
 		return fmt.Errorf("%w\n%d of %d changes were made; apply the file again to make the rest", err, len(applied), len(plan.Changes))
 	}
-	return errors.Join(printed, s.awaitChanges(ctx, applied, o.wait))
+	return errors.Join(printed, awaitChanges(ctx, s, applied, o.wait))
 }
 
 // newBuckets returns the names of the buckets that the changes create.
@@ -128,7 +128,7 @@ func newBuckets(changes []manifest.Change) (names []wire.FrameDBID) {
 	return names
 }
 
-func (s *session) plan(ctx context.Context, o applyOptions) (*manifest.Plan, error) {
+func planManifest(ctx context.Context, s *session, o applyOptions) (*manifest.Plan, error) {
 	if o.file == "" {
 		return nil, usagef(s.cmd, "give --file FILE, or --file - for stdin")
 	}
@@ -172,7 +172,7 @@ func describeChange(c manifest.Change) string {
 	return strings.Join(lines, "\n  ")
 }
 
-func (s *session) printApplied(a applyOutput) error {
+func printApplied(s *session, a applyOutput) error {
 	if a.Changes == nil {
 		a.Changes = []manifest.Change{}
 	}
@@ -189,7 +189,7 @@ func (s *session) printApplied(a applyOutput) error {
 }
 
 // awaitChanges waits until the created and updated clusters and instances match their specs.
-func (s *session) awaitChanges(ctx context.Context, changes []manifest.Change, wait time.Duration) (err error) {
+func awaitChanges(ctx context.Context, s *session, changes []manifest.Change, wait time.Duration) (err error) {
 	end := time.Now().Add(wait)
 	for _, c := range changes {
 		switch {

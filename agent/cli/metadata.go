@@ -78,9 +78,9 @@ func (m *metadataFlags) merge(cmd *cobra.Command, old json.RawMessage) (json.Raw
 	return json.Marshal(object)
 }
 
-func (a *app) sourceMetadata() *cobra.Command {
+func sourceMetadata(a *app) *cobra.Command {
 	var flags metadataFlags
-	cmd := a.withMapping(&cobra.Command{
+	cmd := withMapping(a, &cobra.Command{
 		Use:   "metadata SOURCE",
 		Short: "Show a mapping's metadata, or change it",
 		Long: `Show a mapping's metadata. With --sizes or --ref-count, change that part of it;

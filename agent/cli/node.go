@@ -13,8 +13,8 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) nodeCommand() *cobra.Command {
-	return group("node", "List, label, drain and remove nodes", a.nodeLabel(), a.nodeDrain())
+func nodeCommand(a *app) *cobra.Command {
+	return group("node", "List, label, drain and remove nodes", nodeLabel(a), nodeDrain(a))
 }
 
 // nodeRow is the output of node list for one node. It combines the node's registration
@@ -69,7 +69,7 @@ func nodeRows(nodes []wire.Node, members []wire.Member) []nodeRow {
 	return slices.SortedFunc(maps.Values(byName), func(a, b nodeRow) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func (s *session) nodeTable(rows []nodeRow) {
+func nodeTable(s *session, rows []nodeRow) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "LABEL", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, r := range rows {
 		state := drainState(r.Alive, r.Draining, r.drained) + nodeMarks(r.Ephemeral, r.Cordoned, r.Deleted)
@@ -124,7 +124,7 @@ func raftRole(leader, voter bool) string {
 	return "reader"
 }
 
-func (a *app) nodeLabel() *cobra.Command {
+func nodeLabel(a *app) *cobra.Command {
 	var remove bool
 	cmd := &cobra.Command{
 		Use:               "label NODE TAG | label NODE --remove",
@@ -160,4 +160,4 @@ func tagsOf(n *wire.Node) []wire.NodeTag {
 	return append(slices.Clone(n.Tags), n.Label)
 }
 
-func (s *session) printForgotten(n *wire.Node) { fmt.Fprintf(s.out, "%s is forgotten\n", n.Name) }
+func printForgotten(s *session, n *wire.Node) { fmt.Fprintf(s.out, "%s is forgotten\n", n.Name) }

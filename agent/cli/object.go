@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
-func (a *app) objectCommand() *cobra.Command {
+func objectCommand(a *app) *cobra.Command {
 	cmd := group("object", "Put, get, list, copy and delete the objects of a bucket",
-		a.objectPut(), a.objectGet(), a.objectStat(), a.objectList(), a.objectRemove(), a.objectCopy())
+		objectPutCommand(a), objectGet(a), objectStat(a), objectList(a), objectRemove(a), objectCopy(a))
 	cmd.Long = `Put, get, list, copy and delete the objects of a bucket.
 
 An object is named BUCKET/KEY. The key is used literally and may contain slashes. A key
@@ -30,7 +30,7 @@ always go through the agent.`
 }
 
 // oneObject parses the name of a single object.
-func (s *session) oneObject(arg string) (objectdir.Name, error) {
+func oneObject(s *session, arg string) (objectdir.Name, error) {
 	n, err := objectdir.Parse(arg)
 	if err == nil {
 		err = objects.Key(n.Key).Validate()
@@ -38,13 +38,13 @@ func (s *session) oneObject(arg string) (objectdir.Name, error) {
 	return n, usage(s.cmd, err)
 }
 
-func (a *app) objectStat() *cobra.Command {
+func objectStat(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:               "stat BUCKET/KEY",
 		Short:             "Show an object's metadata",
-		ValidArgsFunction: a.completeObjects(1, nil),
+		ValidArgsFunction: completeObjects(a, 1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			n, err := s.oneObject(args[0])
+			n, err := oneObject(s, args[0])
 			if err != nil {
 				return err
 			}
@@ -53,12 +53,12 @@ func (a *app) objectStat() *cobra.Command {
 				return err
 			}
 			info, err := at.Stat(ctx, objects.Key(n.Key))
-			return s.result(info, err, func() { s.objectDetails(info) })
+			return s.result(info, err, func() { objectDetails(s, info) })
 		}),
 	}
 }
 
-func (s *session) objectDetails(info objects.Info) {
+func objectDetails(s *session, info objects.Info) {
 	t := newTable(s.out)
 	t.row("key", info.Key)
 	t.row("size", fmt.Sprintf("%s (%d bytes)", formatBytes(info.Size), info.Size))
@@ -91,14 +91,14 @@ func formatTime(t time.Time) string {
 	return t.UTC().Format(time.RFC3339)
 }
 
-func (a *app) objectList() *cobra.Command {
+func objectList(a *app) *cobra.Command {
 	var limit int
 	cmd := &cobra.Command{
 		Use:               "ls BUCKET[/PREFIX]",
 		Aliases:           []string{"list"},
 		Short:             "List objects whose keys begin with a prefix",
 		Example:           "  framedb object ls corpus/crops/\n  framedb object ls corpus -o json",
-		ValidArgsFunction: a.completeObjects(1, nil),
+		ValidArgsFunction: completeObjects(a, 1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			n, err := objectdir.Parse(args[0])
 			if err != nil {
@@ -108,14 +108,14 @@ func (a *app) objectList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			list, more, err := s.listBelow(ctx, at, n.Key, max(limit, 1))
+			list, more, err := listBelow(ctx, s, at, n.Key, max(limit, 1))
 			if err != nil {
 				return err
 			}
 			if more {
 				s.note("the list is truncated: raise --limit")
 			}
-			return s.print(notNil(list), func() { s.objectTable(list) })
+			return s.print(notNil(list), func() { objectTable(s, list) })
 		}),
 	}
 	addFramesFlag(cmd)
@@ -123,7 +123,7 @@ func (a *app) objectList() *cobra.Command {
 	return cmd
 }
 
-func (s *session) objectTable(list []objects.Info) {
+func objectTable(s *session, list []objects.Info) {
 	t := newTable(s.out, "KEY", "SIZE", "MODIFIED", "EXPIRES", "TYPE")
 	for _, o := range list {
 		if o.Damaged {
@@ -145,7 +145,7 @@ func addFramesFlag(cmd *cobra.Command) {
 }
 
 // listBelow is like objectdir.List, but omits frames unless the command has --frames.
-func (s *session) listBelow(ctx context.Context, at objectStore, prefix string, limit int) (list []objects.Info, more bool, err error) {
+func listBelow(ctx context.Context, s *session, at objectStore, prefix string, limit int) (list []objects.Info, more bool, err error) {
 	withFrames, _ := s.cmd.Flags().GetBool("frames")
 	return objectdir.List(ctx, at.Store, prefix, limit, func(o objects.Info) bool { return o.IsFrame() && !withFrames })
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
-func (a *app) objectRemove() *cobra.Command {
+func objectRemove(a *app) *cobra.Command {
 	var recursive bool
 	var parallel int
 	cmd := &cobra.Command{
@@ -25,12 +25,12 @@ func (a *app) objectRemove() *cobra.Command {
 		Short:             "Delete objects",
 		Long:              "Delete objects. With -r a KEY that ends with a slash, or is empty, deletes all\nobjects below it. Only -r asks for confirmation." + confirmHelp,
 		Example:           "  framedb object rm corpus/crops/7.png\n  framedb object rm -r corpus/crops/",
-		ValidArgsFunction: a.completeObjects(-1, nil),
+		ValidArgsFunction: completeObjects(a, -1, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			if err := s.checkParallel(parallel); err != nil {
+			if err := checkParallel(s, parallel); err != nil {
 				return err
 			}
-			return s.removeObjects(ctx, args, recursive, parallel)
+			return removeObjects(ctx, s, args, recursive, parallel)
 		}),
 	}
 	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "all objects below a key that ends with a slash")
@@ -46,7 +46,7 @@ type deletion struct {
 	listed bool // found by a listing, so it may be gone already
 }
 
-func (s *session) removeObjects(ctx context.Context, args []string, recursive bool, parallel int) error {
+func removeObjects(ctx context.Context, s *session, args []string, recursive bool, parallel int) error {
 	var all []deletion
 	stores := map[wire.FrameDBID]objectStore{}
 	for _, arg := range args {
@@ -71,7 +71,7 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 			all = append(all, deletion{at, objects.Key(n.Key), false})
 			continue
 		}
-		list, _, err := s.listBelow(ctx, at, n.Key, -1)
+		list, _, err := listBelow(ctx, s, at, n.Key, -1)
 		if err != nil {
 			return err
 		}
@@ -88,11 +88,11 @@ func (s *session) removeObjects(ctx context.Context, args []string, recursive bo
 			return err
 		}
 	}
-	return s.deleteAll(ctx, all, parallel)
+	return deleteAll(ctx, s, all, parallel)
 }
 
-func (s *session) deleteAll(ctx context.Context, all []deletion, parallel int) error {
-	t := s.newTransfer("deleting", "deleted", len(all), -1)
+func deleteAll(ctx context.Context, s *session, all []deletion, parallel int) error {
+	t := newTransfer(s, "deleting", "deleted", len(all), -1)
 	eachObject(ctx, t, parallel, all, func(ctx context.Context, v deletion) {
 		err := v.store.Delete(ctx, v.key, objects.Condition{})
 		if v.listed && errors.Is(err, wire.ErrNotFound) {
@@ -103,7 +103,7 @@ func (s *session) deleteAll(ctx context.Context, all []deletion, parallel int) e
 	return t.finish(ctx)
 }
 
-func (a *app) objectCopy() *cobra.Command {
+func objectCopy(a *app) *cobra.Command {
 	var ifAbsent bool
 	var parallel int
 	cmd := &cobra.Command{
@@ -116,12 +116,12 @@ skipped, so an interrupted copy can be repeated. One with other bytes is replace
 and counted, unless --if-absent is given. A linked file becomes an ordinary object.
 It has no checksum to compare, so it is never skipped.`,
 		Example:           "  framedb object cp corpus/crops/7.png corpus/best.png\n  framedb object cp corpus/ archive/2026/",
-		ValidArgsFunction: a.completeObjects(2, nil),
+		ValidArgsFunction: completeObjects(a, 2, nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			if err := s.checkParallel(parallel); err != nil {
+			if err := checkParallel(s, parallel); err != nil {
 				return err
 			}
-			return s.copyObjects(ctx, args[0], args[1], objects.Condition{IfAbsent: ifAbsent}, parallel)
+			return copyObjects(ctx, s, args[0], args[1], objects.Condition{IfAbsent: ifAbsent}, parallel)
 		}),
 	}
 	cmd.Flags().BoolVar(&ifAbsent, "if-absent", false, "fail if the object exists")
@@ -130,7 +130,7 @@ It has no checksum to compare, so it is never skipped.`,
 	return cmd
 }
 
-func (s *session) copyObjects(ctx context.Context, from, to string, cond objects.Condition, parallel int) error {
+func copyObjects(ctx context.Context, s *session, from, to string, cond objects.Condition, parallel int) error {
 	src, err := objectdir.Parse(from)
 	if err != nil {
 		return usage(s.cmd, err)
@@ -164,7 +164,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	var list []objects.Info
 	var stored map[objects.Key]objects.Info
 	if many {
-		if list, _, err = s.listBelow(ctx, in, src.Key, -1); err == nil {
+		if list, _, err = listBelow(ctx, s, in, src.Key, -1); err == nil {
 			stored, err = storedBelow(ctx, out, dst.Key)
 		}
 		// The top of an instance has no object that stands for it.
@@ -176,7 +176,7 @@ func (s *session) copyObjects(ctx context.Context, from, to string, cond objects
 	if err != nil {
 		return err
 	}
-	t := s.newTransfer("copying", "copied", len(list), totalSize(list))
+	t := newTransfer(s, "copying", "copied", len(list), totalSize(list))
 	t.noteStored(dst.ID, stored)
 	eachObject(ctx, t, parallel, list, func(ctx context.Context, o objects.Info) {
 		key := objects.Key(dst.Key + strings.TrimPrefix(string(o.Key), src.Key))
@@ -203,7 +203,7 @@ func totalSize(list []objects.Info) (total int64) {
 
 // completeObjects completes the first n arguments with object names; see completeFrom. The shell
 // adds no space, because the key may continue.
-func (a *app) completeObjects(n int, next completion) completion {
+func completeObjects(a *app, n int, next completion) completion {
 	return func(cmd *cobra.Command, args []string, prefix string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		names, directive := a.completeFrom(n, objectNames, next)(cmd, args, prefix)
 		if len(names) > 0 {

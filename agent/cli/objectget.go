@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/internal/storage/objectdir"
 )
 
-func (a *app) objectGet() *cobra.Command {
+func objectGet(a *app) *cobra.Command {
 	var parallel int
 	cmd := &cobra.Command{
 		Use:   "get BUCKET/KEY [FILE]",
@@ -39,19 +39,19 @@ FILE may be a symbolic link, a device or a pipe. Below a directory, a symlink in
 place of an object's file is replaced, and a device or a pipe is an error.`,
 		Example: "  framedb object get corpus/crops/7.png crop.png\n  framedb object get corpus/crops/ ./crops\n" +
 			"  framedb object get corpus/data.tar - | tar x",
-		ValidArgsFunction: a.completeObjects(1, completeFiles),
+		ValidArgsFunction: completeObjects(a, 1, completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			from, err := objectdir.Parse(args[0])
 			if err != nil {
 				return usage(s.cmd, err)
 			}
-			if err := s.checkParallel(parallel); err != nil {
+			if err := checkParallel(s, parallel); err != nil {
 				return err
 			}
 			if from.IsDirectory() {
-				return s.getDirectory(ctx, from, argument(args, 1, "."), parallel)
+				return getDirectory(ctx, s, from, argument(args, 1, "."), parallel)
 			}
-			return s.getObject(ctx, args[0], argument(args, 1, "-"))
+			return getObject(ctx, s, args[0], argument(args, 1, "-"))
 		}),
 	}
 	addFramesFlag(cmd)
@@ -59,8 +59,8 @@ place of an object's file is replaced, and a device or a pipe is an error.`,
 	return cmd
 }
 
-func (s *session) getObject(ctx context.Context, arg, file string) error {
-	from, err := s.oneObject(arg)
+func getObject(ctx context.Context, s *session, arg, file string) error {
+	from, err := oneObject(s, arg)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (s *session) getObject(ctx context.Context, arg, file string) error {
 		return err
 	}
 	if file == "-" {
-		return s.getToStdout(ctx, at, objects.Key(from.Key))
+		return getToStdout(ctx, s, at, objects.Key(from.Key))
 	}
 
 	to, err := s.findDestination(file)
@@ -90,7 +90,7 @@ func (s *session) getObject(ctx context.Context, arg, file string) error {
 		return err
 	}
 
-	t := s.newTransfer("reading", "read", 1, info.Size)
+	t := newTransfer(s, "reading", "read", 1, info.Size)
 	var m transferResult
 	if to.IsStream() {
 		m, err = streamObject(ctx, at, info.Key, to, t)
@@ -118,19 +118,19 @@ func streamObject(
 	return m, to.Copy(ctx, io.TeeReader(r, t), 0o644)
 }
 
-func (s *session) getToStdout(ctx context.Context, at objectStore, key objects.Key) error {
+func getToStdout(ctx context.Context, s *session, at objectStore, key objects.Key) error {
 	r, err := at.Get(ctx, key, objects.GetOptions{})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	t := s.newTransfer("reading", "read", 1, r.Info().Size)
+	t := newTransfer(s, "reading", "read", 1, r.Info().Size)
 	defer t.bar.finish()
 	_, err = r.WriteTo(io.MultiWriter(s.out, t))
 	return err
 }
 
-func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir string, parallel int) error {
+func getDirectory(ctx context.Context, s *session, from objectdir.Name, dir string, parallel int) error {
 	if dir == "-" {
 		return usagef(s.cmd, "%s stands for many objects, which cannot be written to stdout: give a directory", from)
 	}
@@ -141,7 +141,7 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 	if err != nil {
 		return err
 	}
-	list, _, err := s.listBelow(ctx, at, from.Key, -1)
+	list, _, err := listBelow(ctx, s, at, from.Key, -1)
 	if err != nil {
 		return err
 	}
@@ -152,9 +152,9 @@ func (s *session) getDirectory(ctx context.Context, from objectdir.Name, dir str
 		return err
 	}
 	list = slices.DeleteFunc(list, func(o objects.Info) bool { return objectdir.IsFolder(o) && makeFolder(o.Key, from.Key, dir) == nil })
-	t := s.newTransfer("reading", "read", len(list), totalSize(list))
+	t := newTransfer(s, "reading", "read", len(list), totalSize(list))
 	t.noteFiles(from, dir, list)
-	list = s.getSmallObjects(ctx, from, dir, list, parallel, t)
+	list = getSmallObjects(ctx, s, from, dir, list, parallel, t)
 	eachObject(ctx, t, parallel, list, func(ctx context.Context, info objects.Info) {
 		m, err := getBelow(ctx, at, info, from.Key, dir, t)
 		if errors.Is(err, wire.ErrNotFound) && wire.AsError(err).Field != "framedb_id" {

@@ -49,7 +49,7 @@ type tarRun struct {
 // getSmallObjects gets what it can of a sorted listing from tars, and returns the other objects.
 // It reports no error. Whatever a tar does not deliver is among the others, whose own requests name the
 // cause. That also covers an agent without tars.
-func (s *session) getSmallObjects(ctx context.Context, from objectdir.Name, dir string, list []objects.Info, parallel int, t *transfer) []objects.Info {
+func getSmallObjects(ctx context.Context, s *session, from objectdir.Name, dir string, list []objects.Info, parallel int, t *transfer) []objects.Info {
 	if len(list) < shortestTar {
 		return list
 	}

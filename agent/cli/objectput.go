@@ -30,7 +30,7 @@ type objectPut struct {
 	parallel    int
 }
 
-func (a *app) objectPut() *cobra.Command {
+func objectPutCommand(a *app) *cobra.Command {
 	var o objectPut
 	cmd := &cobra.Command{
 		Use:   "put BUCKET/KEY [FILE]",
@@ -45,9 +45,9 @@ Anything else that is not a file is left out, and the command then fails. The
 content type is guessed from the name unless it is given.`,
 		Example: "  framedb object put corpus/crops/7.png crop.png\n  framedb object put corpus/crops/ ./crops --ttl 24h\n" +
 			"  tar c data | framedb object put corpus/data.tar -",
-		ValidArgsFunction: a.completeObjects(1, completeFiles),
+		ValidArgsFunction: completeObjects(a, 1, completeFiles),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
-			return s.putObjects(ctx, args[0], argument(args, 1, "-"), o)
+			return putObjects(ctx, s, args[0], argument(args, 1, "-"), o)
 		}),
 	}
 	f := cmd.Flags()
@@ -81,7 +81,7 @@ const smallParallel = 64
 
 func (s source) isSmall() bool { return s.size >= 0 && s.size <= 64<<10 }
 
-func (s *session) putObjects(ctx context.Context, object, file string, o objectPut) error {
+func putObjects(ctx context.Context, s *session, object, file string, o objectPut) error {
 	if areSwapped(object, file) {
 		return usagef(s.cmd, "there is no file %q. The object comes first: did you mean %s?", file, shell.Join("framedb", "object", "put", file, object))
 	}
@@ -90,10 +90,10 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 	if err != nil {
 		return usage(s.cmd, err)
 	}
-	if err := s.checkParallel(o.parallel); err != nil {
+	if err := checkParallel(s, o.parallel); err != nil {
 		return err
 	}
-	sources, err := s.sources(to, file)
+	sources, err := sourcesOf(s, to, file)
 	if err != nil {
 		return err
 	}
@@ -114,11 +114,11 @@ func (s *session) putObjects(ctx context.Context, object, file string, o objectP
 			break
 		}
 	}
-	t := s.newTransfer("writing", "written", len(sources), total)
+	t := newTransfer(s, "writing", "written", len(sources), total)
 	t.noteStored(at.id, stored)
-	put := func(ctx context.Context, src source) { t.end(s.putObject(ctx, at, src, o, stored, t)) }
+	put := func(ctx context.Context, src source) { t.end(putObject(ctx, s, at, src, o, stored, t)) }
 	if at.rest != nil {
-		sources = s.putSmallFiles(ctx, at.id, sources, o, stored, t)
+		sources = putSmallFiles(ctx, s, at.id, sources, o, stored, t)
 	}
 	if at.rest == nil && !s.cmd.Flags().Changed("parallel") {
 		each(ctx, smallParallel, slices.DeleteFunc(slices.Clone(sources), func(src source) bool { return !src.isSmall() }), put)
@@ -136,10 +136,10 @@ func areSwapped(object, file string) bool {
 	return file != "-" && os.IsNotExist(notAFile) && notAnObject == nil && objectErr == nil
 }
 
-// sources expands the FILE argument into the files to store.
-func (s *session) sources(to objectdir.Name, file string) ([]source, error) {
+// sourcesOf expands the FILE argument into the files to store.
+func sourcesOf(s *session, to objectdir.Name, file string) ([]source, error) {
 	if file == "-" {
-		target, err := s.oneObject(to.String())
+		target, err := oneObject(s, to.String())
 		return []source{{file: "-", key: objects.Key(target.Key), size: -1}}, err
 	}
 	st, err := os.Stat(file)
@@ -154,7 +154,7 @@ func (s *session) sources(to objectdir.Name, file string) ([]source, error) {
 		if !st.Mode().IsRegular() {
 			size = -1 // a pipe
 		}
-		target, err := s.oneObject(to.String())
+		target, err := oneObject(s, to.String())
 		return []source{{file: file, key: objects.Key(target.Key), size: size}}, err
 	}
 	return filesBelow(file, to.AsPrefix())
@@ -200,7 +200,7 @@ func regularSize(name string) (int64, error) {
 }
 
 // putObject stores one file, unless stored has an identical object.
-func (s *session) putObject(ctx context.Context, at objectStore, src source, o objectPut, stored map[objects.Key]objects.Info, t *transfer) (transferResult, error) {
+func putObject(ctx context.Context, s *session, at objectStore, src source, o objectPut, stored map[objects.Key]objects.Info, t *transfer) (transferResult, error) {
 	m := transferResult{Object: string(at.id) + "/" + string(src.key), File: src.file, Size: &src.size}
 	if src.err != nil {
 		return m, src.err

@@ -47,7 +47,7 @@ type streamedFile struct {
 
 // putSmallFiles stores what it can in streams, and returns the other files. Whatever a stream neither
 // stores nor refuses is among them, and their own requests name the cause.
-func (s *session) putSmallFiles(ctx context.Context, id wire.FrameDBID, sources []source, o objectPut,
+func putSmallFiles(ctx context.Context, s *session, id wire.FrameDBID, sources []source, o objectPut,
 	stored map[objects.Key]objects.Info, t *transfer) []source {
 	small := slices.DeleteFunc(slices.Clone(sources), func(src source) bool { return !src.fitsStream() })
 	if len(small) < shortestStream || hasUpperCaseName(o.meta) {

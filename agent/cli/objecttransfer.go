@@ -27,7 +27,7 @@ func addParallelFlag(cmd *cobra.Command, n *int) {
 	cmd.Flags().IntVar(n, "parallel", defaultParallel, fmt.Sprintf("number of concurrent transfers, 1 to %d", maxParallel))
 }
 
-func (s *session) checkParallel(n int) error {
+func checkParallel(s *session, n int) error {
 	if n < 1 || n > maxParallel {
 		return usagef(s.cmd, "--parallel %d: give 1 to %d", n, maxParallel)
 	}
@@ -70,7 +70,7 @@ type transfer struct {
 	untried   int // guarded by mu: the objects that were left out after that
 }
 
-func (s *session) newTransfer(label, verb string, files int, total int64) *transfer {
+func newTransfer(s *session, label, verb string, files int, total int64) *transfer {
 	return &transfer{s: s, verb: verb, total: total, files: files, bar: s.progress(label), start: time.Now(), taken: map[string]bool{}}
 }
 

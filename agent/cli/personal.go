@@ -78,7 +78,7 @@ func (a *app) startPersonal(ctx context.Context) error {
 	return home.Start(ctx, program)
 }
 
-func (a *app) openCommand() *cobra.Command {
+func openCommand(a *app) *cobra.Command {
 	var noBrowser bool
 	cmd := &cobra.Command{
 		Use:   "open",
@@ -90,7 +90,7 @@ names another. The personal agent's address has a secret, and changes at each st
 The browser is the program in BROWSER, or else xdg-open if there is a display.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.namedOrPersonal().run(func(ctx context.Context, s *session, _ []string) error {
-				return s.openPage(ctx, noBrowser)
+				return openPage(ctx, s, noBrowser)
 			})(cmd, args)
 		},
 	}
@@ -99,8 +99,8 @@ The browser is the program in BROWSER, or else xdg-open if there is a display.`,
 	return cmd
 }
 
-func (s *session) openPage(ctx context.Context, noBrowser bool) error {
-	page, err := s.pageAddress(ctx)
+func openPage(ctx context.Context, s *session, noBrowser bool) error {
+	page, err := pageAddress(ctx, s)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (s *session) openPage(ctx context.Context, noBrowser bool) error {
 }
 
 // pageAddress prefers the address in use, because a proxy or a tunnel may be the only way to the agent.
-func (s *session) pageAddress(ctx context.Context) (string, error) {
+func pageAddress(ctx context.Context, s *session) (string, error) {
 	if first, _, _ := strings.Cut(s.chosenAddr, ","); strings.HasPrefix(first, "http://") || strings.HasPrefix(first, "https://") {
 		return strings.TrimSuffix(first, "/") + "/", nil
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) raftCommand() *cobra.Command {
+func raftCommand(a *app) *cobra.Command {
 	return group("raft", "Inspect Raft, transfer leadership, recover a lost majority")
 }
 
 func showRaft(ctx context.Context, s *session, _ []string) error {
 	status, err := s.client.Raft(ctx)
-	return s.result(status, err, func() { s.printRaft(&status) })
+	return s.result(status, err, func() { printRaft(s, &status) })
 }
 
-func (s *session) printRaft(st *wire.RaftStatus) {
+func printRaft(s *session, st *wire.RaftStatus) {
 	leader := "leader " + string(st.Leader)
 	switch {
 	case st.Leader == "":
@@ -34,6 +34,6 @@ func (s *session) printRaft(st *wire.RaftStatus) {
 	t.flush()
 }
 
-func (s *session) printLeader(st *wire.RaftStatus) {
+func printLeader(s *session, st *wire.RaftStatus) {
 	fmt.Fprintf(s.out, "%s leads, term %d\n", st.Leader, st.Term)
 }

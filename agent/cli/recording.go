@@ -10,9 +10,9 @@ import (
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
-func (a *app) recordingCommand() *cobra.Command {
+func recordingCommand(a *app) *cobra.Command {
 	cmd := group("recording", "Record a source's video or a stage's results, and find them again",
-		a.recordingStart(), a.recordingStop(), a.recordingList(), a.recordingGet(), a.recordingResults(), a.recordingReplay(), a.recordingDelete())
+		recordingStart(a), recordingStop(a), recordingList(a), recordingGet(a), recordingResults(a), recordingReplay(a), recordingDelete(a))
 	cmd.Long = `Record a source's video or a stage's results, and find them again. The commands that read or
 delete look in all persistent instances.
 
@@ -64,18 +64,18 @@ func (fl *periodFlags) find(ctx context.Context, s *session, source string, segm
 		return p, wire.Recording{}, err
 	}
 	found, err := s.client.Recording(ctx, wire.SourceID(source), p, segments)
-	s.noteUnreachable(found.Unreachable)
-	s.notePending(found.Pending)
+	noteUnreachable(s, found.Unreachable)
+	notePending(s, found.Pending)
 	return p, found, err
 }
 
-func (s *session) notePending(p wire.Period) {
+func notePending(s *session, p wire.Period) {
 	if !p.To.IsZero() {
 		s.note("incomplete: the part from %s to %s is not stored yet, which takes about 10 s", localTime(p.From), localTime(p.To))
 	}
 }
 
-func (s *session) noteUnreachable(instances []wire.FrameDBID) {
+func noteUnreachable(s *session, instances []wire.FrameDBID) {
 	if len(instances) > 0 {
 		s.note("warning: %s did not answer, and may hold more of this recording", join(instances))
 	}
@@ -113,7 +113,7 @@ func lengthOf(p wire.Period) string {
 	return age(p.To.Sub(p.From))
 }
 
-func (a *app) recordingList() *cobra.Command {
+func recordingList(a *app) *cobra.Command {
 	var o periodFlags
 	cmd := &cobra.Command{
 		Use:               "list SOURCE",
@@ -122,14 +122,14 @@ func (a *app) recordingList() *cobra.Command {
 		ValidArgsFunction: a.completeSources(nil),
 		RunE: a.run(func(ctx context.Context, s *session, args []string) error {
 			_, found, err := o.find(ctx, s, args[0], false)
-			return s.result(found, err, func() { s.recordingTable(&found) })
+			return s.result(found, err, func() { recordingTable(s, &found) })
 		}),
 	}
 	o.add(cmd)
 	return cmd
 }
 
-func (s *session) recordingTable(r *wire.Recording) {
+func recordingTable(s *session, r *wire.Recording) {
 	t := newTable(s.out, "FROM", "TO", "LENGTH", "KIND", "INSTANCE", "SEGMENTS", "BYTES")
 	for ranges, gaps := r.Ranges, r.Gaps; len(ranges)+len(gaps) > 0; {
 		if len(ranges) == 0 || len(gaps) > 0 && !gaps[0].From.After(ranges[0].From) {

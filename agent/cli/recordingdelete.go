@@ -15,7 +15,7 @@ import (
 // segmentListTimeout limits one page of the listing of a recording.
 const segmentListTimeout = 30 * time.Second
 
-func (a *app) recordingDelete() *cobra.Command {
+func recordingDelete(a *app) *cobra.Command {
 	var period periodFlags
 	var yes bool
 	cmd := &cobra.Command{
@@ -36,7 +36,7 @@ just ended, give --wait. Backups keep their copies.` + confirmHelp,
 			if err != nil {
 				return err
 			}
-			return s.deleteRecording(ctx, &rec, p, yes)
+			return deleteRecording(ctx, s, &rec, p, yes)
 		}),
 	}
 
@@ -46,8 +46,8 @@ just ended, give --wait. Backups keep their copies.` + confirmHelp,
 	return cmd
 }
 
-func (s *session) deleteRecording(ctx context.Context, rec *wire.Recording, p wire.Period, confirmed bool) error {
-	instances, err := s.instancesOf(ctx, rec)
+func deleteRecording(ctx context.Context, s *session, rec *wire.Recording, p wire.Period, confirmed bool) error {
+	instances, err := instancesOf(ctx, s, rec)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (s *session) deleteRecording(ctx context.Context, rec *wire.Recording, p wi
 }
 
 // instancesOf opens the instances that hold a recording.
-func (s *session) instancesOf(ctx context.Context, rec *wire.Recording) (instances []recording.Instance, err error) {
+func instancesOf(ctx context.Context, s *session, rec *wire.Recording) (instances []recording.Instance, err error) {
 	for _, r := range rec.Ranges {
 		if slices.ContainsFunc(instances, func(in recording.Instance) bool { return in.ID == r.Instance }) {
 			continue

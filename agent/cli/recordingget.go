@@ -18,7 +18,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) recordingGet() *cobra.Command {
+func recordingGet(a *app) *cobra.Command {
 	var o periodFlags
 	var upright bool
 	cmd := &cobra.Command{
@@ -38,11 +38,11 @@ frames are encoded as H.264. The agent's ffmpeg does the work. After an error, n
 			}
 			switch strings.ToLower(filepath.Ext(file)) {
 			case ".jpg", ".jpeg":
-				return s.getStill(ctx, args[0], file, o, upright)
+				return getStill(ctx, s, args[0], file, o, upright)
 			case ".png", ".bmp", ".gif", ".webp", ".tif", ".tiff":
 				return usagef(s.cmd, "a picture is written as JPEG: give a FILE that ends in .jpg")
 			}
-			return s.getClip(ctx, args[0], file, o, upright)
+			return getClip(ctx, s, args[0], file, o, upright)
 		}),
 	}
 	o.add(cmd)
@@ -54,7 +54,7 @@ func addUprightFlag(cmd *cobra.Command, upright *bool) {
 	cmd.Flags().BoolVar(upright, "upright", false, "turn a camera's video by the --rotate that it was recorded with")
 }
 
-func (s *session) getClip(ctx context.Context, source, file string, o periodFlags, upright bool) error {
+func getClip(ctx context.Context, s *session, source, file string, o periodFlags, upright bool) error {
 	p, found, err := o.findWhole(ctx, s, source, false)
 	if err != nil {
 		return err
@@ -68,7 +68,7 @@ func (s *session) getClip(ctx context.Context, source, file string, o periodFlag
 	// An instance may have failed since the listing.
 	if now := clip.Covers.Unreachable; len(now) > 0 && !slices.Equal(now, found.Unreachable) {
 		found.Unreachable = now
-		s.noteUnreachable(now)
+		noteUnreachable(s, now)
 	}
 
 	covers := cmp.Or(clip.Covers.Period, wire.Period{From: found.Ranges[0].From, To: found.Ranges[len(found.Ranges)-1].To})
@@ -89,7 +89,7 @@ func (s *session) getClip(ctx context.Context, source, file string, o periodFlag
 const stillWithin = time.Minute
 
 // getStill writes the first picture of a period.
-func (s *session) getStill(ctx context.Context, source, file string, o periodFlags, upright bool) error {
+func getStill(ctx context.Context, s *session, source, file string, o periodFlags, upright bool) error {
 	p, err := o.parse(s, true)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (s *session) getStill(ctx context.Context, source, file string, o periodFla
 		return err
 	}
 	defer frames.Close()
-	s.noteUnreachable(frames.Covers.Unreachable)
+	noteUnreachable(s, frames.Covers.Unreachable)
 
 	next, stop := iter.Pull2(frames.All())
 	defer stop()

@@ -14,7 +14,7 @@ import (
 	"github.com/framedb/framedb/internal/video/recording"
 )
 
-func (a *app) recordingReplay() *cobra.Command {
+func recordingReplay(a *app) *cobra.Command {
 	var period periodFlags
 	var run runFlags
 	var dst wire.SourceID
@@ -49,7 +49,7 @@ needs less, and resumes by itself: see recording(SOURCE).job in Python.`,
 			if err != nil {
 				return err
 			}
-			reader, err := s.openRecording(ctx, &rec, upright)
+			reader, err := openRecording(ctx, s, &rec, upright)
 			if err != nil {
 				return err
 			}
@@ -57,7 +57,7 @@ needs less, and resumes by itself: see recording(SOURCE).job in Python.`,
 				return reader.Replay(ctx, rec.Segments, p, opts, send)
 			}
 			sum, err := filerun.Write(ctx, s.client, run.options(dst), ingestReporter{ctx, s, dst}, args[0], replay)
-			return s.ingested(dst, sum, err)
+			return printIngested(s, dst, sum, err)
 		}),
 	}
 	period.add(cmd)
@@ -69,7 +69,7 @@ needs less, and resumes by itself: see recording(SOURCE).job in Python.`,
 }
 
 // openRecording fails before a run begins if an instance or ffmpeg is missing.
-func (s *session) openRecording(ctx context.Context, rec *wire.Recording, upright bool) (*recording.Reader, error) {
+func openRecording(ctx context.Context, s *session, rec *wire.Recording, upright bool) (*recording.Reader, error) {
 	lacksRotation := func(s wire.RecordedSegment) bool { return s.Kind == wire.RecordedVideo && s.Rotate == nil }
 	if upright && slices.ContainsFunc(rec.Segments, lacksRotation) {
 		return nil, wire.Errorf(wire.CodeConflict, "the agent does not say how to turn the recording: upgrade it, or leave out --upright")

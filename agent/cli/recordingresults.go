@@ -19,7 +19,7 @@ import (
 // resultTime is RFC 3339 with milliseconds.
 const resultTime = "2006-01-02T15:04:05.000Z07:00"
 
-func (a *app) recordingResults() *cobra.Command {
+func recordingResults(a *app) *cobra.Command {
 	var period periodFlags
 	var label string
 	cmd := &cobra.Command{
@@ -44,7 +44,7 @@ no frame or results were lost.`,
 				return err
 			}
 			defer results.Close()
-			return s.printResults(results)
+			return printResults(s, results)
 		}),
 	}
 
@@ -54,7 +54,7 @@ no frame or results were lost.`,
 	return cmd
 }
 
-func (s *session) printResults(results *client.RecordedResults) error {
+func printResults(s *session, results *client.RecordedResults) error {
 	count := 0
 	for r, err := range results.All() {
 		if err == nil {
@@ -78,7 +78,7 @@ func (s *session) printResults(results *client.RecordedResults) error {
 	if covers.MoreGaps > 0 {
 		s.note("and %s: give a shorter period to see them", plural(covers.MoreGaps, "more gap"))
 	}
-	s.notePending(covers.Pending)
+	notePending(s, covers.Pending)
 	if len(covers.Unreachable) > 0 {
 		s.note("warning: %s did not answer, and may hold more results", join(covers.Unreachable))
 	}
@@ -119,7 +119,7 @@ func fileCell(r *wire.RecordedResult) string {
 }
 
 // startStageRecording is recording start --stage.
-func (s *session) startStageRecording(ctx context.Context, in wire.RecordedStage) error {
+func startStageRecording(ctx context.Context, s *session, in wire.RecordedStage) error {
 	if in.Instance == "" {
 		return usagef(s.cmd, "give --to with a bucket: see framedb bucket list")
 	}
@@ -139,7 +139,7 @@ func (s *session) startStageRecording(ctx context.Context, in wire.RecordedStage
 }
 
 // stopStageRecording is recording stop --stage.
-func (s *session) stopStageRecording(ctx context.Context, stage wire.GroupName) error {
+func stopStageRecording(ctx context.Context, s *session, stage wire.GroupName) error {
 	row, err := s.client.StopStageRecording(ctx, stage)
 	return s.result(row, err, func() {
 		fmt.Fprintf(s.out, "the results of %s are not recorded any more; what is stored stays until it expires\n", stage)

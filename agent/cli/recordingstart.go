@@ -11,7 +11,7 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) recordingStart() *cobra.Command {
+func recordingStart(a *app) *cobra.Command {
 	var start wire.StartRecording
 	var stage wire.GroupName
 	var keep time.Duration
@@ -36,7 +36,7 @@ its sources, also later ones.`,
 				return err
 			}
 			if stage != "" {
-				return s.startStageRecording(ctx, wire.RecordedStage{Stage: stage, Instance: start.Instance, Keep: start.Keep})
+				return startStageRecording(ctx, s, wire.RecordedStage{Stage: stage, Instance: start.Instance, Keep: start.Keep})
 			}
 
 			in, err := s.client.StartRecording(ctx, wire.SourceID(args[0]), start)
@@ -44,7 +44,7 @@ its sources, also later ones.`,
 				return withFlagName(err, map[string]string{"instance": "--to", "keep_ms": "--keep (in ms)"})
 			}
 
-			s.noteRecording(ctx, &in)
+			noteRecording(ctx, s, &in)
 			return s.print(in, func() { fmt.Fprintln(s.out, in.Source, "is", recordCell(in.Record)) })
 		}),
 	}
@@ -56,7 +56,7 @@ its sources, also later ones.`,
 	return cmd
 }
 
-func (a *app) recordingStop() *cobra.Command {
+func recordingStop(a *app) *cobra.Command {
 	var stage wire.GroupName
 	var discard bool
 	cmd := &cobra.Command{
@@ -73,12 +73,12 @@ recording start --to NEW stores them in another one. Only --discard-unstored del
 			}
 
 			of := wire.RecordingOf{Source: wire.SourceID(argument(args, 0, "")), Stage: stage}
-			err := s.stopRecording(ctx, of)
+			err := stopRecording(ctx, s, of)
 			switch {
 			case discard && (err == nil || errors.Is(err, wire.ErrNotFound)): // it may have been stopped before
-				return s.discardUnstored(ctx, of)
+				return discardUnstored(ctx, s, of)
 			case err == nil:
-				s.noteUnstoredOf(ctx, of)
+				noteUnstoredOf(ctx, s, of)
 			}
 			return err
 		}),
@@ -89,9 +89,9 @@ recording start --to NEW stores them in another one. Only --discard-unstored del
 	return cmd
 }
 
-func (s *session) stopRecording(ctx context.Context, of wire.RecordingOf) error {
+func stopRecording(ctx context.Context, s *session, of wire.RecordingOf) error {
 	if of.Stage != "" {
-		return s.stopStageRecording(ctx, of.Stage)
+		return stopStageRecording(ctx, s, of.Stage)
 	}
 
 	in, err := s.client.StopRecording(ctx, of.Source)

@@ -23,7 +23,7 @@ func (s *session) noteUnstored(ctx context.Context, concerns func(wire.WaitingSe
 	}
 }
 
-func (s *session) noteUnstoredOf(ctx context.Context, of wire.RecordingOf) {
+func noteUnstoredOf(ctx context.Context, s *session, of wire.RecordingOf) {
 	s.noteUnstored(ctx, func(w wire.WaitingSegments) bool { return recording.Of(w.Source, w.Results) == of })
 }
 
@@ -32,7 +32,7 @@ func withUnstoredOfSource(run action) action {
 	return func(ctx context.Context, s *session, args []string) error {
 		err := run(ctx, s, args)
 		if err == nil {
-			s.noteUnstoredOf(ctx, wire.RecordingOf{Source: wire.SourceID(args[0])})
+			noteUnstoredOf(ctx, s, wire.RecordingOf{Source: wire.SourceID(args[0])})
 		}
 		return err
 	}
@@ -55,7 +55,7 @@ func isOrIsMemberOf(id string, name wire.FrameDBID) bool {
 }
 
 // discardUnstored is recording stop --discard-unstored, after the stop.
-func (s *session) discardUnstored(ctx context.Context, of wire.RecordingOf) error {
+func discardUnstored(ctx context.Context, s *session, of wire.RecordingOf) error {
 	discarded, err := s.client.DiscardUnstored(ctx, of)
 	if err != nil {
 		return err

@@ -67,7 +67,19 @@ func NewRoot(version string) *cobra.Command {
 	return newRoot(&app{program: os.Args[0], terminal: isTerminal}, version)
 }
 
-func newRoot(a *app, version string) *cobra.Command {
+func newRoot(a *app, version string) *cobra.Command { return newTree(a, version, addCommands) }
+
+// addCommands adds the four subjects, and the commands that span them.
+func addCommands(a *app, root *cobra.Command) {
+	addClusters(a, root)
+	addStorage(a, root)
+	addCameras(a, root)
+	addJobs(a, root)
+	root.AddCommand(statusCommand(a), exportCommand(a), applyCommand(a), demoCommand(a), openCommand(a), versionCommand())
+}
+
+// newTree builds a root with the global flags, and lets add fill it.
+func newTree(a *app, version string, add func(*app, *cobra.Command)) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "framedb",
 		Short:         "Store large data on the node that processes it, and run your models there",
@@ -84,11 +96,7 @@ func newRoot(a *app, version string) *cobra.Command {
 	flags.DurationVar(&a.timeout, "timeout", 0, "give up after this long, such as 30s (default: never)")
 	root.SetFlagErrorFunc(flagError)
 	must(root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)))
-	root.AddCommand(a.statusCommand(), a.cameraCommand(), a.clusterCommand(), a.bucketCommand(), a.storageCommand(), a.sourceCommand(), a.frameCommand(), a.leaseCommand(), a.objectCommand(), a.jobCommand(), a.backupCommand(), a.ingestCommand(), a.ingestionCommand(), a.recordingCommand(), a.consumeCommand(), a.groupCommand(),
-		a.nodeCommand(), a.raftCommand(), a.eventsCommand(), a.exportCommand(), a.applyCommand(), a.demoCommand(), a.openCommand(), versionCommand())
-	for _, e := range a.simpleCommands() {
-		a.addSimpleCommand(root, e)
-	}
+	add(a, root)
 	deriveArgs(root)
 	extendDurations(root)
 	return root
@@ -152,7 +160,10 @@ func suggest(cmd *cobra.Command, name string) (suggestions []string) {
 
 // Execute runs the command line of the process, prints what went wrong to
 // stderr and returns the exit code. Call it once for a root.
-func Execute(ctx context.Context, root *cobra.Command) int {
+func Execute(ctx context.Context, root *cobra.Command) int { return execute(ctx, root) }
+
+// execute runs a tree, prints what went wrong, and returns the exit code.
+func execute(ctx context.Context, root *cobra.Command) int {
 	addCompletion(root)
 	groupByTask(root)
 	checkArgs(root)

@@ -11,12 +11,12 @@ import (
 	"github.com/framedb/framedb/client/wire"
 )
 
-func (a *app) sourceCommand() *cobra.Command {
+func sourceCommand(a *app) *cobra.Command {
 	return group("source", "Map sources to clusters",
-		a.sourceMap(), a.sourceUnmap(), a.sourceList(), a.sourceWatch(), a.sourceReassign(), a.sourceBalance(), a.sourceMetadata())
+		sourceMap(a), sourceUnmap(a), sourceList(a), sourceWatch(a), sourceReassign(a), sourceBalance(a), sourceMetadata(a))
 }
 
-func (a *app) sourceMap() *cobra.Command {
+func sourceMap(a *app) *cobra.Command {
 	var tag, cluster string
 	var placed bool
 	var metadata metadataFlags
@@ -38,12 +38,12 @@ or dies, and with framedb source balance. No other mapping moves unasked.`,
 			}
 			m := wire.CreateMapping{NodeTag: wire.NodeTag(tag), Cluster: wire.ClusterName(cluster), Metadata: object, Placed: placed}
 			if m.NodeTag == "" {
-				if m.NodeTag, err = s.tagFor(ctx, m.Cluster); err != nil {
+				if m.NodeTag, err = tagFor(ctx, s, m.Cluster); err != nil {
 					return err
 				}
 			}
 			mapping, err := s.client.CreateMapping(ctx, wire.SourceID(args[0]), m)
-			return s.result(mapping, err, func() { s.mappingTable([]wire.Mapping{mapping}) })
+			return s.result(mapping, err, func() { mappingTable(s, []wire.Mapping{mapping}) })
 		}),
 	}
 	cmd.Flags().StringVar(&tag, "node-tag", "", "the node tag of the mapping")
@@ -57,7 +57,7 @@ or dies, and with framedb source balance. No other mapping moves unasked.`,
 
 // tagFor returns the cluster's tag or, without a cluster, the first tag of the agent's
 // node.
-func (s *session) tagFor(ctx context.Context, name wire.ClusterName) (wire.NodeTag, error) {
+func tagFor(ctx context.Context, s *session, name wire.ClusterName) (wire.NodeTag, error) {
 	if name == "" {
 		return s.ownTag(ctx)
 	}
@@ -65,8 +65,8 @@ func (s *session) tagFor(ctx context.Context, name wire.ClusterName) (wire.NodeT
 	return cluster.NodeTag, err
 }
 
-func (a *app) sourceUnmap() *cobra.Command {
-	return a.withMapping(&cobra.Command{
+func sourceUnmap(a *app) *cobra.Command {
+	return withMapping(a, &cobra.Command{
 		Use:   "unmap SOURCE",
 		Short: "Remove a source's mapping on a node tag",
 	}, func(ctx context.Context, s *session, m wire.Mapping, _ []string) error {
@@ -79,14 +79,14 @@ func (a *app) sourceUnmap() *cobra.Command {
 
 // withMapping sets up a command whose first argument is a source. It adds --node-tag
 // and passes the chosen mapping to run.
-func (a *app) withMapping(cmd *cobra.Command, run func(context.Context, *session, wire.Mapping, []string) error) *cobra.Command {
+func withMapping(a *app, cmd *cobra.Command, run func(context.Context, *session, wire.Mapping, []string) error) *cobra.Command {
 	var tag string
-	a.addTagFlag(cmd, &tag)
+	addTagFlag(a, cmd, &tag)
 	if cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = a.completeSources(nil)
 	}
 	cmd.RunE = a.run(func(ctx context.Context, s *session, args []string) error {
-		m, err := s.mapping(ctx, wire.SourceID(args[0]), wire.NodeTag(tag))
+		m, err := findMapping(ctx, s, wire.SourceID(args[0]), wire.NodeTag(tag))
 		if err != nil {
 			return err
 		}
@@ -95,14 +95,14 @@ func (a *app) withMapping(cmd *cobra.Command, run func(context.Context, *session
 	return cmd
 }
 
-func (a *app) addTagFlag(cmd *cobra.Command, tag *string) {
+func addTagFlag(a *app, cmd *cobra.Command, tag *string) {
 	cmd.Flags().StringVar(tag, "node-tag", "", "which of the source's mappings, if it has several")
 	must(cmd.RegisterFlagCompletionFunc("node-tag", a.completeTags))
 }
 
-// mapping returns the source's mapping on the tag. If tag is empty, the source must have
+// findMapping returns the source's mapping on the tag. If tag is empty, the source must have
 // exactly one mapping.
-func (s *session) mapping(ctx context.Context, source wire.SourceID, tag wire.NodeTag) (wire.Mapping, error) {
+func findMapping(ctx context.Context, s *session, source wire.SourceID, tag wire.NodeTag) (wire.Mapping, error) {
 	routes, err := s.client.Source(ctx, source)
 	if err != nil {
 		return wire.Mapping{}, err
@@ -120,7 +120,7 @@ func (s *session) mapping(ctx context.Context, source wire.SourceID, tag wire.No
 	return wire.Mapping{}, wire.Errorf(wire.CodeNotFound, "source %s has no mapping on %s, only on %s", source, tag, join(tags))
 }
 
-func (s *session) printRoutes(source *wire.SourceRoutes) {
+func printRoutes(s *session, source *wire.SourceRoutes) {
 	t := newTable(s.out, "NODE TAG", "CLUSTER", "MASTER", "NODE", "SOCKET", "METADATA")
 	for _, r := range source.Routes {
 		address, master := "", wire.Instance{}
@@ -134,7 +134,7 @@ func (s *session) printRoutes(source *wire.SourceRoutes) {
 	t.flush()
 }
 
-func (a *app) sourceList() *cobra.Command {
+func sourceList(a *app) *cobra.Command {
 	var prefix string
 	cmd := &cobra.Command{
 		Use:     "list",
@@ -153,7 +153,7 @@ func (a *app) sourceList() *cobra.Command {
 				for _, source := range sources {
 					all = append(all, source.Mappings...)
 				}
-				s.mappingTable(all)
+				mappingTable(s, all)
 			})
 		}),
 	}
@@ -161,7 +161,7 @@ func (a *app) sourceList() *cobra.Command {
 	return cmd
 }
 
-func (s *session) mappingTable(mappings []wire.Mapping) {
+func mappingTable(s *session, mappings []wire.Mapping) {
 	t := newTable(s.out, "SOURCE", "NODE TAG", "CLUSTER", "METADATA")
 	for _, m := range mappings {
 		cluster := string(m.Cluster)
@@ -173,19 +173,19 @@ func (s *session) mappingTable(mappings []wire.Mapping) {
 	t.flush()
 }
 
-func (a *app) sourceReassign() *cobra.Command {
-	return a.withMapping(&cobra.Command{
+func sourceReassign(a *app) *cobra.Command {
+	return withMapping(a, &cobra.Command{
 		Use:               "reassign SOURCE CLUSTER",
 		Short:             "Make a source write to another cluster on the same node tag",
 		ValidArgsFunction: a.completeSources(a.completeClusters(1)),
 	}, func(ctx context.Context, s *session, m wire.Mapping, args []string) error {
 		update := wire.UpdateMapping{Cluster: wire.ClusterName(args[1])}
 		m, err := s.client.UpdateMapping(ctx, m.Source, m.NodeTag, update)
-		return s.result(m, err, func() { s.mappingTable([]wire.Mapping{m}) })
+		return s.result(m, err, func() { mappingTable(s, []wire.Mapping{m}) })
 	})
 }
 
-func (a *app) sourceWatch() *cobra.Command {
+func sourceWatch(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "watch SOURCE",
 		Short: "Follow the changes of a source's mappings until interrupted",
@@ -201,13 +201,13 @@ mappings, then one line for each change. With -o json each line is an event.`,
 				if e.Op != wire.OpReset && !strings.HasPrefix(e.Key, string(source)+"/") {
 					return nil
 				}
-				return s.printMapping(e)
+				return printMapping(s, e)
 			})
 		}),
 	}
 }
 
-func (s *session) printMapping(e wire.Event) error {
+func printMapping(s *session, e wire.Event) error {
 	if e.Op == wire.OpReset {
 		if s.json() {
 			return s.printLine(e, "")

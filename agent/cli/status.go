@@ -42,7 +42,7 @@ type statusReport struct {
 	drained  map[wire.NodeName]bool
 }
 
-func (a *app) statusCommand() *cobra.Command {
+func statusCommand(a *app) *cobra.Command {
 	var check, all bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -56,7 +56,7 @@ func (a *app) statusCommand() *cobra.Command {
 				return err
 			}
 			st.Degraded = findings.Degraded(st.Findings)
-			if err = s.showStatus(ctx, &st); err == nil && check && len(st.listed(false)) > 0 {
+			if err = showStatus(ctx, s, &st); err == nil && check && len(st.listed(false)) > 0 {
 				return errDegraded
 			}
 			return err
@@ -67,7 +67,7 @@ func (a *app) statusCommand() *cobra.Command {
 	return cmd
 }
 
-func (s *session) showStatus(ctx context.Context, st *statusReport) error {
+func showStatus(ctx context.Context, s *session, st *statusReport) error {
 	if s.json() {
 		return s.print(st, nil)
 	}
@@ -82,9 +82,9 @@ func (s *session) showStatus(ctx context.Context, st *statusReport) error {
 	st.drained = drainedNodes(ctx, s.client, &st.Status)
 	st.markStale()
 	if st.withJobs {
-		st.jobs = s.fetchStatusJobs(ctx, &st.Status)
+		st.jobs = fetchStatusJobs(ctx, s, &st.Status)
 	}
-	s.printStatus(st, raft.Term, addr, time.Now())
+	printStatus(s, st, raft.Term, addr, time.Now())
 	return nil
 }
 
@@ -127,32 +127,32 @@ func (st *statusReport) markStale() {
 
 const noLeader = "NO LEADER: nothing can be changed just now"
 
-func (s *session) printStatus(st *statusReport, term uint64, addr string, now time.Time) {
+func printStatus(s *session, st *statusReport, term uint64, addr string, now time.Time) {
 	fmt.Fprintf(s.out, "FrameDB %s, %s driver, answered by %s at %s\n", st.Version, st.Driver, st.Node, addr)
 	leader := "leader " + string(st.Leader)
 	if st.Leader == "" {
 		leader = noLeader
 	}
 	fmt.Fprintf(s.out, "up %s, %s, term %d, index %d\n\n", age(now.Sub(st.StartedAt)), leader, term, st.Index)
-	s.memberTable(st)
+	memberTable(s, st)
 	if len(st.Clusters) > 0 {
 		fmt.Fprintln(s.out)
-		s.clusterTable(worstFirst(st.Clusters, clusterUrgency))
-		s.noteMore(len(st.Clusters), "framedb cluster list")
+		clusterTable(s, worstFirst(st.Clusters, clusterUrgency))
+		noteMore(s, len(st.Clusters), "framedb cluster list")
 		if len(st.SharedTags) > 0 {
 			fmt.Fprintf(s.out, "no <tag>.sock on %s, where several clusters are in use: programs connect by TCP or _<cluster>.sock\n", join(st.SharedTags))
 		}
 	}
 	if len(st.Storage) > 0 {
 		fmt.Fprintln(s.out)
-		s.storageTable(worstFirst(st.Storage, storageUrgency))
-		s.noteMore(len(st.Storage), "framedb storage list")
+		storageTable(s, worstFirst(st.Storage, storageUrgency))
+		noteMore(s, len(st.Storage), "framedb storage list")
 	}
-	s.printStatusJobs(st.jobs)
+	printStatusJobs(s, st.jobs)
 	fmt.Fprintf(s.out, "\n%s, %s, %s, %s, %s\n", nodeCount(st.Members), plural(len(st.Clusters), "cluster"), plural(len(st.Storage), "persistent instance"), plural(st.Sources, "source"), plural(st.Mappings, "mapping"))
-	s.printFindings(st, "NOTICES", st.listed(true))
+	printFindings(s, st, "NOTICES", st.listed(true))
 	if degraded := st.listed(false); len(degraded) > 0 {
-		s.printFindings(st, "DEGRADED", causesFirst(degraded))
+		printFindings(s, st, "DEGRADED", causesFirst(degraded))
 	} else {
 		fmt.Fprintln(s.out, "nothing is degraded")
 	}
@@ -171,7 +171,7 @@ func causesFirst(list []wire.Finding) []wire.Finding {
 	return append(agents, others...)
 }
 
-func (s *session) printFindings(st *statusReport, heading string, list []wire.Finding) {
+func printFindings(s *session, st *statusReport, heading string, list []wire.Finding) {
 	if len(list) > 0 {
 		fmt.Fprintln(s.out, heading)
 	}
@@ -187,7 +187,7 @@ func (s *session) printFindings(st *statusReport, heading string, list []wire.Fi
 	}
 }
 
-func (s *session) memberTable(st *statusReport) {
+func memberTable(s *session, st *statusReport) {
 	t := newTable(s.out, "NODE", "ADDRESS", "TAGS", "STATE", "RAFT", "OWNED", "VERSION")
 	for _, m := range worstFirst(st.Members, memberUrgency) {
 		state := drainState(m.Alive, m.Draining, st.drained[m.Name])
@@ -202,10 +202,10 @@ func (s *session) memberTable(st *statusReport) {
 		t.row(m.Name, m.Address, join(m.Tags), state, raftRole(m.Leader, m.Voter), m.Owned, version)
 	}
 	t.flush()
-	s.noteMore(len(st.Members), "framedb node list")
+	noteMore(s, len(st.Members), "framedb node list")
 }
 
-func (s *session) noteMore(n int, command string) {
+func noteMore(s *session, n int, command string) {
 	if more := n - statusRows; more > 0 {
 		fmt.Fprintf(s.out, "and %d more; see %s\n", more, s.advice(command))
 	}
@@ -259,7 +259,7 @@ func readyMembers(c *wire.Cluster) string {
 	return fmt.Sprint(c.Status.ReadyMembers)
 }
 
-func (s *session) clusterTable(clusters []wire.Cluster) {
+func clusterTable(s *session, clusters []wire.Cluster) {
 	t := newTable(s.out, "CLUSTER", "NODE TAG", "PHASE", "MEMBERS", "MASTER", "OWNER", "REASON")
 	for _, c := range clusters {
 		t.row(c.Name, c.NodeTag, c.Status.Phase, fmt.Sprintf("%s/%d", readyMembers(&c), c.Replicas), c.Status.Master, c.Status.Owner, c.Status.Reason)

@@ -25,7 +25,7 @@ type statusJobs struct {
 }
 
 // fetchStatusJobs returns no error, because `status` is needed most when something is broken, and its findings name that.
-func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJobs {
+func fetchStatusJobs(ctx context.Context, s *session, st *wire.Status) statusJobs {
 	isServingBucket := func(p wire.PersistentInstance) bool { return p.Bodies != nil && findings.Answers(&p) }
 	if !slices.ContainsFunc(st.Storage, isServingBucket) {
 		return statusJobs{}
@@ -39,18 +39,18 @@ func (s *session) fetchStatusJobs(ctx context.Context, st *wire.Status) statusJo
 	return statusJobs{list: all.Jobs, unreachable: all.Unreachable, areLate: areLate}
 }
 
-func (s *session) printStatusJobs(jobs statusJobs) {
+func printStatusJobs(s *session, counted statusJobs) {
 	switch {
-	case jobs.areLate:
+	case counted.areLate:
 		fmt.Fprintln(s.out, s.advice("\nthe jobs take longer to count; see framedb job list"))
-	case len(jobs.list) > 0:
+	case len(counted.list) > 0:
 		fmt.Fprintln(s.out)
-		s.jobTable(worstFirst(jobs.list, jobUrgency)...)
-		s.noteMore(len(jobs.list), "framedb job list")
+		jobTable(s, worstFirst(counted.list, jobUrgency)...)
+		noteMore(s, len(counted.list), "framedb job list")
 	}
 
-	if len(jobs.unreachable) > 0 {
-		fmt.Fprintf(s.out, s.advice("\nthe jobs of %s cannot be counted; see framedb job list %s\n"), join(jobs.unreachable), jobs.unreachable[0])
+	if len(counted.unreachable) > 0 {
+		fmt.Fprintf(s.out, s.advice("\nthe jobs of %s cannot be counted; see framedb job list %s\n"), join(counted.unreachable), counted.unreachable[0])
 	}
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/framedb/framedb/internal/findings"
 )
 
-func (a *app) storageCommand() *cobra.Command {
+func storageCommand(a *app) *cobra.Command {
 	cmd := group("storage", "Manage databases whose objects programs read by SQL",
-		a.storageCreate(), a.storageUpdate(), a.storageScale(), a.storagePassword())
+		storageCreate(a), storageUpdate(a), storageScale(a), storagePassword(a))
 	cmd.Long = `To store files, use a bucket: see framedb bucket create.
 
 These commands manage persistent instances. One of storage create keeps all bytes as rows,
@@ -24,7 +24,7 @@ processor time of a bucket's. list, info and update also cover the database of a
 	return cmd
 }
 
-func (s *session) storageTable(all []wire.PersistentInstance) {
+func storageTable(s *session, all []wire.PersistentInstance) {
 	t := newTable(s.out, "STORAGE", "NODE TAG", "PHASE", "ENGINE", "READY", "SIZE", "URL", "OWNER", "REASON")
 	for i := range all {
 		p := &all[i]
@@ -94,7 +94,7 @@ func storageUrgency(p *wire.PersistentInstance) int {
 	return slices.Index([]wire.Phase{wire.PhaseReady, wire.PhaseRemoving, wire.PhaseCreating, phaseUnknown, wire.PhaseDegraded}, p.Status.Phase)
 }
 
-func (s *session) printStorage(p *wire.PersistentInstance) {
+func printStorage(s *session, p *wire.PersistentInstance) {
 	t := newTable(s.out)
 	t.row("FrameDB", p.ID)
 	t.row("Node tag", p.NodeTag)

@@ -145,7 +145,7 @@ func replicaFlags(cmd *cobra.Command, r *wire.StorageReplicas, absent string) {
 	cmd.Flags().IntVar(&r.TiDB, "tidb", 0, "TiDB servers, which speak MySQL's protocol (default: "+absent+")")
 }
 
-func (a *app) storageCreate() *cobra.Command {
+func storageCreate(a *app) *cobra.Command {
 	var o storageFlags
 	var replicas wire.StorageReplicas
 	var tag, passwordFile string
@@ -171,7 +171,7 @@ continues and the exit code is 5.`,
 				}
 				create.Password = password
 			}
-			return s.createStorage(ctx, create, &o)
+			return createStorage(ctx, s, create, &o)
 		}),
 	}
 	cmd.Flags().StringVar(&tag, "node-tag", "", "run it on the node with this tag")
@@ -183,7 +183,7 @@ continues and the exit code is 5.`,
 	return cmd
 }
 
-func (s *session) createStorage(ctx context.Context, create wire.CreateStorage, o *storageFlags) error {
+func createStorage(ctx context.Context, s *session, create wire.CreateStorage, o *storageFlags) error {
 	u, err := o.update(s.cmd)
 	if err != nil {
 		return err
@@ -204,11 +204,11 @@ func (s *session) createStorage(ctx context.Context, create wire.CreateStorage, 
 	if err != nil {
 		return err
 	}
-	return s.printStored(ctx, "creating", p, o.wait)
+	return printStored(ctx, s, "creating", p, o.wait)
 }
 
 // printStored waits until the instance matches its spec, and prints it.
-func (s *session) printStored(ctx context.Context, verb string, p wire.PersistentInstance, wait time.Duration) error {
+func printStored(ctx context.Context, s *session, verb string, p wire.PersistentInstance, wait time.Duration) error {
 	bar := s.progress(verb + " " + string(p.ID))
 	p, err := await(ctx, s.client, wire.TablePersistent, p, storageState, wait, func(p *wire.PersistentInstance) {
 		ready, wanted := countServers(p)
@@ -222,14 +222,14 @@ func (s *session) printStored(ctx context.Context, verb string, p wire.Persisten
 	if err != nil && !errors.Is(err, errNotYet) {
 		return err
 	}
-	printed := s.print(p, func() { s.storageTable([]wire.PersistentInstance{p}) })
+	printed := s.print(p, func() { storageTable(s, []wire.PersistentInstance{p}) })
 	if note := oneCopyNote(&p); note != "" {
 		s.note("%s", note)
 	}
 	return errors.Join(err, printed)
 }
 
-func (a *app) storageUpdate() *cobra.Command {
+func storageUpdate(a *app) *cobra.Command {
 	var o storageFlags
 	cmd := &cobra.Command{
 		Use:   "update ID",
@@ -246,7 +246,7 @@ Parameters for a kind of server replace its previous ones; {} removes them.`,
 			if u == (wire.UpdateStorage{}) {
 				return usagef(s.cmd, "give at least one setting to change")
 			}
-			return s.updateStorage(ctx, "changing", args[0], u, o.wait)
+			return updateStorage(ctx, s, "changing", args[0], u, o.wait)
 		}),
 	}
 	o.add(cmd)
@@ -254,7 +254,7 @@ Parameters for a kind of server replace its previous ones; {} removes them.`,
 	return cmd
 }
 
-func (s *session) updateStorage(ctx context.Context, verb, id string, u wire.UpdateStorage, wait time.Duration) error {
+func updateStorage(ctx context.Context, s *session, verb, id string, u wire.UpdateStorage, wait time.Duration) error {
 	p, err := s.client.UpdateStorage(ctx, wire.FrameDBID(id), u, 0)
 	if err != nil {
 		return err
@@ -264,10 +264,10 @@ func (s *session) updateStorage(ctx context.Context, verb, id string, u wire.Upd
 		s.note("warning: %s is a bucket, so this sets only the size of its database's volumes on Kubernetes. "+
 			"To limit its objects, run framedb bucket update %[1]s --size %s", id, *u.StorageSize)
 	}
-	return s.printStored(ctx, verb, p, wait)
+	return printStored(ctx, s, verb, p, wait)
 }
 
-func (a *app) storageScale() *cobra.Command {
+func storageScale(a *app) *cobra.Command {
 	var replicas wire.StorageReplicas
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -286,7 +286,7 @@ func (a *app) storageScale() *cobra.Command {
 			if replicas == (wire.StorageReplicas{}) {
 				return usagef(s.cmd, "give at least one of --pd, --tikv and --tidb")
 			}
-			return s.updateStorage(ctx, "scaling", args[0], wire.UpdateStorage{Replicas: &replicas}, wait)
+			return updateStorage(ctx, s, "scaling", args[0], wire.UpdateStorage{Replicas: &replicas}, wait)
 		}),
 	}
 	replicaFlags(cmd, &replicas, "unchanged")
@@ -294,7 +294,7 @@ func (a *app) storageScale() *cobra.Command {
 	return cmd
 }
 
-func (a *app) storagePassword() *cobra.Command {
+func storagePassword(a *app) *cobra.Command {
 	var file string
 	var deployment bool
 	var wait time.Duration
@@ -316,7 +316,7 @@ or to the deployment's. The previous password stops working.`,
 					return err
 				}
 			}
-			return s.updateStorage(ctx, "changing", args[0], wire.UpdateStorage{Password: &password}, wait)
+			return updateStorage(ctx, s, "changing", args[0], wire.UpdateStorage{Password: &password}, wait)
 		}),
 	}
 	cmd.Flags().StringVar(&file, "file", "", "a file with the password, - for stdin")
